@@ -10,11 +10,12 @@ import {
 import type { Call } from '../../api/context.ts';
 import { FRESHNESS_QUERY } from '../../api/freshness.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
+import { EVENT_STREAM } from '../../api/server-events.ts';
 import { described, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import { valueJson } from '../cache/routes.ts';
 import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
-import { EVENT_STREAM, streamEvents } from './events.ts';
+import { streamEvents } from './events.ts';
 import { LIST, PUBLISH, type TopicNotice } from './operations.ts';
 
 const TIMEOUT = { timeoutMs: 'how long to wait, milliseconds' };
