@@ -146,3 +146,14 @@ describe('with a leader', () => {
     expect(cluster.rows(next, "SELECT count(*) FROM t WHERE v = 'late'")).toEqual([[1]]);
   });
 });
+
+test('long results of more bytes than may wait for a follower all reach it', () => {
+  const cluster = founded(77);
+  const { service } = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
+  const sql = 'INSERT INTO t (v) VALUES (1) RETURNING zeroblob(1500000)';
+  const writes = Array.from({ length: 30 }, () => startWrite(cluster, service, sql));
+  cluster.until(() => writes.every(({ answers }) => answers > 0), 10_000, 'not answered');
+  expect(writes.map(({ outcome }) => outcome!.ok || outcome!.error.code)).toEqual(
+    Array(30).fill(true),
+  );
+});

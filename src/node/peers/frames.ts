@@ -166,7 +166,7 @@ export function outcomesFrames(
 
 /** The frame of one outcome that is worth steps. */
 export function* longOutcomeFrame(id: number, outcome: CommandOutcome): Steps<Uint8Array> {
-  const out = new ByteWriter(OUTCOMES_BYTES);
+  const out = new ByteWriter(outcome.ok ? OUTCOMES_BYTES : 256);
   out.u8(Kind.outcomes);
   out.uint(1);
   out.uint(id);

@@ -2,26 +2,21 @@
 import { Lane, type Peer } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { isLongOutcome } from '../../wire/long-result.ts';
 import type { Message } from '../../wire/message.ts';
-import type { CommandOutcome } from '../../wire/result.ts';
 import type { AdminRequest } from '../contract.ts';
-import { inTurns } from '../in-turns.ts';
 import { levelRefusal } from '../members/feature-levels.ts';
 import { type Promised, readPromise } from '../members/founding.ts';
 import type { NodeParts } from '../parts.ts';
 import { JOIN_MS } from '../replica/timing.ts';
 import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
+import { Answers } from './answers.ts';
 import {
   isLongOutcomes,
-  longOutcomeFrame,
   type NodeFrame,
-  outcomesFrames,
   type PeerRequest,
   raftFrame,
   readFrame,
-  readOutcomes,
   replyFrame,
   requestFrame,
   writesFrame,
@@ -34,8 +29,8 @@ type Reply = (error: QuorliteError | null, result?: unknown) => void;
 export class PeerTraffic {
   readonly #node: NodeParts;
   readonly #company: SnapshotExchange;
-  /** Answers to forwarded writes, gathered per asker during a turn. */
-  readonly #answers = new Map<ReplicaId, { id: number; outcome: CommandOutcome }[]>();
+  /** Answers to forwarded writes, of each peer's present connection. */
+  readonly #answers = new Map<ReplicaId, Answers>();
 
   constructor(node: NodeParts, company: SnapshotExchange) {
     this.#node = node;
@@ -76,11 +71,7 @@ export class PeerTraffic {
     const node = this.#node;
     if (node.replica.stopped) return;
     if (isLongOutcomes(bytes)) {
-      const { proposals } = node.replica;
-      const work = readOutcomes(bytes, (id, outcome) => proposals.forwardedOutcome(id, outcome));
-      inTurns(node.options.platform, work, (error) => {
-        if (error !== null) this.#refused(peer, error);
-      });
+      this.#answersOf(peer).takeLong(bytes);
       return;
     }
     try {
@@ -98,7 +89,7 @@ export class PeerTraffic {
 
   #dispatch(peer: Peer, frame: NodeFrame, bytes: number): void {
     const from = peer.hello.replica;
-    const { replica, requests } = this.#node;
+    const { requests } = this.#node;
     const { sender, installer } = this.#company;
     switch (frame.kind) {
       case 'raft':
@@ -108,9 +99,7 @@ export class PeerTraffic {
         for (const { id, command } of frame.writes) this.#forwarded(peer, id, command);
         return;
       case 'outcomes':
-        for (const { id, outcome } of frame.outcomes) {
-          replica.proposals.forwardedOutcome(id, outcome);
-        }
+        for (const { id, outcome } of frame.outcomes) this.#answersOf(peer).take(id, outcome);
         return;
       case 'request':
         this.#request(peer, frame.id, frame.request);
@@ -177,40 +166,32 @@ export class PeerTraffic {
   }
 
   #forwarded(peer: Peer, id: number, command: Uint8Array): void {
-    const from = peer.hello.replica;
     this.#node.replica.proposals.submitForwarded(command, (outcome) => {
-      if (!this.#waits(peer)) return;
-      if (isLongOutcome(outcome)) {
-        this.#answerLong(peer, id, outcome);
-        return;
-      }
-      let answers = this.#answers.get(from);
-      if (!answers) {
-        answers = [];
-        this.#answers.set(from, answers);
-        this.#node.options.platform.timers.soon(() => this.flushAnswers());
-      }
-      answers.push({ id, outcome });
+      if (this.#waits(peer)) this.#answersOf(peer).give(id, outcome);
     });
   }
 
-  #answerLong(peer: Peer, id: number, outcome: CommandOutcome): void {
-    const { platform, transport } = this.#node.options;
-    inTurns(platform, longOutcomeFrame(id, outcome), (_, frame) => {
-      if (frame && this.#waits(peer)) transport.send(peer.hello.replica, Lane.bulk, [frame]);
-    });
+  #answersOf(peer: Peer): Answers {
+    const node = this.#node;
+    const { replica } = peer.hello;
+    let answers = this.#answers.get(replica);
+    if (answers === undefined) {
+      answers = new Answers(node.options.platform, {
+        isOpen: () => this.#waits(peer),
+        // A node that has stopped tries once.
+        send: (frame) =>
+          node.options.transport.send(replica, Lane.bulk, [frame]) || node.replica.stopped,
+        heard: (id, outcome) => node.replica.proposals.forwardedOutcome(id, outcome),
+        failed: (error) => this.#refused(peer, error),
+      });
+      this.#answers.set(replica, answers);
+    }
+    return answers;
   }
 
   /** Sends the answers that gathered. */
   flushAnswers(): void {
-    if (this.#answers.size === 0) return;
-    for (const [to, answers] of this.#answers) {
-      // What finds no room is asked for again.
-      for (const frame of outcomesFrames(answers)) {
-        this.#node.options.transport.send(to, Lane.bulk, [frame]);
-      }
-    }
-    this.#answers.clear();
+    for (const answers of this.#answers.values()) answers.flush();
   }
 
   /** The connection to a peer is gone: it will ask again. */
