@@ -1,5 +1,5 @@
 /** What `expect` of a statement in a transaction may ask for (rows, changed rows), and its bytes. */
-import type { ByteReader, ByteWriter } from './bytes.ts';
+import { flagged, type Layout, UINT } from './layout.ts';
 
 /** What a statement of a transaction must do, or the transaction rolls back with `EXPECTATION_FAILED`. */
 export interface Expectation {
@@ -13,25 +13,11 @@ export interface Expectation {
   readonly minRowsAffected?: number | undefined;
 }
 
-/** What a statement may be expected to do, in the order of the bytes. */
+/** What a statement may be expected to do. */
 export const EXPECTATIONS = ['rows', 'rowsAffected', 'minRows', 'minRowsAffected'] as const;
 
-/** Appends an expectation. */
-export function writeExpectation(out: ByteWriter, expect: Expectation): void {
-  let present = 0;
-  EXPECTATIONS.forEach((name, bit) => {
-    if (expect[name] !== undefined) present |= 1 << bit;
-  });
-  out.u8(present);
-  for (const name of EXPECTATIONS) if (expect[name] !== undefined) out.uint(expect[name]);
-}
-
-/** The opposite of `writeExpectation`. */
-export function readExpectation(input: ByteReader): Expectation {
-  const present = input.u8();
-  const expect: { -readonly [K in keyof Expectation]: number } = {};
-  EXPECTATIONS.forEach((name, bit) => {
-    if (present & (1 << bit)) expect[name] = input.uint();
-  });
-  return expect;
-}
+/** Its bytes. */
+export const EXPECTATION: Layout<Expectation> = /* @__PURE__ */ flagged<Expectation>(
+  { rows: 1, rowsAffected: 2, minRows: 4, minRowsAffected: 8 },
+  { rows: UINT, rowsAffected: UINT, minRows: UINT, minRowsAffected: UINT },
+);

@@ -1,97 +1,76 @@
 /** Who belongs to the cluster, and changes of that, as bytes of the log and of checkpoints. */
-import { ByteReader, ByteWriter, malformed, readCounted } from './bytes.ts';
+import { ByteReader, ByteWriter } from './bytes.ts';
 import type { ReplicaId } from './entry.ts';
+import { type Layout, list, oneOf, record, TEXT, UINT } from './layout.ts';
 import type { MemberChange, MemberInfo, Membership, MembershipEntry } from './membership.ts';
 
-function writeMember(out: ByteWriter, member: MemberInfo): void {
-  out.uint(member.replica);
-  out.uint(member.node);
-  out.text(member.url);
-}
+const IDS = list(UINT);
+const MEMBER = record<MemberInfo>({ replica: UINT, node: UINT, url: TEXT });
+const MEMBERSHIP = record<Membership>({
+  voters: IDS,
+  outgoing: IDS,
+  learners: IDS,
+  learnersNext: IDS,
+  members: list(MEMBER),
+});
 
-function readMember(input: ByteReader): MemberInfo {
-  return { replica: input.uint(), node: input.uint(), url: input.text() };
-}
-
-function writeIds(out: ByteWriter, ids: readonly ReplicaId[]): void {
-  out.uint(ids.length);
-  for (const id of ids) out.uint(id);
-}
-
-function readList<T>(input: ByteReader, read: (input: ByteReader) => T): T[] {
-  return readCounted(input, () => read(input));
-}
+/** A removal that bars the node has a code of its own. */
+const CODED_CHANGE = oneOf<MemberChange | { readonly type: 'bar'; readonly replica: ReplicaId }>(
+  'member change',
+  {
+    voter: record({ member: MEMBER }),
+    learner: record({ member: MEMBER }),
+    remove: record({ replica: UINT }),
+    bar: record({ replica: UINT }),
+  },
+);
+const CHANGE: Layout<MemberChange> = {
+  write(out, change) {
+    const bars = change.type === 'remove' && change.bars === true;
+    CODED_CHANGE.write(out, bars ? { ...change, type: 'bar' } : change);
+  },
+  read(input) {
+    const change = CODED_CHANGE.read(input);
+    return change.type === 'bar' ? { ...change, type: 'remove', bars: true } : change;
+  },
+};
+const ENTRY = oneOf<MembershipEntry>('membership entry', {
+  found: record({ members: list(MEMBER) }),
+  change: record({ changes: list(CHANGE) }),
+  leave: record({}),
+});
 
 /** Bytes of a whole membership, as checkpoints and snapshots carry it. */
 export function encodeMembership(membership: Membership): Uint8Array {
   const out = new ByteWriter();
-  writeIds(out, membership.voters);
-  writeIds(out, membership.outgoing);
-  writeIds(out, membership.learners);
-  writeIds(out, membership.learnersNext);
-  out.uint(membership.members.length);
-  for (const member of membership.members) writeMember(out, member);
+  MEMBERSHIP.write(out, membership);
   // The first release takes nothing behind the members, and knows of no barred numbers.
-  if (membership.barred !== undefined) writeIds(out, membership.barred);
+  if (membership.barred !== undefined) IDS.write(out, membership.barred);
   return out.take();
 }
 
 /** The opposite of `encodeMembership`. */
 export function decodeMembership(bytes: Uint8Array): Membership {
   const input = new ByteReader(bytes);
-  const id = (from: ByteReader): number => from.uint();
-  const membership: Membership = {
-    voters: readList(input, id),
-    outgoing: readList(input, id),
-    learners: readList(input, id),
-    learnersNext: readList(input, id),
-    members: readList(input, readMember),
-    ...(input.remaining > 0 && { barred: readList(input, id) }),
+  const membership = {
+    ...MEMBERSHIP.read(input),
+    ...(input.remaining > 0 && { barred: IDS.read(input) }),
   };
   input.finish();
   return membership;
 }
 
-const ENTRY_TYPES = ['found', 'change', 'leave'] as const;
-
-const CHANGE_TYPES = ['voter', 'learner', 'remove', 'bar'] as const;
-
 /** Payload of a membership entry. */
 export function encodeMembershipEntry(entry: MembershipEntry): Uint8Array {
   const out = new ByteWriter();
-  out.u8(ENTRY_TYPES.indexOf(entry.type));
-  if (entry.type === 'found') {
-    out.uint(entry.members.length);
-    for (const member of entry.members) writeMember(out, member);
-  } else if (entry.type === 'change') {
-    out.uint(entry.changes.length);
-    for (const change of entry.changes) {
-      const bars = change.type === 'remove' && change.bars === true;
-      out.u8(CHANGE_TYPES.indexOf(bars ? 'bar' : change.type));
-      if (change.type === 'remove') out.uint(change.replica);
-      else writeMember(out, change.member);
-    }
-  }
+  ENTRY.write(out, entry);
   return out.take();
 }
 
 /** The opposite of `encodeMembershipEntry`. */
 export function decodeMembershipEntry(payload: Uint8Array): MembershipEntry {
   const input = new ByteReader(payload);
-  const type = ENTRY_TYPES[input.u8()];
-  let entry: MembershipEntry;
-  if (type === 'found') entry = { type, members: readList(input, readMember) };
-  else if (type === 'change') entry = { type, changes: readList(input, readChange) };
-  else if (type === 'leave') entry = { type };
-  else throw malformed('membership entry');
+  const entry = ENTRY.read(input);
   input.finish();
   return entry;
-}
-
-function readChange(input: ByteReader): MemberChange {
-  const type = CHANGE_TYPES[input.u8()];
-  if (type === 'remove') return { type, replica: input.uint() };
-  if (type === 'bar') return { type: 'remove', replica: input.uint(), bars: true };
-  if (type === 'voter' || type === 'learner') return { type, member: readMember(input) };
-  throw malformed('member change');
 }

@@ -4,8 +4,9 @@
  */
 import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from './bytes.ts';
 import { QuorliteError } from './error.ts';
-import { type Expectation, readExpectation, writeExpectation } from './expectation.ts';
+import { EXPECTATION, type Expectation } from './expectation.ts';
 import { ofStatement } from './input.ts';
+import { flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import {
   type BoundValue,
   type Params,
@@ -114,6 +115,49 @@ export const STATEMENT_EXPECT = 2;
 /** It is an operation of a module. */
 const STATEMENT_CALL = 4;
 
+/** SQL, of which a refusal says whose it is. */
+function sqlText<Whole>(whose: (whole: Whole) => string): Layout<string, Whole> {
+  return {
+    write: (out, sql, whole) => out.text(sql, whose(whole!)),
+    read: (input) => input.text(SQL_TEXT),
+  };
+}
+
+const MIGRATION_TEXT = sqlText<Migration>(({ id }) => `migration ${id}`);
+/** What stands behind the code of a `migrate`. */
+export const MIGRATIONS: Layout<readonly Migration[]> = list(
+  record<Migration>({
+    id: UINT,
+    name: { ...MIGRATION_TEXT, read: TEXT.read },
+    sql: MIGRATION_TEXT,
+  }),
+);
+const GUARD = record<Guard>({ index: UINT, tables: list(TEXT) });
+const MANNER = { slow: FLAG_SLOW, distinct: FLAG_DISTINCT };
+
+type Body<K> = Omit<Extract<Operation, { readonly op: K }>, 'op' | 'statements'>;
+type Described = Exclude<Operation['op'], 'execute' | 'call'>;
+
+/**
+ * What stands behind the code of an operation. Statements with parameters, alone or behind the head of a `txn`, come by the hundred
+ * thousand a second, and have functions of their own.
+ */
+const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
+  txn: flagged<Body<'txn'>>({ ...MANNER, guard: FLAG_GUARD, calls: FLAG_CALLS }, { guard: GUARD }),
+  batch: flagged<Body<'batch'>>(
+    { ...MANNER, atomic: FLAG_ATOMIC },
+    { sql: sqlText(() => SQL_TEXT) },
+  ),
+  migrate: record({ migrations: MIGRATIONS }),
+  openSession: record({ session: UINT }),
+  closeSession: record({ session: UINT }),
+  tick: record({}),
+  settings: record({ patch: NAMED_NUMBERS }),
+};
+const NAMES = new Map(
+  Object.entries(Op).map(([name, code]) => [code as number, name as keyof typeof Op]),
+);
+
 /** Hot path of `writeOperation` for a single statement. */
 export function writeExecute(
   out: ByteWriter,
@@ -151,52 +195,19 @@ export function writeOperation(out: ByteWriter, operation: Operation): void {
     case 'txn':
       writeTransaction(out, operation);
       return;
-    case 'batch':
-      out.u8(Op.batch);
-      out.u8(commonFlags(operation) | (operation.atomic ? FLAG_ATOMIC : 0));
-      out.text(operation.sql, SQL_TEXT);
-      return;
-    case 'migrate':
-      out.u8(Op.migrate);
-      out.uint(operation.migrations.length);
-      for (const { id, name, sql } of operation.migrations) {
-        out.uint(id);
-        out.text(name, `migration ${id}`);
-        out.text(sql, `migration ${id}`);
-      }
-      return;
-    case 'openSession':
-    case 'closeSession':
-      out.u8(operation.op === 'openSession' ? Op.openSession : Op.closeSession);
-      out.uint(operation.session);
-      return;
-    case 'tick':
-      out.u8(Op.tick);
-      return;
-    case 'settings':
-      out.u8(Op.settings);
-      out.uint(Object.keys(operation.patch).length);
-      for (const [name, value] of Object.entries(operation.patch)) {
-        out.text(name);
-        out.f64(value);
-      }
-      return;
     case 'call':
       out.u8(operation.code);
       writeParams(out, operation.params);
       return;
     default:
-      operation satisfies never;
+      out.u8(Op[operation.op]);
+      LAYOUTS[operation.op].write(out, operation as never);
   }
 }
 
 /** Whether a statement of a transaction is an operation of a module. */
 export function isCall(statement: Statement): statement is CallStatement {
   return 'call' in statement;
-}
-
-function commonFlags({ slow, distinct }: Operation & { op: 'txn' | 'batch' }): number {
-  return (slow ? FLAG_SLOW : 0) | (distinct ? FLAG_DISTINCT : 0);
 }
 
 function writeTransaction(out: ByteWriter, operation: Operation & { op: 'txn' }): void {
@@ -207,27 +218,22 @@ function writeTransaction(out: ByteWriter, operation: Operation & { op: 'txn' })
 
 /** Appends what stands before the statements of a transaction. */
 export function beginTransaction(out: ByteWriter, operation: Operation & { op: 'txn' }): void {
-  const { statements, guard, calls = statements.some(isCall) } = operation;
+  const { statements, slow, distinct, guard, calls = statements.some(isCall) } = operation;
   out.u8(Op.txn);
-  out.u8(commonFlags(operation) | (guard ? FLAG_GUARD : 0) | (calls ? FLAG_CALLS : 0));
-  if (guard) {
-    out.uint(guard.index);
-    out.uint(guard.tables.length);
-    for (const table of guard.tables) out.text(table);
-  }
+  LAYOUTS.txn.write(out, { slow, distinct, guard, calls });
   out.uint(statements.length);
 }
 
 /** Appends a statement; what is refused is told with its position. */
 function writeStatement(out: ByteWriter, statement: Statement, position: number): void {
-  let list: number | undefined;
+  let run: number | undefined;
   try {
     const { many, params } = statement;
     beginStatement(out, statement);
-    if (many) for (list = 0; list < many.length; list++) writeParams(out, many[list]);
+    if (many) for (run = 0; run < many.length; run++) writeParams(out, many[run]);
     else writeParams(out, params);
   } catch (error) {
-    throw ofStatement(error, position, list);
+    throw ofStatement(error, position, run);
   }
 }
 
@@ -240,7 +246,7 @@ export function beginStatement(out: ByteWriter, statement: Statement): void {
   out.text(sql, SQL_TEXT);
   const call = isCall(statement) ? STATEMENT_CALL : 0;
   out.u8((many ? STATEMENT_MANY : 0) | (expect ? STATEMENT_EXPECT : 0) | call);
-  if (expect) writeExpectation(out, expect);
+  if (expect) EXPECTATION.write(out, expect);
   if (many) out.uint(many.length);
 }
 
@@ -287,68 +293,44 @@ export function readOperation(
 
 function readBody(input: ByteReader, code: number, textAbove: string | null): DecodedOperation {
   if (code >= FIRST_MODULE_CODE) return { op: 'call', code, params: readParams(input) };
-  const op = code as Op;
+  const op = NAMES.get(code);
   switch (op) {
-    case Op.execute: {
+    case undefined:
+      throw malformed(`operation ${code}`);
+    case 'execute': {
       const flags = input.u8();
       const sql = flags & FLAG_TEXT_ABOVE ? textAbove : input.text(SQL_TEXT);
       // On its own it has no text above it, and nobody may point at the text of somebody else.
       if (sql === null) throw malformed('a text that stands elsewhere');
       return { op: 'execute', slow: (flags & FLAG_SLOW) !== 0, sql, params: readParams(input) };
     }
-    case Op.txn:
+    case 'txn':
       return readTransaction(input);
-    case Op.batch: {
-      const flags = input.u8();
-      const atomic = (flags & FLAG_ATOMIC) !== 0;
-      return { op: 'batch', slow: (flags & FLAG_SLOW) !== 0, atomic, sql: input.text(SQL_TEXT) };
+    case 'batch': {
+      const { sql, slow = false, atomic = false } = LAYOUTS.batch.read(input);
+      return { op, slow, atomic, sql };
     }
-    case Op.migrate:
-      return { op: 'migrate', migrations: readMigrations(input) };
-    case Op.openSession:
-      return { op: 'openSession', session: input.uint() };
-    case Op.closeSession:
-      return { op: 'closeSession', session: input.uint() };
-    case Op.tick:
-      return { op: 'tick' };
-    case Op.settings:
-      return {
-        op: 'settings',
-        patch: Object.fromEntries(readCounted(input, () => [input.text(), input.f64()] as const)),
-      };
     default:
-      op satisfies never;
-      throw malformed(`operation ${code}`);
+      return { op, ...LAYOUTS[op].read(input) } as DecodedOperation;
   }
 }
 
-/** Reads the migrations of a `migrate` behind its code. */
-export function readMigrations(input: ByteReader): Migration[] {
-  return readCounted(input, () => ({
-    id: input.uint(),
-    name: input.text(),
-    sql: input.text(SQL_TEXT),
-  }));
-}
-
 function readTransaction(input: ByteReader): DecodedOperation {
-  const flags = input.u8();
-  const guard = readGuard(input, flags);
+  const { slow = false, guard } = LAYOUTS.txn.read(input);
   const statements = readCounted(input, () => {
     const sql = input.text(SQL_TEXT);
     const shape = input.u8();
-    const expect = shape & STATEMENT_EXPECT ? readExpectation(input) : undefined;
+    const expect = shape & STATEMENT_EXPECT ? EXPECTATION.read(input) : undefined;
     const many = shape & STATEMENT_MANY ? readCounted(input, () => readParams(input)) : undefined;
     const call = shape & STATEMENT_CALL ? (true as const) : undefined;
     return { sql, expect, many, params: many ? undefined : readParams(input), call };
   });
-  return { op: 'txn', slow: (flags & FLAG_SLOW) !== 0, guard, statements };
+  return { op: 'txn', slow, guard, statements };
 }
 
 /** Reads the guard of a transaction behind its flags. */
 export function readGuard(input: ByteReader, flags: number): Guard | undefined {
-  if ((flags & FLAG_GUARD) === 0) return undefined;
-  return { index: input.uint(), tables: readCounted(input, () => input.text()) };
+  return flags & FLAG_GUARD ? GUARD.read(input) : undefined;
 }
 
 /** Whether the operation encoded at `at` is one of a module, or a transaction with some. */

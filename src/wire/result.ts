@@ -1,6 +1,7 @@
 /** What the result of a write or a read consists of, and its bytes. */
 import { ByteReader, ByteWriter, malformed, readCounted, repeated } from './bytes.ts';
 import { ERROR_CODES, type ErrorCode, type Outcome, QuorliteError } from './error.ts';
+import { list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { readValue, type SqlValue, writeValue } from './value.ts';
 
 /** A column of a result. */
@@ -182,6 +183,11 @@ function isSame(bytes: Uint8Array, start: number, end: number, at: number): bool
   return true;
 }
 
+const MIGRATED = /* @__PURE__ */ record({
+  current: UINT,
+  applied: /* @__PURE__ */ list(/* @__PURE__ */ record({ id: UINT, name: TEXT })),
+});
+
 /** Kinds of results by their codes. */
 const RESULT_TYPES = ['statement', 'statements', 'migrated', 'settings', 'done'] as const;
 
@@ -238,19 +244,10 @@ export function writeOutcome(
       parts(out, result.results);
       return;
     case 'migrated':
-      out.uint(result.current);
-      out.uint(result.applied.length);
-      for (const { id, name } of result.applied) {
-        out.uint(id);
-        out.text(name);
-      }
+      MIGRATED.write(out, result);
       return;
     case 'settings':
-      out.uint(Object.keys(result.settings).length);
-      for (const [name, value] of Object.entries(result.settings)) {
-        out.text(name);
-        out.f64(value);
-      }
+      NAMED_NUMBERS.write(out, result.settings);
   }
 }
 
@@ -278,18 +275,10 @@ function readResult(
       return { type, result: readStatement(input, known, rows) };
     case 'statements':
       return { type, results: parts(input, known) };
-    case 'migrated': {
-      const current = input.uint();
-      const applied = readCounted(input, () => ({ id: input.uint(), name: input.text() }));
-      return { type, current, applied };
-    }
+    case 'migrated':
+      return { type, ...MIGRATED.read(input) };
     case 'settings':
-      return {
-        type,
-        settings: Object.fromEntries(
-          readCounted(input, () => [input.text(), input.f64()] as const),
-        ),
-      };
+      return { type, settings: NAMED_NUMBERS.read(input) };
     case 'done':
       return { type };
     default:

@@ -5,7 +5,7 @@
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
-import { type Migration, readMigrations } from '../../wire/operation.ts';
+import { MIGRATIONS, type Migration } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import type { Sliced } from '../pace.ts';
 import { foreignKeysPragma } from '../sql-text.ts';
@@ -49,7 +49,7 @@ export function* runMigrate(context: CommandContext): Sliced<OperationResult> {
 }
 
 function migrationsOf(context: CommandContext): Migration[] {
-  const migrations = readMigrations(context.input);
+  const migrations = [...MIGRATIONS.read(context.input)];
   context.finish();
   migrations.sort((a, b) => a.id - b.id);
   for (let i = 1; i < migrations.length; i++) {

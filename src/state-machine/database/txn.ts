@@ -6,7 +6,7 @@ import { SqlError } from '../../../wasm/engine.ts';
 import { assert } from '../../wire/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { type Expectation, readExpectation } from '../../wire/expectation.ts';
+import { EXPECTATION, type Expectation } from '../../wire/expectation.ts';
 import { type Guard, readGuard, STATEMENT_EXPECT, STATEMENT_MANY } from '../../wire/operation.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
@@ -118,7 +118,7 @@ function* runStatement(
     readParams(input);
     return answered;
   }
-  const expect = shape & STATEMENT_EXPECT ? readExpectation(input) : undefined;
+  const expect = shape & STATEMENT_EXPECT ? EXPECTATION.read(input) : undefined;
   const many = (shape & STATEMENT_MANY) !== 0;
   let result: StatementResult;
   if (text.maintenance !== null) {
