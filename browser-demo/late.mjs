@@ -92,6 +92,7 @@ const LATE = [
   'wasm/page-store/scratch.ts',
   // What operators ask for, and damaged disks.
   'src/node/admin.ts',
+  'src/node/reads/listener-turns.ts',
   'src/node/reads/module-reads.ts',
   'src/node/observers/feed.ts',
   'src/node/reports/log-page.ts',

@@ -29,6 +29,8 @@ export interface DriverQuery extends Freshness {
   readonly params: Params | undefined;
   /** Asks for the tables that the statement reads. */
   readonly tables: boolean;
+  /** See `ModuleOperation`. */
+  readonly listens?: true | undefined;
 }
 
 /** Rows as the driver has them. */

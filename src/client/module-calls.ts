@@ -60,8 +60,8 @@ export function createModuleCalls(
       new Promise((resolve, reject) => {
         const { consistency, minIndex } = freshness(options);
         const { operation, params } = call;
-        const sql = operation.name;
-        const query = { sql, call: true, params, consistency, minIndex, tables: false };
+        const { name: sql, listens } = operation;
+        const query = { sql, call: true, listens, params, consistency, minIndex, tables: false };
         driver.query(query, callLimits(options), (error, result) => {
           if (result === null) reject(told(error!, call));
           else resolve(toArrays(result.columns, result.rows, options?.integers ?? integers));

@@ -16,6 +16,8 @@ export interface ModuleOperation {
   /** Feature level that it needs. */
   readonly since: number;
   readonly role: Role;
+  /** A read that waits for news, as thousands may: it gives way to other work, and any node serves it as well as the leader. */
+  readonly listens?: true;
 }
 
 /** Which names or keys are listed. They come in the order of their UTF-16 units. */

@@ -60,7 +60,6 @@ export const MESSAGE_EXTRA_BYTES: number = 512 * KIB;
 
 /** What no operator sets. */
 const FIXED = {
-  unauthenticatedConnections: 256,
   handshakeMs: 5_000,
   handshakeBytes: 4 * KIB,
   streamCreditBytes: 4 * MIB,
@@ -84,6 +83,8 @@ export function streamLimits(
   return {
     ...FIXED,
     connections: node.maxConnections,
+    // The clients of a node that died come all at once; strangers still leave room for those who have a token.
+    unauthenticatedConnections: Math.max(256, node.maxConnections >> 1),
     messageBytes: Math.min(node.maxBodyBytes, longest - MESSAGE_EXTRA_BYTES),
     requests: node.maxClientRequests,
     requestBytes: 2 * node.maxBodyBytes,

@@ -52,6 +52,8 @@ export abstract class Call {
   lastError: QuorliteError | null = null;
   attempts = 0;
   settled = false;
+  /** It waits for news: silence is no bad sign, and the leader is no better than another node. */
+  listens = false;
   /** Stops listening to the caller's signal. */
   stopListening: (() => void) | null = null;
 
@@ -71,7 +73,7 @@ export abstract class Call {
   /** Tells the caller that the call failed. */
   abstract fail(error: QuorliteError): void;
 
-  /** Whether `NOT_READY` is worth waiting for; a read that asks for little lag wants to know at once. */
+  /** Whether `NOT_READY` is worth waiting for; a read that asks for little lag wants to know at once, unless it listens. */
   get patient(): boolean {
     return true;
   }
@@ -184,7 +186,7 @@ export class ReadCall extends Call {
   }
 
   override get patient(): boolean {
-    return typeof this.#body.query.consistency === 'string';
+    return this.listens || typeof this.#body.query.consistency === 'string';
   }
 
   send(frames: FrameWriter, context: SendContext): void {

@@ -1,5 +1,4 @@
 /** One connection of a remote client: gives up a node that is silent (`limits.ts` says when) or no Quorlite at all. */
-import type { TimerHandle } from '../../platform/contract.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { readError } from '../../wire/result.ts';
@@ -21,6 +20,7 @@ import type { Call } from './calls.ts';
 import type { Credentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';
 import type { RemoteLimits } from './limits.ts';
+import { afterPatience } from './patience.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
 
 /** Before dialling. */
@@ -69,9 +69,10 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   readonly #handshake: ClientHandshake;
   #link: ClientLink = NO_LINK;
   #state: 'connecting' | 'open' | 'closed' = 'connecting';
-  #watch: TimerHandle = 0;
+  #unwatch = (): void => {};
   #heardAt: number;
-  #askedAt = -1;
+  /** Milliseconds since a ping, without those in which this process was busy; -1 when none is unanswered. */
+  #askedMs = -1;
   #flushing = false;
 
   constructor(url: string, options: ConnectionOptions) {
@@ -84,7 +85,7 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   /** Dials; the events may come before this returns. */
   start(): void {
     const { runtime, limits } = this.#options;
-    this.#watch = runtime.timers.after(limits.connectMs, () => {
+    this.#unwatch = afterPatience(runtime.timers, limits.connectMs, () => {
       this.#fail(unreachable(this.url, `no answer within ${limits.connectMs} ms`));
     });
     const link = runtime.dial(streamUrl(this.url), this);
@@ -118,7 +119,7 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   message(bytes: Uint8Array): void {
     if (this.#state === 'closed') return;
     this.#heardAt = this.#options.runtime.monotonicMs();
-    this.#askedAt = -1;
+    this.#askedMs = -1;
     try {
       readFrames(bytes, this);
     } catch (thrown) {
@@ -186,7 +187,7 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
 
   #welcome(welcome: StreamWelcome): void {
     if (this.#state !== 'connecting') return;
-    this.#options.runtime.timers.cancel(this.#watch);
+    this.#unwatch();
     this.#state = 'open';
     this.maxRequests = welcome.maxRequests;
     this.maxCallBytes = welcome.maxMessageBytes;
@@ -198,19 +199,24 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   #watchSilence(): void {
     const { runtime, limits } = this.#options;
     const period = Math.min(limits.silenceMs, limits.pongMs) / 2;
-    this.#watch = runtime.timers.after(period, () => {
-      const now = runtime.monotonicMs();
-      const patience = this.calls.size > 0 ? limits.silenceMs : limits.idleMs;
-      if (this.#askedAt >= 0 && now - this.#askedAt >= limits.pongMs) {
-        this.#fail(unreachable(this.url, 'the node fell silent'));
-        return;
-      }
-      if (this.#askedAt < 0 && now - this.#heardAt >= patience) {
-        this.#askedAt = now;
+    const timer = runtime.timers.after(period, () => {
+      const isUrgent = this.#isUrgent();
+      const calmMs = this.calls.size > 0 ? limits.listenMs : limits.idleMs;
+      if (this.#askedMs >= 0) this.#askedMs += period;
+      else if (runtime.monotonicMs() - this.#heardAt >= (isUrgent ? limits.silenceMs : calmMs)) {
+        this.#askedMs = 0;
         this.sendEmpty(StreamFrame.ping, 0);
       }
-      this.#watchSilence();
+      if (this.#askedMs < limits.pongMs) this.#watchSilence();
+      else this.#fail(unreachable(this.url, 'the node fell silent'));
     });
+    this.#unwatch = () => runtime.timers.cancel(timer);
+  }
+
+  /** Whether a call waits whose answer should come at once. */
+  #isUrgent(): boolean {
+    for (const { listens } of this.calls) if (!listens) return true;
+    return false;
   }
 
   /** Sends a frame without body. */
@@ -253,7 +259,7 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
     if (this.#state === 'closed') return;
     this.#flush();
     this.#state = 'closed';
-    this.#options.runtime.timers.cancel(this.#watch);
+    this.#unwatch();
     this.#link.close(reason);
   }
 
@@ -266,7 +272,7 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   #end(error: QuorliteError): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    this.#options.runtime.timers.cancel(this.#watch);
+    this.#unwatch();
     this.#options.events.closed(this, error);
   }
 }

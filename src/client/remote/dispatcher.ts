@@ -103,6 +103,7 @@ export class Dispatcher implements Dispatching {
     this.#bytes += call.bytes;
     this.#deadlines.watch(call.deadline);
     this.#wait(call);
+    this.#router.expect(call.listens);
     this.#pump();
   }
 

@@ -78,7 +78,9 @@ export function createRemoteDriver(
       dispatcher.submit(new WriteCall(body, true, done), limits);
     },
     query(query, limits, done) {
-      dispatcher.submit(new ReadCall(readBody(query, false), done), limits);
+      const call = new ReadCall(readBody(query, false), done);
+      call.listens = query.listens === true;
+      dispatcher.submit(call, limits);
     },
     async stream(query, limits) {
       const call = new RowsCall(readBody(query, true), streamCreditBytes);

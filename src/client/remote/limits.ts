@@ -29,6 +29,8 @@ export interface RemoteLimits {
   readonly avoidMs: number;
   /** Milliseconds without a byte, while calls wait, after which the node is asked for a sign of life. */
   readonly silenceMs: number;
+  /** The same while all of those calls listen; also the `avoidMs` of a client that only listens. */
+  readonly listenMs: number;
   /** Milliseconds without a byte on an idle connection, after which the node is asked. */
   readonly idleMs: number;
   /** Milliseconds that the sign of life may take. */
@@ -55,6 +57,7 @@ export const DEFAULT_REMOTE_LIMITS: RemoteLimits = {
   hedgeMs: 300,
   avoidMs: 250,
   silenceMs: 500,
+  listenMs: 3_000,
   idleMs: 30_000,
   pongMs: 700,
   redialMs: [50, 2_000],

@@ -1,9 +1,9 @@
 /** Which node the client talks to: dialling, failing over, following the leader; `limits.ts` says how soon. */
-import type { TimerHandle } from '../../platform/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { LeaderHint, StreamWelcome } from '../../wire/stream-handshake.ts';
 import { ClientConnection, type ConnectionEvents, type ConnectionOptions } from './connection.ts';
 import { backoff } from './limits.ts';
+import { afterPatience } from './patience.ts';
 import { randomFraction } from './runtime.ts';
 
 /** What the dispatcher is told. */
@@ -58,8 +58,10 @@ export class Router implements ConnectionEvents {
   readonly #met: Map<number, string> = new Map();
   readonly #open: Set<ClientConnection> = new Set();
   readonly #dialling: Set<ClientConnection> = new Set();
-  /** When to look for a node again. */
-  #redial: TimerHandle | null = null;
+  /** Cancels the next look for a node. */
+  #redial: (() => void) | null = null;
+  /** Whether all calls so far listened; undefined before the first. */
+  #onlyListens: boolean | undefined;
   #hint: LeaderHint | null = null;
   #followFailures = 0;
   #followBlockedUntil = 0;
@@ -118,7 +120,7 @@ export class Router implements ConnectionEvents {
   }
 
   #connectAfter(ms: number): void {
-    this.#redial = this.#options.runtime.timers.after(ms, () => {
+    this.#redial = afterPatience(this.#options.runtime.timers, ms, () => {
       this.#redial = null;
       if (this.#options.events.isWanted()) this.connect();
     });
@@ -126,7 +128,7 @@ export class Router implements ConnectionEvents {
 
   /** A failure is known: there is nothing to wait for before the next node is tried. */
   #connectNow(): void {
-    if (this.#redial !== null) this.#options.runtime.timers.cancel(this.#redial);
+    this.#redial?.();
     this.#redial = null;
     this.connect();
   }
@@ -182,11 +184,18 @@ export class Router implements ConnectionEvents {
     this.#follow();
   }
 
+  /** A call is made. Clients that only listen stay where they are: a new leader has enough to do without all of them. */
+  expect(listens: boolean): void {
+    if (this.#onlyListens === false) return;
+    this.#onlyListens = listens;
+    if (!listens) this.#follow();
+  }
+
   /** Writes save a hop at the leader; while it cannot be reached, any other node serves. */
   #follow(): void {
     const { follow, runtime } = this.#options;
     const url = this.#leaderUrl();
-    if (!follow || this.#closed || !this.active || url === null) return;
+    if (!follow || this.#onlyListens || this.#closed || !this.active || url === null) return;
     if (this.#dialling.size > 0 || this.#followPending || url === this.active.url) return;
     const wait = this.#followBlockedUntil - this.#now;
     if (wait <= 0) {
@@ -218,9 +227,9 @@ export class Router implements ConnectionEvents {
 
   /** A node that cannot serve now: new calls go elsewhere, if there is an elsewhere. */
   avoid(connection: ClientConnection): void {
-    const { avoidMs } = this.#options.limits;
+    const { avoidMs, listenMs } = this.#options.limits;
     if (connection !== this.active || this.#nodes.size < 2) return;
-    if (this.#now - this.#avoidedAt < avoidMs) return;
+    if (this.#now - this.#avoidedAt < (this.#onlyListens ? listenMs : avoidMs)) return;
     this.#avoidedAt = this.#now;
     this.#block(connection.url);
     this.active = null;
@@ -283,7 +292,7 @@ export class Router implements ConnectionEvents {
   /** Closes every connection, without events. */
   close(): void {
     this.#closed = true;
-    if (this.#redial !== null) this.#options.runtime.timers.cancel(this.#redial);
+    this.#redial?.();
     for (const connection of this.#dialling) connection.close('closed');
     for (const connection of this.#open) connection.close('closed');
     this.#open.clear();

@@ -1,8 +1,10 @@
 /**
  * When a remote client gives up WebSockets and makes plain requests instead, and for how long. Proxies that know
- * nothing of WebSockets refuse the upgrade, or leave it without an answer.
+ * nothing of WebSockets refuse the upgrade, or leave it without an answer. So does a node that is merely busy, which
+ * requests would make busier: an upgrade stays in the race until a request has been answered.
  */
 import type { HttpLinkOptions } from './http-link.ts';
+import { afterPatience } from './patience.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
 import { dialWebSocket, type WebSocketConstructor } from './websocket.ts';
 
@@ -13,7 +15,7 @@ export interface WebDialerOptions extends HttpLinkOptions {
   monotonicMs(): number;
 }
 
-/** Milliseconds until an upgrade without an answer counts as refused. */
+/** Milliseconds until a request is tried beside an upgrade without an answer. */
 const PATIENCE_MS = 1_500;
 /** Milliseconds for which an address that refused an upgrade, and answered a request, is not asked for another one. */
 const REFUSED_MS = 60_000;
@@ -55,8 +57,15 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
     let link: ClientLink;
     let isOpen = false;
     let isOver = false;
+    let isRacing = false;
+
+    function fail(reason: string): void {
+      socket.close();
+      events.closed(reason);
+    }
 
     function refuse(problem: NodeProblem): void {
+      socket.close();
       if (events.refused) events.refused(problem);
       else events.closed(problem.detail);
     }
@@ -65,37 +74,43 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
     async function withoutHttp(reason: string): Promise<void> {
       const { whoAnswers } = await import('./who-answers.ts');
       const problem = await whoAnswers(url, fetch);
-      if (isOver) return;
+      if (isOver || isOpen) return;
       if (problem !== null) refuse(problem);
-      else events.closed(`${reason} (without a WebSocket, a token needs https)`);
+      else fail(`${reason} (without a WebSocket, a token needs https)`);
     }
 
     function overHttp(reason: string): void {
-      timers.cancel(patience);
+      if (isRacing) return;
+      isRacing = true;
+      stopWaiting();
       if (!mayCarry(token, url)) {
-        withoutHttp(reason).catch((error) => events.closed(String(error)));
+        withoutHttp(reason).catch((error) => fail(String(error)));
         return;
       }
       let heard = false;
       link = dialHttp(url, options, {
         opened: () => events.opened(),
         message(bytes) {
-          if (!heard) refused.set(url, monotonicMs() + REFUSED_MS);
+          if (!heard) {
+            socket.close();
+            refused.set(url, monotonicMs() + REFUSED_MS);
+          }
           heard = true;
           events.message(bytes);
         },
         refused: refuse,
-        closed: (problem) => events.closed(heard ? problem : reason),
+        closed: (problem) => fail(heard ? problem : reason),
       });
     }
 
-    const patience = timers.after(PATIENCE_MS, () => {
-      link.close();
-      overHttp('no answer to the upgrade');
-    });
-    link = dialWebSocket(webSocket, url, {
+    const stopWaiting = afterPatience(timers, PATIENCE_MS, () =>
+      overHttp('no answer to the upgrade'),
+    );
+    const socket: ClientLink = dialWebSocket(webSocket, url, {
       opened() {
-        timers.cancel(patience);
+        stopWaiting();
+        if (link !== socket) link.close();
+        link = socket;
         isOpen = true;
         events.opened();
       },
@@ -105,6 +120,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       },
       closed: (reason) => (isOpen ? events.closed(reason) : overHttp(reason)),
     });
+    link = socket;
     return {
       send: (bytes) => link.send(bytes),
       get bufferedBytes() {
@@ -115,8 +131,9 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       },
       close(reason) {
         isOver = true;
-        timers.cancel(patience);
-        link.close(reason);
+        stopWaiting();
+        socket.close(reason);
+        if (link !== socket) link.close(reason);
       },
     };
   };

@@ -63,6 +63,7 @@ export function dialWebSocket(
   }
 
   function close(reason: string = ''): void {
+    if (over) return;
     over = true;
     socket.close(NORMAL, reason.slice(0, 120));
   }

@@ -17,7 +17,13 @@ export const PUBLISH: ModuleOperation = {
  * Topic, after (a position; null: the end of the log), waitMs: a row of position and event for each that stands behind it. When there is none
  * within `waitMs`, one row has the position that was reached, and null.
  */
-export const EVENTS: ModuleOperation = { code: 57, name: 'topics.events', since: 2, role: 'read' };
+export const EVENTS: ModuleOperation = {
+  code: 57,
+  name: 'topics.events',
+  since: 2,
+  role: 'read',
+  listens: true,
+};
 /** Prefix, after, limit: a row of topic, events, oldest and newest (indexes) for each. */
 export const LIST: ModuleOperation = { code: 58, name: 'topics.list', since: 2, role: 'read' };
 

@@ -2,12 +2,15 @@
  * When reads of modules are answered: at once, or, where there is nothing to tell yet, after a change or a wait. Whether a lock is free
  * is such a read: its operation says how long it may wait.
  */
+
+import { moduleOperation } from '../../modules/operations.ts';
 import type { TimerHandle, Timers } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { PendingRead } from '../../state-machine/pending-read.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import type { Watchers } from '../watchers.ts';
+import { ListenerTurns } from './listener-turns.ts';
 import type { ReadGate } from './read-gate.ts';
 
 /** What such reads need of the node around them. */
@@ -33,6 +36,8 @@ interface Waiting {
   last: Look & { readonly pending: PendingRead };
   /** It was answered or given up. */
   isOver: boolean;
+  /** It is in line for another look. */
+  isDue: boolean;
 }
 
 /** Reads with one subject: however many wait, an entry that leaves it as it was costs one look. */
@@ -44,6 +49,7 @@ interface Group {
 /** See the file's comment. */
 export class ModuleReads {
   readonly #host: ModuleReadHost;
+  readonly #turns: ListenerTurns;
   /** By their subjects. */
   readonly #groups = new Map<string, Group>();
   /** The state that they belong to. */
@@ -53,23 +59,27 @@ export class ModuleReads {
 
   constructor(host: ModuleReadHost) {
     this.#host = host;
+    this.#turns = new ListenerTurns(host.timers);
   }
 
   /** Runs the operation that `request` names, once the gate lets it pass. Returns how to give up. */
   run(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let stop = (): void => {};
+    let leaveLine: (() => void) | undefined;
     const leave = this.#host.gate.whenFresh(request, (refused) => {
       if (refused) {
         done(refused, null);
         return;
       }
-      const look = this.#look(request);
-      if (!isPending(look)) done(look.error, look.result);
-      else if (this.#closed !== null) done(this.#closed, null);
-      else stop = this.#wait(request, look, done);
+      leaveLine = this.#inTurn(request, () => {
+        const look = this.#look(request);
+        if (isPending(look)) stop = this.#wait(request, look, done);
+        else done(look.error, look.result);
+      });
     });
     return () => {
       leave();
+      leaveLine?.();
       stop();
     };
   }
@@ -81,10 +91,18 @@ export class ModuleReads {
     for (const waiting of this.#all()) this.#settle(waiting, { error, result: null });
   }
 
+  /** Listeners wait for their turn; other reads never do. */
+  #inTurn({ sql }: QueryRequest, serve: () => void): (() => void) | undefined {
+    if (moduleOperation(sql)?.listens) return this.#turns.take(serve);
+    serve();
+    return undefined;
+  }
+
   #look({ sql, params }: QueryRequest): Look {
     const { gate, stateMachine } = this.#host;
     try {
       const { columns, rows, index, pending } = stateMachine().readModule(sql, params);
+      if (pending && this.#closed) throw this.#closed;
       return { error: null, result: { columns, rows, index, lagMs: gate.lagNow() }, pending };
     } catch (error) {
       return { error: asQuorliteError(error, 'not-applied'), result: null };
@@ -96,7 +114,7 @@ export class ModuleReads {
     const late = (): void => this.#settle(waiting, waiting.last);
     const ms = Math.min(last.pending.waitMs, request.timeoutMs);
     const timer = this.#host.timers.after(ms, late);
-    const waiting: Waiting = { request, done, last, timer, isOver: false };
+    const waiting: Waiting = { request, done, last, timer, isOver: false, isDue: false };
     this.#join(waiting);
     return () => this.#end(waiting);
   }
@@ -143,7 +161,9 @@ export class ModuleReads {
     for (const { reads, subjectChanged } of [...this.#groups.values()]) {
       if (!subjectChanged()) continue;
       for (const waiting of [...reads]) {
-        if (waiting.last.pending.hasChanged()) this.#again(waiting);
+        if (waiting.isDue || !waiting.last.pending.hasChanged()) continue;
+        waiting.isDue = true;
+        this.#inTurn(waiting.request, () => this.#again(waiting));
       }
     }
   }
@@ -151,6 +171,7 @@ export class ModuleReads {
   #again(waiting: Waiting): void {
     // Whoever was answered before may have ended it.
     if (waiting.isOver) return;
+    waiting.isDue = false;
     const look = this.#look(waiting.request);
     if (isPending(look)) {
       waiting.last = look;

@@ -114,7 +114,8 @@ function bind(server: Server, host: string, port: number): Promise<void> {
       reject(explainBind(error, formatHostPort({ host, port })));
     }
     server.once('error', failed);
-    server.listen({ host, port }, () => {
+    // The clients of a node that died come all at once; whom the system drops tries again only after seconds.
+    server.listen({ host, port, backlog: server.maxConnections }, () => {
       server.off('error', failed);
       resolve();
     });
