@@ -1,16 +1,22 @@
 /**
  * Quorlite beside the floor (`floor/floor.mjs`), in alternating rounds of whole processes: medians and their ratio.
  *
- *     npm run build && node bench/compare.mjs [rounds]
+ *     npm run build && node bench/compare.mjs [rounds] [--against OTHER]
+ *
+ * With `--against` another checkout, built, takes the place of the floor.
  */
 import { execFileSync } from 'node:child_process';
-import { join } from 'node:path';
+import { resolve } from 'node:path';
+import { parseArgs } from 'node:util';
 
-const rounds = Number(process.argv[2] ?? 5);
-const runs = { floor: new Map(), quorlite: new Map() };
+const flags = parseArgs({ options: { against: { type: 'string' } }, allowPositionals: true });
+const rounds = Number(flags.positionals[0] ?? 5);
+const { against } = flags.values;
+const runs = { other: new Map(), quorlite: new Map() };
 
-function run(name, script) {
-  const output = execFileSync(process.execPath, [join(import.meta.dirname, script), '--json'], {
+function run(name, script, cwd = resolve(import.meta.dirname, '..')) {
+  const output = execFileSync(process.execPath, [resolve(cwd, 'bench', script), '--json'], {
+    cwd,
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -25,12 +31,17 @@ function median(values) {
 }
 
 for (let round = 0; round < rounds; round++) {
-  run('floor', 'floor/floor.mjs');
+  run('other', against ? 'embedded.mjs' : 'floor/floor.mjs', against);
   run('quorlite', 'embedded.mjs');
 }
 const table = [...runs.quorlite].map(([what, values]) => {
-  const floor = median(runs.floor.get(what));
+  const other = median(runs.other.get(what));
   const quorlite = median(values);
-  return { what, floor, quorlite, ratio: floor && Math.round((quorlite / floor) * 100) / 100 };
+  return {
+    what,
+    [against ? 'other' : 'floor']: other,
+    quorlite,
+    ratio: other && Math.round((quorlite / other) * 100) / 100,
+  };
 });
 console.table(table);

@@ -158,7 +158,7 @@ try {
       const runs = [];
       for (let round = 0; round < rounds; round++)
         runs.push(await measure(cluster, id, path, body));
-      result.status = status;
+      result.status = [...new Set([status, ...runs.map((run) => run.status)])].join();
       result[`${role}: ms`] = median(runs, 'ms');
       result[`${role}: loop`] = median(runs, 'loop');
       result[`${role}: /livez`] = median(runs, 'livez');

@@ -1,13 +1,25 @@
 /**
  * Preloaded into a process that was started with an IPC channel (`--import`): answers each message with the longest time between
- * two turns of its loop since the last one, milliseconds. What other processes took meanwhile does not count, nor what
- * other threads of this one did.
+ * two turns of its loop since the last one, milliseconds. That is no more than the processor time of the process, and on Linux
+ * without the time in which the loop could have run but other threads had all cores.
  */
+import { existsSync, openSync, readSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
 
-let clock = performance.now();
+const SCHEDULER = '/proc/thread-self/schedstat';
+const scheduler = isMainThread && existsSync(SCHEDULER) ? openSync(SCHEDULER, 'r') : null;
+const line = Buffer.alloc(128);
+
+let clock = clockMs();
 let processor = processorMs();
 let pause = 0;
+
+/** A clock that stands still while this thread waits for a core, milliseconds. */
+function clockMs() {
+  if (scheduler === null) return performance.now();
+  const length = readSync(scheduler, line, 0, line.length, 0);
+  return performance.now() - line.toString('latin1', 0, length).split(' ')[1] / 1e6;
+}
 
 /** Processor time of this process, milliseconds. */
 function processorMs() {
@@ -16,7 +28,7 @@ function processorMs() {
 }
 
 function look() {
-  const [now, used] = [performance.now(), processorMs()];
+  const [now, used] = [clockMs(), processorMs()];
   pause = Math.max(pause, Math.min(now - clock, used - processor));
   clock = now;
   processor = used;

@@ -165,6 +165,7 @@ const results = runs.map(({ kind, cpu, later, wall }) => ({
   name: kind.name,
   cpuMs: median(cpu),
   overEmptyMs: median(cpu) - empty,
+  ratio: median(cpu) / empty,
   laterMs: median(later),
   wallMs: median(wall),
 }));
@@ -173,11 +174,11 @@ if (process.argv.includes('--json')) {
 } else {
   const ms = (value) => `${value.toFixed(1)} ms`.padStart(10);
   process.stdout.write(
-    `${'processor time until the first answer'.padEnd(42)}${'all'.padStart(10)}${'over empty'.padStart(12)}${'after it'.padStart(12)}${'clock'.padStart(12)}\n`,
+    `${'processor time until the first answer'.padEnd(42)}${'all'.padStart(10)}${'over empty'.padStart(12)}${'after it'.padStart(12)}${'clock'.padStart(12)}${'× empty'.padStart(9)}\n`,
   );
-  for (const { name, cpuMs, overEmptyMs, laterMs, wallMs } of results) {
+  for (const { name, cpuMs, overEmptyMs, ratio, laterMs, wallMs } of results) {
     process.stdout.write(
-      `${name.padEnd(42)}${ms(cpuMs)}  ${ms(overEmptyMs)}  ${ms(laterMs)}  ${ms(wallMs)}\n`,
+      `${name.padEnd(42)}${ms(cpuMs)}  ${ms(overEmptyMs)}  ${ms(laterMs)}  ${ms(wallMs)}${ratio.toFixed(1).padStart(9)}\n`,
     );
   }
 }

@@ -5,16 +5,27 @@ import type { Operation } from '../wire/operation.ts';
 import type { Params } from '../wire/value.ts';
 import { type Clock, Slice, workInTurns } from './turns.ts';
 
+/** What is long in an operation. */
+export interface LongTexts {
+  readonly encoded: EncodedTexts;
+  /** Of those texts wherever they stand, and of values that are bytes already. */
+  readonly bytes: number;
+}
+
 /** The long texts of an operation as bytes: its SQL and its values. Throws `BAD_REQUEST` for SQL as writing it would. */
-export async function encodeLongTexts(clock: Clock, operation: Operation): Promise<EncodedTexts> {
+export async function encodeLongTexts(clock: Clock, operation: Operation): Promise<LongTexts> {
   const encoded = new Map<string, readonly Uint8Array[]>();
   const slice = new Slice(clock);
+  let bytes = 0;
   for (const text of textsOf(operation)) {
+    if (text instanceof Uint8Array) bytes += text.length;
     if (typeof text !== 'string' || text.length < LONG_TEXT_UNITS) continue;
-    encoded.set(text, await workInTurns(encodeLongText(text, SQL_TEXT), slice));
+    const pieces = await workInTurns(encodeLongText(text, SQL_TEXT), slice);
+    encoded.set(text, pieces);
+    for (const { length } of pieces) bytes += length;
   }
   if (encoded.size > 0) await slice.next();
-  return encoded;
+  return { encoded, bytes };
 }
 
 function* textsOf(operation: Operation): Iterable<unknown> {
@@ -52,7 +63,7 @@ function* textsOf(operation: Operation): Iterable<unknown> {
 /** Texts that are not well formed are left to whoever writes them: there the parameter has a name. */
 function* valuesOf(params: Params<unknown> = []): Iterable<unknown> {
   for (const value of Object.values(params)) {
-    if (typeof value === 'string' && value.length >= LONG_TEXT_UNITS && value.isWellFormed()) {
+    if (typeof value !== 'string' || (value.length >= LONG_TEXT_UNITS && value.isWellFormed())) {
       yield value;
     }
   }

@@ -1,6 +1,6 @@
 /** How a write over HTTP takes effect once, by its `Idempotency-Key`, and how long that key may be. */
 import type { WriteRequest } from '../node/contract.ts';
-import { ByteWriter, type EncodedTexts } from '../wire/bytes.ts';
+import { ByteWriter } from '../wire/bytes.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
@@ -9,11 +9,13 @@ import { requireRoleFor } from './access/roles.ts';
 import { untilDone } from './answer.ts';
 import type { Call } from './context.ts';
 import { isLongBody } from './json/body.ts';
-import { encodeLongTexts } from './long-texts.ts';
+import { encodeLongTexts, type LongTexts } from './long-texts.ts';
 import { hashInTurns, hasManyLists, writeInTurns } from './long-write.ts';
 
 /** Longest idempotency key, characters. */
 export const MAX_KEY_LENGTH = 255;
+/** Room for what stands between long values. */
+const SPARE_BYTES = 16 * 1024;
 
 /** What a write answered. */
 export interface Written<T extends OperationResult['type']> {
@@ -78,8 +80,10 @@ async function toRequest(
 }
 
 /** Appends an operation, whose `texts` need not be encoded. */
-function writeWith(texts: EncodedTexts | null, out: ByteWriter, operation: Operation): void {
-  out.encoded = texts;
+function writeWith(texts: LongTexts | null, out: ByteWriter, operation: Operation): void {
+  // Growing step by step would copy megabytes again and again, in one turn.
+  if (texts !== null) out.reserve(texts.bytes + SPARE_BYTES);
+  out.encoded = texts?.encoded ?? null;
   try {
     writeOperation(out, operation);
   } finally {

@@ -23,8 +23,8 @@ let quick: QuickText | null = null;
 
 /** What a runtime does with long texts faster than `TextDecoder`. */
 export interface QuickText {
-  /** The text of bytes that are all ASCII, else null. */
-  ascii(bytes: Uint8Array): string | null;
+  /** The text of bytes; null leaves them to `TextDecoder`, as for all that is no UTF-8 or has a byte-order mark. */
+  decode(bytes: Uint8Array): string | null;
   isUtf8(bytes: Uint8Array): boolean;
 }
 
@@ -362,8 +362,8 @@ export class ByteReader {
 
 /** The text of bytes, without a byte-order mark at its begin unless `isWhole`. Throws `BAD_REQUEST`. */
 export function decodeUtf8(bytes: Uint8Array, isWhole: boolean = false): string {
-  const ascii = bytes.length >= LONG_TEXT && quick !== null ? quick.ascii(bytes) : null;
-  if (ascii !== null) return ascii;
+  const text = bytes.length >= LONG_TEXT && quick !== null ? quick.decode(bytes) : null;
+  if (text !== null) return text;
   try {
     return (isWhole ? wholeDecoder : decoder).decode(bytes);
   } catch {

@@ -73,18 +73,23 @@ describe('long texts', () => {
 
   test('come back as they were', expectSame);
 
-  test('also where a runtime decodes ASCII', () => {
+  test('also where a runtime decodes them', () => {
     let decoded = 0;
     speedUpTexts({
       ...quickText,
-      ascii(bytes) {
-        const text = quickText.ascii(bytes);
+      decode(bytes) {
+        const text = quickText.decode(bytes);
         if (text !== null) decoded++;
         return text;
       },
     });
     expectSame();
-    expect(decoded).toBe(2);
+    expect(decoded).toBe(16);
+    const marked = written((out) => out.text(`\ufeff${'é'.repeat(20_000)}`)).bytes;
+    expect(new ByteReader(marked).text()).toHaveLength(20_000);
+    expect(new ByteReader(marked).wholeText()).toHaveLength(20_001);
+    const damaged = written((out) => out.blob(new Uint8Array(20_000).fill(0xc3)));
+    expect(() => damaged.text()).toThrow('not valid UTF-8');
   });
 
   test('step by step', () => {
