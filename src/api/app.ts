@@ -24,6 +24,7 @@ import { aboutRoutes } from './routes/about.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { healthRoutes } from './routes/health.ts';
 import { laterRoutes } from './routes/later.ts';
+import { liveRoutes } from './routes/live.ts';
 import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { migrateRoutes } from './routes/migrate.ts';
@@ -64,6 +65,7 @@ export interface Api {
 /** All routes. */
 export const ROUTES: readonly AnyRoute[] = [
   ...sqlRoutes,
+  ...liveRoutes,
   ...migrateRoutes,
   ...clusterRoutes,
   ...settingsRoutes,

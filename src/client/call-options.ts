@@ -2,7 +2,7 @@
 import type { Consistency } from '../node/contract.ts';
 import { badRequest } from '../wire/error.ts';
 import type { Params } from '../wire/value.ts';
-import type { CallOptions, FreshnessOptions, ReadOptions, Sql } from './contract.ts';
+import type { CallOptions, FreshnessOptions, QueryOptions, Sql } from './contract.ts';
 import type { CallLimits, DriverQuery, Freshness } from './driver.ts';
 
 /** How long a call waits unless it says otherwise, milliseconds. */
@@ -47,11 +47,11 @@ export function statementText(
 export function driverQuery(
   text: string | Sql,
   given: Params | undefined,
-  options: ReadOptions | undefined,
+  options: QueryOptions | undefined,
 ): DriverQuery {
   const { sql, params } = statementText(text, given);
   const { consistency, minIndex } = freshness(options);
-  return { sql, params, consistency, minIndex, tables: false };
+  return { sql, params, consistency, minIndex, tables: false, cache: options?.cache };
 }
 
 const FRESHEST: Freshness = { consistency: 'linearizable', minIndex: undefined };

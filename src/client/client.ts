@@ -7,6 +7,7 @@ import { checkAddress, checkMember, createCallLimits, freshness } from './call-o
 import type { Client, IntegerMode } from './contract.ts';
 import { Dates, datedReads } from './dates.ts';
 import type { Driver } from './driver.ts';
+import { createTracking } from './live/client.ts';
 import { createModuleCalls } from './module-calls.ts';
 import { createReads, createStreams } from './reads.ts';
 import { createTransactions } from './transaction.ts';
@@ -22,7 +23,8 @@ export interface ClientDefaults {
 export function createClient(reached: Driver, { integers, timeoutMs }: ClientDefaults): Client {
   const callLimits = createCallLimits(timeoutMs);
   const dates = new Dates(reached);
-  const driver = datedReads(reached, dates);
+  const [caching, tracking] = createTracking(reached, dates, integers, callLimits);
+  const driver = datedReads(caching, dates);
   const { query, queryOne, queryOptional, queryRaw } = createReads(driver, integers, callLimits);
   const { execute, txn, batch, migrate, setSettings } = createWrites(
     driver,
@@ -39,6 +41,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     queryOptional,
     queryRaw,
     stream: createStreams(driver, integers, callLimits),
+    ...tracking,
     txn,
     transaction: createTransactions(driver, txn, integers, callLimits),
     batch,

@@ -10,6 +10,7 @@ import type { ListOptions } from '../wire/module-operation.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
+import type { CacheChoice, FollowOptions, LiveQuery, QueryCache } from './live/contract.ts';
 
 /** How integers come out: `auto` gives a bigint only when a number would lose digits. */
 export type IntegerMode = 'number' | 'bigint' | 'auto';
@@ -60,6 +61,15 @@ export interface FreshnessOptions extends CallOptions {
 export interface ReadOptions extends FreshnessOptions {
   readonly integers?: IntegerMode | undefined;
 }
+
+/** Options of queries. */
+export interface QueryOptions extends ReadOptions {
+  /** Keeps the rows in the client's query cache, and takes them from there for as long as their tables do not change. */
+  readonly cache?: CacheChoice | undefined;
+}
+
+/** Options of `live`. `consistency`, `minIndex` and `timeoutMs` are those of the first rows; `signal` ends the loop with `ABORTED`. */
+export interface LiveOptions extends ReadOptions, FollowOptions {}
 
 /**
  * A row as an object, keyed by column name. A result in which two columns have one name is refused with `BAD_REQUEST`, a write
@@ -123,20 +133,20 @@ export interface Client extends Topics {
     params?: Params,
     options?: ExecuteOptions,
   ): Promise<ExecuteResult<T>>;
-  query<T = Row>(sql: string | Sql, params?: Params, options?: ReadOptions): Promise<T[]>;
+  query<T = Row>(sql: string | Sql, params?: Params, options?: QueryOptions): Promise<T[]>;
   /** Exactly one row, else `NO_ROWS` or `TOO_MANY_ROWS`. */
-  queryOne<T = Row>(sql: string | Sql, params?: Params, options?: ReadOptions): Promise<T>;
+  queryOne<T = Row>(sql: string | Sql, params?: Params, options?: QueryOptions): Promise<T>;
   /** One row or none, else `TOO_MANY_ROWS`. */
   queryOptional<T = Row>(
     sql: string | Sql,
     params?: Params,
-    options?: ReadOptions,
+    options?: QueryOptions,
   ): Promise<T | undefined>;
   /** Columns, rows as arrays and the index, as they came. */
   queryRaw(
     sql: string | Sql,
     params?: Params,
-    options?: ReadOptions,
+    options?: QueryOptions,
   ): Promise<{
     columns: readonly Column[];
     rows: SqlValue[][];
@@ -145,6 +155,20 @@ export interface Client extends Topics {
   }>;
   /** Rows as they come; stops the read when the loop is left. */
   stream<T = Row>(sql: string | Sql, params?: Params, options?: ReadOptions): AsyncIterable<T>;
+  /**
+   * The rows of a query, and again whenever they have changed. The loop goes on over failures of nodes; a slow one skips results.
+   *
+   * @example
+   * for await (const rows of db.live<Todo>('SELECT * FROM todos', [], { key: 'id' })) render(rows);
+   */
+  live(
+    sql: string | Sql,
+    params: Params | undefined,
+    options: AsArrays<LiveOptions>,
+  ): LiveQuery<SqlValue[]>;
+  live<T = Row>(sql: string | Sql, params?: Params, options?: LiveOptions): LiveQuery<T>;
+  /** Options and statistics of what queries with `cache` keep. */
+  readonly queryCache: QueryCache;
   /** All or nothing; results in the order of the statements. Counters and entries of caches among them answer a row. */
   txn(
     statements: readonly (Statement | Sql | ModulePart)[],

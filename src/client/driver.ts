@@ -7,6 +7,7 @@ import type { ByteWriter } from '../wire/bytes.ts';
 import type { QuorliteError } from '../wire/error.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
+import type { CacheChoice } from './live/contract.ts';
 
 /** Limits of one call, filled in. */
 export interface CallLimits {
@@ -31,6 +32,7 @@ export interface DriverQuery extends Freshness {
   readonly tables: boolean;
   /** See `ModuleOperation`. */
   readonly listens?: true | undefined;
+  readonly cache?: CacheChoice | undefined;
 }
 
 /** Rows as the driver has them. */

@@ -26,9 +26,10 @@ export interface ModuleCalls {
 /** What nodes of 0.1 say, which know no modules. */
 const UNKNOWN = /^malformed bytes: (operation|flags of)/;
 
-function told(error: QuorliteError, { operation }: ModuleCall): QuorliteError {
+/** The error of the operation with a name, in plain words where the node is too old to know it. */
+export function told(error: QuorliteError, name: string): QuorliteError {
   if (!UNKNOWN.test(error.message)) return error;
-  const message = `${operation.name} needs Quorlite 0.2 or newer on all nodes: the one that answered is older`;
+  const message = `${name} needs Quorlite 0.2 or newer on all nodes: the one that answered is older`;
   return new QuorliteError('NOT_SUPPORTED', message, { outcome: error.outcome });
 }
 
@@ -48,7 +49,7 @@ export function createModuleCalls(
           },
           callLimits(options),
           (outcome) => {
-            if (!outcome.ok) reject(told(outcome.error, call));
+            if (!outcome.ok) reject(told(outcome.error, call.operation.name));
             else {
               const { result, index } = outcome;
               resolve(toExecuteResult(statementOf(result), index, integers, true));
@@ -63,7 +64,7 @@ export function createModuleCalls(
         const { name: sql, listens } = operation;
         const query = { sql, call: true, listens, params, consistency, minIndex, tables: false };
         driver.query(query, callLimits(options), (error, result) => {
-          if (result === null) reject(told(error!, call));
+          if (result === null) reject(told(error!, sql));
           else resolve(toArrays(result.columns, result.rows, options?.integers ?? integers));
         });
       }),

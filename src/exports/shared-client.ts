@@ -8,6 +8,8 @@ export type {
   ExecuteOptions,
   ExecuteResult,
   IntegerMode,
+  LiveOptions,
+  QueryOptions,
   ReadOptions,
   Row,
   Sql,
@@ -15,6 +17,13 @@ export type {
   TxnOptions,
   WriteOptions,
 } from '../client/contract.ts';
+export type {
+  LiveQuery,
+  LiveRows,
+  QueryCache,
+  QueryCacheOptions,
+  QueryCacheStats,
+} from '../client/live/contract.ts';
 export { real } from '../client/real.ts';
 export { ref } from '../client/ref.ts';
 export { sql } from '../client/sql.ts';

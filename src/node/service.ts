@@ -143,7 +143,7 @@ class Service implements NodeService {
     this.#moduleReads ??= new (options.company().ModuleReads)({
       gate: replica.reads,
       watchers,
-      timers: options.platform.timers,
+      platform: options.platform,
       stateMachine: () => this.#machine,
     });
     return this.#moduleReads;

@@ -99,7 +99,7 @@ class Service implements ObserverService, ObserverHost {
     this.#moduleReads = new ModuleReads({
       gate: this.#gate,
       watchers: this.#watchers,
-      timers: platform.timers,
+      platform,
       stateMachine: () => observer.machine,
     });
     this.#freshness = new Freshness({

@@ -9,6 +9,7 @@ import { testClientCluster } from './client-cluster.ts';
 import { testClientConstraints } from './client-constraints.ts';
 import { testClientCounters } from './client-counters.ts';
 import { testClientFailures } from './client-failures.ts';
+import { testClientLive } from './client-live.ts';
 import { testClientLocks } from './client-locks.ts';
 import { testClientReads } from './client-reads.ts';
 import { testClientTools } from './client-tools.ts';
@@ -67,6 +68,7 @@ export function testClient(name: string, factory: () => Promise<ClientUnderTest>
     testClientTools(fixture);
     testClientConstraints(fixture);
     testClientReads(fixture);
+    testClientLive(fixture);
     testClientTransactions(fixture);
     testClientCounters(fixture);
     testClientCache(fixture);

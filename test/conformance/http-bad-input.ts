@@ -80,7 +80,7 @@ function describeRequests(api: () => HttpCaller): void {
   });
 
   test('features of later releases', async () => {
-    expectProblem(await api().post('/v1/live', {}), 501, 'NOT_SUPPORTED');
+    expectProblem(await api().post('/v1/restore', {}), 501, 'NOT_SUPPORTED');
   });
 
   test('random JSON is never an internal error', async () => {

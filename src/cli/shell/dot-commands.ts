@@ -2,12 +2,14 @@
  * The commands of the SQL shell that begin with a dot (`.tables`, `.schema`, `.mode`, `.timer`, `.slow`, `.read`):
  * their help, and what each does.
  */
+
 import { MODULE_COMMANDS } from '../../modules/commands.ts';
 import { didYouMean } from '../../wire/nearest.ts';
 import { UsageError } from '../usage.ts';
 import { CONSISTENCY_SHAPE, formatConsistency, parseConsistency } from './consistency.ts';
 import type { AfterDot, DotCommand } from './dot-command.ts';
 import { formatRows, ROW_FORMATS, type RowFormat } from './format.ts';
+import { liveCommand } from './live-command.ts';
 import { readRows, type Shell } from './runner.ts';
 import { splitWords } from './words.ts';
 
@@ -24,6 +26,7 @@ const COMMANDS: { readonly [name: string]: DotCommand } = {
     run: consistency,
   },
   '.cluster': { usage: '.cluster', help: 'who leads', run: cluster },
+  '.live': liveCommand,
   ...MODULE_COMMANDS,
   '.read': { usage: '.read FILE', help: 'run the statements of a file', run: read },
   '.help': { usage: '.help', help: 'this list', run: help },

@@ -4,23 +4,15 @@
  */
 
 import { moduleOperation } from '../../modules/operations.ts';
-import type { TimerHandle, Timers } from '../../platform/contract.ts';
+import type { TimerHandle } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { PendingRead } from '../../state-machine/pending-read.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { CACHED, LIVE } from '../../wire/live.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
-import type { Watchers } from '../watchers.ts';
+import type { QueryHost } from '../live/host.ts';
+import { TrackedReads } from '../live/tracked-reads.ts';
 import { ListenerTurns } from './listener-turns.ts';
-import type { ReadGate } from './read-gate.ts';
-
-/** What such reads need of the node around them. */
-export interface ModuleReadHost {
-  readonly gate: Pick<ReadGate, 'whenFresh' | 'lagNow'>;
-  /** Told whenever an entry was applied. */
-  readonly watchers: Watchers;
-  readonly timers: Timers;
-  stateMachine(): StateMachine;
-}
 
 interface Look {
   readonly error: QuorliteError | null;
@@ -48,18 +40,20 @@ interface Group {
 
 /** See the file's comment. */
 export class ModuleReads {
-  readonly #host: ModuleReadHost;
+  readonly #host: QueryHost;
   readonly #turns: ListenerTurns;
   /** By their subjects. */
   readonly #groups = new Map<string, Group>();
   /** The state that they belong to. */
   #machine: StateMachine | null = null;
   #unwatch: (() => void) | null = null;
+  /** Made for the first live or cached query. */
+  #tracked: TrackedReads | null = null;
   #closed: QuorliteError | null = null;
 
-  constructor(host: ModuleReadHost) {
+  constructor(host: QueryHost) {
     this.#host = host;
-    this.#turns = new ListenerTurns(host.timers);
+    this.#turns = new ListenerTurns(host.platform.timers);
   }
 
   /** Runs the operation that `request` names, once the gate lets it pass. Returns how to give up. */
@@ -69,6 +63,11 @@ export class ModuleReads {
     const leave = this.#host.gate.whenFresh(request, (refused) => {
       if (refused) {
         done(refused, null);
+        return;
+      }
+      if (request.sql === LIVE || request.sql === CACHED) {
+        if (this.#closed !== null) done(this.#closed, null);
+        else stop = (this.#tracked ??= new TrackedReads(this.#host)).run(request, done);
         return;
       }
       leaveLine = this.#inTurn(request, () => {
@@ -88,6 +87,7 @@ export class ModuleReads {
   close(): void {
     const error = new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
     this.#closed = error;
+    this.#tracked?.close(error);
     for (const waiting of this.#all()) this.#settle(waiting, { error, result: null });
   }
 
@@ -113,7 +113,7 @@ export class ModuleReads {
   #wait(request: QueryRequest, last: Waiting['last'], done: Callback<QueryResult>): () => void {
     const late = (): void => this.#settle(waiting, waiting.last);
     const ms = Math.min(last.pending.waitMs, request.timeoutMs);
-    const timer = this.#host.timers.after(ms, late);
+    const timer = this.#host.platform.timers.after(ms, late);
     const waiting: Waiting = { request, done, last, timer, isOver: false, isDue: false };
     this.#join(waiting);
     return () => this.#end(waiting);
@@ -187,7 +187,7 @@ export class ModuleReads {
 
   #end(waiting: Waiting): void {
     waiting.isOver = true;
-    this.#host.timers.cancel(waiting.timer);
+    this.#host.platform.timers.cancel(waiting.timer);
     this.#leave(waiting);
   }
 }

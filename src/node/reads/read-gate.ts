@@ -61,6 +61,8 @@ export class ReadGate {
   readonly #looks: FirstLooks;
   readonly #long: LongReads;
   readonly streams: ReadStreams;
+  /** What live queries count. */
+  readonly live = { queries: 0, bytes: 0, runs: 0 };
 
   constructor(host: ReadsHost) {
     this.#host = host;
@@ -77,6 +79,10 @@ export class ReadGate {
     this.#looks = new FirstLooks(host);
     this.streams = new ReadStreams(long);
     this.#long = new LongReads(long, this.streams);
+  }
+
+  get host(): ReadsHost {
+    return this.#host;
   }
 
   /** Places of reads that take longer than a slice. */

@@ -43,6 +43,9 @@ function queueNumbers(node: NodeInside): Numbers {
   return {
     writes_pending: proposals.pending,
     reads_pending: reads.pending,
+    live_queries: reads.live.queries,
+    live_query_bytes: reads.live.bytes,
+    live_query_runs_total: reads.live.runs,
     inbox_dropped_total: inbox.dropped,
     reads_running: places.running,
     reads_queued: places.waiting,

@@ -1,0 +1,175 @@
+/** `GET` and `POST /v1/live`: a live query as Server-Sent Events, and what `snapshot`, `update` and `failure` hold. */
+import { type Difference, Differences } from '../../client/live/differences.ts';
+import { following, WAIT_MS } from '../../client/live/pace.ts';
+import type { Consistency } from '../../node/contract.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
+import { asQuorliteError, badRequest } from '../../wire/error.ts';
+import { LIVE, type Rows, runsOf } from '../../wire/live.ts';
+import type { Steps } from '../../wire/long-result.ts';
+import { type Params, writeParams } from '../../wire/value.ts';
+import { timeoutOf, timeoutQuery, timeoutShape } from '../answer.ts';
+import type { Call } from '../context.ts';
+import { consistencyShape, FRESHNESS_QUERY, freshnessQuery } from '../freshness.ts';
+import { parseJson } from '../json/parse.ts';
+import { inPieces, type JsonText } from '../json/pieces.ts';
+import { type RowFormat, rowsText } from '../json/rows.ts';
+import { paramsShape, sqlShape } from '../json/values.ts';
+import { toProblem } from '../problem.ts';
+import { readOnce } from '../read.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { EVENT_STREAM, lastEventId, type ServerEvent, serveEvents } from '../server-events.ts';
+import { integer, list, object, oneOf, refuse, type Shape, text } from '../shape.ts';
+import { Slice, workInTurns } from '../turns.ts';
+
+const SUMMARY = 'A live query as Server-Sent Events: a snapshot, then updates';
+const FORMAT = 'rows as arrays (default) or as objects';
+/** Parameters, a value such as `{"$int": …}`, and what is refused in there by its name. */
+const PARAMS_NESTING = 4;
+
+interface LiveBody {
+  readonly sql: string;
+  readonly params?: Params;
+  readonly key?: string[];
+  readonly format?: RowFormat;
+  readonly consistency?: Consistency;
+  readonly minIndex?: number;
+  readonly timeoutMs?: number;
+}
+
+const liveBody: Shape<LiveBody> = object<LiveBody>(
+  {
+    sql: sqlShape,
+    params: paramsShape,
+    key: list(text('name of a column', 1), 'the columns that tell rows apart', 0, 64),
+    format: oneOf(FORMAT, ['arrays', 'objects']),
+    consistency: consistencyShape,
+    minIndex: integer('not before this index is applied here'),
+    timeoutMs: timeoutShape,
+  },
+  ['sql'],
+);
+
+function serve(call: Call<unknown>, body: LiveBody): Promise<Response> {
+  const { sql, key = [], format, consistency = 'linearizable' } = body;
+  const timeoutMs = timeoutOf(call, body.timeoutMs);
+  const encoded = new ByteWriter();
+  writeParams(encoded, body.params);
+  const differences = new Differences(key, badRequest);
+  let { minIndex } = body;
+
+  async function next(listening: Call<unknown>, isFirst: boolean): Promise<ServerEvent[]> {
+    const waitMs = isFirst ? 0 : WAIT_MS;
+    const answer = await readOnce(listening, {
+      sql: LIVE,
+      call: true,
+      params: [sql, encoded.view(), differences.version, waitMs],
+      consistency: isFirst ? consistency : following(consistency),
+      minIndex,
+      timeoutMs: timeoutMs + waitMs,
+    });
+    // An observer may have had its first rows from the cluster.
+    minIndex = answer.index;
+    const slice = new Slice(call.api);
+    const difference = await workInTurns(differences.take(answer), slice);
+    return difference ? [await workInTurns(eventOf(difference, answer.index, format), slice)] : [];
+  }
+
+  let hasFailed = false;
+  return serveEvents(call, async (listening, isFirst) => {
+    try {
+      return hasFailed ? null : await next(listening, isFirst);
+    } catch (thrown) {
+      const error = asQuorliteError(thrown, 'not-applied');
+      // An `EventSource` that comes back and is refused never tries again.
+      if (isFirst && !(error.retryable && lastEventId(call))) throw error;
+      hasFailed = true;
+      return [{ event: 'failure', data: JSON.stringify(toProblem(error)) }];
+    }
+  });
+}
+
+function* eventOf(
+  difference: Difference,
+  index: number,
+  format: RowFormat | undefined,
+): Steps<ServerEvent> {
+  const { columns, rows, before, isNew, added, changed, removed } = difference;
+  const field = (name: string, all: Rows, places: readonly number[]): JsonText[] => {
+    const picked = places.map((at) => all[at]!);
+    return [`,"${name}":`, rowsText(columns, picked, format, 'not-applied')];
+  };
+  const fields = isNew
+    ? [`,"columns":${JSON.stringify(columns)}`, ...field('rows', rows, added)]
+    : [
+        ...field('added', rows, added),
+        ...field('changed', rows, changed),
+        ...field('removed', before, removed),
+        `,"order":${JSON.stringify(runsOf(orderOf(difference)))}`,
+      ];
+  let data = `{"index":${index}`;
+  for (const piece of inPieces(fields)) {
+    data += piece;
+    yield;
+  }
+  return { event: isNew ? 'snapshot' : 'update', id: String(index), data: `${data}}` };
+}
+
+/** Where each row stands among those of before, followed by the added and the changed ones. */
+function orderOf({ from, before, added, changed }: Difference): number[] {
+  const order = from.slice();
+  let next = before.length;
+  for (const at of added.concat(changed)) order[at] = next++;
+  return order;
+}
+
+/** What stands behind `?`, as a body. Throws `BAD_REQUEST`. */
+function bodyInQuery(call: Call<unknown>): LiveBody {
+  const { sql, params, key, format } = Object.fromEntries(call.query ?? []);
+  const fields = {
+    sql,
+    params: params === undefined ? params : parsedParams(params),
+    key: key?.split(','),
+    format,
+    ...freshnessQuery(call),
+    timeoutMs: timeoutQuery(call),
+  };
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return liveBody.read(Object.fromEntries(given), []);
+}
+
+function parsedParams(json: string): unknown {
+  try {
+    return parseJson(new TextEncoder().encode(json), PARAMS_NESTING);
+  } catch {
+    throw refuse(['params'], 'must be JSON: an array or an object of values');
+  }
+}
+
+/** See the file's comment. */
+export const liveRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'GET',
+    path: '/v1/live',
+    summary: SUMMARY,
+    access: 'read',
+    query: {
+      sql: 'SQL text',
+      params: 'its parameters as JSON',
+      key: 'the columns that tell rows apart, with commas between them',
+      format: FORMAT,
+      ...FRESHNESS_QUERY,
+      timeoutMs: 'how long to wait for the snapshot, milliseconds',
+    },
+    answer: EVENT_STREAM,
+    handle: (call) => serve(call, bodyInQuery(call)),
+  }),
+  route({
+    method: 'POST',
+    path: '/v1/live',
+    summary: SUMMARY,
+    access: 'read',
+    body: liveBody,
+    answer: EVENT_STREAM,
+    handle: (call) => serve(call, call.body),
+  }),
+];

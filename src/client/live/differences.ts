@@ -1,0 +1,100 @@
+/** Which rows of a live query count as added, changed and removed, and which keys are refused. */
+import { type LiveHead, type Rows, splitHead, type Table } from '../../wire/live.ts';
+import type { Steps } from '../../wire/long-result.ts';
+import { haveSameColumns, isUnchanged, matchRows, valuesText } from '../../wire/same-rows.ts';
+
+/** A result, and how it differs from the one before. */
+export interface Difference extends Table {
+  /** It is the first one, or has other columns: no row of before is left. */
+  readonly isNew: boolean;
+  readonly before: Rows;
+  /** For each row where it stood before, unchanged; else -1. */
+  readonly from: readonly number[];
+  /** Positions in `rows`. */
+  readonly added: number[];
+  readonly changed: number[];
+  /** Positions in `before`. */
+  readonly removed: readonly number[];
+}
+
+/** The rows that one follower has. */
+export class Differences {
+  /** What the node calls them. */
+  version = '';
+  #table: Table | null = null;
+  /** The keys of all rows. */
+  readonly #keys = new Set<string>();
+  readonly #key: readonly string[];
+  readonly #refuse: (what: string) => Error;
+
+  constructor(key: readonly string[], refuse: (what: string) => Error) {
+    this.#key = key;
+    this.#refuse = refuse;
+  }
+
+  /** Takes a node's answer; null when the rows are as they were. Throws for a key that is no column or not unique. */
+  *take(answer: Table): Steps<Difference | null> {
+    const sent = splitHead(answer);
+    const { version, runs } = JSON.parse(sent.head) as LiveHead;
+    if (version === this.version) return null;
+    this.version = version;
+    const isNew = this.#table === null || !haveSameColumns(this.#table, sent);
+    const before = this.#table?.rows ?? [];
+    let { columns, rows } = sent;
+    if (runs) {
+      const all = before.concat(rows);
+      const patched: Rows[number][] = [];
+      for (const [start, count] of runs) {
+        for (let at = start; at < start + count; at++) patched.push(all[at]!);
+      }
+      rows = patched;
+    }
+    // Also after a patch: a row may have changed and changed back, in versions that this follower skipped.
+    const from = yield* matchRows(isNew ? [] : before, rows);
+    this.#table = { columns, rows };
+    if (!isNew && isUnchanged(before, from)) return null;
+    const stays = new Uint8Array(before.length);
+    const added: number[] = [];
+    const removed: number[] = [];
+    for (let at = 0; at < from.length; at++) {
+      if (from[at]! < 0) added.push(at);
+      else stays[from[at]!] = 1;
+    }
+    for (let at = 0; at < stays.length; at++) if (!stays[at]) removed.push(at);
+    const difference = { columns, rows, isNew, before, from, added, changed: [], removed };
+    return this.#key.length > 0 ? this.#byKey(difference) : difference;
+  }
+
+  /** A row that went and one that came with its key are one that changed. */
+  #byKey(difference: Difference): Difference {
+    const { rows, before, isNew, removed } = difference;
+    const keyOf = this.#keyIn(difference);
+    const gone = new Map(isNew ? [] : removed.map((at) => [keyOf(before[at]!), at]));
+    if (isNew) this.#keys.clear();
+    for (const key of gone.keys()) this.#keys.delete(key);
+    const added: number[] = [];
+    const changed: number[] = [];
+    for (const at of difference.added) {
+      const key = keyOf(rows[at]!);
+      if (this.#keys.has(key)) {
+        throw this.#refuse(
+          `two rows have the same key (${this.#key}): name columns that are unique together`,
+        );
+      }
+      this.#keys.add(key);
+      (gone.delete(key) ? changed : added).push(at);
+    }
+    return { ...difference, added, changed, removed: isNew ? removed : [...gone.values()] };
+  }
+
+  #keyIn({ columns }: Table): (row: Rows[number]) => string {
+    const names = columns.map(({ name }) => name);
+    const places = this.#key.map((name) => {
+      if (names.includes(name)) return names.indexOf(name);
+      throw this.#refuse(
+        `the key "${name}" is no column of the result, which has ${names.join(', ')}`,
+      );
+    });
+    return (row) => valuesText(places.map((at) => row[at]!));
+  }
+}

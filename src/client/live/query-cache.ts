@@ -1,0 +1,202 @@
+/**
+ * When the query cache answers a read, how large it is unless told, and which entries go first. A node is asked whether the tables
+ * behind an entry have changed, as freshly as the read demands; only `maxLagMs` allows an answer without it.
+ */
+import { CACHED, memoryOf, splitHead, type Table } from '../../wire/live.ts';
+import { valuesText } from '../../wire/same-rows.ts';
+import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
+import type { QueryCacheOptions, QueryCacheStats } from './contract.ts';
+import { ownRow } from './own-row.ts';
+import type { Tools } from './tools.ts';
+
+type Options = { readonly [N in keyof QueryCacheOptions]-?: NonNullable<QueryCacheOptions[N]> };
+
+const DEFAULTS: Options = {
+  byDefault: false,
+  ttlMs: 60_000,
+  maxEntries: 1000,
+  maxBytes: 16 * 1024 * 1024,
+};
+/** Nodes that are too old for it get plain reads for so long, milliseconds. */
+const TOO_OLD_MS = 10_000;
+
+type Done = Parameters<Driver['query']>[2];
+
+interface Entry extends Table {
+  readonly version: string;
+  readonly bytes: number;
+  /** When the statement was sent. */
+  readonly readAt: number;
+  /** What a node said last: the rows are those at `index`, and were the leader's at `freshAt`. */
+  readonly index: number;
+  readonly freshAt: number;
+}
+
+/** See the file's comment. */
+export class CachedReads {
+  options: Options = DEFAULTS;
+  readonly #tools: Tools;
+  /** The least recently used first. */
+  readonly #entries = new Map<string, Entry>();
+  readonly #counts = {
+    hits: 0,
+    localHits: 0,
+    misses: 0,
+    uncacheable: 0,
+    invalidations: 0,
+    expirations: 0,
+    evictions: 0,
+    bytes: 0,
+  };
+  /** Index of this client's last write. */
+  #written = 0;
+  #plainUntil = -Infinity;
+
+  constructor(tools: Tools) {
+    this.#tools = tools;
+  }
+
+  /** Runs a read whose parameters are `encoded`. Throws `BAD_REQUEST`. */
+  query(query: DriverQuery, encoded: Uint8Array, limits: CallLimits, done: Done): void {
+    const { driver, told } = this.#tools;
+    const now = driver.monotonicMs();
+    const key = valuesText([query.sql, encoded]);
+    const kept = this.#find(key, now - this.#ttlOf(query));
+    if (kept && !limits.signal?.aborted && this.#isFresh(kept, query, now)) {
+      this.#counts.hits++;
+      this.#counts.localHits++;
+      this.#keep(key, kept);
+      done(null, copyOf(kept, Math.ceil(now - kept.freshAt)));
+    } else if (now < this.#plainUntil) this.#plain(query, limits, done);
+    else {
+      const params = [query.sql, encoded, kept?.version ?? ''];
+      driver.query({ ...query, sql: CACHED, call: true, params }, limits, (error, result) => {
+        if (result) done(null, this.#take(key, kept, result, now));
+        else if (told(error!, CACHED).code !== 'NOT_SUPPORTED') done(error, null);
+        else {
+          this.#plainUntil = now + TOO_OLD_MS;
+          this.#plain(query, limits, done);
+        }
+      });
+    }
+  }
+
+  /** The callback of a write, which also sees to it that the client reads what it wrote. */
+  afterWrite(done: Parameters<Driver['write']>[2]): Parameters<Driver['write']>[2] {
+    return (outcome) => {
+      this.#written = Math.max(this.#written, outcome.index);
+      done(outcome);
+    };
+  }
+
+  configure(options: QueryCacheOptions): void {
+    if (typeof options !== 'object' || options === null) this.#refuse('options are an object');
+    const given = Object.entries(options).filter(([, value]) => value !== undefined);
+    for (const [name, value] of given) {
+      if (!Object.hasOwn(DEFAULTS, name)) {
+        this.#refuse(`there is no option '${name}', only ${Object.keys(DEFAULTS).join(', ')}`);
+      } else if (name === 'byDefault') {
+        if (typeof value !== 'boolean') this.#refuse('byDefault is true or false');
+      } else if (!isPositive(value)) this.#refuse(`${name} must be a number above 0`);
+    }
+    this.options = { ...this.options, ...Object.fromEntries(given) };
+    this.#evict();
+  }
+
+  stats(): QueryCacheStats {
+    return { ...this.#counts, entries: this.#entries.size };
+  }
+
+  clear(): void {
+    this.#entries.clear();
+    this.#counts.bytes = 0;
+  }
+
+  #ttlOf({ cache }: DriverQuery): number {
+    const ttlMs = !cache || cache === true ? this.options.ttlMs : cache.ttlMs;
+    if (isPositive(ttlMs)) return ttlMs;
+    this.#refuse('the option cache is true, false or { ttlMs: n } with n above 0');
+  }
+
+  #find(key: string, readAfter: number): Entry | undefined {
+    const entry = this.#entries.get(key);
+    if (!entry || entry.readAt > readAfter) return entry;
+    this.#remove(key);
+    this.#counts.expirations++;
+    return undefined;
+  }
+
+  #isFresh(
+    { index, freshAt }: Entry,
+    { consistency, minIndex = 0 }: DriverQuery,
+    now: number,
+  ): boolean {
+    if (typeof consistency !== 'object' || index < Math.max(minIndex, this.#written)) return false;
+    return Math.ceil(now - freshAt) < consistency.maxLagMs;
+  }
+
+  /** Takes the answer to a read that named the version of `kept`. */
+  #take(key: string, kept: Entry | undefined, answer: DriverResult, sentAt: number): DriverResult {
+    const { head: version, columns, rows } = splitHead(answer);
+    const { index, lagMs } = answer;
+    const known = { index, freshAt: sentAt - (lagMs ?? Infinity) };
+    if (version === kept?.version) {
+      this.#counts.hits++;
+      return copyOf(this.#keep(key, { ...kept, ...known }), lagMs);
+    }
+    this.#counts.misses++;
+    if (kept && this.#entries.get(key)?.version === kept.version) this.#counts.invalidations++;
+    const bytes = memoryOf(rows) + key.length + 64 * columns.length;
+    if (version !== '' && bytes <= this.options.maxBytes) {
+      const entry = { version, columns, rows, bytes, readAt: sentAt, ...known };
+      return copyOf(this.#keep(key, entry), lagMs);
+    }
+    this.#remove(key);
+    this.#counts.uncacheable++;
+    return { columns, rows, index, lagMs };
+  }
+
+  #plain(query: DriverQuery, limits: CallLimits, done: Done): void {
+    this.#counts.misses++;
+    this.#counts.uncacheable++;
+    this.#tools.driver.query(query, limits, done);
+  }
+
+  #keep(key: string, entry: Entry): Entry {
+    this.#remove(key);
+    this.#entries.set(key, entry);
+    this.#counts.bytes += entry.bytes;
+    this.#evict();
+    return entry;
+  }
+
+  #evict(): void {
+    const { maxEntries, maxBytes } = this.options;
+    while (this.#entries.size > maxEntries || this.#counts.bytes > maxBytes) {
+      this.#remove(this.#entries.keys().next().value!);
+      this.#counts.evictions++;
+    }
+  }
+
+  #remove(key: string): void {
+    this.#counts.bytes -= this.#entries.get(key)?.bytes ?? 0;
+    this.#entries.delete(key);
+  }
+
+  #refuse(what: string): never {
+    throw new this.#tools.QuorliteError('BAD_REQUEST', `query cache: ${what}`);
+  }
+}
+
+function isPositive(value: unknown): value is number {
+  return typeof value === 'number' && value > 0;
+}
+
+function copyOf({ columns, rows, index }: Entry, lagMs: number | null): DriverResult {
+  return {
+    columns: columns.map((column) => ({ ...column })),
+    rows: rows.map(ownRow),
+    index,
+    lagMs,
+  };
+}

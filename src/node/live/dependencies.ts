@@ -1,0 +1,146 @@
+/**
+ * Which tables a query depends on, and whether it also depends on the clock or on chance. Both are read from the program that SQLite
+ * compiles it to; where that does not tell, the query depends on every write.
+ */
+import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
+import { selectAllOf } from '../../state-machine/database/names.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import type { Rows } from '../../wire/live.ts';
+
+/** A statement with its parameters. */
+export type Query = Pick<ReadRequest, 'sql' | 'params'>;
+
+/** What a query depends on, for as long as the schema stays. */
+export interface Sources {
+  /** Lower case; '' is the schema, null every write. */
+  readonly tables: readonly (string | null)[];
+  /** The same tables may give other rows. */
+  readonly isVolatile: boolean;
+}
+
+/** Texts whose sources are kept, and their greatest length. */
+const KEPT_TEXTS = 1024;
+const KEPT_UNITS = 16_384;
+const UNLIMITED = { deadlineMs: Infinity, maxRows: Infinity, maxBytes: Infinity };
+const UNKNOWN: Sources = { tables: [null], isVolatile: true };
+/** Every function of dates counts: its 'now' may come from a parameter or from a row. */
+const VOLATILE =
+  /^(random|current_|date|time|julianday|unixepoch|strftime|changes|total_changes|last_insert)/;
+/** The table that an FTS5 table takes its text from, where it is another one. */
+const CONTENT = /\bcontent\s*=\s*(?:['"`[]?(\w*)['"`\]]?\s*[,)])?/gi;
+const SHADOW = /_(node|rowid|parent|data|idx|content|docsize|config)$/;
+const SCHEMA =
+  "SELECT rootpage, tbl_name, iif(rootpage, '', sql) FROM sqlite_schema WHERE type IN ('table', 'index')";
+
+/** Index of the last entry that may have changed a source; one that is being applied counts already. */
+export function changedAt(machine: StateMachine, table: string | null): LogIndex {
+  return table === null ? machine.applied.index : machine.tableChangedAt(table);
+}
+
+/** Whether a read of now may see another state of the source than one at `index`. */
+export function hasChanged(machine: StateMachine, table: string | null, index: LogIndex): boolean {
+  return machine.applied.index > index && changedAt(machine, table) > index;
+}
+
+/** Sources of queries under one schema. */
+export class Dependencies {
+  readonly #machine: StateMachine;
+  readonly #index: LogIndex;
+  /** Tables by their root pages and those of their indexes. */
+  readonly #byPage = new Map<unknown, string>([[1, '']]);
+  /** How virtual tables were created. */
+  readonly #virtual = new Map<string, string>();
+  readonly #known = new Map<string, Sources>();
+
+  constructor(machine: StateMachine) {
+    this.#machine = machine;
+    this.#index = machine.applied.index;
+    for (const [page, table, sql] of this.#read({ sql: SCHEMA })) {
+      const name = String(table).toLowerCase();
+      if (page) this.#byPage.set(page, name);
+      else this.#virtual.set(name, String(sql));
+    }
+  }
+
+  /** Whether this is still the schema of `machine`. */
+  holdFor(machine: StateMachine): boolean {
+    return machine === this.#machine && !hasChanged(machine, '', this.#index);
+  }
+
+  /** Throws what is worth another try; what is wrong with a query is told when it runs. */
+  of(query: Query): Sources {
+    let sources = this.#known.get(query.sql);
+    if (sources) return sources;
+    try {
+      const tables = new Set<string | null>(['']);
+      const isVolatile = this.#collect(query, tables);
+      sources = { tables: [...tables], isVolatile };
+    } catch (error) {
+      if ((error as QuorliteError).retryable) throw error;
+      return UNKNOWN;
+    }
+    if (this.#known.size >= KEPT_TEXTS) this.#known.clear();
+    if (query.sql.length <= KEPT_UNITS) this.#known.set(query.sql, sources);
+    return sources;
+  }
+
+  /** Adds the tables that a query opens; returns whether it is volatile. */
+  #collect(query: Query, tables: Set<string | null>): boolean {
+    let isVolatile = false;
+    const virtual = new Set<unknown>();
+    for (const [, opcode, , page, , operand] of this.#program(query)) {
+      if (opcode === 'Function') isVolatile ||= VOLATILE.test(String(operand));
+      else if (opcode === 'VOpen') virtual.add(operand);
+      else if (opcode === 'OpenRead' || opcode === 'ReopenIdx') this.#addPage(page, tables);
+    }
+    // A program names virtual tables by their addresses.
+    for (const name of virtual.size > 0 ? this.#machine.tablesRead(query.sql) : []) {
+      if (!this.#virtual.has(name) && !/^jsonb?_(each|tree)$/.test(name)) continue;
+      const opened = this.#program({ sql: selectAllOf(name) }).find((row) => row[1] === 'VOpen');
+      virtual.delete(opened?.[5]);
+      if (this.#addVirtual(name, tables)) isVolatile = true;
+    }
+    if (virtual.size === 0 && !/\bpragma\b/i.test(query.sql)) return isVolatile;
+    tables.add(null);
+    return true;
+  }
+
+  #addPage(page: unknown, tables: Set<string | null>): void {
+    const name = this.#byPage.get(page);
+    // No statement names such tables when they are written.
+    const isHidden =
+      name === undefined ||
+      /^(sqlite|quorlite)_/.test(name) ||
+      this.#virtual.has(name.replace(SHADOW, ''));
+    tables.add(isHidden ? null : name);
+  }
+
+  #addVirtual(name: string, tables: Set<string | null>): boolean {
+    if (tables.has(name)) return false;
+    tables.add(name);
+    const sql = this.#virtual.get(name) ?? '';
+    if (/fts5vocab/i.test(sql)) tables.add(null);
+    let isVolatile = false;
+    for (const [, content] of sql.matchAll(CONTENT)) {
+      if (content === undefined) tables.add(null);
+      else if (content && this.#collect({ sql: selectAllOf(content) }, tables)) isVolatile = true;
+    }
+    return isVolatile;
+  }
+
+  #program({ sql, params }: Query): Rows {
+    // SQLite never compiles an EXPLAIN again: another schema needs another text.
+    return this.#read({ sql: `EXPLAIN /*${this.#index}*/ ${sql}`, params });
+  }
+
+  #read(query: Query): Rows {
+    const request = { ...query, ...UNLIMITED };
+    const quick = this.#machine.readNow(request);
+    if (quick) return quick.rows;
+    const rows: never[] = [];
+    // A cursor that reaches its end, or fails, frees its reader.
+    this.#machine.openRead(request).next(rows, Infinity, Infinity);
+    return rows;
+  }
+}

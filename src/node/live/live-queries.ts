@@ -1,0 +1,217 @@
+/**
+ * Which live queries a node keeps, and which of them a batch of writes concerns; `limits.ts` has the bounds. A batch costs one look
+ * at each table that is watched, however many queries read it.
+ */
+import type { Platform, TimerHandle } from '../../platform/contract.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import { hexOf } from '../../wire/hex.ts';
+import { memoryOf, type Table } from '../../wire/live.ts';
+import type { Callback, QueryResult, ReadClient } from '../contract.ts';
+import { Turns } from '../reads/read-turns.ts';
+import { hasChanged, type Query, type Sources } from './dependencies.ts';
+import type { QueryHost } from './host.ts';
+import {
+  IDLE_MS,
+  LIVE_BYTES,
+  LIVE_ROWS,
+  NODE_BYTES,
+  NODE_QUERIES,
+  SLICE_MS,
+  TURN_ROWS,
+} from './limits.ts';
+import { type Follower, type LiveHost, LiveQuery } from './live-query.ts';
+
+/** All live queries together get the share of one client. */
+const CLIENT: ReadClient = { bufferedBytes: 0 };
+
+/** See the file's comment. */
+export class LiveQueries implements LiveHost {
+  readonly platform: Platform;
+  readonly stateMachine: () => StateMachine;
+  readonly #host: QueryHost;
+  readonly #sourcesOf: (query: Query) => Sources;
+  readonly #turns: Turns;
+  readonly #queries = new Map<string, LiveQuery>();
+  readonly #byTable = new Map<string | null, Set<LiveQuery>>();
+  /** Answers that wait for their turn; each returns what it counts for. */
+  readonly #answers = new Map<Follower, () => number>();
+  /** What the answers of this turn count for. */
+  #told = 0;
+  /** The beginning of the names of versions. */
+  readonly #name: string;
+  #versions = 0;
+  #unwatch: (() => void) | null = null;
+  #sweeper: TimerHandle | null = null;
+
+  constructor(host: QueryHost, sourcesOf: (query: Query) => Sources) {
+    this.platform = host.platform;
+    this.stateMachine = host.stateMachine;
+    this.#host = host;
+    this.#sourcesOf = sourcesOf;
+    this.#turns = new Turns({ ...host.gate.host, sliceMs: () => SLICE_MS });
+    const name = new Uint8Array(8);
+    host.platform.entropy.fill(name);
+    this.#name = hexOf(name);
+  }
+
+  /** Lets somebody wait for news of the query that `key` stands for. Returns how to give up. Throws `OVERLOADED`. */
+  follow(key: string, query: Query, follower: Follower): () => void {
+    const live = this.#queries.get(key) ?? this.#open(key, query);
+    live.add(follower);
+    return () => {
+      live.remove(follower);
+      this.#answers.delete(follower);
+    };
+  }
+
+  /** Nobody waits any more. */
+  close(error: QuorliteError): void {
+    for (const live of this.#queries.values()) this.drop(live, error);
+  }
+
+  later(job: () => void): void {
+    this.#turns.after(job);
+  }
+
+  watch(live: LiveQuery): Sources {
+    const sources = this.#sourcesOf(live.query);
+    if (sources === live.sources) return sources;
+    this.#unlist(live);
+    for (const table of sources.tables) {
+      this.#byTable.set(table, (this.#byTable.get(table) ?? new Set<LiveQuery>()).add(live));
+    }
+    return sources;
+  }
+
+  read(query: Query, done: Callback<QueryResult>): () => void {
+    const { gate } = this.#host;
+    const { maxReadRows, maxReadBytes, readDeadlineMs: timeoutMs } = gate.host.limits;
+    const maxRows = Math.min(maxReadRows, LIVE_ROWS);
+    const maxBytes = Math.min(maxReadBytes, LIVE_BYTES);
+    const limits = { maxRows, maxBytes, timeoutMs, client: CLIENT };
+    gate.live.runs++;
+    return gate.query({ ...query, ...limits, consistency: 'stale' }, (error, result) => {
+      const hint = 'a live query is kept in memory: use LIMIT, or select fewer columns';
+      done(error?.code === 'RESULT_TOO_LARGE' ? amendError(error, { hint }) : error, result);
+    });
+  }
+
+  nameVersion(): string {
+    return this.#name + this.#versions++;
+  }
+
+  resized(live: LiveQuery, by: number): void {
+    this.#host.gate.live.bytes += by;
+    this.#makeRoom(0, 0, live);
+  }
+
+  tell(follower: Follower, answer: Table, index: LogIndex, rows: number): void {
+    this.#answers.set(follower, () => {
+      follower.done(null, { ...answer, index, lagMs: this.#host.gate.lagNow() });
+      return 100 + rows + memoryOf(answer.rows) / 100;
+    });
+    this.#tellSome();
+  }
+
+  drop(live: LiveQuery, error?: QuorliteError): void {
+    if (this.#queries.get(live.key) !== live) return;
+    const counts = this.#host.gate.live;
+    this.#queries.delete(live.key);
+    this.#unlist(live);
+    counts.bytes -= live.versions.bytes + 2 * live.key.length;
+    if (--counts.queries === 0) {
+      this.#unwatch?.();
+      this.#unwatch = null;
+      this.platform.timers.cancel(this.#sweeper!);
+    }
+    live.end(error);
+  }
+
+  #open(key: string, query: Query): LiveQuery {
+    const counts = this.#host.gate.live;
+    this.#makeRoom(1, 2 * key.length);
+    const live = new LiveQuery(this, key, query);
+    this.#queries.set(key, live);
+    counts.bytes += 2 * key.length;
+    if (counts.queries++ === 0) {
+      this.#unwatch = this.#watchTables();
+      this.#sweepLater();
+    }
+    return live;
+  }
+
+  /** Looks once for all entries that are applied in one turn. Returns how to stop. */
+  #watchTables(): () => void {
+    let known = this.stateMachine();
+    let since = known.applied.index;
+    let isDue = false;
+    const look = (): void => {
+      const machine = this.stateMachine();
+      isDue = false;
+      for (const [table, queries] of this.#byTable) {
+        if (machine === known && !hasChanged(machine, table, since)) continue;
+        for (const live of queries) live.step();
+      }
+      known = machine;
+      since = machine.applied.index;
+    };
+    return this.#host.watchers.watch(() => {
+      if (!isDue) this.platform.timers.soon(look);
+      isDue = true;
+    });
+  }
+
+  #unlist(live: LiveQuery): void {
+    for (const table of live.sources.tables) {
+      const queries = this.#byTable.get(table);
+      if (queries?.delete(live) && queries.size === 0) this.#byTable.delete(table);
+    }
+  }
+
+  /** By count, not by the clock: followers in this process work after the turn. */
+  #tellSome(): void {
+    for (const [follower, answer] of this.#answers) {
+      if (this.#told >= TURN_ROWS) return;
+      if (this.#told++ === 0) {
+        this.platform.timers.soon(() => {
+          this.#told = 0;
+          this.#tellSome();
+        });
+      }
+      this.#answers.delete(follower);
+      this.#told += answer();
+    }
+  }
+
+  /** Forgets queries that nobody waits for until so many more fit. */
+  #makeRoom(queries: number, bytes: number, kept?: LiveQuery): void {
+    const counts = this.#host.gate.live;
+    const fits = (): boolean =>
+      counts.queries + queries <= NODE_QUERIES && counts.bytes + bytes <= NODE_BYTES;
+    if (fits()) return;
+    for (const live of this.#queries.values()) {
+      if (live !== kept && !live.isFollowed) this.drop(live);
+      if (fits()) return;
+    }
+    throw full();
+  }
+
+  #sweepLater(): void {
+    this.#sweeper = this.platform.timers.after(IDLE_MS, () => {
+      this.#sweepLater();
+      for (const live of this.#queries.values()) {
+        if (!live.isFollowed && !live.wasAsked) this.drop(live);
+        live.wasAsked = false;
+      }
+    });
+  }
+}
+
+function full(): QuorliteError {
+  const what = `this node keeps ${NODE_QUERIES} different live queries in ${NODE_BYTES} bytes, and has no room for more`;
+  return new QuorliteError('OVERLOADED', what, {
+    hint: 'select fewer rows, or spread clients over nodes and observers',
+  });
+}

@@ -1,0 +1,99 @@
+/** How a node answers live and cached queries, and when a client's cached rows are still those of now. */
+import { ByteReader } from '../../wire/bytes.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
+import { releaseOf } from '../../wire/feature-level.ts';
+import { CACHED, withHead } from '../../wire/live.ts';
+import { valuesText } from '../../wire/same-rows.ts';
+import { type Params, readParams, toSqlParams } from '../../wire/value.ts';
+import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
+import { changedAt, Dependencies, type Query, type Sources } from './dependencies.ts';
+import type { QueryHost } from './host.ts';
+import { LiveQueries } from './live-queries.ts';
+
+/** The feature level from which every node answers them. */
+const SINCE = 2;
+
+/** Reads whose tables are kept track of. */
+export class TrackedReads {
+  readonly #host: QueryHost;
+  readonly #live: LiveQueries;
+  #dependencies: Dependencies | null = null;
+
+  constructor(host: QueryHost) {
+    this.#host = host;
+    this.#live = new LiveQueries(host, (query) => this.#sourcesOf(query));
+  }
+
+  /** Answers `LIVE` or `CACHED`, which the gate has let pass. Returns how to give up. */
+  run(request: QueryRequest, done: Callback<QueryResult>): () => void {
+    try {
+      if (this.#host.stateMachine().level < SINCE) {
+        const what = `${request.sql} needs ${releaseOf(SINCE)} on all nodes`;
+        throw new QuorliteError('NOT_SUPPORTED', what);
+      }
+      const [sql, encoded, version, wait] = argumentsOf(request);
+      const query = { sql, params: toSqlParams(readParams(new ByteReader(encoded)) as Params) };
+      if (request.sql === CACHED) return this.#cached(request, query, version, done);
+      const { timeoutMs } = request;
+      const follower = { version, waitMs: Math.min(wait, timeoutMs), timeoutMs, done };
+      return this.#live.follow(valuesText([sql, encoded]), query, follower);
+    } catch (error) {
+      done(asQuorliteError(error, 'not-applied'), null);
+      return () => {};
+    }
+  }
+
+  close(error: QuorliteError): void {
+    this.#live.close(error);
+  }
+
+  #cached(
+    request: QueryRequest,
+    query: Query,
+    known: string,
+    done: Callback<QueryResult>,
+  ): () => void {
+    const { gate, stateMachine } = this.#host;
+    const sources = this.#sourcesOf(query);
+    const version = this.#versionOf(sources);
+    if (version !== '' && version === known) {
+      done(null, {
+        ...withHead(version),
+        index: stateMachine().applied.index,
+        lagMs: gate.lagNow(),
+      });
+      return () => {};
+    }
+    return gate.query({ ...request, ...query, consistency: 'stale' }, (error, result) => {
+      // A read that took turns is of some moment between its beginning and now.
+      const head = version === this.#versionOf(sources) ? version : '';
+      done(error, result && { ...result, ...withHead(head, result) });
+    });
+  }
+
+  /** Equal on all nodes where these sources give equal rows; '' when that cannot be said. */
+  #versionOf({ tables, isVolatile }: Sources): string {
+    const machine = this.#host.stateMachine();
+    const { index, term } = machine.applied;
+    const last = Math.max(...tables.map((table) => changedAt(machine, table)));
+    // With the term: a cluster that does not sync can lose the end of its log, and use those indexes again.
+    return isVolatile || last > index ? '' : `${this.#host.gate.host.history()}.${term}.${last}`;
+  }
+
+  #sourcesOf(query: Query): Sources {
+    const machine = this.#host.stateMachine();
+    if (!this.#dependencies?.holdFor(machine)) this.#dependencies = new Dependencies(machine);
+    return this.#dependencies.of(query);
+  }
+}
+
+function argumentsOf({ sql: name, params }: QueryRequest): [string, Uint8Array, string, number] {
+  const [sql, encoded, version, waitMs = 0]: readonly unknown[] = Array.isArray(params)
+    ? params
+    : [];
+  const areTexts = typeof sql === 'string' && typeof version === 'string';
+  if (areTexts && encoded instanceof Uint8Array && typeof waitMs === 'number' && waitMs >= 0) {
+    return [sql, encoded, version, waitMs];
+  }
+  throw badRequest(`${name} takes SQL, encoded parameters, a version and milliseconds to wait`);
+}

@@ -1,0 +1,69 @@
+/** Which rows of a result are the same as in the result before it: by their values, in linear time. */
+import type { Rows, Table } from './live.ts';
+import type { Steps } from './long-result.ts';
+import type { SqlValue } from './value.ts';
+
+/** Rows of one step. */
+const STEP_ROWS = 64;
+/** Bytes that become text at once. */
+const PIECE_BYTES = 4096;
+
+/** For each row of `after` the position of an equal one in `before`, or -1. No position comes twice. */
+export function* matchRows(before: Rows, after: Rows): Steps<number[]> {
+  const from = after.map(() => -1);
+  // Most writes leave both ends as they were.
+  let start = 0;
+  let oldEnd = before.length;
+  let end = after.length;
+  while (start < oldEnd && start < end && isSame(before[start]!, after[start]!)) {
+    from[start] = start++;
+  }
+  while (start < oldEnd && start < end && isSame(before[oldEnd - 1]!, after[end - 1]!)) {
+    from[--end] = --oldEnd;
+  }
+  if (start === oldEnd || start === end) return from;
+  const places = new Map<string, number[]>();
+  for (let at = oldEnd - 1; at >= start; at--) {
+    const text = valuesText(before[at]!);
+    if (!places.get(text)?.push(at)) places.set(text, [at]);
+    if (at % STEP_ROWS === 0) yield;
+  }
+  for (let at = start; at < end; at++) {
+    from[at] = places.get(valuesText(after[at]!))?.pop() ?? -1;
+    if (at % STEP_ROWS === 0) yield;
+  }
+  return from;
+}
+
+/** Whether what `matchRows` found says that every row of `before` stands where it stood, and no other. */
+export function isUnchanged(before: Rows, from: readonly number[]): boolean {
+  return from.length === before.length && from.every((position, at) => position === at);
+}
+
+/** Whether rows of two results can be compared. */
+export function haveSameColumns(one: Table, other: Table): boolean {
+  return JSON.stringify(one.columns) === JSON.stringify(other.columns);
+}
+
+/** A text that equal values have, and no others. */
+export function valuesText(values: readonly SqlValue[]): string {
+  return values.map(valueText).join();
+}
+
+function valueText(value: SqlValue): string {
+  if (typeof value === 'string') return `t${value.length}:${value}`;
+  if (!(value instanceof Uint8Array)) return typeof value === 'bigint' ? `${value}n` : `${value}`;
+  let text = `b${value.length}:`;
+  for (let at = 0; at < value.length; at += PIECE_BYTES) {
+    text += Reflect.apply(String.fromCharCode, null, value.subarray(at, at + PIECE_BYTES));
+  }
+  return text;
+}
+
+function isSame(one: readonly SqlValue[], other: readonly SqlValue[]): boolean {
+  return one.every(
+    (value, i) =>
+      value === other[i] ||
+      (value instanceof Uint8Array && valueText(value) === valueText(other[i]!)),
+  );
+}

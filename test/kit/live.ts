@@ -1,0 +1,18 @@
+/** What tests of live queries share. */
+import type { LiveQuery, LiveRows } from '../../src/client/live/contract.ts';
+
+/** The next result. */
+export async function nextRows<T>(live: LiveQuery<T>): Promise<LiveRows<T>> {
+  const { done, value } = await live.next();
+  if (done) throw new Error('the live query has ended');
+  return value;
+}
+
+/** All results so far, in a list that grows. */
+export function resultsOf<T>(live: LiveQuery<T>): LiveRows<T>[] {
+  const results: LiveRows<T>[] = [];
+  void (async () => {
+    for await (const rows of live) results.push(rows);
+  })();
+  return results;
+}
