@@ -1,4 +1,4 @@
-/** One program in four shapes: as it is, as one file for Node in both module formats, and as an executable of Bun. */
+/** One program in five shapes: as it is, as one file for Node in both module formats and for Deno, and as an executable of Bun. */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -35,17 +35,25 @@ export type Run = (command: string, args: readonly string[], cwd: string) => Pro
 /** Tests with the package that is installed in `user()`. What was built runs in a folder where nothing else is. */
 export function testSingleFiles(user: () => string, run: Run): void {
   /** Runs the command of a guide beside the program, and what it wrote in a folder of its own. */
-  async function builtAndRun(guide: string, command: string, file: string): Promise<string> {
+  async function builtAndRun(
+    guide: 'node' | 'deno' | 'bun',
+    command: string,
+    file: string,
+  ): Promise<string> {
     const text = fencedBlocks(`docs/guides/${guide}.md`).find(({ code }) => code.includes(command));
     const [source] = /\bapp\.[jt]s\b/.exec(text!.code)!;
     writeFileSync(join(user(), source), PROGRAM);
-    await run('sh', ['-c', `PATH=${BINS}:$PATH; ${text!.code.replace('npx ', '')}`], user());
+    await run(
+      'sh',
+      ['-c', `export DENO_NO_UPDATE_CHECK=1 PATH=${BINS}:$PATH; ${text!.code.replace('npx ', '')}`],
+      user(),
+    );
     const target = join(user(), '..', file);
     mkdirSync(target);
     copyFileSync(join(user(), file), join(target, file));
-    return file === 'app'
-      ? run(join(target, file), [], target)
-      : run(process.execPath, [file], target);
+    if (guide === 'bun') return run(join(target, file), [], target);
+    const [runtime, ...flags] = serverRuntime(guide).command;
+    return run(runtime!, [...flags, file], target);
   }
 
   describe('a program', () => {
@@ -60,6 +68,14 @@ export function testSingleFiles(user: () => string, run: Run): void {
         expect(await builtAndRun('node', `--outfile=${file}`, file)).toBe(OUTPUT);
       },
       60_000,
+    );
+
+    test.skipIf(serverRuntime('deno').missing !== '')(
+      'as one file for Deno',
+      async () => {
+        expect(await builtAndRun('deno', 'deno bundle', 'app.bundle.js')).toBe(OUTPUT);
+      },
+      120_000,
     );
 
     const bun = serverRuntime('bun');
