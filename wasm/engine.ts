@@ -203,6 +203,8 @@ export interface Reader extends Connection {
 /** A compiled statement. After an error it has been reset and can be used again. */
 export interface Statement {
   readonly sql: string;
+  /** Where it begins in `sql`; not 0 only in scripts. */
+  readonly from: number;
   /** `sqlite3_stmt_readonly`: whether it leaves the database as it is. */
   readonly readonly: boolean;
   /** Whether it is EXPLAIN or EXPLAIN QUERY PLAN. */

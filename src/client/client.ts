@@ -1,8 +1,11 @@
 /** Puts a `Client` together over a driver. */
+
 import { createCaches } from '../modules/cache/client.ts';
+import { createChanges } from '../modules/changes/client.ts';
 import { createCounterList, createCounters } from '../modules/counters/client.ts';
 import { createLocks } from '../modules/locks/client.ts';
 import { createTopics } from '../modules/topics/client.ts';
+import { createWebhooks } from '../modules/webhooks/client.ts';
 import { checkAddress, checkMember, createCallLimits, freshness } from './call-options.ts';
 import type { Client, IntegerMode } from './contract.ts';
 import { Dates, datedReads } from './dates.ts';
@@ -52,6 +55,8 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     lock,
     locks,
     ...createTopics(calls, reached),
+    changes: createChanges(calls, reached, integers),
+    webhooks: createWebhooks(calls),
     settings: {
       get: async (options) => ({ ...(await driver.settings(callLimits(options))) }),
       set: setSettings,

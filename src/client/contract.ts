@@ -1,10 +1,13 @@
 /** The client: one interface, embedded in a node or remote. */
+
 import type { Cache } from '../modules/cache/client.ts';
+import type { ChangeFeed } from '../modules/changes/client.ts';
 import type { Counter, CounterEntry } from '../modules/counters/client.ts';
 import type { Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
 import type { HeldLock } from '../modules/locks/held.ts';
 import type { ModulePart } from '../modules/parts.ts';
 import type { Topics } from '../modules/topics/client.ts';
+import type { Webhooks } from '../modules/webhooks/client.ts';
 import type { ClusterStatus, Consistency, Metric } from '../node/contract.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
@@ -122,7 +125,7 @@ export interface Transaction {
  * await db.execute('INSERT INTO users (name) VALUES (?)', ['ada']);
  * const users = await db.query<User>('SELECT * FROM users');
  */
-export interface Client extends Topics {
+export interface Client extends ChangeFeed, Topics {
   execute(
     sql: string | Sql,
     params: Params | undefined,
@@ -190,6 +193,7 @@ export interface Client extends Topics {
     migrations: readonly Migration[] | string,
     options?: CallOptions,
   ): Promise<{ applied: readonly { id: number; name: string }[]; current: number }>;
+  readonly webhooks: Webhooks;
   /** The counter with a name. */
   counter(name: string): Counter;
   /**

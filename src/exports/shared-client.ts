@@ -36,6 +36,7 @@ export type {
   CacheSetOptions,
 } from '../modules/cache/client.ts';
 export type { CacheChange, CacheCondition } from '../modules/cache/operations.ts';
+export type { Change, ChangeEvent, ChangeOptions } from '../modules/changes/client.ts';
 export type {
   AddOptions,
   Counter,
@@ -48,6 +49,7 @@ export type { Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
 export type { HeldLock } from '../modules/locks/held.ts';
 export type { ListenOptions, TopicEntry, TopicEvent, Topics } from '../modules/topics/client.ts';
 export type { TopicNotice } from '../modules/topics/operations.ts';
+export type { WebhookEntry, Webhooks, WebhookTarget } from '../modules/webhooks/client.ts';
 export type { Constraint, ConstraintKind } from '../wire/constraint.ts';
 export { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';
 export type { Expectation } from '../wire/expectation.ts';

@@ -1,9 +1,12 @@
 /** What modules add to the shell. */
+
 import type { DotCommand } from '../cli/shell/dot-command.ts';
 import { cacheCommand } from './cache/commands.ts';
+import { changesCommand } from './changes/commands.ts';
 import { counterCommand, countersCommand } from './counters/commands.ts';
 import { lockCommand, locksCommand, unlockCommand } from './locks/commands.ts';
 import { listenCommand, notifyCommand, topicsCommand } from './topics/commands.ts';
+import { webhookCommand, webhooksCommand } from './webhooks/commands.ts';
 
 /** Their commands by name. */
 export const MODULE_COMMANDS: { readonly [name: string]: DotCommand } = {
@@ -16,4 +19,7 @@ export const MODULE_COMMANDS: { readonly [name: string]: DotCommand } = {
   '.notify': notifyCommand,
   '.listen': listenCommand,
   '.topics': topicsCommand,
+  '.changes': changesCommand,
+  '.webhook': webhookCommand,
+  '.webhooks': webhooksCommand,
 };

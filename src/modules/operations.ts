@@ -1,10 +1,13 @@
 /** All operations of modules by code and name, and the texts of their metrics. */
+
 import type { ModuleOperation } from '../wire/module-operation.ts';
 import { CACHE_OPERATIONS } from './cache/operations.ts';
+import { CHANGES } from './changes/operations.ts';
 import { COUNTER_OPERATIONS } from './counters/operations.ts';
 import { HOLD } from './locks/held.ts';
 import { LOCK_OPERATIONS } from './locks/operations.ts';
 import { TOPIC_OPERATIONS } from './topics/operations.ts';
+import { WEBHOOK_OPERATIONS } from './webhooks/operations.ts';
 
 /** Ascending by their codes, each of which is given once and for all. */
 export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
@@ -13,6 +16,8 @@ export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...LOCK_OPERATIONS,
   HOLD,
   ...TOPIC_OPERATIONS,
+  CHANGES,
+  ...WEBHOOK_OPERATIONS,
 ];
 
 /** What the metrics of modules are, for people. */
@@ -28,6 +33,9 @@ export const MODULE_METRICS: { readonly [name: string]: string } = {
   topic_events: 'Events that topics keep',
   topic_bytes: 'Bytes of the events that topics keep',
   topic_evictions_total: 'Events of topics that went for want of room',
+  change_bytes: 'Bytes that the change feed keeps',
+  change_evictions_total: 'Blocks of changes that went for want of room',
+  webhooks: 'Webhooks',
 };
 
 /** What people call the operation with a code. */

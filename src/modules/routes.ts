@@ -1,12 +1,15 @@
 /** What modules serve over HTTP. */
+
 import type { AnyRoute } from '../api/route.ts';
 import type { Shape } from '../api/shape.ts';
 import type { CallStatement } from '../wire/operation.ts';
 import { cachePart, cacheRoutes } from './cache/routes.ts';
+import { changeRoutes } from './changes/routes.ts';
 import { counterPart, counterRoutes } from './counters/routes.ts';
 import { lockCondition, lockRoutes } from './locks/routes.ts';
 import type { ModulePart } from './parts.ts';
 import { topicPart, topicRoutes } from './topics/routes.ts';
+import { webhookRoutes } from './webhooks/routes.ts';
 
 /** Their routes. */
 export const moduleRoutes: readonly AnyRoute[] = [
@@ -14,6 +17,8 @@ export const moduleRoutes: readonly AnyRoute[] = [
   ...cacheRoutes,
   ...lockRoutes,
   ...topicRoutes,
+  ...changeRoutes,
+  ...webhookRoutes,
 ];
 
 /** What else a transaction may need to take effect, by its field. */

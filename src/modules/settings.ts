@@ -1,12 +1,19 @@
 /** Cluster settings that modules bring. */
+
 import type { SettingSpec } from '../state-machine/setting.ts';
 import { CACHE_SETTINGS, type CacheSetting } from './cache/settings.ts';
+import { CHANGE_SETTINGS, type ChangeSetting } from './changes/settings.ts';
 import { COUNTER_SETTINGS, type CounterSetting } from './counters/settings.ts';
 import { LOCK_SETTINGS, type LockSetting } from './locks/settings.ts';
 import { TOPIC_SETTINGS, type TopicSetting } from './topics/settings.ts';
 
 /** Their names. */
-export type ModuleSetting = CounterSetting | CacheSetting | LockSetting | TopicSetting;
+export type ModuleSetting =
+  | CounterSetting
+  | CacheSetting
+  | LockSetting
+  | TopicSetting
+  | ChangeSetting;
 
 /** All of them. */
 export const MODULE_SETTINGS: { readonly [N in ModuleSetting]: SettingSpec } = {
@@ -14,4 +21,5 @@ export const MODULE_SETTINGS: { readonly [N in ModuleSetting]: SettingSpec } = {
   ...CACHE_SETTINGS,
   ...LOCK_SETTINGS,
   ...TOPIC_SETTINGS,
+  ...CHANGE_SETTINGS,
 };

@@ -1,9 +1,12 @@
 /** Which modules the state machine runs beside SQL. */
+
 import type { ActingModule } from '../state-machine/module.ts';
 import { cache } from './cache/state.ts';
+import { changes } from './changes/state.ts';
 import { counters } from './counters/state.ts';
 import { locks } from './locks/state.ts';
 import { topics } from './topics/state.ts';
+import { webhooks } from './webhooks/state.ts';
 
 /** All of them. Each knows the type of its own records. */
 export const ACTING_MODULES: readonly ActingModule<unknown>[] = [
@@ -11,4 +14,6 @@ export const ACTING_MODULES: readonly ActingModule<unknown>[] = [
   cache,
   locks,
   topics,
+  changes,
+  webhooks,
 ] as unknown as ActingModule<unknown>[];

@@ -361,6 +361,7 @@ export class Node implements NodeParts {
       this.membership.step();
       this.memory.noteProgress();
       this.features.step();
+      this.options.sendWebhooks?.(this);
       this.replica.proposals.tickWhenDue(this.replica.stateMachine.nextExpiry());
     }
     if (!this.pristine) this.checkpointer.consider();

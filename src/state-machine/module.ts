@@ -39,6 +39,8 @@ export type Operate<V> = (
 
 /** A module whose operations stand in the log (`src/modules`). */
 export interface ActingModule<V> extends RecordShape<V> {
+  /** Its records hold secrets: observers do not get them, so they count in no hash, and its operations stand in no transaction. */
+  readonly isSecret?: boolean | undefined;
   /** By their names. */
   readonly operations: { readonly [name: string]: Operate<V> };
 }

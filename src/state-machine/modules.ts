@@ -3,6 +3,8 @@
  * are made when an operation or a checkpoint needs them, so that clusters that do not use it have neither its state nor
  * its section.
  */
+import { FeedKeeper } from '../modules/changes/keeper.ts';
+import { changes } from '../modules/changes/state.ts';
 import { HOLD } from '../modules/locks/held.ts';
 import { moduleOperation } from '../modules/operations.ts';
 import { ACTING_MODULES } from '../modules/states.ts';
@@ -14,6 +16,7 @@ import { releaseOf } from '../wire/feature-level.ts';
 import { decodeOperation } from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import type { BoundValue } from '../wire/value.ts';
+import type { Capture } from './capture/capture.ts';
 import { publicError } from './database/errors.ts';
 import type { ActingModule, Operate } from './module.ts';
 import { ModuleRecords } from './module-records.ts';
@@ -21,8 +24,10 @@ import type { PendingRead } from './pending-read.ts';
 import type { Settings } from './settings-module.ts';
 import type { StateModule } from './state-module.ts';
 
-const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.map(({ section }) => section);
-/** Sections of the state that observers have. What else there is, sessions and keys, is other people's. */
+const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.flatMap(({ section, isSecret }) =>
+  isSecret ? [] : section,
+);
+/** Sections of the state that observers have. What else there is, sessions, keys and secrets, is other people's. */
 export const OBSERVED_SECTIONS: readonly string[] = ['settings', 'tables', ...ACTING_SECTIONS];
 
 /** An operation whose arguments make sense, and whose it is. */
@@ -45,6 +50,8 @@ function asked(called: number | string, args: unknown, level: number): Asked {
   }
   if (!Array.isArray(args)) throw badRequest(`${name} takes a list of values`);
   const module = must(ACTING_MODULES.find(({ operations }) => Object.hasOwn(operations, name)));
+  // Parts of a transaction are called by their names.
+  if (module.isSecret && called === name) throw badRequest(`${name} cannot stand in a transaction`);
   return { module, run: module.operations[name]!(args as readonly BoundValue[]) };
 }
 
@@ -73,6 +80,8 @@ export class Modules {
   /** All modules of the state machine: those that get records join. */
   readonly #all: StateModule[];
   readonly #records = new Map<string, ModuleRecords<unknown>>();
+  /** Absent until the change feed is turned on. */
+  #feed: FeedKeeper | undefined;
   #elapsed = 0;
   #index: LogIndex = 0;
   /** The moment of what readers see. */
@@ -91,13 +100,27 @@ export class Modules {
     return module && this.#recordsOf(module);
   }
 
-  #recordsOf(module: ActingModule<unknown>): ModuleRecords<unknown> {
-    const known = this.#records.get(module.section);
+  /** Undefined while nobody has used the module. */
+  recordsIfAny<V>(module: ActingModule<V>): ModuleRecords<V> | undefined {
+    return this.#records.get(module.section) as ModuleRecords<V> | undefined;
+  }
+
+  #recordsOf<V>(module: ActingModule<V>): ModuleRecords<V> {
+    const known = this.recordsIfAny(module);
     if (known !== undefined) return known;
     const made = new ModuleRecords(module);
-    this.#records.set(module.section, made);
+    this.#records.set(module.section, made as ModuleRecords<unknown>);
     this.#all.push(made);
     return made;
+  }
+
+  /** Who notes changes for the feed, under the settings that are in force behind the entry `index`; undefined while it is off. */
+  capture(index: LogIndex): Capture | undefined {
+    const { current } = this.#settings;
+    if (current.changeMs > 0 || this.#feed !== undefined) {
+      this.#feed = new FeedKeeper(this.#recordsOf(changes), current, index);
+    }
+    return this.#feed?.capture;
   }
 
   // The way of an entry.
@@ -158,8 +181,9 @@ export class Modules {
     for (const records of this.#records.values()) records.settle(ok);
   }
 
-  /** The entry has taken effect. */
-  commit(): void {
+  /** The entry has taken effect; `wall` is its time for the change feed. */
+  commit(wall: number = 0): void {
+    this.#feed?.keep(this.#index, wall, this.#elapsed);
     this.#answers.clear();
     this.seen = this.#elapsed;
     for (const records of this.#records.values()) records.commit(this.#settings.current);

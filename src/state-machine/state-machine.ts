@@ -82,7 +82,7 @@ class Replica implements StateMachine {
   /** The modules that have records join. */
   readonly #all: StateModule[];
   readonly #code: StateMachineOptions['modules'];
-  #acting: Modules | null = null;
+  acting: Modules | null = null;
   readonly schema: SchemaSource = {
     // The schema in force and the one that reads see are the same between two entries only.
     ask: (sql, params) => (this.#pace.busy ? null : this.#reads.askSchema(sql, params)),
@@ -130,7 +130,7 @@ class Replica implements StateMachine {
       acting,
       thread,
     );
-    this.#database.setSettings(settings(), this.#settings.level);
+    this.#useSettings(0);
     this.#checkpoints = new Checkpoints(store, modules, pages?.images);
     this.#reads = new Reads(options, this.#database, settings, () => this.#index);
     this.skipped = new SkippedNotes(checkpoint?.meta.index ?? 0);
@@ -140,16 +140,16 @@ class Replica implements StateMachine {
     this.#term = term;
     this.#wall = wall;
     this.#elapsed = elapsed;
-    if (this.#acting !== null) this.#acting.seen = elapsed;
+    if (this.acting !== null) this.acting.seen = elapsed;
     this.#checkpoints.restored(index);
   }
 
   /** Made when an operation of theirs comes, or a checkpoint has their records. */
   get #modules(): Modules {
-    if (this.#acting !== null) return this.#acting;
+    if (this.acting !== null) return this.acting;
     const { Modules } = this.#code();
-    this.#acting = new Modules(this.#settings, this.#all);
-    return this.#acting;
+    this.acting = new Modules(this.#settings, this.#all);
+    return this.acting;
   }
 
   get applied(): { readonly index: LogIndex; readonly term: Term } {
@@ -171,7 +171,7 @@ class Replica implements StateMachine {
   databaseHash(): string {
     const pages = this.#store.hash();
     if (this.level < 2) return pages;
-    return pages + this.#settings.digest() + (this.#acting?.digest() ?? '');
+    return pages + this.#settings.digest() + (this.acting?.digest() ?? '');
   }
 
   settings(): { readonly [name: string]: number } {
@@ -245,7 +245,7 @@ class Replica implements StateMachine {
     this.#sessions.expire(this.#elapsed);
     this.#keys.expire(this.#elapsed);
     admission.admitAll(this.#elapsed);
-    if (this.#acting !== null || admission.calls > 0) {
+    if (this.acting !== null || admission.calls > 0) {
       this.#modules.begin(this.#elapsed, entry.index);
     }
     if (admission.skips > 0) {
@@ -258,12 +258,19 @@ class Replica implements StateMachine {
   *#runCommands(index: LogIndex): Sliced<void> {
     const admission = this.#admission;
     const schemaChanged = yield* this.#database.apply(admission, index);
-    this.#acting?.commit();
+    this.acting?.commit(this.#wall);
     admission.settle();
     const settingsChanged = this.#settings.commit();
-    if (settingsChanged) this.#database.setSettings(this.#settings.current, this.#settings.level);
+    if (settingsChanged) this.#useSettings(index);
     // Readers then start anew: with the limits in force, and with the statistics.
     if (settingsChanged || schemaChanged) this.#reads.pool.retire();
+  }
+
+  /** The settings are in force behind the entry `index`. */
+  #useSettings(index: LogIndex): void {
+    const { current, level } = this.#settings;
+    const modules = current.changeMs ? this.#modules : this.acting;
+    this.#database.setSettings(current, level, modules?.capture(index));
   }
 
   get awaited(): QuorliteError | null {
@@ -281,7 +288,7 @@ class Replica implements StateMachine {
   #raise(entry: Entry): void {
     this.#settings.raise(decodeLevelChange(entryPayload(entry)));
     this.#settings.commit();
-    this.#database.setSettings(this.#settings.current, this.#settings.level);
+    this.#useSettings(entry.index);
     this.#reads.pool.retire();
   }
 
@@ -316,7 +323,7 @@ class Replica implements StateMachine {
   }
 
   nextExpiry(): number {
-    const acting = this.#acting?.nextExpiry() ?? Infinity;
+    const acting = this.acting?.nextExpiry() ?? Infinity;
     return Math.min(this.#sessions.nextExpiry(), this.#keys.nextExpiry(), acting);
   }
 
@@ -395,7 +402,7 @@ class Replica implements StateMachine {
       ...this.#store.stats?.(),
       sessions: this.#sessions.size,
       keys: this.#keys.size,
-      ...this.#acting?.stats(),
+      ...this.acting?.stats(),
       readerBytes: this.#reads.pool.memoryBytes(),
       readerCrashes: this.#reads.pool.crashes,
     };

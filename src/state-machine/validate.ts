@@ -27,6 +27,8 @@ export function validateOperation(
       { hint: 'send it in smaller pieces, or raise the cluster setting entryBytes' },
     );
   }
+  // A setting may turn the change feed on, whose code must be here by then.
+  if (body[0] === Op.settings) modules();
   if (hasCalls(body, 0)) modules().refuseCalls(body, level);
   else if (level === 1 && body[0] === Op.batch) refuseLoosened(decodeOperation(body));
   else refuseMalformed(body);

@@ -7,6 +7,7 @@
  * and key; one that did nothing (a duplicate, one of an unknown session, one refused) and one about sessions becomes a `tick`, which does nothing either. Commands that failed stay: what they did before they
  * failed decides how the entry is redone. The result is an ordinary entry with a checksum of its own.
  */
+import { holdsSecrets } from '../modules/webhooks/operations.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { CommandReader, SEED_BYTES, writeWithText } from './command.ts';
 import {
@@ -122,7 +123,7 @@ class Stripper {
   }
 }
 
-/** Operations of the database, those that nobody knows included (they fail there), cluster settings, and modules. */
+/** Operations of the database, those that nobody knows included (they fail there), cluster settings, and modules without secrets. */
 function isForObservers(op: number): boolean {
-  return op <= Op.migrate || op === Op.settings || op >= FIRST_MODULE_CODE;
+  return op <= Op.migrate || op === Op.settings || (op >= FIRST_MODULE_CODE && !holdsSecrets(op));
 }

@@ -31,6 +31,8 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'wasm/limits.ts': 'engine',
   'wasm/page-store.ts': 'engine',
   'wasm/page-store/': 'page-stores',
+  // A part of both engines that is loaded with the change feed.
+  'wasm/sqlite/row-hook.ts': 'row-hook',
   // What an owner of pages and a thread that reads them say to each other.
   'wasm/reader-thread/protocol.ts': 'engine',
   'wasm/reader-thread/write-batch.ts': 'engine',
@@ -58,6 +60,12 @@ const FACES: { readonly [file: string]: string } = {
   events: 'api',
   commands: 'cli',
   words: 'cli',
+  format: 'wire',
+  keeper: 'state-machine',
+  decode: 'client',
+  json: 'api',
+  post: 'api',
+  delivery: 'api',
   'list-query': 'api',
   'list-words': 'cli',
 };
@@ -84,11 +92,12 @@ const USES: { readonly [room: string]: readonly string[] } = {
   engine: [],
   'page-stores': ['engine', 'wire'],
   engines: ['engine', 'page-stores', 'wire'],
+  'row-hook': ['engine', 'engines', 'wire'],
   config: ['wire'],
   telemetry: ['wire'],
   storage: ['wire', 'raft', 'platform', 'engine', 'config'],
   transport: ['wire', 'raft', 'platform', 'config', 'telemetry'],
-  'state-machine': ['wire', 'engine', 'page-stores', 'storage', 'config'],
+  'state-machine': ['wire', 'engine', 'page-stores', 'row-hook', 'storage', 'config'],
   node: [...BASE, 'config', 'telemetry'],
   client: ['wire'],
   // The parts of the client's room see `wire` alone too.

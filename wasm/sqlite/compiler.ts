@@ -73,7 +73,7 @@ export abstract class Compiler implements Authorized {
   abstract step(statement: Pointer, first: boolean): number;
 
   /** Compiles the first statement of `script` from UTF-16 offset `from`. */
-  protected compile(script: Script, from: number, trusted: boolean, persistent: boolean): Compiled {
+  compile(script: Script, from: number, trusted: boolean, persistent: boolean): Compiled {
     const { instance } = this;
     const head = headOf(script.sql, from);
     const asking = this.mayAsk && head === script.sql;

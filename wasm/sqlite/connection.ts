@@ -30,7 +30,7 @@ const NUMBERED_LEAST = 500;
 
 /** See the file's comment. */
 export abstract class Connection extends Compiler implements Contract {
-  protected readonly linked: LinkedInstance;
+  readonly linked: LinkedInstance;
   /** Whether a statement of ours is running, which no limit may stop. */
   protected unlimited = false;
   readonly #id: number;

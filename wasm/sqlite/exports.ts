@@ -108,6 +108,12 @@ export interface SqliteExports {
   sqlite3_result_error_toobig(context: Pointer): void;
   sqlite3_result_error_nomem(context: Pointer): void;
   sqlite3_result_error_code(context: Pointer, code: number): void;
+  // Only where the build has the pre-update hook.
+  sqlite3_preupdate_hook(db: Pointer, callback: number, arg: Pointer): Pointer;
+  sqlite3_preupdate_old(db: Pointer, column: number, out: Pointer): number;
+  sqlite3_preupdate_new(db: Pointer, column: number, out: Pointer): number;
+  sqlite3_value_double(value: Pointer): number;
+  sqlite3_value_int64(value: Pointer): bigint;
 }
 
 /** What the trampolines offer to JavaScript beside the functions that go into SQLite's table. */

@@ -313,6 +313,14 @@
     (call $call (call $user_data (local.get $context))
       (local.get $context) (local.get $argc) (local.get $argv)))
 
+  ;; ---- the pre-update hook. Its block (row-hook.ts): 0 i32 the function to call | 8 i64 old rowid | 16 i64 new rowid
+
+  (func (export "preupdate") (param $block i32) (param $db i32) (param $action i32) (param $schema i32) (param $table i32)
+    (param $old i64) (param $new i64)
+    (i64.store offset=8 (local.get $block) (local.get $old))
+    (i64.store offset=16 (local.get $block) (local.get $new))
+    (call $call (i32.load (local.get $block)) (local.get $action) (local.get $table) (i32.const 0)))
+
   ;; ---- SQLite's own functions that look at a large value again and again without allocating: charged, then called
 
   (type $call (func (param i32 i32 i32)))

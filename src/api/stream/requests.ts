@@ -114,7 +114,8 @@ export class Requests implements OpenRequests {
       );
       this.#replace(request, { bytes, cancel });
     };
-    if (!hasCalls(operation, 0)) {
+    // A setting may turn the change feed on.
+    if (!hasCalls(operation, 0) && operation[0] !== Op.settings) {
       submit(operation);
       return;
     }

@@ -2,6 +2,7 @@
  * What people see of the log, and how much of it at once: entries read back into what clients asked for. Nothing here
  * is on the way of a write.
  */
+import { holdsSecrets } from '../../modules/webhooks/operations.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';
@@ -86,8 +87,10 @@ function readCommands(entry: Entry): Pick<LogEntry, 'wallMs' | 'commandCount' | 
     if (command === null) break;
     const { session, key, body } = command;
     // Null for bytes that no replica could read.
-    const operation = tryTo(() => readOperation(new ByteReader(body), textAbove));
+    let operation = tryTo(() => readOperation(new ByteReader(body), textAbove));
     if (operation?.op === 'execute') textAbove = operation.sql;
+    if (operation?.op === 'call' && holdsSecrets(operation.code))
+      operation = { ...operation, params: [] };
     commands.push({ from: key ? 'key' : session === 0 ? 'node' : 'session', operation });
   }
   return { wallMs: wall, commandCount: count, commands };

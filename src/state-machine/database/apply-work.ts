@@ -6,6 +6,7 @@ import { readBatchHeader } from '../../wire/command.ts';
 import { ENTRY_HEADER_BYTES } from '../../wire/entry.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
+import { Capture } from '../capture/capture.ts';
 import { atOnce, Pace } from '../pace.ts';
 import { Database } from './database.ts';
 import type { EntryResult, EntryWork } from './entry-work.ts';
@@ -19,7 +20,8 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
   const database = new Database(engine, store, tables, settings, new Pace(null), () => {
     throw new Error('operations of modules are not applied in a thread');
   });
-  database.setSettings(settings, level);
+  const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
+  database.setSettings(settings, level, capture);
   const entry = entryOf(work);
   try {
     const schemaChanged = atOnce(database.applyAnew(entry, index));
@@ -27,6 +29,7 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
       outcomes: encode(entry),
       changedTables: tables.changedIn(index),
       schemaChanged,
+      blocks: capture?.blocks(),
     };
   } finally {
     database.close();

@@ -287,7 +287,11 @@ export class Commands {
   /** Whether a failed command ended the transaction or left rows behind. */
   #leftSomething(before: number): boolean {
     const { writer } = this.#transaction;
-    return writer.autocommit() || (!this.#context.undone && writer.totalChanges() !== before);
+    const { undone, capture } = this.#context;
+    // The feed must not have to guess whether SQLite has undone the rows that it heard of.
+    return (
+      writer.autocommit() || (!undone && (capture?.hasOwn || writer.totalChanges() !== before))
+    );
   }
 
   /** A canonical run that failed may have left its instance short of memory. */

@@ -9,6 +9,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { FLAG_DISTINCT } from '../../wire/operation.ts';
 import { type Column, repeatedColumn, type StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import type { Capture } from '../capture/capture.ts';
 import { rowBytes } from '../kept.ts';
 import type { Modules } from '../modules.ts';
 import type { Pace } from '../pace.ts';
@@ -35,6 +36,8 @@ export class CommandContext {
   /** Between two statements it is asked whether others have their turn. */
   readonly pace: Pace;
   writer!: Writer;
+  /** Notes what changes, while the change feed is on. */
+  capture: Capture | undefined;
   settings: ClusterSettings = DEFAULT_SETTINGS;
   /** The feature level in force: what a release does differently it does from a level on. */
   level = 1;
@@ -119,6 +122,7 @@ export class CommandContext {
 
   /** Forgets what the command before left. */
   start(): void {
+    this.capture?.next();
     this.#distinct = false;
     this.#wholeReals = null;
     this.undone = false;
@@ -155,12 +159,14 @@ export class CommandContext {
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
     const before = writer.totalChanges();
     let rows: SqlValue[][] | undefined;
+    this.capture?.before(statement, effect, schema);
     try {
       while (statement.step()) this.#take(statement, (rows ??= []));
     } finally {
       statement.reset();
       if (boundBytes > RETAINED_BYTES) statement.clearBindings();
     }
+    this.capture?.after(written, writer.totalChanges() !== before);
     const all = this.level === 1;
     const counts = (all || effect !== 'none') && writer.totalChanges() !== before;
     const rowsAffected = counts ? writer.changes() : 0;

@@ -8,6 +8,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { Op } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
+import type { Capture } from '../capture/capture.ts';
 import type { Modules } from '../modules.ts';
 import { atOnce, type Pace, type Sliced } from '../pace.ts';
 import type { ClusterSettings } from '../settings.ts';
@@ -69,8 +70,11 @@ export class Database {
     return (this.#made ??= new Commands(this.#context, this.#transaction));
   }
 
-  /** Changed settings and the feature level, from the next entry on. */
-  setSettings(settings: ClusterSettings, level: number): void {
+  /** Changed settings, the feature level and who notes changes, from the next entry on. */
+  setSettings(settings: ClusterSettings, level: number, capture?: Capture): void {
+    // What an instance has compiled depends on who hears of its rows.
+    if (capture !== this.#context.capture) this.#transaction.renewBare();
+    this.#context.capture = capture;
     this.#context.settings = settings;
     this.#context.level = level;
     this.#transaction.setSettings(settings);

@@ -102,6 +102,7 @@ export class EntryTransaction {
   }
 
   begin(): void {
+    this.#context.capture?.clear();
     this.writer.exec('BEGIN');
     this.#heapAtBegin = this.writer.heapBytes?.() ?? 0;
   }
@@ -166,6 +167,7 @@ export class EntryTransaction {
 
   /** Undoes everything since BEGIN. */
   rollback(): void {
+    this.#context.capture?.clear();
     this.pristine = false;
     this.#context.schema++;
     if (!this.writer.autocommit()) this.writer.exec('ROLLBACK');
@@ -208,6 +210,7 @@ export class EntryTransaction {
     const writer = this.#engine.openWriter(this.#store, this.host, engineLimits(this.#settings));
     this.#writer = writer;
     this.#context.writer = writer;
+    this.#context.capture?.attach(writer);
     return writer;
   }
 

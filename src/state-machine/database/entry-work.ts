@@ -8,6 +8,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
+import type { Block } from '../capture/items.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { CommandContext } from './context.ts';
@@ -30,6 +31,8 @@ export interface EntryResult {
   readonly outcomes: Uint8Array;
   readonly changedTables: readonly string[];
   readonly schemaChanged: boolean;
+  /** For the change feed, if it is on. */
+  readonly blocks?: readonly Block[] | undefined;
 }
 
 /** A thread that applies entries. */
@@ -75,6 +78,7 @@ export function* applyInThread(
     if (entry.verdicts[ordinal] === Verdict.run) entry.outcomes[ordinal] = outcomes[next++]!;
   }
   tables.changed(result.changedTables, index);
+  if (context.capture) context.capture.fromThread = result.blocks;
   store.commit();
   return result;
 }

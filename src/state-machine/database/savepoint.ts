@@ -1,12 +1,14 @@
 /** Undoes a failed command of several statements, or a part of one, and refuses broken deferred foreign keys. */
 import type { Writer } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import type { Capture } from '../capture/capture.ts';
 import type { Sliced } from '../pace.ts';
 import { isCrash, isLimit } from './errors.ts';
 
 /** What a savepoint needs of the command that it belongs to. */
 export interface Undoable {
   readonly writer: Writer;
+  readonly capture: Capture | undefined;
   /** Grows when the schema may be another one. */
   schema: number;
   /** Set when a failed command has undone itself by its savepoint. */
@@ -23,11 +25,13 @@ export function* slicedSavepoint<T>(
   run: () => Sliced<T>,
 ): Sliced<T> {
   context.writer.exec(`SAVEPOINT ${name}`);
+  const noted = context.capture?.count;
   try {
     const result = yield* run();
     release(context, name);
     return result;
   } catch (error) {
+    context.capture?.undo(noted!);
     undo(context, name, error);
     throw error;
   }

@@ -1,0 +1,37 @@
+/** `.changes` of the shell. */
+import type { DotCommand } from '../../cli/shell/dot-command.ts';
+import { displayValue } from '../../cli/shell/format.ts';
+import { UsageError } from '../../cli/usage.ts';
+import { changeJson } from './json.ts';
+
+const USAGE = '.changes [TABLE…] [after=ID] [count=N]';
+
+/** Tells words like `after=7`, with one of these names, from the names of tables. */
+export function tablesAndOptions<N extends string>(
+  words: readonly string[],
+  names: readonly N[],
+  usage: string,
+): { tables?: string[] } & { [name in N]?: string } {
+  const tables = words.filter((word) => !word.includes('='));
+  const options = words.filter((word) => word.includes('=')).map((word) => word.split('='));
+  if (options.some(([name]) => !names.includes(name as N))) {
+    throw new UsageError(usage, `its options are ${names.join(' and ')}`);
+  }
+  return { ...Object.fromEntries(options), ...(tables.length > 0 && { tables }) };
+}
+
+/** `.changes`. */
+export const changesCommand: DotCommand = {
+  usage: USAGE,
+  help: 'show what is changed, each change behind the id of its event',
+  async run({ client, output }, words, signal) {
+    const { count = 'Infinity', ...options } = tablesAndOptions(words, ['after', 'count'], USAGE);
+    let left = Number(count);
+    if (!(left >= 1)) throw new UsageError(USAGE, 'count is a number of events from 1 on');
+    for await (const { id, changes } of client.changes({ ...options, signal })) {
+      for (const change of changes) output.line(`${id} ${displayValue(changeJson(change))}`);
+      if (--left < 1) break;
+    }
+    return undefined;
+  },
+};

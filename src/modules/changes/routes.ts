@@ -1,0 +1,65 @@
+/** `GET /v1/changes`: the change feed as Server-Sent Events. Who falls behind the retention is told `gap`, and goes on with what is kept. */
+import type { Call } from '../../api/context.ts';
+import { readOnce } from '../../api/read.ts';
+import { type AnyRoute, route } from '../../api/route.ts';
+import {
+  EVENT_STREAM,
+  gapOf,
+  lastEventId,
+  QUIET_MS,
+  type ServerEvent,
+  serveEvents,
+} from '../../api/server-events.ts';
+import { nextTurn } from '../../api/turns.ts';
+import { LAG_MS, PATIENCE_MS, type ReadPage } from './client.ts';
+import { decodePage } from './decode.ts';
+import { changeJson } from './json.ts';
+import { confirmed } from './listen.ts';
+import { CHANGES } from './operations.ts';
+
+function streamChanges(call: Call): Promise<Response> {
+  const tables = call.query?.get('tables')?.split(',') ?? null;
+  const last = lastEventId(call);
+  let after = last ?? call.query?.get('after') ?? null;
+  return serveEvents(call, async (listening, isFirst): Promise<ServerEvent[]> => {
+    const page = pagesOf(listening, tables);
+    // Who catches up gets page after page without a wait: others have their turn between two.
+    if (after?.includes('.')) await nextTurn();
+    try {
+      const rows = await confirmed(page(after, isFirst ? 0 : QUIET_MS), page, after);
+      const { events, reached } = decodePage(rows, tables);
+      after = reached;
+      if (events.length === 0) return [{ id: reached }];
+      return events.map((event) => ({ id: event.id, data: changeJson(event) }));
+    } catch (error) {
+      if (isFirst && last === null) throw error;
+      after = '0';
+      return [gapOf(error)];
+    }
+  });
+}
+
+function pagesOf(call: Call, tables: readonly string[] | null): ReadPage {
+  return async (after, waitMs, consistency = { maxLagMs: LAG_MS }) => {
+    const params = [after, tables && JSON.stringify(tables), waitMs];
+    const read = { sql: CHANGES.name, call: true, params, consistency };
+    return (await readOnce(call, { ...read, timeoutMs: waitMs + PATIENCE_MS })).rows;
+  };
+}
+
+/** See the file's comment. */
+export const changeRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'GET',
+    path: '/v1/changes',
+    summary: 'What transactions change, as Server-Sent Events, from now on or behind a position',
+    access: 'read',
+    query: {
+      after:
+        'id of the last event that was handled, or an index of the log; 0 for all that is kept',
+      tables: 'names with commas between them; all unless given',
+    },
+    answer: EVENT_STREAM,
+    handle: streamChanges,
+  }),
+];

@@ -1,0 +1,25 @@
+/** Whether there is a change feed, how long it keeps changes, and how many bytes of them. */
+import type { SettingSpec } from '../../state-machine/setting.ts';
+
+const MIB = 1024 * 1024;
+
+/** Their names. */
+export type ChangeSetting = 'changeMs' | 'changeBytes';
+
+/** See the file's comment. */
+export const CHANGE_SETTINGS: { readonly [N in ChangeSetting]: SettingSpec } = {
+  changeMs: {
+    default: 0,
+    min: 0,
+    max: 31_536_000_000,
+    since: 2,
+    help: 'how long changes are kept; 0: no change feed',
+  },
+  changeBytes: {
+    default: 32 * MIB,
+    min: 64 * 1024,
+    max: 65_536 * MIB,
+    since: 2,
+    help: 'bytes of the changes that are kept',
+  },
+};

@@ -1,0 +1,48 @@
+/** `.webhook` and `.webhooks` of the shell. A secret comes from a file, so that it stands in no history. */
+
+import type { DotCommand } from '../../cli/shell/dot-command.ts';
+import { formatRows } from '../../cli/shell/format.ts';
+import { UsageError } from '../../cli/usage.ts';
+import { readTextFile } from '../../runtime/servers/text-file.ts';
+import { tablesAndOptions } from '../changes/commands.ts';
+
+const USAGE = '.webhook NAME URL SECRET_FILE [TABLE…] [after=ID]';
+const FIELDS = ['name', 'origin', 'tables', 'after', 'failures', 'error'] as const;
+
+/** `.webhook`. */
+export const webhookCommand: DotCommand = {
+  usage: USAGE,
+  help: 'post changes to a URL; .webhook NAME delete ends that',
+  async run({ client, timeoutMs, output }, [name = '', url = '', file, ...words], signal) {
+    const limits = { signal, timeoutMs };
+    if (file !== undefined) {
+      const target = { ...tablesAndOptions(words, ['after'], USAGE), url, secret: secretIn(file) };
+      output.line(String((await client.webhooks.set(name, target, limits)).index));
+    } else if (url === 'delete') output.line(String(await client.webhooks.delete(name, limits)));
+    else throw new UsageError(USAGE, '.webhook NAME delete removes one');
+    return undefined;
+  },
+};
+
+/** `.webhooks`. */
+export const webhooksCommand: DotCommand = {
+  usage: '.webhooks',
+  help: 'webhooks, and how far each has come',
+  async run({ client, settings, timeoutMs, output }, _words, signal) {
+    const rows = (await client.webhooks.list({ signal, timeoutMs })).map((entry) =>
+      FIELDS.map((name) => (name === 'tables' ? (entry.tables?.join() ?? null) : entry[name])),
+    );
+    const columns = FIELDS.map((name) => ({ name, decltype: null }));
+    for (const line of formatRows(settings.format, { columns, rows })) output.line(line);
+    return undefined;
+  },
+};
+
+function secretIn(file: string): string {
+  try {
+    return readTextFile(file, 'BAD_REQUEST').trim();
+  } catch {
+    // Its name is not repeated: it may be the secret itself.
+    throw new UsageError('SECRET_FILE cannot be read', 'name a file that holds the secret');
+  }
+}

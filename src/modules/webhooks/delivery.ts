@@ -1,0 +1,172 @@
+/**
+ * When the leader posts changes to a webhook, and how long it pauses after a failure. One request is under way at a time, and the next
+ * waits until the log says how that one ended: so a new leader repeats one request at most, and one that was deposed sends no second.
+ */
+import type { NodeParts } from '../../node/parts.ts';
+import { ModuleReads } from '../../node/reads/module-reads.ts';
+import { crc32c } from '../../wire/crc32c.ts';
+import { asQuorliteError } from '../../wire/error.ts';
+import { writeOperation } from '../../wire/operation.ts';
+import { PATIENCE_MS } from '../changes/client.ts';
+import { type ChangePage, decodePage } from '../changes/decode.ts';
+import { changeJson } from '../changes/json.ts';
+import { CHANGES } from '../changes/operations.ts';
+import { type FeedHead, HEAD } from '../changes/order.ts';
+import { changes } from '../changes/state.ts';
+import { TRIED } from './operations.ts';
+import { type Message, post } from './post.ts';
+import { MAX_WEBHOOKS, type Webhook, webhooks } from './state.ts';
+
+/** The pause after a failure doubles from the first to the second, milliseconds. */
+const FIRST_PAUSE_MS = 500;
+const LAST_PAUSE_MS = 60_000;
+/** A webhook whose tables are quiet moves past the changes of others after so long. */
+const QUIET_MS = 20_000;
+
+/** Names of the webhooks that each node is sending. */
+const sending = new WeakMap<NodeParts, Set<string>>();
+
+/** A page, and what was lost before it. */
+type Batch = ChangePage & { readonly gap?: string };
+
+/** For a leader, again and again: begins to send the webhooks that it does not send yet. */
+export function sendWebhooks(node: NodeParts): void {
+  const records = node.replica.stateMachine.acting?.recordsIfAny(webhooks);
+  if (records === undefined) return;
+  const names = sending.get(node) ?? new Set();
+  sending.set(node, names);
+  for (const [name, { setAt }] of records.list('', '', MAX_WEBHOOKS, 0)) {
+    if (names.has(name)) continue;
+    names.add(name);
+    void new Delivery(node, name, setAt).run().then(() => names.delete(name));
+  }
+}
+
+/** Sends one webhook, for as long as this node leads and nobody sets it anew. */
+class Delivery {
+  readonly #node: NodeParts;
+  readonly #name: string;
+  readonly #setAt: number;
+  readonly #reads: ModuleReads;
+  readonly #stop = new AbortController();
+
+  constructor(node: NodeParts, name: string, setAt: number) {
+    this.#node = node;
+    this.#name = name;
+    this.#setAt = setAt;
+    const { replica, watchers, options } = node;
+    const stateMachine = () => replica.stateMachine;
+    const { timers } = options.platform;
+    this.#reads = new ModuleReads({ gate: replica.reads, watchers, timers, stateMachine });
+  }
+
+  /** Never rejects: after a failure of the cluster the leader's next look begins anew. */
+  async run(): Promise<void> {
+    const { watchers, options } = this.#node;
+    const unwatch = watchers.watch(() => {
+      if (this.#webhook === undefined) this.#stop.abort();
+    });
+    try {
+      for (let webhook = this.#webhook; webhook; webhook = this.#webhook) await this.#step(webhook);
+    } catch (thrown) {
+      const { code } = asQuorliteError(thrown);
+      if (this.#webhook) options.logger.warn('webhook interrupted', { webhook: this.#name, code });
+    } finally {
+      unwatch();
+    }
+  }
+
+  /** As the log has left it; undefined when this delivery is over. */
+  get #webhook(): Webhook | undefined {
+    const { stopped, raft, stateMachine } = this.#node.replica;
+    if (stopped || this.#stop.signal.aborted || raft.role !== 'leader') return undefined;
+    if (!stateMachine.settings()['changeMs']) return undefined;
+    const webhook = stateMachine.acting?.recordsIfAny(webhooks)?.committed(this.#name, 0);
+    return webhook?.setAt === this.#setAt ? webhook : undefined;
+  }
+
+  async #step(webhook: Webhook): Promise<void> {
+    const { platform, logger } = this.#node.options;
+    const batch = await this.#next(webhook);
+    // A new leader may have applied more meanwhile.
+    if (this.#webhook?.turn !== webhook.turn) return;
+    if (batch.events.length === 0 && batch.gap === undefined) {
+      if (this.#hasPassedOthers(webhook)) await this.#report(webhook, batch.reached, null);
+      return;
+    }
+    const error = await post(webhook, this.#message(webhook, batch), platform, this.#stop.signal);
+    await this.#report(webhook, error === null ? batch.reached : webhook.after, error);
+    if (error === null) return;
+    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** webhook.failures, LAST_PAUSE_MS);
+    logger.warn('webhook failed', { webhook: this.#name, error, pauseMs });
+    await this.#until<void>((resolve) => {
+      const timer = platform.timers.after(pauseMs, resolve);
+      return () => platform.timers.cancel(timer);
+    });
+  }
+
+  /** An idle cluster is not written to. */
+  #hasPassedOthers({ after }: Webhook): boolean {
+    const records = this.#node.replica.stateMachine.acting!.recordsIfAny(changes)!;
+    return after.includes('.') || (records.committed(HEAD, 0) as FeedHead).index > Number(after);
+  }
+
+  async #next({ after, tables }: Webhook): Promise<Batch> {
+    try {
+      return await this.#page(after, tables, QUIET_MS);
+    } catch (thrown) {
+      const { code, message } = asQuorliteError(thrown);
+      if (code !== 'INDEX_GONE') throw thrown;
+      return { ...(await this.#page('0', tables, 0)), gap: message };
+    }
+  }
+
+  async #page(after: string, tables: Webhook['tables'], waitMs: number): Promise<ChangePage> {
+    const params = [after, tables && JSON.stringify(tables), waitMs];
+    const timeoutMs = waitMs + PATIENCE_MS;
+    const read = { sql: CHANGES.name, params, consistency: 'linearizable', timeoutMs } as const;
+    const rows = await this.#until<Parameters<typeof decodePage>[0]>((resolve, reject) =>
+      this.#reads.run(read, (error, result) => (result ? resolve(result.rows) : reject(error))),
+    );
+    return decodePage(rows, tables);
+  }
+
+  #message({ after }: Webhook, { events, gap }: Batch): Message {
+    const span = [this.#setAt, after, events[0]?.id, events.at(-1)?.id];
+    const id = `msg_${crc32c(new TextEncoder().encode(this.#name))}_${span.join('_')}`;
+    const body = changeJson({ webhook: this.#name, ...(gap && { gap }), events });
+    // Full stops part what is signed.
+    return { id: id.replaceAll('.', '-'), body };
+  }
+
+  #report({ turn }: Webhook, reached: string, error: string | null): Promise<void> {
+    const call = {
+      op: 'call',
+      code: TRIED.code,
+      params: [this.#name, turn, reached, error],
+    } as const;
+    return this.#until((resolve, reject) => {
+      this.#node.session.write(
+        { operation: (out) => writeOperation(out, call), timeoutMs: PATIENCE_MS },
+        (outcome) => (outcome.ok ? resolve() : reject(outcome.error)),
+      );
+      return () => {};
+    });
+  }
+
+  /** Waits for what `begin` begins, which returns how to give up; rejects when the delivery is over. */
+  async #until<T>(
+    begin: (resolve: (value: T) => void, reject: (error: unknown) => void) => () => void,
+  ): Promise<T> {
+    const { signal } = this.#stop;
+    signal.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      const giveUp = begin(resolve, reject);
+      // It waits for one thing at a time.
+      signal.onabort = () => {
+        giveUp();
+        reject(signal.reason);
+      };
+    });
+  }
+}

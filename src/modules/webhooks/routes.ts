@@ -1,0 +1,95 @@
+/** `/v1/webhooks` and `/v1/webhooks/{name}`, for admins. */
+import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../../api/answer.ts';
+import type { Call } from '../../api/context.ts';
+import { type AnyRoute, route } from '../../api/route.ts';
+import { described, integer, list, object, type Shape, text } from '../../api/shape.ts';
+import { write } from '../../api/write.ts';
+import type { ModuleOperation } from '../../wire/module-operation.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import type { SqlInput } from '../../wire/value.ts';
+import { listAnswer } from '../list-query.ts';
+import type { WebhookTarget } from './client.ts';
+import { targetParams } from './late.ts';
+import { DELETE, LIST, SET } from './operations.ts';
+
+const query = { timeoutMs: 'how long to wait, milliseconds' };
+const id = text('id of an event');
+const index = integer('index of the log; 0 for all that is kept');
+
+const position: Shape<string | number> = {
+  schema: { anyOf: [id.schema, index.schema] },
+  read: (value, path) => (typeof value === 'string' ? value : index.read(value, path)),
+};
+
+const target = object<WebhookTarget>(
+  {
+    url: text('where changes are posted'),
+    secret: text('signs each request; never shown again'),
+    tables: list(text('a name'), 'all unless given', 1),
+    after: position,
+  },
+  ['url', 'secret'],
+);
+
+const changeAnswer = described('WebhookAnswer', {
+  type: 'object',
+  required: ['changed', 'index', 'history'],
+  properties: { changed: { type: 'boolean' }, ...POSITION_SCHEMA },
+});
+
+const ENTRY = {
+  name: { type: 'string' },
+  origin: { type: 'string' },
+  tables: { type: ['array', 'null'], items: { type: 'string' } },
+  after: { type: 'string', description: 'its receiver has taken everything up to here' },
+  failures: { type: 'integer', description: 'since the last success' },
+  error: { type: ['string', 'null'] },
+} as const;
+
+async function run(
+  call: Call<unknown>,
+  { code }: ModuleOperation,
+  params: SqlInput[],
+): Promise<Response> {
+  const timeoutMs = timeoutOf(call, timeoutQuery(call));
+  const done = await write(call, { op: 'call', code, params }, timeoutMs, 'statement');
+  return answerAt(call, fieldOf(done.result.result), done.index);
+}
+
+function fieldOf({ rows, rowsAffected }: StatementResult): string {
+  return rows === undefined ? `"changed":${rowsAffected > 0}` : `"webhooks":${rows[0]![0]}`;
+}
+
+const ONE = {
+  path: '/v1/webhooks/:name',
+  access: 'admin',
+  query,
+  keyed: true,
+  answer: changeAnswer,
+} as const;
+
+/** See the file's comment. */
+export const webhookRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'GET',
+    path: '/v1/webhooks',
+    summary: 'Webhooks, and how far each has come',
+    access: 'admin',
+    query,
+    answer: listAnswer('WebhooksAnswer', 'webhooks', ENTRY),
+    handle: (call) => run(call, LIST, []),
+  }),
+  route({
+    ...ONE,
+    method: 'PUT',
+    summary: 'Have the change feed posted to a URL',
+    body: target,
+    handle: (call) => run(call, SET, targetParams(call.path['name']!, call.body)),
+  }),
+  route({
+    ...ONE,
+    method: 'DELETE',
+    summary: 'Remove a webhook',
+    handle: (call) => run(call, DELETE, [call.path['name']!]),
+  }),
+];

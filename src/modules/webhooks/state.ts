@@ -1,0 +1,115 @@
+/** How many webhooks there may be, what their URLs and secrets look like, what admins see of them, and how far each has come. */
+import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { textIn } from '../arguments.ts';
+import { feedIsOff, positionIn, tablesIn } from '../changes/state.ts';
+import { DELETE, LIST, SET, TRIED } from './operations.ts';
+
+/** Version of the encoding. */
+const WEBHOOK_VERSION = 1;
+/** Each has a request under way at the leader. */
+export const MAX_WEBHOOKS = 64;
+/** Runtimes parse URLs differently, so replicas must not ask theirs. */
+const URL_FORM = /^(https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?)(?:[/?][!-~]*)?$/i;
+const SECRET_FORM =
+  /^(?:whsec_(?:[a-zA-Z\d+/]{4}){6,}(?:[a-zA-Z\d+/]{2}==|[a-zA-Z\d+/]{3}=)?|(?!whsec_).{16,})$/;
+
+/** A webhook. Never changed in place. */
+export interface Webhook {
+  readonly url: string;
+  readonly secret: string;
+  readonly tables: readonly string[] | null;
+  /** Its receiver has taken everything up to here. */
+  readonly after: string;
+  /** Index of the entry that set it, and of the one that changed it last: a report counts only if it names that one. */
+  readonly setAt: number;
+  readonly turn: number;
+  /** Since the last success, and why the last one failed. */
+  readonly failures: number;
+  readonly error: string | null;
+}
+
+const set: Operate<Webhook> = ([name, given, key, named = null, from = null]) => {
+  const id = nameIn(name);
+  const url = textIn(given, 'url', 2048);
+  const secret = textIn(key, 'secret', 512);
+  if (!URL_FORM.test(url)) {
+    throw badRequest('url is an http or https address in ASCII, without user and password');
+  }
+  if (!SECRET_FORM.test(secret)) {
+    throw badRequest(
+      'secret is a text of 16 characters or more, or whsec_ and 18 bytes or more in base64',
+    );
+  }
+  const tables = tablesIn(named);
+  if (from !== null) positionIn(from);
+  return (records, { index, settings }) => {
+    if (settings.changeMs === 0) throw feedIsOff();
+    const old = records.get(id);
+    if (old === undefined && records.size >= MAX_WEBHOOKS) {
+      throw badRequest(`a cluster has up to ${MAX_WEBHOOKS} webhooks: delete one first`);
+    }
+    // Writes that were sent behind this one may share its entry.
+    const after = (from as string | null) ?? old?.after ?? String(index - 1);
+    const fresh = { setAt: index, turn: index, failures: 0, error: null };
+    records.set(id, { url, secret, tables: tables && [...tables], after, ...fresh });
+    return affected(true);
+  };
+};
+
+const remove: Operate<Webhook> = ([name]) => {
+  const id = nameIn(name);
+  return (records) => {
+    const isThere = records.get(id) !== undefined;
+    if (isThere) records.set(id, null);
+    return affected(isThere);
+  };
+};
+
+const list: Operate<Webhook> = () => (records) => {
+  const entries = records.list('', '', MAX_WEBHOOKS, 0).map(([name, webhook]) => {
+    const { url, tables, after, failures, error } = webhook;
+    // Many services keep a token in the path.
+    return { name, origin: URL_FORM.exec(url)![1], tables, after, failures, error };
+  });
+  const columns = [{ name: 'webhooks', decltype: 'TEXT' }];
+  return { ...affected(false), columns, rows: [[JSON.stringify(entries)]] };
+};
+
+const tried: Operate<Webhook> = ([name, turn, reached = null, problem = null]) => {
+  const id = nameIn(name);
+  positionIn(reached);
+  const error = problem === null ? null : textIn(problem, 'what went wrong', 200);
+  return (records, { index }) => {
+    const old = records.get(id);
+    if (old === undefined || old.turn !== turn) return affected(false);
+    const failures = error === null ? 0 : old.failures + 1;
+    records.set(id, { ...old, after: reached as string, turn: index, failures, error });
+    return affected(true);
+  };
+};
+
+function nameIn(name: Parameters<typeof textIn>[0]): string {
+  return textIn(name, 'the name of a webhook', 128);
+}
+
+function affected(any: boolean): ModuleAnswer {
+  return { rowsAffected: Number(any), lastInsertRowid: 0 };
+}
+
+/** See the file's comment. */
+export const webhooks: ActingModule<Webhook> = {
+  section: 'webhooks',
+  isSecret: true,
+  write(out, webhook) {
+    out.u8(WEBHOOK_VERSION);
+    out.text(JSON.stringify(webhook));
+  },
+  read(input) {
+    const version = input.u8();
+    if (version === WEBHOOK_VERSION) return JSON.parse(input.text());
+    throw new QuorliteError('CORRUPT', `a webhook has the unknown format version ${version}`);
+  },
+  endsAt: () => Infinity,
+  operations: { [SET.name]: set, [DELETE.name]: remove, [LIST.name]: list, [TRIED.name]: tried },
+};

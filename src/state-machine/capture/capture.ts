@@ -1,0 +1,143 @@
+/**
+ * What the change feed notes while statements run: each row that SQLite's hook tells, and what the hook is silent about, which is CREATE,
+ * ALTER, DROP and VACUUM. On an engine without the hook it notes which tables were written. Every replica notes the same bytes.
+ */
+import type { Statement, Writer } from '../../../wasm/engine.ts';
+import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
+import { Item } from '../../modules/changes/format.ts';
+import { writeValue } from '../../wire/value.ts';
+import type { Effect } from '../database/effect.ts';
+import { selectAllOf } from '../database/names.ts';
+import { maintenanceOf } from '../sql-text.ts';
+import { type Block, Items } from './items.ts';
+import { type TableStatement, tableStatement } from './table-statement.ts';
+import {
+  type Definition,
+  definitions,
+  describeTable,
+  type FeedTable,
+  feedTable,
+  named,
+} from './tables.ts';
+
+/** See the file's comment. */
+export class Capture extends Items {
+  /** What a thread noted of the entry, in the place of what was noted here. */
+  fromThread: readonly Block[] | undefined;
+  #hook!: RowHook;
+  /** By their names, for the schema of `#schema`; null: not in the feed. */
+  readonly #described = new Map<string, FeedTable | null>();
+  #all: readonly Definition[] | undefined;
+  #schema = -1;
+  /** The running statement writes rows of users' tables. */
+  #isHearing = false;
+  /** The running statement, if it is about a table, and what that table was. */
+  #defining: TableStatement | null = null;
+  #was: Definition | undefined;
+
+  /** A writer was opened. */
+  attach(writer: Writer): void {
+    this.#hook = new RowHook(writer, (table, hasBefore, hasAfter) => {
+      if (this.#isHearing) this.#row(table, hasBefore, hasAfter);
+    });
+  }
+
+  /** A statement is about to run. `schema` grows when the schema may be another one. */
+  before({ sql, from, readonly }: Statement, effect: Effect, schema: number): void {
+    if (schema !== this.#schema) {
+      this.#schema = schema;
+      this.#described.clear();
+      this.#all = undefined;
+    }
+    this.#defining = null;
+    this.#isHearing = effect !== 'none';
+    if (this.#isHearing || readonly) return;
+    if (maintenanceOf(sql, from) === 'vacuum') this.#vacuum();
+    this.#defining = tableStatement(sql, from);
+    if (this.#defining === null) return;
+    [this.#was] = definitions(this.#hook, named(this.#defining.table));
+    // It deletes first what foreign keys refer to.
+    this.#isHearing = this.#defining.verb === 'DROP';
+  }
+
+  /** It has succeeded; `written` are the tables that it may have written, if it `hasChanged` any row. */
+  after(written: readonly string[], hasChanged: boolean): void {
+    if (!this.#hook.hearsRows && this.#isHearing && hasChanged) {
+      this.#all ??= definitions(this.#hook);
+      for (const { name } of this.#all) if (written.includes(name.toLowerCase())) this.reset(name);
+    }
+    this.#isHearing = false;
+    if (this.#defining !== null) this.#defined(this.#defining, this.#was);
+  }
+
+  /** The entry has taken effect: all that it changed, here or in a thread. */
+  blocks(): readonly Block[] {
+    const blocks = this.fromThread ?? this.take();
+    this.fromThread = undefined;
+    this.clear();
+    return blocks;
+  }
+
+  #row(name: string, hasBefore: boolean, hasAfter: boolean): void {
+    let table = this.#described.get(name);
+    if (table === undefined) {
+      table = describeTable(this.#hook, name);
+      this.#described.set(name, table);
+    }
+    if (table === null) return;
+    if (table.columns.length === 0) {
+      this.reset(name);
+      return;
+    }
+    const kind = hasBefore && hasAfter ? Item.update : hasAfter ? Item.insert : Item.delete;
+    if (!this.add(kind, table)) return;
+    if ((!hasBefore || this.#copy(table, false)) && (!hasAfter || this.#copy(table, true))) return;
+    this.undo(this.count - 1);
+    this.reset(name);
+  }
+
+  #copy({ hasRowid, columns }: FeedTable, isAfter: boolean): boolean {
+    if (hasRowid) this.#hook.writeRowid(this.out, isAfter);
+    return this.#hook.writeValues(this.out, isAfter, columns);
+  }
+
+  /** VACUUM may give other rowids to rows that have no other key. It is alone in its entry, and may be tried twice. */
+  #vacuum(): void {
+    this.clear();
+    for (const { name } of definitions(this.#hook)) {
+      if (!describeTable(this.#hook, name)?.hasKey) this.reset(name);
+    }
+  }
+
+  #defined({ verb, table, sql }: TableStatement, was: Definition | undefined): void {
+    const [now] = definitions(this.#hook, was ? `rowid = ${was.rowid}` : named(table));
+    if (was === undefined) {
+      if (now !== undefined) this.#created(now);
+    } else if (now === undefined) this.#note(Item.drop, was.name);
+    else if (verb === 'ALTER') {
+      this.#note(Item.alter, was.name, sql, now.name);
+      if (now.name !== was.name) this.#note(Item.renamed, now.name, was.name);
+    }
+  }
+
+  /** CREATE TABLE … AS SELECT brings rows, numbered from 1 on. */
+  #created({ name, sql }: Definition): void {
+    this.#note(Item.create, name, sql);
+    let table: FeedTable | undefined;
+    let rowid = 0;
+    const isWhole = this.#hook.query(selectAllOf(name), (statement) => {
+      table ??= describeTable(this.#hook, name)!;
+      if (table.columns.length === 0 || !this.add(Item.insert, table)) return false;
+      writeValue(this.out, ++rowid);
+      statement.row().forEach((value, i) => {
+        writeValue(this.out, statement.isReal(i) ? { $real: value as number } : value);
+      });
+      return true;
+    });
+    if (!isWhole) this.reset(name);
+  }
+
+  #note(kind: number, table: string, ...texts: string[]): void {
+    if (this.add(kind, feedTable([table]))) for (const text of texts) this.out.text(text);
+  }
+}

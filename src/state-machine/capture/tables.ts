@@ -1,0 +1,114 @@
+/**
+ * Which tables and columns are in the change feed, and what the key of a row is. Left out are tables of SQLite and of Quorlite, virtual
+ * tables with those that they keep for themselves, and generated columns that are not stored.
+ */
+import type { RowHook, StoredColumn } from '../../../wasm/sqlite/row-hook.ts';
+import { foldedName, type TableLayout } from '../../modules/changes/format.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
+import type { SqlValue } from '../../wire/value.ts';
+
+/** Every block repeats the names of columns: rows of a table that has more characters of them are not told. */
+const MAX_LAYOUT_LENGTH = 64 * 1024;
+/** What `PRAGMA table_xinfo` says of a generated column that is not stored. */
+const VIRTUAL = 2;
+const SHADOW = /^(.*)_(?:(node|rowid|parent)|data|idx|content|docsize|config)$/is;
+
+/** A table, as items of the feed refer to it. */
+export interface FeedTable {
+  readonly name: string;
+  readonly folded: string;
+  /** Its `TableLayout`, as text and as it stands in a block. */
+  readonly layout: string;
+  readonly bytes: Uint8Array;
+  /** Empty when its rows cannot be told. */
+  readonly columns: readonly StoredColumn[];
+  readonly hasKey: boolean;
+  readonly hasRowid: boolean;
+}
+
+/** A table's row in `sqlite_schema`. */
+export interface Definition {
+  readonly rowid: number;
+  readonly name: string;
+  readonly sql: string;
+}
+
+type ColumnRow = [
+  id: number,
+  name: string,
+  type: string,
+  notNull: number,
+  preset: SqlValue,
+  inKey: number,
+  hidden: number,
+];
+
+/** The table with this layout. */
+export function feedTable(
+  described: TableLayout,
+  columns: readonly StoredColumn[] = [],
+): FeedTable {
+  const [name, , key = [], hasRowid = false] = described;
+  const layout = JSON.stringify(described);
+  const out = new ByteWriter();
+  out.text(layout);
+  const hasKey = key.length > 0;
+  return { name, folded: foldedName(name), layout, bytes: out.take(), columns, hasKey, hasRowid };
+}
+
+/** Asks the schema about a table that has pages; null when it is not in the feed. */
+export function describeTable(hook: RowHook, name: string): FeedTable | null {
+  if (isInternal(hook, name)) return null;
+  const all = rowsOf<ColumnRow>(hook, `PRAGMA table_xinfo(${literal(name)})`);
+  const stored = all.filter(([, , , , , , hidden]) => hidden !== VIRTUAL);
+  const key: number[] = [];
+  stored.forEach(([, , , , , inKey], position) => {
+    if (inKey > 0) key[inKey - 1] = position;
+  });
+  // A table WITHOUT ROWID is its own index.
+  const hasRowid = rowsOf(hook, `PRAGMA index_info(${literal(name)})`).length === 0;
+  const table = feedTable(
+    // A key that names a column twice leaves holes.
+    [name, stored.map(([, column]) => column), key.flat(), hasRowid],
+    stored.map(([id, , type]) => ({ id, isReal: hasRealAffinity(type) })),
+  );
+  return table.layout.length > MAX_LAYOUT_LENGTH ? feedTable([name]) : table;
+}
+
+/** The tables of the feed whose row in `sqlite_schema` meets a condition. */
+export function definitions(hook: RowHook, condition: string = 'true'): Definition[] {
+  const found = schemaRows(hook, `rootpage > 0 AND ${condition}`);
+  return found.filter(({ name }) => !isInternal(hook, name));
+}
+
+/** The condition for the table with a name. */
+export function named(name: string): string {
+  return `name = ${literal(name)} COLLATE NOCASE`;
+}
+
+function isInternal(hook: RowHook, name: string): boolean {
+  if (/^(sqlite|quorlite)_/i.test(name)) return true;
+  const [, owner, ofRtree] = SHADOW.exec(name) ?? [];
+  if (owner === undefined) return false;
+  const module = ofRtree ? /\bUSING\W+rtree\b/i : /\bUSING\W+fts5\b/i;
+  return schemaRows(hook, `rootpage = 0 AND ${named(owner)}`).some(({ sql }) => module.test(sql));
+}
+
+function schemaRows(hook: RowHook, condition: string): Definition[] {
+  const query = `SELECT rowid, name, sql FROM sqlite_schema WHERE type = 'table' AND ${condition}`;
+  const rows = rowsOf<[number, string, string]>(hook, query);
+  return rows.map(([rowid, name, sql]) => ({ rowid, name, sql }));
+}
+
+function rowsOf<T extends SqlValue[]>(hook: RowHook, sql: string): T[] {
+  const rows: T[] = [];
+  return hook.query(sql, (statement) => rows.push(statement.row() as T)) ? rows : [];
+}
+
+function hasRealAffinity(type: string): boolean {
+  return /REAL|FLOA|DOUB/i.test(type) && !/INT|CHAR|CLOB|TEXT|BLOB/i.test(type);
+}
+
+function literal(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
+}

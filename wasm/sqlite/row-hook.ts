@@ -1,0 +1,168 @@
+/**
+ * Hears of each row before a writer changes it, through SQLite's pre-update hook, and copies its values. What that takes counts towards
+ * no budget. Apart from the writer, since only the change feed needs it and pages load that late.
+ */
+import type { ByteWriter } from '../../src/wire/bytes.ts';
+import { TAG_BLOB, TAG_NULL, TAG_REAL, TAG_TEXT, writeValue } from '../../src/wire/value.ts';
+import { SqlError, type Statement, type Writer } from '../engine.ts';
+import { ACTION } from './authorizer.ts';
+import { SQLITE } from './codes.ts';
+import { NO_HEAP_LIMIT, WORD } from './control.ts';
+import type { Pointer } from './exports.ts';
+import type { Instance } from './instance.ts';
+import { Script } from './script.ts';
+import type { WriterConnection } from './writer.ts';
+
+/** Where things stand in the block that the trampoline `preupdate` is given, in bytes. */
+const BLOCK = { callback: 0, value: 4, oldRowid: 8, newRowid: 16, bytes: 24 } as const;
+/** SQLite's types of values. */
+const TYPE = { integer: 1, real: 2, text: 3, blob: 4 } as const;
+/** Up to so many bytes are copied faster one by one. */
+const SHORT = 32;
+
+/** Told of a row that is about to change: whether it was there, and whether it will be. */
+export type RowListener = (table: string, hasBefore: boolean, hasAfter: boolean) => void;
+
+/** A column whose values are in the table's pages. */
+export interface StoredColumn {
+  /** Position among all columns. */
+  readonly id: number;
+  /** It has REAL affinity: SQLite stores its whole numbers as integers. */
+  readonly isReal: boolean;
+}
+
+/** See the file's comment. */
+export class RowHook {
+  /** False for a build of SQLite without the hook, whose listener hears nothing. */
+  readonly hearsRows: boolean;
+  readonly #writer: WriterConnection;
+  readonly #instance: Instance;
+  readonly #block: Pointer;
+  /** The table of the last row. */
+  #table = '';
+
+  /** `writer` has compiled nothing yet: without a hook SQLite empties a table without looking at its rows. */
+  constructor(writer: Writer, listener: RowListener) {
+    this.#writer = writer as WriterConnection;
+    const { instance, linked, db } = this.#writer;
+    this.#instance = instance;
+    this.#block = instance.allocate(BLOCK.bytes);
+    this.hearsRows = 'sqlite3_preupdate_hook' in instance.x;
+    if (!this.hearsRows) return;
+    instance.i32[(this.#block + BLOCK.callback) >> 2] = linked.functions.length;
+    linked.functions.push((action, table) =>
+      this.#unlimited(() =>
+        listener(this.#nameAt(table), action !== ACTION.INSERT, action !== ACTION.DELETE),
+      ),
+    );
+    try {
+      instance.x.sqlite3_preupdate_hook(db, instance.callback('preupdate'), this.#block);
+    } catch (error) {
+      throw instance.crash(error);
+    }
+  }
+
+  /** For the listener: appends the row's rowid, before or after. */
+  writeRowid(out: ByteWriter, isAfter: boolean): void {
+    const at = this.#block + (isAfter ? BLOCK.newRowid : BLOCK.oldRowid);
+    const { i32 } = this.#instance;
+    const rowid = i32[(at >> 2) + 1]! * 2 ** 32 + (i32[at >> 2]! >>> 0);
+    writeValue(out, Number.isSafeInteger(rowid) ? rowid : this.#instance.int64(at));
+  }
+
+  /** For the listener: appends the row's values, before or after. False when SQLite does not give them. */
+  writeValues(out: ByteWriter, isAfter: boolean, columns: readonly StoredColumn[]): boolean {
+    const instance = this.#instance;
+    const { x } = instance;
+    const { db } = this.#writer;
+    const at = this.#block + BLOCK.value;
+    for (let i = 0; i < columns.length; i++) {
+      const { id, isReal } = columns[i]!;
+      const rc = isAfter
+        ? x.sqlite3_preupdate_new(db, id, at)
+        : x.sqlite3_preupdate_old(db, id, at);
+      if (rc !== SQLITE.OK) return false;
+      this.#writeValue(out, instance.i32[at >> 2]!, isReal);
+    }
+    return true;
+  }
+
+  /**
+   * Runs a query of ours, also in the midst of another statement, while `take` wants more rows. False when it has not come to its end.
+   * Throws only when the instance crashes.
+   */
+  query(sql: string, take: (row: Statement) => unknown): boolean {
+    const writer = this.#writer;
+    const { rights, refusal } = writer;
+    const script = new Script(this.#instance, sql);
+    let statement: Statement | null = null;
+    return this.#unlimited(() => {
+      try {
+        statement = writer.compile(script, 0, true, false).statement!;
+        while (statement.step()) if (take(statement) === false) return false;
+        return true;
+      } catch (error) {
+        if (error instanceof SqlError && error.kind !== 'crash') return false;
+        throw error;
+      } finally {
+        statement?.finalize();
+        script.free();
+        writer.rights = rights;
+        writer.refusal = refusal;
+      }
+    });
+  }
+
+  /** What `run` throws has ended the instance. */
+  #unlimited<T>(run: () => T): T {
+    const instance = this.#instance;
+    const at = instance.control >> 2;
+    let words = instance.i32;
+    const armed = words[at + WORD.armed]!;
+    const limit = words[at + WORD.heapLimit]!;
+    words[at + WORD.armed] = 0;
+    words[at + WORD.heapLimit] = NO_HEAP_LIMIT;
+    const result = run();
+    words = instance.i32;
+    // Memory that really ended differs between replicas: no result may come of it.
+    if (words[at + WORD.heapFailed] !== 0) throw instance.crash(new Error('no memory for a row'));
+    words[at + WORD.armed] = armed;
+    words[at + WORD.heapLimit] = limit;
+    return result;
+  }
+
+  /** Mostly it is the table of the row before, with a name in ASCII. */
+  #nameAt(at: Pointer): string {
+    const { u8 } = this.#instance;
+    const last = this.#table;
+    let i = 0;
+    while (i < last.length && u8[at + i]! < 128 && u8[at + i] === last.charCodeAt(i)) i++;
+    if (i < last.length || u8[at + i] !== 0) this.#table = this.#instance.text(at)!;
+    return this.#table;
+  }
+
+  #writeValue(out: ByteWriter, value: Pointer, isReal: boolean): void {
+    const { x } = this.#instance;
+    const type = x.sqlite3_value_type(value);
+    if (type === TYPE.integer && !isReal) {
+      const number = x.sqlite3_value_double(value);
+      writeValue(out, Number.isSafeInteger(number) ? number : x.sqlite3_value_int64(value));
+    } else if (type === TYPE.integer || type === TYPE.real) {
+      out.u8(TAG_REAL);
+      out.f64(x.sqlite3_value_double(value));
+    } else if (type === TYPE.text || type === TYPE.blob) {
+      out.u8(type === TYPE.text ? TAG_TEXT : TAG_BLOB);
+      this.#writeBytes(out, x.sqlite3_value_blob(value), x.sqlite3_value_bytes(value));
+    } else out.u8(TAG_NULL);
+  }
+
+  #writeBytes(out: ByteWriter, from: Pointer, count: number): void {
+    const { u8 } = this.#instance;
+    out.uint(count);
+    out.reserve(count);
+    const { bytes, length } = out;
+    if (count > SHORT) bytes.set(u8.subarray(from, from + count), length);
+    else for (let i = 0; i < count; i++) bytes[length + i] = u8[from + i]!;
+    out.length += count;
+  }
+}
