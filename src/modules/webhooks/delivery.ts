@@ -56,8 +56,8 @@ class Delivery {
     this.#setAt = setAt;
     const { replica, watchers, options } = node;
     const stateMachine = () => replica.stateMachine;
-    const { timers } = options.platform;
-    this.#reads = new ModuleReads({ gate: replica.reads, watchers, timers, stateMachine });
+    const { platform } = options;
+    this.#reads = new ModuleReads({ gate: replica.reads, watchers, platform, stateMachine });
   }
 
   /** Never rejects: after a failure of the cluster the leader's next look begins anew. */
