@@ -59,10 +59,11 @@ async function toRequest(
   const { headers } = call.request;
   requireRoleFor(call.identity.role, operation);
   const key = headers.get('idempotency-key');
+  const code = operation.op === 'call' ? operation.code : undefined;
   const isLong = hasManyLists(operation);
   const texts = !isLong && isLongBody(headers) ? await encodeLongTexts(call.api, operation) : null;
   if (key === null && !isLong) {
-    return { operation: (out) => writeWith(texts, out, operation), timeoutMs };
+    return { operation: (out) => writeWith(texts, out, operation), code, timeoutMs };
   }
   if (key !== null && (key === '' || key.length > MAX_KEY_LENGTH || !/^[\x20-\x7e]+$/.test(key))) {
     const rule = `1 to ${MAX_KEY_LENGTH} printable ASCII characters`;
@@ -74,9 +75,9 @@ async function toRequest(
   const bytes = out.view();
   // As a function: bytes that were encoded here need no look whether they are well formed.
   const encoded = (to: ByteWriter): void => to.raw(bytes);
-  if (key === null) return { operation: encoded, timeoutMs };
+  if (key === null) return { operation: encoded, code, timeoutMs };
   const hash = (await hashInTurns(call.api, bytes)).slice(0, KEY_HASH_BYTES);
-  return { operation: encoded, key: { scope: call.identity.name, key, hash }, timeoutMs };
+  return { operation: encoded, code, key: { scope: call.identity.name, key, hash }, timeoutMs };
 }
 
 /** Appends an operation, whose `texts` need not be encoded. */

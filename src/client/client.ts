@@ -51,7 +51,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     migrate,
     counter: createCounters(calls),
     counters: createCounterList(calls),
-    cache: createCaches(calls, lock),
+    cache: createCaches(calls, lock, reached),
     lock,
     locks,
     ...createTopics(calls, reached),

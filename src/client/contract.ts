@@ -1,6 +1,6 @@
 /** The client: one interface, embedded in a node or remote. */
 
-import type { Cache } from '../modules/cache/client.ts';
+import type { Cache, CacheOptions } from '../modules/cache/client.ts';
 import type { ChangeFeed } from '../modules/changes/client.ts';
 import type { Counter, CounterEntry } from '../modules/counters/client.ts';
 import type { Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
@@ -210,7 +210,7 @@ export interface Client extends ChangeFeed, Topics {
    * @example
    * await db.cache<Session>('sessions').set(id, { user: 7 }, { ttlMs: 3_600_000 });
    */
-  cache<T = unknown>(name: string): Cache<T>;
+  cache<T = unknown>(name: string, options?: CacheOptions): Cache<T>;
   /**
    * Waits for a lock, which one client in the cluster holds at a time, in the order in which they asked. It is renewed until it is
    * released; when its holder dies, the next one gets it.

@@ -2,7 +2,7 @@
  * What an embedded and a remote client differ in. Everything above it, from row objects to transactions, is shared
  * (`client.ts`).
  */
-import type { ClusterStatus, Consistency, Metric } from '../node/contract.ts';
+import type { ClusterStatus, Consistency, Metric, NodeService } from '../node/contract.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { QuorliteError } from '../wire/error.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
@@ -61,12 +61,13 @@ export type DriverAdmin =
   | { readonly op: 'transfer'; readonly to?: number | undefined };
 
 /** A way to a cluster. */
-export interface Driver {
-  /** Runs a write exactly once; errors come as outcomes, also those that `operation` throws. */
+export interface Driver extends Pick<NodeService, 'peek'> {
+  /** Runs a write exactly once; errors come as outcomes, also those that `operation` throws. `code`: of a module's operation. */
   write(
     operation: (out: ByteWriter) => void,
     limits: CallLimits,
     done: (outcome: CommandOutcome) => void,
+    code?: number,
   ): void;
   /** Runs a read to its end. May call back before it returns. */
   query(

@@ -115,17 +115,19 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
   }
 
   return {
-    write(operation, limits, done) {
+    peek: (operation, params) => (closed ? undefined : service.peek?.(operation, params)),
+    write(operation, limits, done, code) {
       const { timeoutMs, signal } = limits;
       if (signal === undefined && !closed) {
-        service.write({ operation, timeoutMs }, done);
+        service.write({ operation, code, timeoutMs }, done);
         return;
       }
       run<Parameters<typeof done>[0]>(
         limits,
         'unknown',
         (error, outcome) => done(outcome ?? { ok: false, index: 0, error: error! }),
-        (finish) => service.write({ operation, timeoutMs }, (outcome) => finish(null, outcome)),
+        (finish) =>
+          service.write({ operation, code, timeoutMs }, (outcome) => finish(null, outcome)),
       );
     },
     query(query, limits, done) {

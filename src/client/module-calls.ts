@@ -55,6 +55,7 @@ export function createModuleCalls(
               resolve(toExecuteResult(statementOf(result), index, integers, true));
             }
           },
+          call.operation.code,
         );
       }),
     read: (call, options) =>

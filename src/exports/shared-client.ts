@@ -32,6 +32,7 @@ export type {
   Cache,
   CacheDeleteOptions,
   CacheEntry,
+  CacheOptions,
   CacheResult,
   CacheSetOptions,
 } from '../modules/cache/client.ts';

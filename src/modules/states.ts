@@ -6,12 +6,14 @@ import { changes } from './changes/state.ts';
 import { counters } from './counters/state.ts';
 import { locks } from './locks/state.ts';
 import { topics } from './topics/state.ts';
+import { epochs } from './volatile/state.ts';
 import { webhooks } from './webhooks/state.ts';
 
 /** All of them. Each knows the type of its own records. */
 export const ACTING_MODULES: readonly ActingModule<unknown>[] = [
   counters,
   cache,
+  epochs,
   locks,
   topics,
   changes,

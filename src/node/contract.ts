@@ -9,6 +9,7 @@ import type { DateForm } from '../wire/date-text.ts';
 import type { LogIndex, ReplicaId, Term } from '../wire/entry.ts';
 import type { QuorliteError } from '../wire/error.ts';
 import type { MembershipEntry } from '../wire/membership.ts';
+import type { ModuleOperation } from '../wire/module-operation.ts';
 import type { DecodedOperation } from '../wire/operation.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
@@ -21,6 +22,8 @@ export type Consistency = 'linearizable' | 'session' | 'stale' | { readonly maxL
 export interface WriteRequest {
   /** The operation, encoded, or a function that encodes it (it may throw `BAD_REQUEST`). */
   readonly operation: Uint8Array | ((out: ByteWriter) => void);
+  /** The first byte that such a function writes, where it is an operation of a module. */
+  readonly code?: number | undefined;
   /** The client's own session (opened before with `openSession`). */
   readonly session?:
     | { readonly id: number; readonly sequence: number; readonly acknowledged: number }
@@ -235,6 +238,11 @@ export interface NodeService {
    * here without SQL. Returns how to give up.
    */
   whenFresh(request: FreshRequest, done: (error: QuorliteError | null) => void): () => void;
+  /**
+   * The rows of a `stale` read of a module that never waits, at once; undefined when `query` has to be asked. Throws what that would
+   * answer.
+   */
+  peek?(operation: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined;
   /** Opens a stream of rows. */
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void;
   /** Waits until a leader is known and this node can serve. */

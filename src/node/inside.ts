@@ -11,6 +11,7 @@ import type { NodeMemory } from './recovery/node-memory.ts';
 import type { Arrival } from './replica/caught-up.ts';
 import type { Replica } from './replica/replica.ts';
 import type { Timing } from './replica/timing.ts';
+import type { VolatilePart } from './volatile/contract.ts';
 import type { Watchers } from './watchers.ts';
 
 /** What all parts of a node share. */
@@ -26,6 +27,8 @@ export interface NodeInside {
   readonly requests: PeerRequests;
   readonly memory: NodeMemory;
   readonly identity: Identity;
+  /** Null until somebody uses volatile caches. */
+  volatile: VolatilePart | null;
   /** Told whenever role, leader or membership change, and of what is applied. */
   readonly watchers: Watchers;
   /** True while the storage holds no membership entry. */

@@ -1,4 +1,4 @@
-/** Joins the parts of a running node, and says how often membership, checkpoints and expiry are looked after. */
+/** Joins the parts of a running node, and says how often membership and checkpoints are looked after. */
 import type { SoftState } from '../raft/contract.ts';
 import { needsOwnEntry } from '../state-machine/own-entry.ts';
 import type { Identity } from '../storage/contract.ts';
@@ -28,6 +28,7 @@ import { threadsOf } from './reads/threads-of.ts';
 import { NodeMemory } from './recovery/node-memory.ts';
 import { type RecoverOptions, recover, removedBefore, wholeBoot } from './recovery/recover.ts';
 import { Arrival } from './replica/caught-up.ts';
+import { expireWhenDue } from './replica/expiry.ts';
 import { Replica } from './replica/replica.ts';
 import type { ReplicaHooks } from './replica/replica-options.ts';
 import { Ticker } from './replica/ticker.ts';
@@ -36,10 +37,11 @@ import { idText } from './reports/id-text.ts';
 import { clusterStatus } from './reports/status.ts';
 import { waitsFor } from './reports/waits-for.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
+import type { VolatilePart } from './volatile/contract.ts';
 import { Watchers } from './watchers.ts';
 import { NodeSession } from './writes/node-session.ts';
 
-/** How often membership, joining, checkpoints and expiry are looked after. */
+/** How often membership, joining and checkpoints are looked after. */
 const LOOK_MS = 500;
 
 /** The running node's insides; `NodeService` is built over it. */
@@ -57,6 +59,7 @@ export class Node implements NodeParts {
   readonly membership: MembershipManager;
   readonly requests: PeerRequests;
   company: Company | null = null;
+  volatile: VolatilePart | null = null;
   readonly memory: NodeMemory;
   readonly watchers: Watchers = new Watchers();
   /** True while the storage holds no membership entry. */
@@ -193,6 +196,7 @@ export class Node implements NodeParts {
     }
     if (this.sleepers.up(peer.hello)) this.#updatePeers();
     if (!known) this.options.logger.info('peer connected', { node, replica });
+    this.volatile?.group.met(peer);
     this.#changed(peer);
     if (this.pristine) this.joining.step();
     this.replica.wake();
@@ -214,6 +218,7 @@ export class Node implements NodeParts {
     this.requests.lost(replica);
     this.company?.sender.lost(replica);
     this.company?.traffic.lost(replica);
+    this.volatile?.group.lost(peer, reason, clean);
     if (clean && this.sleepers.down(peer.hello)) this.#updatePeers();
     const wasLeader = this.replica.raft.leader === replica;
     this.replica.withRaft((raft) => raft.unreachable(replica));
@@ -341,10 +346,12 @@ export class Node implements NodeParts {
       return;
     }
     this.replica.tick(count);
+    this.volatile?.tick(count);
     this.session.expire(this.replica.raft.leader !== 0);
     this.requests.expire();
     this.company?.sender.tick();
     this.invitations.expire();
+    expireWhenDue(this);
     const now = this.now();
     if (now - this.#lookedAt >= LOOK_MS) {
       this.#lookedAt = now;
@@ -362,7 +369,6 @@ export class Node implements NodeParts {
       this.memory.noteProgress();
       this.features.step();
       this.options.sendWebhooks?.(this);
-      this.replica.proposals.tickWhenDue(this.replica.stateMachine.nextExpiry());
     }
     if (!this.pristine) this.checkpointer.consider();
   }
@@ -379,6 +385,7 @@ export class Node implements NodeParts {
   /** Ends the clocks and the connections; whoever waits for something is answered. */
   #stopParts(error: QuorliteError): void {
     this.#ticker.stop();
+    this.volatile?.stop(error);
     this.company?.sender.stop();
     this.operators.stop(error);
     this.checkpointer.stop(error);

@@ -1,6 +1,6 @@
 /**
- * Loads what answers operators and observers when it is first needed, and refuses them until then. The code for it may
- * come later than the node.
+ * Loads what answers operators, observers and users of volatile caches when it is first needed, and refuses them until
+ * then. The code for it may come later than the node.
  */
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { Admin } from './admin.ts';
@@ -16,6 +16,8 @@ import type { MembershipManager } from './members/membership-manager.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 import type { PartOptions } from './part-options.ts';
 import type { ConnectedNode } from './snapshots/exchange.ts';
+import type { VolatilePart } from './volatile/contract.ts';
+import type { VolatileHost } from './volatile/group.ts';
 
 /** That code. */
 export type Seldom = typeof import('./operators-late.ts');
@@ -25,7 +27,7 @@ export interface SeldomOptions {
   readonly seldom: Seldom | (() => Promise<Seldom>);
 }
 
-interface Operated extends ConnectedNode {
+interface Operated extends ConnectedNode, VolatileHost {
   readonly options: PartOptions & SeldomOptions;
   readonly membership: MembershipManager;
 }
@@ -33,7 +35,8 @@ interface Operated extends ConnectedNode {
 /** Asks for it where it is needed, and waits for it where that is possible. */
 export class Operators {
   readonly #node: Operated;
-  #seldom: Seldom | null = null;
+  /** Null until it has come. */
+  seldom: Seldom | null = null;
   #admin: Admin | null = null;
   #feed: FeedSource | null = null;
   #stopped: QuorliteError | null = null;
@@ -41,17 +44,17 @@ export class Operators {
   constructor(node: Operated) {
     this.#node = node;
     const { seldom } = node.options;
-    if (typeof seldom === 'object') this.#seldom = seldom;
+    if (typeof seldom === 'object') this.seldom = seldom;
   }
 
   /** Loads the code where it is not here yet. */
   async load(): Promise<void> {
     const { seldom } = this.#node.options;
-    if (typeof seldom === 'function') this.#seldom ??= await seldom();
+    if (typeof seldom === 'function') this.seldom ??= await seldom();
   }
 
   get #code(): Seldom {
-    if (this.#seldom !== null) return this.#seldom;
+    if (this.seldom !== null) return this.seldom;
     throw new QuorliteError('NOT_READY', 'the code that answers this has not come yet', {
       hint: 'try again in a moment',
     });
@@ -59,11 +62,11 @@ export class Operators {
 
   #administer(run: (admin: Admin) => void, refuse: (error: QuorliteError) => void): void {
     if (this.#admin !== null) run(this.#admin);
-    else if (this.#seldom === null) {
+    else if (this.seldom === null) {
       const failed = (error: unknown): void => refuse(asQuorliteError(error, 'not-applied'));
       this.load().then(() => this.#administer(run, refuse), failed);
     } else {
-      this.#admin = new this.#seldom.Admin(this.#node);
+      this.#admin = new this.seldom.Admin(this.#node);
       if (this.#stopped !== null) this.#admin.stop(this.#stopped);
       run(this.#admin);
     }
@@ -105,6 +108,12 @@ export class Operators {
   /** What observers are fed from. */
   get feed(): FeedSource {
     return (this.#feed ??= new this.#code.NodeFeed(this.#node));
+  }
+
+  /** Started when first asked for. */
+  get volatile(): VolatilePart {
+    if (this.#stopped !== null) throw this.#stopped;
+    return (this.#node.volatile ??= new this.#code.VolatileCaches(this.#node));
   }
 
   metrics(): readonly Metric[] {

@@ -1,7 +1,10 @@
 /** What the API and clients call on a node, and what is refused while it stops or after it was removed. */
+import { isVolatile, VOLATILE_CODES } from '../modules/cache/operations.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import type { ModuleOperation } from '../wire/module-operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
+import type { SqlInput } from '../wire/value.ts';
 import type {
   AdminRequest,
   AppliedChange,
@@ -84,6 +87,8 @@ class Service implements NodeService {
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     try {
       this.#refuseWhenClosing();
+      const { operation, code = typeof operation === 'function' ? 0 : operation[0]! } = request;
+      if (code >= VOLATILE_CODES) return this.#node.operators.volatile.write(request, done);
       // What is encoded here is looked at only when the engine is not whole.
       if (this.#machine.mayLackFile) this.#machine.validate(operationBytes(request.operation));
       return this.#submit(request, done);
@@ -127,6 +132,7 @@ class Service implements NodeService {
     if (!request.call) return reads.query(request, done);
     let moduleReads: ModuleReads;
     try {
+      if (isVolatile(request.sql)) return this.#node.operators.volatile.query(request, done);
       moduleReads = this.#readsOfModules();
     } catch (error) {
       done(asQuorliteError(error, 'not-applied'), null);
@@ -135,6 +141,13 @@ class Service implements NodeService {
     return moduleReads.run(request, (error, result) =>
       done(error && this.#node.features.explain(error), result),
     );
+  }
+
+  peek(operation: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined {
+    const { replica, volatile } = this.#node;
+    if (replica.stopped || this.#machine.level < operation.since) return undefined;
+    if (operation.code >= VOLATILE_CODES) return volatile?.peek(operation, params);
+    return this.#machine.readModule(operation.name, params).rows;
   }
 
   /** Throws `NOT_READY` where that code has not come yet. */

@@ -57,7 +57,11 @@ function drain(node: NodeParts, next: () => void): void {
   const look = (): void => {
     const { proposals, reads, stopped } = node.replica;
     const passed = clock.monotonicMs() - from;
-    const idle = proposals.pending === 0 && reads.pending === 0 && passed >= LINGER_MS;
+    const idle =
+      proposals.pending === 0 &&
+      reads.pending === 0 &&
+      !node.volatile?.pending &&
+      passed >= LINGER_MS;
     if (idle || stopped || passed >= DRAIN_MS) next();
     else timers.after(LOOK_MS, look);
   };

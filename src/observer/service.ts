@@ -5,6 +5,7 @@
 import { Credentials } from '../client/remote/credentials.ts';
 import { findHashing } from '../client/remote/hashing.ts';
 import { DEFAULT_REMOTE_LIMITS } from '../client/remote/limits.ts';
+import { isVolatile } from '../modules/cache/operations.ts';
 import type {
   AdminRequest,
   AppliedChange,
@@ -197,7 +198,9 @@ class Service implements ObserverService, ObserverHost {
   // Reads.
 
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    if (request.consistency === 'linearizable') {
+    // Volatile caches are in no log that an observer follows.
+    const isElsewhere = request.call && isVolatile(request.sql);
+    if (isElsewhere || request.consistency === 'linearizable') {
       return this.#cluster.query(request, (error, result) => {
         if (result) this.#saw(result.index);
         done(error, result);

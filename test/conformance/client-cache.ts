@@ -4,92 +4,126 @@ import type { ClientFixture } from './client.ts';
 import { expectCode } from './client-support.ts';
 
 export function testClientCache(fixture: ClientFixture): void {
-  describe('caches', () => {
-    test('JSON and bytes come back as they were given', async () => {
-      const cache = fixture.client.cache('values <b>&"\u0000😀');
-      const key = 'k/1?#%2F <i>😀\n';
-      const values = [{ a: [1, null, 'é'] }, 'text', 5.5, null, false, Uint8Array.of(0, 255)];
-      for (const value of values) {
-        const { version, index } = await cache.set(key, value);
-        expect(await fixture.second.cache('values <b>&"\u0000😀').getEntry(key)).toEqual({
-          value,
-          version,
-        });
-        expect(await cache.get(key, { consistency: 'session', minIndex: index })).toEqual(value);
-      }
-      expect(await cache.get(key, { consistency: { maxLagMs: 10_000 } })).toEqual(values.at(-1));
-      await cache.set('other', 1);
-      expect(await cache.keys()).toEqual([key, 'other']);
-      expect(await cache.keys({ prefix: 'o', consistency: 'session' })).toEqual(['other']);
-      expect(await cache.keys({ after: key, limit: 1 })).toEqual(['other']);
-      expect(await cache.getMany(['other', 'none', key])).toEqual([1, undefined, values.at(-1)]);
-      expect(await cache.getMany([])).toEqual([]);
-      expect(await fixture.client.cache('another').get(key)).toBe(undefined);
-      expect(await cache.get('none', { consistency: 'stale', integers: 'bigint' })).toBe(undefined);
-    });
+  describe.each([{ volatile: false }, { volatile: true }])(
+    'caches, volatile: $volatile',
+    (kind) => {
+      test('JSON and bytes come back as they were given', async () => {
+        const cache = fixture.client.cache('values <b>&"\u0000😀', kind);
+        const key = 'k/1?#%2F <i>😀\n';
+        const values = [{ a: [1, null, 'é'] }, 'text', 5.5, null, false, Uint8Array.of(0, 255)];
+        for (const value of values) {
+          const { version, index } = await cache.set(key, value);
+          expect(await fixture.second.cache('values <b>&"\u0000😀', kind).getEntry(key)).toEqual({
+            value,
+            version,
+          });
+          expect(await cache.get(key, { consistency: 'session', minIndex: index })).toEqual(value);
+        }
+        expect(await cache.get(key, { consistency: { maxLagMs: 10_000 } })).toEqual(values.at(-1));
+        expect(await cache.get(key, { consistency: 'stale' })).toEqual(values.at(-1));
+        await cache.set('other', 1);
+        expect(await cache.keys()).toEqual([key, 'other']);
+        expect(await cache.keys({ prefix: 'o', consistency: 'session' })).toEqual(['other']);
+        expect(await cache.keys({ after: key, limit: 1 })).toEqual(['other']);
+        expect(await cache.getMany(['other', 'none', key])).toEqual([1, undefined, values.at(-1)]);
+        expect(await cache.getMany([])).toEqual([]);
+        expect(await fixture.client.cache('another', kind).get(key)).toBe(undefined);
+        expect(await cache.get('none', { consistency: 'stale', integers: 'bigint' })).toBe(
+          undefined,
+        );
+      });
 
-    test('one of many wins: versions, absent, take', async () => {
-      const cache = fixture.client.cache<number>('race');
-      const first = await cache.set('n', 0, { onlyIf: 'absent' });
-      expect(first).toEqual({ version: first.version, changed: true, index: first.index });
-      const onlyIf = { version: first.version };
-      const sets = await Promise.all([1, 2, 3].map((n) => cache.set('n', n, { onlyIf })));
-      expect(sets.filter(({ changed }) => changed)).toHaveLength(1);
-      const { version } = (await cache.getEntry('n'))!;
-      expect(version).toBeGreaterThan(first.version);
-      expect(sets.map((set) => set.version)).toEqual([version, version, version]);
-      const swapped = await cache.swap('n', 7, { onlyIf: 'present' });
-      expect([1, 2, 3]).toContain(swapped.previous);
-      const taken = await Promise.all([1, 2, 3].map(() => cache.take('n')));
-      expect(taken.filter((value) => value !== undefined)).toEqual([7]);
-      expect(await cache.swap('n', 8)).not.toHaveProperty('previous');
-      expect(await cache.delete('n', { onlyIf })).toMatchObject({ changed: false });
-      expect(await cache.delete('n')).toMatchObject({ changed: true, version: 0 });
-      await cache.set('n', 9);
-      expect(await cache.clear()).toMatchObject({ changed: true });
-      expect(await cache.get('n')).toBe(undefined);
-    });
+      test('one of many wins: versions, absent, take', async () => {
+        const cache = fixture.client.cache<number>('race', kind);
+        const first = await cache.set('n', 0, { onlyIf: 'absent' });
+        expect(first).toEqual({ version: first.version, changed: true, index: first.index });
+        const onlyIf = { version: first.version };
+        const sets = await Promise.all([1, 2, 3].map((n) => cache.set('n', n, { onlyIf })));
+        expect(sets.filter(({ changed }) => changed)).toHaveLength(1);
+        const { version } = (await cache.getEntry('n'))!;
+        expect(version).toBeGreaterThan(first.version);
+        expect(sets.map((set) => set.version)).toEqual([version, version, version]);
+        const swapped = await cache.swap('n', 7, { onlyIf: 'present' });
+        expect([1, 2, 3]).toContain(swapped.previous);
+        const taken = await Promise.all([1, 2, 3].map(() => cache.take('n')));
+        expect(taken.filter((value) => value !== undefined)).toEqual([7]);
+        expect(await cache.swap('n', 8)).not.toHaveProperty('previous');
+        expect(await cache.delete('n', { onlyIf })).toMatchObject({ changed: false });
+        expect(await cache.delete('n')).toMatchObject({ changed: true, version: 0 });
+        await cache.set('n', 9);
+        expect(await cache.clear()).toMatchObject({ changed: true });
+        expect(await cache.get('n')).toBe(undefined);
+      });
 
-    test('one of many makes a value, the others get it', async () => {
-      const clients = [fixture.client, fixture.second];
-      let made = 0;
-      const make = async (): Promise<number> => {
-        made++;
-        await new Promise((resolve) => setTimeout(resolve, 30));
-        return 7;
-      };
-      const ask = (i: number): Promise<number> =>
-        clients[i % 2]!.cache<number>('made').getOrSet('n', make, { ttlMs: 60_000 });
-      expect(await Promise.all(Array.from({ length: 20 }, (_, i) => ask(i)))).toEqual(
-        Array(20).fill(7),
-      );
-      expect(await ask(1)).toBe(7);
-      expect(made).toBe(1);
-    });
+      test('one of many makes a value, the others get it', async () => {
+        const clients = [fixture.client, fixture.second];
+        let made = 0;
+        const make = async (): Promise<number> => {
+          made++;
+          await new Promise((resolve) => setTimeout(resolve, 30));
+          return 7;
+        };
+        const ask = (i: number): Promise<number> =>
+          clients[i % 2]!.cache<number>('made', kind).getOrSet('n', make, { ttlMs: 60_000 });
+        expect(await Promise.all(Array.from({ length: 20 }, (_, i) => ask(i)))).toEqual(
+          Array(20).fill(7),
+        );
+        expect(await ask(1)).toBe(7);
+        expect(made).toBe(1);
+      });
 
-    test('a maker that fails or dies keeps nobody waiting for ever', async () => {
-      const cache = fixture.client.cache<string>('makers');
-      const failing = cache.getOrSet('a', () => Promise.reject(new Error('no rates')));
-      await expect(failing).rejects.toThrow('no rates');
-      expect(await fixture.second.cache('makers').getOrSet('a', () => 'rates')).toBe('rates');
-      // The lock of somebody who is gone.
-      await fixture.client.lock('cache 6 makers b', { ttlMs: 300, maxHoldMs: 1 });
-      expect(await cache.getOrSet('b', () => 'later')).toBe('later');
-      expect(await fixture.client.locks({ prefix: 'cache 6 makers' })).toEqual([]);
-      const long = '😀'.repeat(512);
-      expect(await fixture.client.cache(long).getOrSet(long, () => 7)).toBe(7);
-    });
+      test('a maker that fails or dies keeps nobody waiting for ever', async () => {
+        const cache = fixture.client.cache<string>('makers', kind);
+        const failing = cache.getOrSet('a', () => Promise.reject(new Error('no rates')));
+        await expect(failing).rejects.toThrow('no rates');
+        expect(await fixture.second.cache('makers', kind).getOrSet('a', () => 'rates')).toBe(
+          'rates',
+        );
+        // The claim of somebody who is gone.
+        if (kind.volatile)
+          await fixture.client.cache('quorlite.claims makers', kind).set('b', 0, { ttlMs: 300 });
+        else await fixture.client.lock('cache 6 makers b', { ttlMs: 300, maxHoldMs: 1 });
+        expect(await cache.getOrSet('b', () => 'later')).toBe('later');
+        expect(await fixture.client.locks({ prefix: 'cache 6 makers' })).toEqual([]);
+        const long = '😀'.repeat(512);
+        expect(await fixture.client.cache(long, kind).getOrSet(long, () => 7)).toBe(7);
+      });
 
-    test('entries end by themselves', async () => {
-      const cache = fixture.client.cache('short');
-      await cache.set('a', 1, { ttlMs: 50 });
-      await cache.set('b', 1, { ttlMs: 3_600_000 });
-      await cache.set('b', 2, { keepTtl: true });
-      await expect
-        .poll(() => cache.getMany(['a', 'b']), { timeout: 10_000 })
-        .toEqual([undefined, 2]);
-    });
+      test('entries end by themselves', async () => {
+        const cache = fixture.client.cache('short', kind);
+        await cache.set('a', 1, { ttlMs: 50 });
+        await cache.set('b', 1, { ttlMs: 3_600_000 });
+        await cache.set('b', 2, { keepTtl: true });
+        await expect
+          .poll(() => cache.getMany(['a', 'b']), { timeout: 10_000 })
+          .toEqual([undefined, 2]);
+      });
 
+      test('mistakes name the argument and what it takes', async () => {
+        const cache = fixture.client.cache('wrong', kind);
+        const wrong: [() => Promise<unknown>, string][] = [
+          [() => cache.set('a', undefined), 'bytes and JSON, not undefined'],
+          [() => cache.set('a', 1n), 'cannot be written as JSON'],
+          [() => cache.set('a', 1, { ttlMs: 0 }), 'ttlMs must be a whole number'],
+          [
+            () => cache.set('a', 1, { onlyIf: 'never' as 'absent' }),
+            "onlyIf takes 'absent', 'present'",
+          ],
+          [() => cache.set('a', 1, { onlyIf: { version: -1 } }), 'onlyIf takes'],
+          [() => cache.set('', 1), 'a key is a text of 1 to 1024 characters'],
+          [() => cache.get('x'.repeat(1025)), 'a key is a text'],
+          [() => cache.getMany(Array(1001).fill('x')), 'up to 1000 keys'],
+          [() => fixture.client.cache('', kind).clear(), 'the name of a cache is a text'],
+          [() => fixture.client.txn([{ cache: 'a', key: 'b' }]), 'one of set, delete and clear'],
+        ];
+        for (const [call, words] of wrong) {
+          expect((await expectCode(call(), 'BAD_REQUEST')).message).toContain(words);
+        }
+      });
+    },
+  );
+
+  describe('caches in transactions', () => {
     test('take effect with SQL, or not at all', async () => {
       const { client } = fixture;
       const table = await fixture.table('id INTEGER PRIMARY KEY');
@@ -105,26 +139,16 @@ export function testClientCache(fixture: ClientFixture): void {
       expect(await client.cache('rows').get(table)).toBe(undefined);
     });
 
-    test('mistakes name the argument and what it takes', async () => {
-      const cache = fixture.client.cache('wrong');
-      const wrong: [() => Promise<unknown>, string][] = [
-        [() => cache.set('a', undefined), 'bytes and JSON, not undefined'],
-        [() => cache.set('a', 1n), 'cannot be written as JSON'],
-        [() => cache.set('a', 1, { ttlMs: 0 }), 'ttlMs must be a whole number'],
-        [
-          () => cache.set('a', 1, { onlyIf: 'never' as 'absent' }),
-          "onlyIf takes 'absent', 'present'",
-        ],
-        [() => cache.set('a', 1, { onlyIf: { version: -1 } }), 'onlyIf takes'],
-        [() => cache.set('', 1), 'a key is a text of 1 to 1024 characters'],
-        [() => cache.get('x'.repeat(1025)), 'a key is a text'],
-        [() => cache.getMany(Array(1001).fill('x')), 'up to 1000 keys'],
-        [() => fixture.client.cache('').clear(), 'the name of a cache is a text'],
-        [() => fixture.client.txn([{ cache: 'a', key: 'b' }]), 'one of set, delete and clear'],
-      ];
-      for (const [call, words] of wrong) {
-        expect((await expectCode(call(), 'BAD_REQUEST')).message).toContain(words);
-      }
+    test('volatile ones have names of their own, and are refused there', async () => {
+      const { client } = fixture;
+      await client.cache('kinds', { volatile: true }).set('a', 'volatile');
+      const durable = { cache: 'kinds', key: 'a', set: 'durable' };
+      const volatile = { ...durable, volatile: true };
+      const error = await expectCode(client.txn([durable, volatile]), 'BAD_REQUEST');
+      expect(error).toMatchObject({ statement: 1, outcome: 'not-applied' });
+      expect(error.message).toContain('a volatile cache cannot be part of a transaction');
+      expect(await client.cache('kinds').get('a')).toBe(undefined);
+      expect(await client.cache('kinds', { volatile: true }).get('a')).toBe('volatile');
     });
   });
 }

@@ -38,6 +38,23 @@ export function describeCache(api: () => HttpCaller): void {
     expectProblem(await api().send('PUT', path, '3', any), 412, 'VERSION_MISMATCH');
   });
 
+  test('?volatile=true names another cache, with the same routes', async () => {
+    const cache = `/v1/cache/volatile${Date.now()}`;
+    const path = `${cache}/a?volatile=true`;
+    const { body } = await api().send('PUT', `${path}&ifVersion=0`, '1');
+    expect(body).toMatchObject({ changed: true, index: 0 });
+    expectProblem(await api().get(`${cache}/a`), 404, 'NOT_FOUND');
+    expectProblem(await api().send('PUT', `${path}&ifVersion=0`, '2'), 412, 'VERSION_MISMATCH');
+    const once = { 'if-match': `"${body.version}"`, 'idempotency-key': cache };
+    for (const _ of [1, 2])
+      expect((await api().send('PUT', `${path}&swap=true`, '2', once)).body).toBe(1);
+    expect((await api().get(path)).body).toBe(2);
+    expect((await api().get(`${cache}?volatile=true`)).body.keys).toMatchObject([{ key: 'a' }]);
+    expect((await api().send('DELETE', `${cache}?volatile=true`, '')).body.changed).toBe(true);
+    expectProblem(await api().get(path), 404, 'NOT_FOUND');
+    expectProblem(await api().get(`${cache}/a?volatile=1`), 400, 'BAD_REQUEST');
+  });
+
   test('swap, take, several at once, clear', async () => {
     const cache = `/v1/cache/${Date.now()}`;
     const swap = (body: string): Promise<Response> =>

@@ -46,6 +46,7 @@ const FACES: { readonly [file: string]: string } = {
   state: 'state-machine',
   settings: 'state-machine',
   arguments: 'state-machine',
+  rules: 'state-machine',
   order: 'state-machine',
   client: 'client',
   'get-or-set': 'client',

@@ -1,17 +1,27 @@
 /** `db.cache(…)`: what applications call. */
 import type { CallOptions, ReadOptions } from '../../client/contract.ts';
+import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
-import type { ListOptions } from '../../wire/module-operation.ts';
-import type { SqlValue } from '../../wire/value.ts';
-import { readContent } from '../content.ts';
-import type { LockOptions, Locks } from '../locks/client.ts';
+import type { ListOptions, ModuleOperation } from '../../wire/module-operation.ts';
+import type { SqlInput, SqlValue } from '../../wire/value.ts';
+import { readContent, writeContent } from '../content.ts';
+import type { Locks } from '../locks/client.ts';
 import type { GetOrSetOptions } from './get-or-set.ts';
-import { type CacheChange, cacheCall, GET, KEYS } from './operations.ts';
+import {
+  type CacheChange,
+  CLEAR,
+  conditionOf,
+  DELETE,
+  GET,
+  KEYS,
+  ofKind,
+  SET,
+} from './operations.ts';
 
 /** What a cache holds below a key. */
 export interface CacheEntry<T = unknown> {
   readonly value: T;
-  /** Grows with every write; no two writes of a cluster have the same one. */
+  /** Grows with every write; no two writes to caches of one kind have the same one. */
   readonly version: number;
 }
 
@@ -21,7 +31,7 @@ export interface CacheResult {
   readonly version: number;
   /** False when nothing was done: `onlyIf` did not let it, or there was nothing to delete. */
   readonly changed: boolean;
-  /** Index of the log entry. */
+  /** Index of the log entry; 0 in a volatile cache. */
   readonly index: number;
 }
 
@@ -67,62 +77,87 @@ export interface Cache<T = unknown> {
   clear(options?: CallOptions): Promise<CacheResult>;
 }
 
+/** Which kind of cache is meant. */
+export interface CacheOptions {
+  /**
+   * It is replicated in memory alone: faster, no part of transactions, and empty after a majority of the nodes stopped at once. Volatile
+   * caches have names of their own.
+   */
+  readonly volatile?: boolean | undefined;
+}
+
 /** Caches by their names. */
 export function createCaches(
   { write, read, list }: ModuleCalls,
   lock: Locks['lock'],
-): <T>(name: string) => Cache<T> {
-  return function open<T>(cache: string): Cache<T> {
+  { peek }: Pick<Driver, 'peek'>,
+): <T>(name: string, options?: CacheOptions) => Cache<T> {
+  return function open<T>(cache: string, { volatile }: CacheOptions = {}): Cache<T> {
+    const get = ofKind(GET, volatile);
+
+    /** `params` may throw. */
     async function change(
-      what: Omit<CacheChange, 'cache'>,
+      what: ModuleOperation,
       options: CallOptions | undefined,
-      previous?: boolean,
-    ): Promise<CacheResult & { previous?: T }> {
-      const call = cacheCall({ ...what, cache }, previous);
+      params: () => SqlInput[],
+    ): ReturnType<Cache<T>['swap']> {
+      const call = { operation: ofKind(what, volatile), params: params() };
       const { rows, rowsAffected, index } = await write(call, options);
-      const [value, version] = rows[0]! as [SqlValue, SqlValue];
-      const result = { version: Number(version), changed: rowsAffected > 0, index };
-      return value === null ? result : { ...result, previous: readContent<T>(value) };
+      const row = rows[0]!;
+      const result = { version: Number(row[1]), changed: rowsAffected > 0, index };
+      return row[0] === null ? result : { ...result, previous: readContent<T>(row[0]!) };
     }
 
     async function entries(
       keys: readonly string[],
       options: ReadOptions | undefined,
     ): Promise<(CacheEntry<T> | undefined)[]> {
-      const rows = await read({ operation: GET, params: [cache, ...keys] }, options);
-      return rows.map(([value, version]) =>
-        value === null ? undefined : { value: readContent<T>(value!), version: Number(version) },
-      );
+      return (await read({ operation: get, params: [cache, ...keys] }, options)).map(entryIn<T>);
     }
 
-    function set(
-      key: string,
-      value: T,
-      options: CacheSetOptions | undefined,
-      previous: boolean,
-    ): ReturnType<Cache<T>['swap']> {
-      const { ttlMs, keepTtl, onlyIf } = options ?? {};
-      return change({ key, set: value, ttlMs, keepTtl, onlyIf }, options, previous);
+    function setter(previous: boolean): Cache<T>['swap'] {
+      return (key, value, options) =>
+        change(SET, options, () => [
+          cache,
+          key,
+          writeContent(value, 'a cache holds bytes and JSON'),
+          options?.ttlMs ?? null,
+          conditionOf(options?.onlyIf),
+          options?.keepTtl ?? false,
+          previous,
+        ]);
     }
 
     const own: Cache<T> = {
-      get: async (key, options) => (await entries([key], options))[0]?.value,
+      async get(key, options) {
+        const mayPeek = options?.consistency === 'stale' && !options.signal;
+        const rows = mayPeek && peek?.(get, [cache, key]);
+        return (rows ? entryIn<T>(rows[0]!) : await own.getEntry(key, options))?.value;
+      },
       getEntry: async (key, options) => (await entries([key], options))[0],
       getMany: async (keys, options) => {
         return (await entries(keys, options)).map((entry) => entry?.value);
       },
-      keys: async (options) => (await list(KEYS, [cache], options)).map(([key]) => key as string),
-      set: (key, value, options) => set(key, value, options, false),
-      swap: (key, value, options) => set(key, value, options, true),
-      take: async (key, options) => (await change({ key, delete: true }, options, true)).previous,
-      delete: (key, options) => change({ key, delete: true, onlyIf: options?.onlyIf }, options),
-      clear: (options) => change({ clear: true }, options),
+      keys: async (options) => {
+        return (await list(ofKind(KEYS, volatile), [cache], options)).map(([key]) => key as string);
+      },
+      set: setter(false),
+      swap: setter(true),
+      take: async (key, options) => {
+        return (await change(DELETE, options, () => [cache, key, null, true])).previous;
+      },
+      delete: (key, options) =>
+        change(DELETE, options, () => [cache, key, conditionOf(options?.onlyIf)]),
+      clear: (options) => change(CLEAR, options, () => [cache]),
       async getOrSet(key, make, options) {
         const { getOrSet } = await import('./get-or-set.ts');
-        const claim = (how: LockOptions) => lock(`cache ${cache.length} ${cache} ${key}`, how);
-        return getOrSet(own, claim, key, make, options);
+        return getOrSet(own, { name: cache, volatile, open, lock }, key, make, options);
       },
     };
     return own;
   };
+}
+
+function entryIn<T>(row: readonly SqlValue[]): CacheEntry<T> | undefined {
+  return row[0] === null ? undefined : { value: readContent<T>(row[0]!), version: Number(row[1]) };
 }

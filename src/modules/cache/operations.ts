@@ -21,6 +21,26 @@ export const KEYS: ModuleOperation = { code: 44, name: 'cache.keys', since: 2, r
 /** All of them. */
 export const CACHE_OPERATIONS: readonly ModuleOperation[] = [SET, DELETE, CLEAR, GET, KEYS];
 
+/** Codes from here on are those of volatile caches, which have a log of their own. */
+export const VOLATILE_CODES = 128;
+
+/** The operations of volatile caches, in the same order: they take the same arguments. */
+export const VOLATILE_TWINS: readonly ModuleOperation[] = CACHE_OPERATIONS.map((one) => ({
+  ...one,
+  code: one.code + VOLATILE_CODES,
+  name: `volatile.${one.name}`,
+}));
+
+/** An operation of caches for those of one kind. */
+export function ofKind(operation: ModuleOperation, volatile: boolean | undefined): ModuleOperation {
+  return volatile ? VOLATILE_TWINS[operation.code - SET.code]! : operation;
+}
+
+/** Whether the operation with this name is one of volatile caches. */
+export function isVolatile(name: string): boolean {
+  return name.startsWith('volatile.cache.');
+}
+
 /** What must be there for a change to happen: nothing, something, or a version; 0 is nothing, too. */
 export type CacheCondition = 'absent' | 'present' | { readonly version: number };
 
@@ -58,8 +78,9 @@ export function cacheCall(change: CacheChange, previous: boolean = false): Modul
     keepTtl = false,
     onlyIf,
     set,
+    volatile,
     ...rest
-  } = change;
+  } = change as CacheChange & { readonly volatile?: boolean };
   for (const name in rest) throw badRequest(`a cache has no field ${name}`);
   const sets = Object.hasOwn(change, 'set');
   if (Number(sets) + Number(remove ?? false) + Number(clear ?? false) !== 1) {
@@ -68,15 +89,17 @@ export function cacheCall(change: CacheChange, previous: boolean = false): Modul
   if (sets) {
     const value = writeContent(set, 'a cache holds bytes and JSON');
     const params = [cache, key, value, ttlMs, conditionOf(onlyIf), keepTtl, previous];
-    return { operation: SET, params };
+    return { operation: ofKind(SET, volatile), params };
   }
   if (ttlMs !== null || keepTtl) throw badRequest('ttlMs and keepTtl go with set');
-  if (remove) return { operation: DELETE, params: [cache, key, conditionOf(onlyIf), previous] };
+  const operation = ofKind(remove ? DELETE : CLEAR, volatile);
+  if (remove) return { operation, params: [cache, key, conditionOf(onlyIf), previous] };
   if (key !== null || onlyIf !== undefined) throw badRequest('clear takes no key and no onlyIf');
-  return { operation: CLEAR, params: [cache] };
+  return { operation, params: [cache] };
 }
 
-function conditionOf(onlyIf: CacheCondition | undefined): string | number | null {
+/** `onlyIf` as an argument. Throws `BAD_REQUEST`. */
+export function conditionOf(onlyIf: CacheCondition | undefined): string | number | null {
   if (onlyIf === undefined) return null;
   const given = typeof onlyIf === 'object' && onlyIf !== null ? onlyIf.version : onlyIf;
   const isVersion = Number.isSafeInteger(given) && (given as number) >= 0;

@@ -17,13 +17,24 @@ import { described, flag, integer, object, type Shape, text } from '../../api/sh
 import { write } from '../../api/write.ts';
 import type { QueryResult } from '../../node/contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
-import type { ModuleCall } from '../../wire/module-operation.ts';
+import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
 import { LIST_QUERY, listQuery } from '../list-query.ts';
-import { type CacheChange, type CacheCondition, cacheCall, GET, KEYS, SET } from './operations.ts';
+import {
+  type CacheChange,
+  type CacheCondition,
+  cacheCall,
+  GET,
+  KEYS,
+  ofKind,
+  SET,
+} from './operations.ts';
 
 const BYTES = 'application/octet-stream';
-const TIMEOUT = { timeoutMs: 'how long to wait, milliseconds' };
+const COMMON = {
+  volatile: 'true: the volatile cache of this name, which is kept in memory alone',
+  timeoutMs: 'how long to wait, milliseconds',
+};
 const IF_VERSION = { ifVersion: 'only when the entry has this version; 0: when there is none' };
 
 /** Any JSON. */
@@ -109,11 +120,11 @@ const entriesAnswer = described('CacheEntriesAnswer', {
 function read(
   call: Call<unknown>,
   args: readonly SqlInput[],
-  sql: string = GET.name,
+  operation: ModuleOperation = GET,
 ): Promise<QueryResult> {
   return readOnce(call, {
     ...freshnessQuery(call),
-    sql,
+    sql: ofKind(operation, flagIn(call, 'volatile')).name,
     call: true,
     params: [call.path['cache']!, ...args],
     timeoutMs: timeoutOf(call, timeoutQuery(call)),
@@ -130,7 +141,7 @@ async function get(call: Call): Promise<Response> {
 async function getMany(call: Call): Promise<Response> {
   const keys = call.query?.getAll('key') ?? [];
   if (keys.length === 0) {
-    const { rows, index } = await read(call, listQuery(call), KEYS.name);
+    const { rows, index } = await read(call, listQuery(call), KEYS);
     const found = rows.map(
       ([key, version]) => `{"key":${JSON.stringify(key)},"version":${version}}`,
     );
@@ -174,10 +185,8 @@ interface Changed {
   readonly index: number;
 }
 
-async function change(
-  call: Call<unknown>,
-  { operation: { code }, params }: ModuleCall,
-): Promise<Changed> {
+async function change(call: Call<unknown>, { operation, params }: ModuleCall): Promise<Changed> {
+  const { code } = ofKind(operation, flagIn(call, 'volatile'));
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   const { index, result } = await write(call, { op: 'call', code, params }, timeoutMs, 'statement');
   const { rows = [], rowsAffected } = result.result;
@@ -241,7 +250,7 @@ async function clear(call: Call): Promise<Response> {
 }
 
 /** Throws `BAD_REQUEST`. */
-function flagIn({ query }: Call, name: string): boolean {
+function flagIn({ query }: Call<unknown>, name: string): boolean {
   const given = query?.get(name) ?? 'false';
   if (given === 'true' || given === 'false') return given === 'true';
   throw badRequest(`${name} must be true or false`);
@@ -253,12 +262,12 @@ function conditionIn({ query, request }: Call): number | 'present' | null {
   const match = request.headers.get('if-match');
   if (match === null) {
     if (version === null) return null;
-    if (/^\d{1,15}$/.test(version)) return Number(version);
+    if (/^\d{1,16}$/.test(version)) return Number(version);
     throw badRequest('ifVersion must be a version, or 0 for none');
   }
   if (version !== null) throw badRequest('ifVersion stands instead of If-Match');
   if (match === '*') return 'present';
-  const quoted = /^"(\d{1,15})"$/.exec(match)?.[1];
+  const quoted = /^"(\d{1,16})"$/.exec(match)?.[1];
   if (quoted !== undefined) return Number(quoted);
   throw badRequest('If-Match takes one version in quotes, as the ETag has it, or *');
 }
@@ -270,7 +279,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
     path: '/v1/cache/:cache/:key',
     summary: 'The value in a cache: JSON, or bytes; its version is the ETag',
     access: 'read',
-    query: { ...FRESHNESS_QUERY, ...TIMEOUT },
+    query: { ...FRESHNESS_QUERY, ...COMMON },
     answer: BYTES,
     handle: get,
   }),
@@ -280,7 +289,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
     summary:
       'Several values of a cache, as of one moment: ?key=a&key=b; without, its keys in their order',
     access: 'read',
-    query: { key: 'up to 1,000 times', ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT },
+    query: { key: 'up to 1,000 times', ...LIST_QUERY, ...FRESHNESS_QUERY, ...COMMON },
     answer: entriesAnswer,
     handle: getMany,
   }),
@@ -295,7 +304,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
       keepTtl: 'true: an entry that is there keeps its end',
       ...IF_VERSION,
       swap: 'true: answers the value that was there, or 204 for none',
-      ...TIMEOUT,
+      ...COMMON,
     },
     keyed: true,
     answer: changeAnswer,
@@ -306,7 +315,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
     path: '/v1/cache/:cache/:key',
     summary: 'Remove an entry of a cache',
     access: 'write',
-    query: { take: 'true: answers the value that was there, or 404', ...IF_VERSION, ...TIMEOUT },
+    query: { take: 'true: answers the value that was there, or 404', ...IF_VERSION, ...COMMON },
     keyed: true,
     answer: changeAnswer,
     handle: remove,
@@ -316,7 +325,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
     path: '/v1/cache/:cache',
     summary: 'Remove all entries of a cache',
     access: 'write',
-    query: TIMEOUT,
+    query: COMMON,
     keyed: true,
     answer: changeAnswer,
     handle: clear,

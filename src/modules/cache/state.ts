@@ -1,172 +1,79 @@
-/**
- * What each cache operation does: conditions (`onlyIf`), time to live, longest key, largest value, how many keys are read
- * at once.
- */
-import type { ActingModule, Moment, Operate } from '../../state-machine/module.ts';
+/** How durable caches stand among the records of the state machine, and in checkpoints. */
+import type { ActingModule, Operate } from '../../state-machine/module.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
-import { badRequest, QuorliteError } from '../../wire/error.ts';
-import type { StatementResult } from '../../wire/result.ts';
-import { type BoundValue, readValue, type SqlValue, writeValue } from '../../wire/value.ts';
-import { listIn, refuseLarge, textIn, ttlIn } from '../arguments.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { readValue, writeValue } from '../../wire/value.ts';
 import { CLEAR, DELETE, GET, KEYS, SET } from './operations.ts';
 import { CacheEntry, CacheOrder, type CacheRecord, entryKey, nameKey } from './order.ts';
+import {
+  type CacheRule,
+  type CacheStore,
+  clear,
+  get,
+  keys,
+  remove,
+  type Stored,
+  set,
+} from './rules.ts';
 
 /** Version of the encoding. */
 const CACHE_VERSION = 1;
-/** Longest name and longest key, UTF-16 units. */
-const MAX_NAME_LENGTH = 1024;
-/** Most keys that are read at once. */
-const MAX_KEYS = 1000;
 
 type Records = Parameters<ReturnType<Operate<CacheRecord>>>[0];
 
-const COLUMNS: StatementResult['columns'] = [
-  { name: 'value', decltype: null },
-  { name: 'version', decltype: 'INTEGER' },
-];
+/** Caches in records, at one moment. */
+class DurableStore implements CacheStore {
+  readonly #records: Records;
+  readonly #now: number;
 
-const KEY_COLUMNS: StatementResult['columns'] = [
-  { name: 'key', decltype: 'TEXT' },
-  { name: 'version', decltype: 'INTEGER' },
-];
-
-/** What was there before, where somebody asked for it, and the version that is there now. */
-function answer(entry: CacheEntry | undefined, version: number, changed: boolean): StatementResult {
-  return {
-    rowsAffected: changed ? 1 : 0,
-    lastInsertRowid: 0,
-    columns: COLUMNS,
-    rows: [[contentOf(entry), version]],
-  };
-}
-
-/** Bytes are copied: who gets them may write into them. */
-function contentOf(entry: CacheEntry | undefined): SqlValue {
-  const value = entry?.value ?? null;
-  return value instanceof Uint8Array ? value.slice() : value;
-}
-
-const set: Operate<CacheRecord> = (args) => {
-  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
-  const key = textIn(args[1], 'a key', MAX_NAME_LENGTH);
-  const value = args[2];
-  if (typeof value !== 'string' && !(value instanceof Uint8Array)) {
-    throw badRequest('the value in a cache is bytes or a text of JSON');
+  constructor(records: Records, now: number) {
+    this.#records = records;
+    this.#now = now;
   }
-  const ttlMs = ttlIn(args[3]);
-  const condition = conditionIn(args[4]);
-  const [keepsTtl, previous] = [args[5] === 1, args[6] === 1];
-  return (records, at) => {
-    const { valueBytes, cacheBytes } = at.settings;
-    // Half of the room at most, so that its key finds a place, too.
-    refuseLarge(value, Math.min(valueBytes, cacheBytes / 2), 'a cache', 'cacheBytes');
-    const life = records.get(nameKey(cache)) as number | undefined;
-    const old = entryOf(records, cache, key);
-    if (!holds(condition, old)) return unmet(cache, key, old, previous, at);
+
+  /** 0 for a cache that has no entries. */
+  #lifeOf(cache: string): number {
+    return (this.#records.get(nameKey(cache)) as number | undefined) ?? 0;
+  }
+
+  get(cache: string, key: string): Stored | undefined {
+    return this.#records.get(entryKey(this.#lifeOf(cache), key)) as CacheEntry | undefined;
+  }
+
+  put(cache: string, key: string, value: Stored['value'], endsAt: number): number {
+    const records = this.#records;
+    const life = this.#lifeOf(cache);
     const version = ((records.get('') as number | undefined) ?? 0) + 1;
     records.set('', version);
-    if (life === undefined) records.set(nameKey(cache), version);
-    const endsAt = keepsTtl && old !== undefined ? old.endsAt : at.elapsed + ttlMs;
-    records.set(entryKey(life ?? version, key), new CacheEntry(value, version, endsAt));
-    return answer(previous ? old : undefined, version, true);
-  };
-};
+    if (life === 0) records.set(nameKey(cache), version);
+    records.set(entryKey(life || version, key), new CacheEntry(value, version, endsAt));
+    return version;
+  }
 
-const remove: Operate<CacheRecord> = (args) => {
-  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
-  const key = textIn(args[1], 'a key', MAX_NAME_LENGTH);
-  const condition = conditionIn(args[2]);
-  const previous = args[3] === 1;
-  return (records, at) => {
-    const old = entryOf(records, cache, key);
-    if (!holds(condition, old)) return unmet(cache, key, old, previous, at);
-    if (old !== undefined) {
-      records.set(entryKey(records.get(nameKey(cache)) as number, key), null);
-    }
-    return answer(previous ? old : undefined, 0, old !== undefined);
-  };
-};
+  remove(cache: string, key: string): void {
+    this.#records.set(entryKey(this.#lifeOf(cache), key), null);
+  }
 
-const clear: Operate<CacheRecord> = (args) => {
-  const name = nameKey(textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH));
-  return (records) => {
-    const known = records.get(name) !== undefined;
-    if (known) records.set(name, null);
-    return answer(undefined, 0, known);
-  };
-};
+  clear(cache: string): boolean {
+    const known = this.#lifeOf(cache) > 0;
+    if (known) this.#records.set(nameKey(cache), null);
+    return known;
+  }
 
-const get: Operate<CacheRecord> = ([name, ...given]) => {
-  const cache = textIn(name, 'the name of a cache', MAX_NAME_LENGTH);
-  if (given.length > MAX_KEYS) throw badRequest(`up to ${MAX_KEYS} keys are read at once`);
-  const keys = given.map((key) => textIn(key, 'a key', MAX_NAME_LENGTH));
-  return (records, { settings: { resultBytes } }) => {
-    let length = 0;
-    const rows = keys.map((key) => {
-      const entry = entryOf(records, cache, key);
-      length += entry?.value.length ?? 0;
-      if (length > resultBytes) throw tooMuch(resultBytes);
-      return [contentOf(entry), entry?.version ?? 0];
-    });
-    return { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
-  };
-};
-
-const keys: Operate<CacheRecord> = ([name, ...given]) => {
-  const cache = textIn(name, 'the name of a cache', MAX_NAME_LENGTH);
-  const [prefix, after, limit] = listIn(given);
-  return (records, { elapsed }) => {
-    const life = records.get(nameKey(cache)) as number | undefined;
-    const [first, last] = [entryKey(life ?? 0, prefix), entryKey(life ?? 0, after)];
-    const found = life === undefined ? [] : records.list(first, last, limit, elapsed);
-    const rows = found.map(([key, entry]) => [
-      key.slice(key.indexOf(':') + 1),
-      (entry as CacheEntry).version,
-    ]);
-    return { rowsAffected: 0, lastInsertRowid: 0, columns: KEY_COLUMNS, rows };
-  };
-};
-
-function entryOf(records: Records, cache: string, key: string): CacheEntry | undefined {
-  const life = records.get(nameKey(cache)) as number | undefined;
-  if (life === undefined) return undefined;
-  return records.get(entryKey(life, key)) as CacheEntry | undefined;
+  list(cache: string, prefix: string, after: string, limit: number): [string, number][] {
+    const life = this.#lifeOf(cache);
+    if (life === 0) return [];
+    return this.#records
+      .list(entryKey(life, prefix), entryKey(life, after), limit, this.#now)
+      .map(([key, entry]) => [key.slice(key.indexOf(':') + 1), (entry as CacheEntry).version]);
+  }
 }
 
-type Condition = 'absent' | 'present' | number | null;
-
-/** Throws `BAD_REQUEST`. */
-function conditionIn(given: BoundValue | undefined): Condition {
-  const condition = given ?? null;
-  if (condition === null || condition === 'absent' || condition === 'present') return condition;
-  if (Number.isSafeInteger(condition) && (condition as number) >= 0) return condition as number;
-  throw badRequest('onlyIf is absent, present or a version');
-}
-
-function holds(condition: Condition, entry: CacheEntry | undefined): boolean {
-  if (condition === null) return true;
-  if (condition === 'present') return entry !== undefined;
-  return (entry?.version ?? 0) === (condition === 'absent' ? 0 : condition);
-}
-
-function unmet(
-  cache: string,
-  key: string,
-  entry: CacheEntry | undefined,
-  previous: boolean,
-  { strict }: Moment,
-): StatementResult {
-  const version = entry?.version ?? 0;
-  if (!strict) return answer(previous ? entry : undefined, version, false);
-  const is = entry === undefined ? 'is not there' : `has version ${version}`;
-  const what = `key ${JSON.stringify(key)} of cache ${JSON.stringify(cache)} ${is}`;
-  throw new QuorliteError('VERSION_MISMATCH', `${what}, which onlyIf does not allow`);
-}
-
-function tooMuch(resultBytes: number): QuorliteError {
-  return new QuorliteError('RESULT_TOO_LARGE', `the values have more than ${resultBytes} bytes`, {
-    hint: 'read fewer keys at once, or raise the cluster setting resultBytes',
-  });
+function overRecords(rule: CacheRule): Operate<CacheRecord> {
+  return (args) => {
+    const run = rule(args);
+    return (records, at) => run(new DurableStore(records, at.elapsed), at);
+  };
 }
 
 /** See the file's comment. */
@@ -187,11 +94,11 @@ export const cache: ActingModule<CacheRecord> = {
   read: readRecord,
   endsAt: (record) => (typeof record === 'number' ? Number.POSITIVE_INFINITY : record.endsAt),
   operations: {
-    [SET.name]: set,
-    [DELETE.name]: remove,
-    [CLEAR.name]: clear,
-    [GET.name]: get,
-    [KEYS.name]: keys,
+    [SET.name]: overRecords(set),
+    [DELETE.name]: overRecords(remove),
+    [CLEAR.name]: overRecords(clear),
+    [GET.name]: overRecords(get),
+    [KEYS.name]: overRecords(keys),
   },
 };
 

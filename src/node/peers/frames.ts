@@ -22,6 +22,9 @@ const Kind = {
   snapshotAck: 8,
 } as const;
 
+/** First byte of the frames of the volatile group (`volatile/links.ts`). */
+export const VOLATILE_FRAME = 9;
+
 /** Bytes of results beyond which the next frame begins. */
 const OUTCOMES_BYTES = 1024 * 1024;
 /** Results of so many bytes are read in steps; commands of so many are not copied. */

@@ -19,6 +19,7 @@ import {
   readFrame,
   replyFrame,
   requestFrame,
+  VOLATILE_FRAME,
   writesFrame,
 } from './frames.ts';
 import { leaderLag } from './node-lag.ts';
@@ -75,10 +76,18 @@ export class PeerTraffic {
       return;
     }
     try {
-      this.#dispatch(peer, readFrame(bytes), bytes.length);
+      if (bytes[0] === VOLATILE_FRAME) this.#volatile(peer, bytes);
+      else this.#dispatch(peer, readFrame(bytes), bytes.length);
     } catch (error) {
       this.#refused(peer, error);
     }
+  }
+
+  /** The first such frame starts this node's replica, in a page once its code has come. */
+  #volatile(peer: Peer, bytes: Uint8Array): void {
+    const { operators } = this.#node;
+    if (operators.seldom !== null) operators.volatile.group.receive(peer, bytes);
+    else operators.load().catch((error) => this.#refused(peer, error));
   }
 
   /** A frame that fails its checks is as good as lost; a peer that keeps sending such is seen in the log. */

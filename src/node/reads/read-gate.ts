@@ -42,7 +42,8 @@ interface Waiting {
 
 function nothing(): void {}
 
-function late(leaderKnown: boolean): QuorliteError {
+/** The deadline of a read has passed. */
+export function lateRead(leaderKnown: boolean): QuorliteError {
   return leaderKnown
     ? new QuorliteError('TIMEOUT', 'the read could not be served in time')
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable');
@@ -256,7 +257,7 @@ export class ReadGate {
     for (const waiting of this.#waiting) {
       if (waiting.deadline > now) continue;
       const { awaited } = this.#host.stateMachine();
-      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? awaited ?? late(leaderKnown));
+      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? awaited ?? lateRead(leaderKnown));
     }
     this.#gathering = this.#gathering.filter((waiting) => waiting.pass !== null);
   }

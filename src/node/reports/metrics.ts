@@ -13,6 +13,7 @@ export function nodeMetrics(node: ConnectedNode): Metric[] {
     ...storageNumbers(node),
     ...linkNumbers(node),
     ...machineNumbers(node.replica.stateMachine),
+    ...node.volatile?.stats(),
   });
 }
 

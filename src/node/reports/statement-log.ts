@@ -93,6 +93,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
         );
       });
     },
+    ...(!logStatements && service.peek && { peek: service.peek.bind(service) }),
     whenFresh: (request, done) => service.whenFresh(request, done),
     ready: (timeoutMs, done) => service.ready(timeoutMs, done),
     status: () => service.status(),

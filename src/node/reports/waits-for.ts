@@ -12,7 +12,7 @@ export function waitsFor(node: NodeParts, refusal: string): string {
   const missing = node.pristine
     ? node.joining.waiting(refused)
     : node.arrival.missing(raft, stateMachine.applied.index);
-  if (missing === '') return '';
+  if (missing === '') return node.volatile?.waiting ?? '';
   const problem = node.company?.installer.problem;
   return [missing, refused && `a connection was refused: ${refusal}`, problem && `it ${problem}`]
     .filter(Boolean)

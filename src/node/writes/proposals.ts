@@ -201,13 +201,15 @@ export class Proposals {
 
   /**
    * Proposes a tick when something is due and no write comes to let it expire. `due` is in replicated milliseconds, by the
-   * leader's clock. Nobody waits for it.
+   * leader's clock. Nobody waits for it. Returns how many milliseconds it is too early for that, if it is.
    */
-  tickWhenDue(due: number): void {
-    if (!this.#leading || this.#closed || this.pending > 0) return;
-    if (due > (this.#stamper?.elapsed() ?? -1)) return;
+  tickWhenDue(due: number): number {
+    if (!this.#leading || this.#closed || this.pending > 0) return Infinity;
+    const early = due - this.#stamper!.elapsed();
+    if (early > 0) return early;
     const operation = operationBytes((out) => writeOperation(out, { op: 'tick' }));
     this.#take(encodeCommand(NO_SESSION, operation), 0, PLAIN, () => {});
+    return Infinity;
   }
 
   /** This node leads from now on and stamps entries with `stamper`. */

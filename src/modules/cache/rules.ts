@@ -1,0 +1,182 @@
+/**
+ * What each cache operation does, durable or volatile: conditions (`onlyIf`), time to live, longest key, largest value, how
+ * many keys are read at once.
+ */
+import type { ClusterSettings } from '../../state-machine/settings.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import type { BoundValue, SqlValue } from '../../wire/value.ts';
+import { listIn, refuseLarge, textIn, ttlIn } from '../arguments.ts';
+
+/** Longest name and longest key, UTF-16 units. */
+const MAX_NAME_LENGTH = 1024;
+/** Most keys that are read at once. */
+const MAX_KEYS = 1000;
+
+/** What stands below a key. */
+export interface Stored {
+  /** A text of JSON, or bytes. */
+  readonly value: string | Uint8Array;
+  readonly version: number;
+  /** Replicated milliseconds; `Infinity` for never. */
+  readonly endsAt: number;
+}
+
+/** Where entries are kept. Those whose time is over are not there. */
+export interface CacheStore {
+  get(cache: string, key: string): Stored | undefined;
+  /** Returns the new version. */
+  put(cache: string, key: string, value: Stored['value'], endsAt: number): number;
+  /** Of an entry that is there. */
+  remove(cache: string, key: string): void;
+  /** False when there was nothing. */
+  clear(cache: string): boolean;
+  /** Keys with their versions. */
+  list(cache: string, prefix: string, after: string, limit: number): [string, number][];
+}
+
+/** When and within which limits an operation runs. */
+export interface CacheMoment {
+  readonly elapsed: number;
+  readonly settings: Pick<ClusterSettings, 'valueBytes' | 'cacheBytes' | 'resultBytes'>;
+  /** In a transaction, a condition that does not hold is an error. */
+  readonly strict: boolean;
+}
+
+/** Checks arguments, and throws `BAD_REQUEST`; what it returns runs the operation. */
+export type CacheRule = (
+  args: readonly BoundValue[],
+) => (store: CacheStore, at: CacheMoment) => StatementResult;
+
+const COLUMNS: StatementResult['columns'] = [
+  { name: 'value', decltype: null },
+  { name: 'version', decltype: 'INTEGER' },
+];
+
+const KEY_COLUMNS: StatementResult['columns'] = [
+  { name: 'key', decltype: 'TEXT' },
+  { name: 'version', decltype: 'INTEGER' },
+];
+
+/** What was there before, where somebody asked for it, and the version that is there now. */
+function answer(entry: Stored | undefined, version: number, changed: boolean): StatementResult {
+  return {
+    rowsAffected: changed ? 1 : 0,
+    lastInsertRowid: 0,
+    columns: COLUMNS,
+    rows: [[contentOf(entry), version]],
+  };
+}
+
+/** Bytes are copied: who gets them may write into them. */
+function contentOf(entry: Stored | undefined): SqlValue {
+  const value = entry?.value ?? null;
+  return value instanceof Uint8Array ? value.slice() : value;
+}
+
+/** See `SET`. */
+export const set: CacheRule = (args) => {
+  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
+  const key = textIn(args[1], 'a key', MAX_NAME_LENGTH);
+  const value = args[2];
+  if (typeof value !== 'string' && !(value instanceof Uint8Array)) {
+    throw badRequest('the value in a cache is bytes or a text of JSON');
+  }
+  const ttlMs = ttlIn(args[3]);
+  const condition = conditionIn(args[4]);
+  const keepsTtl = args[5] === 1;
+  const previous = args[6] === 1;
+  return (store, at) => {
+    const { valueBytes, cacheBytes } = at.settings;
+    // Half of the room at most, so that its key finds a place, too.
+    refuseLarge(value, Math.min(valueBytes, cacheBytes / 2), 'a cache', 'cacheBytes');
+    const old = condition !== null || keepsTtl || previous ? store.get(cache, key) : undefined;
+    if (!holds(condition, old)) return unmet(cache, key, old, previous, at);
+    const endsAt = keepsTtl && old !== undefined ? old.endsAt : at.elapsed + ttlMs;
+    const version = store.put(cache, key, value, endsAt);
+    return answer(previous ? old : undefined, version, true);
+  };
+};
+
+/** See `DELETE`. */
+export const remove: CacheRule = (args) => {
+  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
+  const key = textIn(args[1], 'a key', MAX_NAME_LENGTH);
+  const condition = conditionIn(args[2]);
+  const previous = args[3] === 1;
+  return (store, at) => {
+    const old = store.get(cache, key);
+    if (!holds(condition, old)) return unmet(cache, key, old, previous, at);
+    if (old !== undefined) store.remove(cache, key);
+    return answer(previous ? old : undefined, 0, old !== undefined);
+  };
+};
+
+/** See `CLEAR`. */
+export const clear: CacheRule = (args) => {
+  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
+  return (store) => answer(undefined, 0, store.clear(cache));
+};
+
+/** See `GET`. */
+export const get: CacheRule = ([name, ...given]) => {
+  const cache = textIn(name, 'the name of a cache', MAX_NAME_LENGTH);
+  if (given.length > MAX_KEYS) throw badRequest(`up to ${MAX_KEYS} keys are read at once`);
+  const keys = given.map((key) => textIn(key, 'a key', MAX_NAME_LENGTH));
+  return (store, { settings: { resultBytes } }) => {
+    let length = 0;
+    const rows = keys.map((key) => {
+      const entry = store.get(cache, key);
+      length += entry?.value.length ?? 0;
+      if (length > resultBytes) throw tooMuch(resultBytes);
+      return [contentOf(entry), entry?.version ?? 0];
+    });
+    return { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
+  };
+};
+
+/** See `KEYS`. */
+export const keys: CacheRule = ([name, ...given]) => {
+  const cache = textIn(name, 'the name of a cache', MAX_NAME_LENGTH);
+  const [prefix, after, limit] = listIn(given);
+  return (store) => {
+    const rows = store.list(cache, prefix, after, limit);
+    return { rowsAffected: 0, lastInsertRowid: 0, columns: KEY_COLUMNS, rows };
+  };
+};
+
+type Condition = 'absent' | 'present' | number | null;
+
+/** Throws `BAD_REQUEST`. */
+function conditionIn(given: BoundValue | undefined): Condition {
+  const condition = given ?? null;
+  if (condition === null || condition === 'absent' || condition === 'present') return condition;
+  if (Number.isSafeInteger(condition) && (condition as number) >= 0) return condition as number;
+  throw badRequest('onlyIf is absent, present or a version');
+}
+
+function holds(condition: Condition, entry: Stored | undefined): boolean {
+  if (condition === null) return true;
+  if (condition === 'present') return entry !== undefined;
+  return (entry?.version ?? 0) === (condition === 'absent' ? 0 : condition);
+}
+
+function unmet(
+  cache: string,
+  key: string,
+  entry: Stored | undefined,
+  previous: boolean,
+  { strict }: CacheMoment,
+): StatementResult {
+  const version = entry?.version ?? 0;
+  if (!strict) return answer(previous ? entry : undefined, version, false);
+  const is = entry === undefined ? 'is not there' : `has version ${version}`;
+  const what = `key ${JSON.stringify(key)} of cache ${JSON.stringify(cache)} ${is}`;
+  throw new QuorliteError('VERSION_MISMATCH', `${what}, which onlyIf does not allow`);
+}
+
+function tooMuch(resultBytes: number): QuorliteError {
+  return new QuorliteError('RESULT_TOO_LARGE', `the values have more than ${resultBytes} bytes`, {
+    hint: 'read fewer keys at once, or raise the cluster setting resultBytes',
+  });
+}

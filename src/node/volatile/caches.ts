@@ -1,0 +1,187 @@
+/**
+ * What a node answers for volatile caches, and when. It says how many writes of one sender may be unanswered, which reads need a majority, and how
+ * long a node that starts holds `/readyz` back for its copy. Answers carry the index 0, since callers know the main log alone.
+ */
+import { GET, KEYS, ofKind } from '../../modules/cache/operations.ts';
+import { type CacheMoment, get, keys } from '../../modules/cache/rules.ts';
+import { malformed } from '../../wire/bytes.ts';
+import type { CommandHeader } from '../../wire/command.ts';
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import type { ModuleOperation } from '../../wire/module-operation.ts';
+import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
+import type { BoundValue, SqlInput } from '../../wire/value.ts';
+import type { Callback, QueryRequest, QueryResult, WriteRequest } from '../contract.ts';
+import { overloaded } from '../overloaded.ts';
+import { lateRead } from '../reads/read-gate.ts';
+import { NO_SESSION } from '../writes/no-session.ts';
+import type { VolatilePart } from './contract.ts';
+import { VolatileGroup, type VolatileHost } from './group.ts';
+
+/** Sequences between the oldest unanswered write of a sender and its newest one, unless `sessionWindow` allows more. */
+const WINDOW = 65_536;
+/** A voter that starts is not ready before its copy counts, so that a rolling restart loses nothing; for so long at most, milliseconds. */
+const ARRIVAL_MS = 30_000;
+
+const GET_NAME = ofKind(GET, true).name;
+const KEYS_NAME = ofKind(KEYS, true).name;
+
+/** See the file's comment. */
+export class VolatileCaches implements VolatilePart {
+  readonly #node: VolatileHost;
+  readonly group: VolatileGroup;
+  /** The session of writes that bring none: its next sequence, the lowest unanswered one, and those answered above that. */
+  #sequence = 1;
+  #floor = 1;
+  readonly #answered = new Set<number>();
+  /** 0 when it has arrived. */
+  #arrivesBy: number;
+  #hits = 0;
+  #misses = 0;
+
+  constructor(node: VolatileHost) {
+    this.#node = node;
+    this.group = new VolatileGroup(node);
+    this.#arrivesBy = node.waiting() === '' ? 0 : node.now() + ARRIVAL_MS;
+  }
+
+  get pending(): number {
+    const { proposals, reads } = this.group.replica;
+    return proposals.pending + reads.pending;
+  }
+
+  get waiting(): string {
+    return this.#arrivesBy > 0 ? 'it takes over the volatile caches' : '';
+  }
+
+  write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
+    const { proposals } = this.group.replica;
+    const isOwn = !request.session && !request.key;
+    const header = this.#headerOf(request);
+    const open = header.sequence - header.acknowledged;
+    if (open >= WINDOW && open >= this.#node.replica.stateMachine.settings()['sessionWindow']!) {
+      throw new QuorliteError('OVERLOADED', 'too many writes to volatile caches are unanswered');
+    }
+    const write = proposals.submit(request, header, isOwn, (outcome) => {
+      if (isOwn) this.#settle(header.sequence);
+      done(outcome.ok ? { ok: true, index: 0, result: outcome.result } : { ...outcome, index: 0 });
+    });
+    if (isOwn) this.#sequence++;
+    return () =>
+      proposals.abandon(
+        write,
+        (outcome) => new QuorliteError('ABORTED', 'the caller gave up', { outcome }),
+      );
+  }
+
+  #headerOf({ session, key }: WriteRequest): CommandHeader {
+    if (key) return { ...NO_SESSION, key };
+    return {
+      session: session?.id ?? this.group.links.self,
+      sequence: session?.sequence ?? this.#sequence,
+      acknowledged: session?.acknowledged ?? this.#floor,
+    };
+  }
+
+  #settle(sequence: number): void {
+    if (sequence !== this.#floor) this.#answered.add(sequence);
+    else while (this.#answered.delete(++this.#floor));
+  }
+
+  query(
+    { sql, params, consistency, timeoutMs }: QueryRequest,
+    done: Callback<QueryResult>,
+  ): () => void {
+    const { replica, isMember } = this.group;
+    const atOnce = consistency === 'stale' && isMember;
+    const pass = (refused: QuorliteError | null): void => {
+      let found: StatementResult;
+      try {
+        if (refused) throw refused;
+        found = this.#read(sql, params);
+      } catch (error) {
+        done(asQuorliteError(error, 'not-applied'), null);
+        return;
+      }
+      done(null, {
+        columns: found.columns!,
+        rows: found.rows!,
+        index: 0,
+        lagMs: atOnce ? null : 0,
+      });
+    };
+    if (atOnce) pass(null);
+    else if (replica.reads.pending >= this.#node.options.limits.maxPendingReads) {
+      pass(overloaded('too many reads wait on this node', 'maxPendingReads'));
+    } else {
+      replica.wake();
+      return replica.reads.add(replica.clock.now() + timeoutMs, pass);
+    }
+    return () => {};
+  }
+
+  peek({ name }: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined {
+    return this.group.isMember ? this.#read(name, params).rows : undefined;
+  }
+
+  #read(name: string, params: unknown): StatementResult {
+    const isGet = name === GET_NAME;
+    if (!(isGet || name === KEYS_NAME) || !Array.isArray(params)) throw malformed(`read ${name}`);
+    const { store } = this.group.replica.machine;
+    const settings = this.#node.replica.stateMachine.settings() as CacheMoment['settings'];
+    const result = (isGet ? get : keys)(params as BoundValue[])(store, {
+      elapsed: store.now,
+      settings,
+      strict: false,
+    });
+    if (!isGet) return result;
+    for (const row of result.rows!) {
+      if (row[0] === null) this.#misses++;
+      else this.#hits++;
+    }
+    return result;
+  }
+
+  tick(count: number): void {
+    const { replica } = this.group;
+    const now = this.#node.now();
+    const leaderKnown = replica.raft.leader !== 0;
+    this.group.tick(count);
+    replica.proposals.expire(leaderKnown);
+    replica.reads.refuse(now, () => lateRead(leaderKnown));
+    if (this.#arrivesBy > 0 && (now > this.#arrivesBy || this.#hasArrived())) {
+      this.#arrivesBy = 0;
+      this.#node.watchers.changed();
+    }
+  }
+
+  #hasArrived(): boolean {
+    const { options, replica } = this.#node;
+    const hasNone = replica.stateMachine.level < GET.since && this.pending === 0;
+    return this.#votes || options.role === 'learner' || hasNone;
+  }
+
+  get #votes(): boolean {
+    const { membership, id } = this.group.replica.raft;
+    return membership.voters.includes(id) && membership.outgoing.length === 0;
+  }
+
+  stats(): { readonly [name: string]: number } {
+    const { raft, machine, retention, evictions, snapshots } = this.group.replica;
+    return {
+      volatile_epoch: this.group.links.epoch,
+      volatile_is_leader: Number(raft.role === 'leader'),
+      volatile_is_voter: Number(this.#votes),
+      volatile_log_bytes: retention.bytes,
+      volatile_snapshots_total: snapshots,
+      volatile_entries: machine.store.entries,
+      volatile_bytes: machine.store.bytes,
+      volatile_evictions_total: evictions,
+      volatile_hits_total: this.#hits,
+      volatile_misses_total: this.#misses,
+    };
+  }
+
+  stop(error: QuorliteError): void {
+    this.group.stop(error);
+  }
+}

@@ -1,0 +1,263 @@
+/**
+ * What keeps the volatile group of a node in step with its main group. It enters the epoch that the main log names, follows its
+ * members and its leader, and takes in the frames of its peers.
+ */
+import { EPOCH, FOUND, RESERVE, RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
+import type { EpochRow } from '../../modules/volatile/state.ts';
+import { type Peer, REPLACED, STOPS } from '../../transport/contract.ts';
+import { ByteReader } from '../../wire/bytes.ts';
+import type { ReplicaId } from '../../wire/entry.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { releaseOf } from '../../wire/feature-level.ts';
+import { onlyVoter } from '../../wire/membership.ts';
+import { readMessage } from '../../wire/message.ts';
+import type { ModuleOperation } from '../../wire/module-operation.ts';
+import { writeOperation } from '../../wire/operation.ts';
+import type { NodeInside } from '../inside.ts';
+import type { FeatureLevels } from '../members/feature-levels.ts';
+import type { NodeSession } from '../writes/node-session.ts';
+import { EpochWatch } from './epochs.ts';
+import { Fence } from './fence.ts';
+import { Forwarded } from './forwarded.ts';
+import { Links, replicaOf, Says } from './links.ts';
+import type { Bounds } from './machine.ts';
+import { nextChange } from './members.ts';
+import { VolatileReplica } from './replica.ts';
+
+/** The node around a volatile group. */
+export interface VolatileHost extends NodeInside {
+  readonly session: NodeSession;
+  readonly features: FeatureLevels;
+}
+
+/** See the file's comment. */
+export class VolatileGroup {
+  readonly links: Links;
+  readonly replica: VolatileReplica;
+  /** This replica has applied the entry that took it in. */
+  isMember = false;
+  readonly #node: VolatileHost;
+  readonly #watch: EpochWatch;
+  readonly #fence: Fence;
+  readonly #forwarded: Forwarded;
+  /** The main group has confirmed what this node knows of epochs: before, its log may tell of one that is long over. */
+  #isStarted = false;
+  /** The main group is asked for something. */
+  #isAsking = false;
+  #ceiling = 0;
+  /** What was committed at the tick before: who has that is caught up. */
+  #committed = 0;
+
+  constructor(node: VolatileHost) {
+    this.#node = node;
+    this.links = new Links(node);
+    this.#fence = new Fence(node);
+    this.replica = new VolatileReplica(node, this.links, {
+      bounds: () => this.#bounds(),
+      // An only voter needs no frame to answer, so none can be held back.
+      mayServe: () => {
+        const { raft } = this.replica;
+        return onlyVoter(raft.membership) !== raft.id || this.#fence.holds(raft);
+      },
+      changed: () => {
+        const { membership, id } = this.replica.raft;
+        this.isMember = membership.members.some(({ replica }) => replica === id);
+        node.options.platform.timers.soon(() => node.watchers.changed());
+      },
+    });
+    this.#watch = new EpochWatch(node, this.links, this.replica);
+    this.#forwarded = new Forwarded({
+      platform: node.options.platform,
+      links: this.links,
+      proposals: this.replica.proposals,
+      refused: (error) => this.#refused(error),
+    });
+    this.#start();
+  }
+
+  #bounds(): Bounds {
+    const {
+      cacheEntries = 0,
+      cacheBytes = 0,
+      valueBytes = 0,
+    } = this.#node.replica.stateMachine.settings();
+    return { cacheEntries, cacheBytes, valueBytes, ceiling: this.#ceiling };
+  }
+
+  #start(): void {
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    this.#confirm(() => {
+      this.#isAsking = false;
+      if (!this.#isStarted) return;
+      this.#watch.seekLeader();
+      this.#lookAfter();
+    });
+  }
+
+  /** Enters the epoch that is in force by now; `done` hears whether the main group could tell. */
+  #confirm(done: (isConfirmed: boolean) => void): void {
+    const { replica: main, timing, features } = this.#node;
+    main.reads.whenFresh({ consistency: 'linearizable', timeoutMs: timing.electionMs }, (error) => {
+      if (error === null && main.stateMachine.level < EPOCH.since) {
+        const message = `volatile caches need ${releaseOf(EPOCH.since)} on all nodes`;
+        this.replica.refuseAll(features.explain(new QuorliteError('NOT_SUPPORTED', message)));
+      } else if (error === null) {
+        this.#isStarted = true;
+        this.#enterEpoch();
+      }
+      done(error === null && this.#isStarted);
+    });
+  }
+
+  #enterEpoch(): void {
+    const { replica: main, options } = this.#node;
+    const epoch = main.stateMachine.readModule(EPOCH.name, []).rows[0] as unknown as EpochRow;
+    this.#ceiling = epoch[2];
+    if (epoch[0] === this.links.epoch) return;
+    const lost = this.replica.machine.store.entries;
+    options.logger[lost > 0 ? 'warn' : 'info']('epoch of volatile caches', {
+      epoch: epoch[0],
+      lost,
+    });
+    this.replica.begin(epoch);
+    this.#forwarded.clear();
+    this.#watch.reset();
+    if (main.raft.role === 'leader') this.replica.raft.campaign();
+  }
+
+  tick(count: number): void {
+    const { replica } = this;
+    if (!this.#isStarted) {
+      if (replica.proposals.pending + replica.reads.pending > 0) this.#start();
+      return;
+    }
+    this.#enterEpoch();
+    replica.tick(count);
+    this.#watch.tick();
+    this.#lookAfter();
+    this.#committed = replica.raft.commit;
+  }
+
+  #lookAfter(): void {
+    const { raft, machine } = this.replica;
+    const founders = this.#watch.founders();
+    if (founders !== null) this.#tellMain(FOUND, [this.links.epoch, ...founders]);
+    if (!raft.ready) return;
+    if (this.#ceiling - machine.store.version < RESERVED_VERSIONS / 2)
+      this.#tellMain(RESERVE, [this.#ceiling]);
+    this.#followMain();
+  }
+
+  /** Leader: takes a step towards the members of the main group, or else to its leader, whom clients follow. */
+  #followMain(): void {
+    const { links } = this;
+    const { raft } = this.replica;
+    const { raft: main } = this.#node.replica;
+    const isCaughtUp = (id: ReplicaId): boolean =>
+      raft.progress().some(({ replica, match }) => replica === id && match >= this.#committed);
+    const changes = nextChange(raft.membership, main.membership, {
+      beside: (replica) => links.beside(replica),
+      asks: (replica) => this.#watch.asks(replica),
+      isCaughtUp,
+    });
+    const heir = links.beside(main.leader);
+    if (changes.length > 0) raft.proposeMembership({ type: 'change', changes });
+    else if (isCaughtUp(heir)) raft.transferLeadership(heir);
+  }
+
+  /** Whatever fails is due again at the next tick. */
+  #tellMain({ code }: ModuleOperation, params: readonly number[]): void {
+    if (this.#isAsking) return;
+    const { session, timing } = this.#node;
+    this.#isAsking = true;
+    try {
+      session.write(
+        {
+          operation: (out) => writeOperation(out, { op: 'call', code, params }),
+          timeoutMs: timing.electionMs,
+        },
+        () =>
+          this.#confirm(() => {
+            this.#isAsking = false;
+          }),
+      );
+    } catch {
+      this.#isAsking = false;
+    }
+  }
+
+  receive({ hello }: Peer, bytes: Uint8Array): void {
+    const input = new ByteReader(bytes, 1);
+    const epoch = input.uint();
+    if (epoch < this.links.epoch) return;
+    const from = replicaOf(hello);
+    if (epoch === this.links.epoch && this.#fence.holds(this.replica.raft)) this.#take(from, input);
+    else {
+      this.#confirm((isConfirmed) => {
+        if (isConfirmed && epoch === this.links.epoch) this.#take(from, input);
+      });
+    }
+  }
+
+  #take(from: ReplicaId, input: ByteReader): void {
+    try {
+      this.#dispatch(from, input);
+      this.replica.wake();
+    } catch (error) {
+      this.#refused(error);
+    }
+  }
+
+  /** A frame that fails its checks is as good as lost; anything else is a broken invariant. */
+  #refused(error: unknown): void {
+    const { replica: main, options } = this.#node;
+    if (error instanceof QuorliteError)
+      options.logger.warn('frame refused', { error: error.message });
+    else main.fail(error as Error);
+  }
+
+  #dispatch(from: ReplicaId, input: ByteReader): void {
+    const { raft, transfers } = this.replica;
+    switch (input.u8()) {
+      case Says.raft:
+        raft.step(readMessage(input));
+        return;
+      case Says.calls:
+        this.#forwarded.take(from, input.raw(input.remaining));
+        return;
+      case Says.standing:
+        this.#watch.heard(from, input.u8());
+        this.#lookAfter();
+        return;
+      case Says.chunk:
+        transfers.take(from, input);
+        return;
+      case Says.chunkTaken:
+        transfers.taken(from, input);
+    }
+  }
+
+  /** A peer is connected: one that has just started hears that there is something to take over. */
+  met({ hello }: Peer): void {
+    const votes = this.#node.replica.raft.membership.voters.includes(hello.replica);
+    if (votes && this.isMember) this.#watch.tell(replicaOf(hello));
+  }
+
+  stop(error: QuorliteError): void {
+    this.replica.stop(error);
+    this.#forwarded.clear();
+  }
+
+  /** The connection to a peer is gone. */
+  lost({ hello }: Peer, reason: string, clean: boolean): void {
+    const { raft, proposals } = this.replica;
+    const peer = replicaOf(hello);
+    this.#forwarded.lost(peer);
+    raft.unreachable(peer);
+    if (raft.leader !== peer) return;
+    proposals.leaderChanged();
+    if (reason !== REPLACED) raft.leaderLost(clean || reason === STOPS);
+    this.replica.wake();
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * What an entry of the volatile log does, alike on all replicas, and the bytes of a snapshot. The two logs run side by side, so a
+ * replica must not look at the cluster's settings itself: the leader writes them into each entry, where those of SQL have their seed.
+ */
+import { CLEAR, DELETE, SET, VOLATILE_CODES } from '../../modules/cache/operations.ts';
+import {
+  type CacheMoment,
+  type CacheRule,
+  clear,
+  remove,
+  type Stored,
+  set,
+} from '../../modules/cache/rules.ts';
+import { ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
+import { CommandReader } from '../../wire/command.ts';
+import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.ts';
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
+import { type BoundValue, readParams, readValue, writeValue } from '../../wire/value.ts';
+import { Senders, writeSender } from './senders.ts';
+import { type Item, VolatileStore } from './store.ts';
+
+const RULES: ReadonlyMap<number, CacheRule> = new Map([
+  [VOLATILE_CODES + SET.code, set],
+  [VOLATILE_CODES + DELETE.code, remove],
+  [VOLATILE_CODES + CLEAR.code, clear],
+]);
+
+/** What a snapshot consists of, in this order. */
+const Part = { sender: 1, item: 2, nothing: 3, end: 4 } as const;
+
+/** What an entry is applied under. */
+export interface Bounds {
+  readonly cacheEntries: number;
+  readonly cacheBytes: number;
+  readonly valueBytes: number;
+  /** The highest version that may be given. */
+  readonly ceiling: number;
+}
+
+/** Appends what stands in the place of an entry's seed. */
+export function writeBounds(out: ByteWriter, bounds: Bounds): void {
+  out.u53(bounds.cacheEntries);
+  out.u53(bounds.cacheBytes);
+  out.u53(bounds.valueBytes);
+  out.u53(bounds.ceiling);
+}
+
+function readBounds(input: ByteReader): Bounds & CacheMoment['settings'] {
+  return {
+    cacheEntries: input.u53(),
+    cacheBytes: input.u53(),
+    valueBytes: input.u53(),
+    ceiling: input.u53(),
+    resultBytes: 0,
+  };
+}
+
+/** A state as it was at one moment. */
+export interface FrozenMachine {
+  /** Appends its next parts until `out` has so many bytes, or the last one. */
+  write(out: ByteWriter, bytes: number): void;
+  release(): void;
+}
+
+/** See the file's comment. */
+export class VolatileMachine {
+  readonly store: VolatileStore = new VolatileStore();
+  readonly #senders = new Senders();
+
+  /** Applies an entry of commands, and tells what became of each; returns how many entries of caches were evicted. */
+  apply({ bytes, index }: Entry, tell: (ordinal: number, outcome: CommandOutcome) => void): number {
+    const { store } = this;
+    // Behind the time of day, which nothing here depends on.
+    const input = new ByteReader(bytes, ENTRY_HEADER_BYTES + 8);
+    const at = { elapsed: input.f64(), settings: readBounds(input), strict: false };
+    const { cacheEntries, cacheBytes, ceiling } = at.settings;
+    const count = input.u32();
+    const command = new CommandReader();
+    const run = (): CommandOutcome =>
+      this.#run(new ByteReader(bytes, command.start, input.at), index, at, ceiling);
+    store.now = at.elapsed;
+    this.#senders.begin(at.elapsed);
+    for (let ordinal = 0; ordinal < count; ordinal++) {
+      command.next(input);
+      const isTick = command.session === 0 && command.key === undefined;
+      tell(
+        ordinal,
+        isTick
+          ? { ok: true, index, result: { type: 'done' } }
+          : this.#senders.once(command, index, run),
+      );
+    }
+    store.expire(count);
+    return store.evict(count, cacheEntries, cacheBytes);
+  }
+
+  #run(input: ByteReader, index: LogIndex, at: CacheMoment, ceiling: number): CommandOutcome {
+    const { store } = this;
+    try {
+      store.nextBytes = input.remaining;
+      const rule = RULES.get(input.u8());
+      const args = readParams(input);
+      input.finish();
+      if (rule === undefined || !Array.isArray(args))
+        throw malformed('no write to a volatile cache');
+      if (rule === set && store.version >= ceiling) {
+        throw new QuorliteError(
+          'OVERLOADED',
+          'volatile caches wait for the main log to reserve more versions',
+        );
+      }
+      const result = rule(args as BoundValue[])(store, at);
+      return { ok: true, index, result: { type: 'statement', result } };
+    } catch (error) {
+      return { ok: false, index, error: asQuorliteError(error, 'not-applied') };
+    }
+  }
+
+  /** The state as it is now, whatever is applied while it is written. */
+  freeze(): FrozenMachine {
+    const { now, version } = this.store;
+    const senders = this.#senders.freeze().reverse();
+    const items = this.store.freeze();
+
+    /** False for the last one. */
+    function writePart(out: ByteWriter): boolean {
+      const sender = senders.pop();
+      if (sender !== undefined) {
+        out.u8(Part.sender);
+        writeSender(out, sender);
+        return true;
+      }
+      const item = items.next();
+      if (item) writeItem(out, item);
+      else out.u8(item === null ? Part.nothing : Part.end);
+      return item !== undefined;
+    }
+
+    return {
+      write(out, bytes) {
+        out.f64(now);
+        out.uint(version);
+        while (writePart(out) && out.length < bytes);
+      },
+      release: items.release,
+    };
+  }
+
+  /** Takes in what one `write` of a frozen state gave; true when that was all. */
+  restore(input: ByteReader): boolean {
+    const { store } = this;
+    store.now = input.f64();
+    this.#senders.begin(store.now);
+    const version = input.uint();
+    let part: number = Part.nothing;
+    while (input.remaining > 0) {
+      part = input.u8();
+      if (part === Part.sender) this.#senders.restore(input);
+      else if (part === Part.item) readItem(input, store);
+    }
+    store.version = version;
+    return part === Part.end;
+  }
+}
+
+function writeItem(out: ByteWriter, item: Item): void {
+  out.u8(Part.item);
+  out.uint(item.version);
+  out.uint(item.bytes);
+  out.text(item.shelf.name);
+  out.text(item.key);
+  writeValue(out, item.value);
+  out.f64(item.endsAt);
+}
+
+function readItem(input: ByteReader, store: VolatileStore): void {
+  store.version = input.uint() - 1;
+  store.nextBytes = input.uint();
+  store.put(input.wholeText(), input.wholeText(), readValue(input) as Stored['value'], input.f64());
+}

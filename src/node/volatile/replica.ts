@@ -1,0 +1,285 @@
+/**
+ * The loop of the volatile group: the main group's consensus core and proposals, over a log that is "stored" as soon as the core has
+ * it. Says how much is applied in one turn, and how often the clock of an idle group is written down. Calls outlive an epoch.
+ */
+import { type EpochRow, NO_EPOCH } from '../../modules/volatile/state.ts';
+import type { TimerHandle } from '../../platform/contract.ts';
+import type { Effects, Raft } from '../../raft/contract.ts';
+import type { InstalledSnapshot } from '../../raft/follower.ts';
+import { nextMembership } from '../../raft/membership.ts';
+import { createRaft } from '../../raft/raft.ts';
+import { Lane } from '../../transport/contract.ts';
+import { ByteWriter, repeated } from '../../wire/bytes.ts';
+import { type Entry, EntryKind, type LogIndex } from '../../wire/entry.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { EMPTY_MEMBERSHIP, type Membership } from '../../wire/membership.ts';
+import { type Message, writeMessage } from '../../wire/message.ts';
+import type { NodeInside } from '../inside.ts';
+import { writesFrame } from '../peers/frames.ts';
+import { ApplyWaiters } from '../replica/apply-waiters.ts';
+import { CommitNotices } from '../replica/commit-notices.ts';
+import { TurnClock } from '../replica/turn-clock.ts';
+import { Proposals } from '../writes/proposals.ts';
+import { newStamper } from '../writes/stamps.ts';
+import { type Links, Says } from './links.ts';
+import { type Bounds, VolatileMachine, writeBounds } from './machine.ts';
+import { VolatileReads } from './reads.ts';
+import { Retention } from './retention.ts';
+import { type TransferHost, Transfers } from './transfers.ts';
+
+/** Bytes of entries after which a turn ends. */
+const TURN_BYTES = 128 * 1024;
+/** While entries have an end the clock is written down so often, milliseconds: a new leader goes on from there. */
+const CLOCK_MS = 250;
+/** Every epoch begins behind this entry, as if a snapshot had brought its founders. */
+export const FOUNDING: { readonly index: number; readonly term: number } = { index: 1, term: 1 };
+
+/** What the loop asks of those around it. */
+export interface VolatileHooks {
+  bounds(): Bounds;
+  /** Whether calls may go to the core now. */
+  mayServe(): boolean;
+  /** Leader or membership is another one. */
+  changed(): void;
+}
+
+/** See the file's comment. */
+export class VolatileReplica implements TransferHost {
+  raft: Raft;
+  machine: VolatileMachine = new VolatileMachine();
+  retention: Retention = new Retention();
+  readonly proposals: Proposals;
+  readonly reads: VolatileReads = new VolatileReads();
+  readonly transfers: Transfers;
+  readonly clock: TurnClock;
+  evictions = 0;
+  snapshots = 0;
+  readonly #node: NodeInside;
+  readonly #links: Links;
+  readonly #hooks: VolatileHooks;
+  #waiters = new ApplyWaiters(FOUNDING.index);
+  #notices = new CommitNotices();
+  /** Wakes a leader when an entry ends before the next tick. */
+  #alarm: TimerHandle | null = null;
+  #scheduled = false;
+  #stopped = false;
+
+  constructor(node: NodeInside, links: Links, hooks: VolatileHooks) {
+    const { platform, limits } = node.options;
+    const seed = new ByteWriter(32);
+    this.#node = node;
+    this.#links = links;
+    this.#hooks = hooks;
+    this.clock = new TurnClock(platform.clock);
+    this.raft = this.#coreOf(NO_EPOCH);
+    this.transfers = new Transfers(this, links, limits.snapshotChunkBytes);
+    this.proposals = new Proposals({
+      limits,
+      electionMs: node.timing.electionMs,
+      now: () => this.clock.now(),
+      forward(leader, writes) {
+        links.begin(Says.calls);
+        return links.send(leader, Lane.bulk, writesFrame(writes));
+      },
+      seed() {
+        seed.length = 0;
+        writeBounds(seed, hooks.bounds());
+        return seed.bytes;
+      },
+      wake: () => this.wake(),
+      needsOwnEntry: () => false,
+      // A mistake costs nothing in this log: it is found when it is applied.
+      validate() {},
+      level: () => node.replica.stateMachine.level,
+      maxEntryBytes: () => node.replica.stateMachine.settings()['entryBytes']!,
+      whenApplied: (index, run) => void this.#waiters.wait(index, run),
+    });
+  }
+
+  get applied(): LogIndex {
+    return this.#waiters.applied;
+  }
+
+  /** Forgets the epoch before, and begins this one empty. Writes that were in doubt are sent again. */
+  begin(epoch: EpochRow): void {
+    const committed = this.#waiters;
+    this.transfers.endAll();
+    this.#links.epoch = epoch[0];
+    this.raft = this.#coreOf(epoch);
+    this.machine = new VolatileMachine();
+    this.machine.store.version = epoch[1];
+    this.retention = new Retention();
+    this.#notices = new CommitNotices();
+    this.#waiters = new ApplyWaiters(FOUNDING.index);
+    this.#roleChanged();
+    this.proposals.skipped(Infinity);
+    this.reads.startOver();
+    committed.advance(Infinity);
+    this.wake();
+  }
+
+  #coreOf(epoch: EpochRow): Raft {
+    const id = this.#links.self;
+    return createRaft({
+      id,
+      hardState: { term: FOUNDING.term, vote: 0, commit: FOUNDING.index },
+      applied: FOUNDING,
+      compacted: FOUNDING,
+      membership: foundersOf(epoch),
+      entries: [],
+      limits: { ...this.#node.replica.start.limits, maxApplyBytes: TURN_BYTES },
+      seed: id >>> 0,
+      recovering: false,
+    });
+  }
+
+  /** Schedules a turn, after pending I/O had its chance to add to it. */
+  wake(): void {
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    this.clock.begin();
+    this.#node.options.platform.timers.soon(() => this.#turn());
+  }
+
+  tick(count: number): void {
+    const { raft } = this;
+    for (let i = 0; i < count; i++) raft.tick();
+    this.transfers.tick(this.#node.timing.electionTicks);
+    const connected = raft.progress().filter(({ replica }) => this.#links.reaches(replica));
+    this.retention.compact(raft, Math.min(...connected.map(({ match }) => match)));
+    this.wake();
+  }
+
+  #turn(): void {
+    this.#scheduled = false;
+    if (this.#stopped) return;
+    const { raft, proposals } = this;
+    const serves = this.#hooks.mayServe();
+    try {
+      this.#notices.beginTurn();
+      // What was committed or lost meanwhile decides on what is proposed.
+      this.#drain();
+      if (serves) {
+        this.#passTime();
+        proposals.flush(raft);
+        this.reads.flush(raft);
+        this.#drain();
+      }
+      this.#notices.endTurn(this.#send);
+    } catch (error) {
+      this.#node.replica.fail(error as Error);
+    }
+    const goesOn = this.machine.store.sweep() || raft.hasEffects() || this.#notices.pending;
+    if (goesOn || (serves && proposals.canPropose)) this.wake();
+    if (!this.#scheduled) this.clock.end();
+  }
+
+  /** Leader: proposes a tick when something is due to go and no write comes. */
+  #passTime(): void {
+    if (this.raft.role !== 'leader' || this.proposals.pending > 0) return;
+    const { nextEnd, now, entries, bytes } = this.machine.store;
+    const { cacheEntries, cacheBytes } = this.#hooks.bounds();
+    const isFull = entries > cacheEntries || bytes > cacheBytes;
+    if (!isFull && nextEnd === Infinity) return;
+    const dueIn = this.proposals.tickWhenDue(isFull ? 0 : Math.min(nextEnd, now + CLOCK_MS));
+    if (dueIn < this.#node.timing.tickMs) {
+      const { timers } = this.#node.options.platform;
+      if (this.#alarm !== null) timers.cancel(this.#alarm);
+      this.#alarm = timers.after(dueIn, () => this.wake());
+    }
+  }
+
+  #drain(): void {
+    const until = this.retention.bytes + TURN_BYTES;
+    while (this.raft.hasEffects() && this.retention.bytes < until)
+      this.#act(this.raft.takeEffects());
+  }
+
+  #act(effects: Effects): void {
+    if (effects.softState) this.#roleChanged();
+    for (const message of effects.messages) if (!this.#notices.hold(message)) this.#send(message);
+    for (const { token } of effects.writes) this.raft.storageDone(token);
+    for (const entry of effects.committed) this.#apply(entry);
+    for (const grant of effects.reads) this.reads.granted(grant);
+    if (effects.readsDropped.length > 0) this.reads.askAgain();
+    for (const { to } of effects.snapshots) this.transfers.start(to);
+    this.reads.applied(this.applied);
+  }
+
+  readonly #send = (message: Message): void => {
+    const { to, entries } = message;
+    const lane = entries.length > 0 ? Lane.bulk : Lane.control;
+    writeMessage(this.#links.begin(Says.raft), message, { withEntries: false });
+    const records = entries.map(({ bytes }) => bytes);
+    if (!this.#links.send(to, lane, records, true) && lane === Lane.bulk) this.raft.unreachable(to);
+  };
+
+  #roleChanged(): void {
+    const { raft } = this;
+    this.proposals.leaderChanged();
+    this.reads.askAgain();
+    this.transfers.endAll();
+    if (raft.role === 'leader') {
+      const last = {
+        applied: { index: this.applied, term: 0 },
+        wall: 0,
+        elapsed: this.machine.store.now,
+      };
+      this.proposals.lead(newStamper(this.#node.options.platform.clock, raft, last));
+    }
+    this.#hooks.changed();
+  }
+
+  #apply(entry: Entry): void {
+    const { index, term, kind } = entry;
+    const writes = this.proposals.takeWaiters(index, term);
+    if (kind === EntryKind.commands) {
+      this.evictions += this.machine.apply(entry, (ordinal, outcome) => {
+        if (writes !== null) this.proposals.answer(writes[ordinal]!, outcome);
+      });
+    } else if (kind === EntryKind.membership) {
+      this.raft.applyMembership(entry);
+      this.#hooks.changed();
+    }
+    this.raft.applied(index);
+    this.retention.applied(entry);
+    this.#waiters.advance(index);
+  }
+
+  install(machine: VolatileMachine, snapshot: InstalledSnapshot): void {
+    const { index } = snapshot;
+    this.raft.installed(snapshot);
+    if (index <= this.applied) return;
+    this.raft.compact(index);
+    this.machine = machine;
+    this.retention = new Retention();
+    this.snapshots++;
+    this.proposals.skipped(index);
+    this.#waiters.advance(index);
+    this.#hooks.changed();
+  }
+
+  /** Answers all calls that wait with `error`. */
+  refuseAll(error: QuorliteError): void {
+    this.proposals.answerAll(error);
+    this.reads.refuse(Infinity, () => error);
+  }
+
+  stop(error: QuorliteError): void {
+    this.#stopped = true;
+    this.clock.end();
+    if (this.#alarm !== null) this.#node.options.platform.timers.cancel(this.#alarm);
+    this.proposals.close(error);
+    this.refuseAll(error);
+  }
+}
+
+function foundersOf([, , , ...pairs]: EpochRow): Membership {
+  if (pairs.length === 0) return EMPTY_MEMBERSHIP;
+  const members = repeated(pairs.length / 2, () => ({
+    node: pairs.shift()!,
+    replica: pairs.shift()!,
+    url: '',
+  }));
+  return nextMembership(EMPTY_MEMBERSHIP, { type: 'found', members });
+}

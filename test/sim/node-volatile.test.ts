@@ -1,0 +1,319 @@
+/** Volatile caches in clusters of whole nodes: what is kept, what is lost, and that they always come back. */
+import { describe, expect, test, vi } from 'vitest';
+import { GET, ofKind } from '../../src/modules/cache/operations.ts';
+import * as seldom from '../../src/node/operators-late.ts';
+import { administer, founded, others, restartAll } from '../kit/founded.ts';
+import { drive, ServedCluster } from '../kit/virtual-clients.ts';
+import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
+import { VirtualObserver } from '../kit/virtual-observers.ts';
+import { change, changeRequest, gauges, getRequest, rowOf, valuesAt } from '../kit/volatile.ts';
+
+// So few that a test can use them up.
+vi.mock('../../src/modules/volatile/operations.ts', async (original) => ({
+  ...(await original<object>()),
+  RESERVED_VERSIONS: 4000,
+}));
+
+const STALE = { consistency: 'stale' } as const;
+const HOUR = 3_600_000;
+
+function numbered(count: number): string[] {
+  return Array.from({ length: count }, (_, i) => `${i}`);
+}
+
+/** Writes more than the log keeps. */
+function fill(cluster: VirtualCluster): void {
+  for (const key of numbered(200)) change(cluster, 1, { key, set: key.padEnd(20_000) });
+  cluster.world.run(200);
+}
+
+function restartUntilReady(cluster: VirtualCluster, id: number): void {
+  cluster.member(id).process.restart();
+  const { service } = cluster.opened(id);
+  cluster.until(() => service.readiness().ok, 20_000, `node ${id} is not ready`);
+}
+
+describe('use', () => {
+  test('nothing runs before the first call, and no disk is touched after it', () => {
+    const cluster = founded(1);
+    cluster.world.run(3000);
+    expect(gauges(cluster, 'epoch')).toEqual([0, 0, 0]);
+    change(cluster, 2, { key: 'a', set: 0 });
+    cluster.world.run(3000);
+    const touched = vi.fn(() => null);
+    for (const { process } of cluster.members) process.disk.plan = touched;
+    for (let i = 1; i <= 300; i++) {
+      change(cluster, 1 + (i % 3), { key: 'a', set: i, ttlMs: 1000 });
+      expect(valuesAt(cluster, 1 + ((i + 1) % 3), ['a', 'b'])).toEqual([i, null]);
+    }
+    cluster.world.run(3000);
+    expect(touched).not.toHaveBeenCalled();
+    expect([gauges(cluster, 'hits_total'), gauges(cluster, 'misses_total')].flat()).toEqual(
+      Array(6).fill(100),
+    );
+    change(cluster, 1, { key: 'a', set: 1, volatile: false });
+    expect(touched).toHaveBeenCalled();
+    restartAll(cluster);
+    cluster.world.run(3000);
+    expect(gauges(cluster, 'epoch')).toEqual([0, 0, 0]);
+  });
+
+  test('nodes that load their code late join when a peer asks', async () => {
+    const cluster = new ServedCluster(1, { seldom: async () => seldom });
+    await cluster.elect().service.loadRest?.();
+    const cache = cluster.embedded(cluster.leader()!.id).cache('c', { volatile: true });
+    expect(await drive(cluster.world, cache.set('a', 1))).toMatchObject({ changed: true });
+  });
+
+  test('below feature level 2 they are refused, and work once it has risen', () => {
+    const featureLevel = { 3: 1 };
+    const cluster = founded(2, { featureLevel });
+    const refusal = /volatile caches need Quorlite 0.2 or newer on all nodes: .*3/;
+    expect(() => change(cluster, 1, { key: 'a', set: 1 })).toThrow(refusal);
+    expect(() => valuesAt(cluster, 1, ['a'], STALE)).toThrow(refusal);
+    featureLevel[3] = 2;
+    restartUntilReady(cluster, 3);
+    cluster.world.run(2000);
+    expect(change(cluster, 1, { key: 'a', set: 1 })).toEqual([null, 1]);
+  });
+
+  test('an observer has no copy, and asks the cluster also for stale reads', () => {
+    const cluster = new ServedCluster(3);
+    cluster.elect();
+    const observer = new VirtualObserver(cluster);
+    observer.converge();
+    const seen: unknown[] = [];
+    observer.service.write(changeRequest({ key: 'a', set: 1 }), (outcome) => {
+      seen.push(rowOf(outcome));
+      observer.service.query(getRequest(['a'], STALE), (error, result) =>
+        seen.push(error ?? result!.rows[0]),
+      );
+    });
+    cluster.until(() => seen.length === 2, 10_000, 'no answers');
+    expect(seen).toEqual([
+      [null, 1],
+      ['1', 1],
+    ]);
+    observer.converge();
+  });
+
+  test('a write that is sent again takes effect once, also at a node that came by a snapshot', () => {
+    const cluster = founded(4);
+    const session = { id: 77, sequence: 5, acknowledged: 3 };
+    const key = { scope: '', key: 'k', hash: new Uint8Array(16) };
+    const both = (id: number): unknown[] =>
+      [{ session }, { key }].map((sender, set) => change(cluster, id, { key: 'a', set }, sender));
+    const first = both(1);
+    fill(cluster);
+    restartUntilReady(cluster, 3);
+    administer(cluster, 1, { op: 'transfer', to: 3 });
+    cluster.world.run(1000);
+    expect(gauges(cluster, 'is_leader')).toEqual([0, 0, 1]);
+    expect(gauges(cluster, 'snapshots_total')).toEqual([0, 0, 1]);
+    expect(both(2)).toEqual(first);
+    const other = { key: { ...key, hash: new Uint8Array(16).fill(1) } };
+    expect(() => change(cluster, 1, { clear: true }, other)).toThrow('used for another request');
+    const farAhead = { session: { ...session, sequence: 2 ** 40 } };
+    expect(() => change(cluster, 1, { clear: true }, farAhead)).toThrow('too many writes');
+    for (const bytes of [[168], [168, 1, 9], [171, 1, 0], [255, 0]]) {
+      const broken = { operation: Uint8Array.from(bytes), code: undefined };
+      expect(() => change(cluster, 1, { clear: true }, broken)).toThrow('malformed');
+    }
+  });
+
+  test('when they are full the least recently written go, alike everywhere', () => {
+    const cluster = founded(5);
+    cluster.write(1, { op: 'settings', patch: { cacheEntries: 3 } });
+    for (const key of ['0', '1', '2', '0', '3']) change(cluster, 2, { key, set: 1 });
+    for (const id of [1, 2, 3]) expect(valuesAt(cluster, id, numbered(4))).toEqual([1, null, 1, 1]);
+    cluster.write(1, { op: 'settings', patch: { cacheEntries: 1 } });
+    cluster.world.run(500);
+    expect(gauges(cluster, 'evictions_total')).toEqual([3, 3, 3]);
+    cluster.write(1, { op: 'settings', patch: { cacheEntries: 1000, cacheBytes: 65_536 } });
+    fill(cluster);
+    expect(gauges(cluster, 'entries')).toEqual([3, 3, 3]);
+    expect(Math.max(...gauges(cluster, 'log_bytes'))).toBeLessThan(3_000_000);
+    expect(() => change(cluster, 3, { key: 'a', set: 'x'.repeat(40_000) })).toThrow(
+      'a cache takes 32768',
+    );
+  });
+});
+
+describe.each([true, false])('time to live, volatile: %s', (volatile) => {
+  function everywhere(cluster: VirtualCluster): unknown[] {
+    const read = { ...STALE, sql: ofKind(GET, volatile).name };
+    return cluster.alive.flatMap(({ id }) => valuesAt(cluster, id, ['a'], read));
+  }
+
+  test.each([0, HOUR, -HOUR])(
+    'an entry of an idle cluster ends on time when clocks jump by %i ms',
+    (jump) => {
+      const cluster = founded(6, { limits: { applyGatherMs: 0 } });
+      change(cluster, 1, { key: 'b', set: 1, volatile });
+      change(cluster, 1, { key: 'a', set: 1, ttlMs: 1234, volatile });
+      for (const { process } of cluster.members) process.clock.jumpWall(jump);
+      change(cluster, 1, { key: 'b', set: 2, volatile });
+      cluster.world.run(1229);
+      expect(everywhere(cluster)).toEqual([1, 1, 1]);
+      cluster.world.run(9);
+      expect(everywhere(cluster)).toEqual([null, null, null]);
+    },
+  );
+});
+
+describe('crashes', () => {
+  test('the time that an idle leader counted is not lost with it', () => {
+    const cluster = founded(7);
+    change(cluster, 1, { key: 'a', set: 1, ttlMs: 20_000 });
+    cluster.world.run(15_000);
+    const { id, process } = cluster.leader()!;
+    process.kill();
+    cluster.world.run(4000);
+    expect(valuesAt(cluster, others(cluster, id)[0]!, ['a'])).toEqual([1]);
+    cluster.world.run(2000);
+    expect(gauges(cluster, 'entries')).toEqual([0, 0]);
+  });
+
+  test.each([1, 2, 3, 4])(
+    'nodes that restart one by one, each when the last is ready, lose nothing (seed %i)',
+    (seed) => {
+      const cluster = founded(seed);
+      fill(cluster);
+      for (const id of [1, 2, 3, 2, 1, 3]) restartUntilReady(cluster, id);
+      expect(valuesAt(cluster, 3, ['7'])).toEqual(['7'.padEnd(20_000)]);
+      expect(gauges(cluster, 'entries')).toEqual([200, 200, 200]);
+      expect(gauges(cluster, 'epoch')).toEqual([1, 1, 1]);
+    },
+  );
+
+  test.each([
+    { size: 1, killed: [1], back: [1] },
+    { size: 2, killed: [2], back: [2] },
+    { size: 3, killed: [1, 2], back: [1, 2] },
+    { size: 3, killed: [2, 3], back: [3] },
+    { size: 3, killed: [1, 2, 3], back: [1, 2, 3] },
+    { size: 3, killed: [1, 2, 3], back: [2, 3] },
+    { size: 5, killed: [1, 2, 3], back: [2] },
+  ])(
+    'of $size, $killed die and $back return: empty, with higher versions',
+    ({ size, killed, back }) => {
+      const cluster = founded(8, { size });
+      const [, version] = change(cluster, 1, { key: 'a', set: 1 });
+      for (const id of killed) cluster.member(id).process.crash();
+      for (const id of back) cluster.member(id).process.restart();
+      const [previous, next] = change(cluster, back[0]!, { key: 'a', set: 2 });
+      expect(previous).toBe(null);
+      expect(next).toBeGreaterThan(version);
+      for (const { id, process } of cluster.members) {
+        if (!process.alive) process.restart();
+        expect(valuesAt(cluster, id, ['a'])).toEqual([2]);
+      }
+      cluster.world.run(3000);
+      expect(gauges(cluster, 'is_voter')).toEqual(Array(size).fill(1));
+    },
+  );
+
+  test('versions are reserved as they are used, and none is given that is not', () => {
+    const cluster = founded(9);
+    let highest = change(cluster, 1, { key: 'a', set: 1 })[1];
+    const refusals = new Set<string>();
+    for (const count of [5000, 1500, 1500, 1500]) {
+      for (let i = 0; i < count; i++) {
+        cluster.member(1).service.write(changeRequest({ key: 'a', set: i }), (outcome) => {
+          if (outcome.ok) highest = rowOf(outcome)[1];
+          else refusals.add(`${count} ${outcome.error.code} ${outcome.error.outcome}`);
+        });
+      }
+      cluster.world.run(300);
+    }
+    expect([highest, ...refusals]).toEqual([8500, '5000 OVERLOADED not-applied']);
+    restartAll(cluster);
+    expect(change(cluster, 1, { key: 'a', set: 1 })[1]).toBeGreaterThan(highest);
+  });
+
+  test('without a majority only stale reads are answered; a cut loses nothing', () => {
+    const cluster = founded(10);
+    change(cluster, 1, { key: 'a', set: 1 });
+    cluster.world.network.partition(['n1'], ['n2'], ['n3']);
+    expect(() => valuesAt(cluster, 1, ['a'], { consistency: 'session' })).toThrow(
+      'no leader is known',
+    );
+    expect(() => change(cluster, 1, { key: 'a', set: 2 })).toThrow('no leader is known');
+    expect(valuesAt(cluster, 1, ['a'], STALE)).toEqual([1]);
+    cluster.world.network.healAll();
+    expect(valuesAt(cluster, 2, ['a'])).toEqual([1]);
+  });
+});
+
+describe('members', () => {
+  const configured = { 4: [1, 2, 3, 4], 5: [1, 2, 3, 5] };
+
+  test('the entries move with the cluster to other nodes, and to a wiped one', () => {
+    const cluster = founded(11, { configured });
+    fill(cluster);
+    cluster.start(4);
+    cluster.start(5);
+    cluster.world.run(5000);
+    for (const id of [1, 2]) {
+      expect(administer(cluster, 4, { op: 'removeMember', id })).toBe(null);
+      cluster.world.run(3000);
+      cluster.member(id).process.kill();
+    }
+    const { process } = cluster.member(3);
+    process.kill();
+    expect(change(cluster, 5, { key: 'a', set: 1 })).toEqual([null, 201]);
+    process.wipe();
+    process.restart();
+    cluster.world.run(10_000);
+    expect(gauges(cluster, 'entries')).toEqual([201, 201, 201]);
+    expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1]);
+  });
+
+  test('one node grows to two', () => {
+    const cluster = founded(12, { size: 1, configured: { 2: [1, 2] } });
+    change(cluster, 1, { key: 'a', set: 1 });
+    cluster.start(2);
+    administer(cluster, 1, { op: 'addMember', id: 2, url: urlOf(2), voter: true });
+    expect(change(cluster, 1, { key: 'a', set: 2 })).toEqual(['1', 2]);
+    expect(valuesAt(cluster, 2, ['a'])).toEqual([2]);
+  });
+
+  test('a learner gets a copy when it is asked, and votes when it is promoted', () => {
+    const cluster = founded(13, { configured, roles: { 4: 'learner' } });
+    change(cluster, 1, { key: 'a', set: 1 });
+    cluster.start(4);
+    cluster.world.run(5000);
+    expect(gauges(cluster, 'entries')).toEqual([1, 1, 1, 0]);
+    expect(valuesAt(cluster, 4, ['a'], STALE)).toEqual([1]);
+    cluster.world.run(1000);
+    expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1, 0]);
+    administer(cluster, 1, { op: 'promote', id: 4 });
+    cluster.world.run(1000);
+    expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1, 1]);
+  });
+
+  test('a majority of the voters of before does not answer beside a new epoch', () => {
+    let isDeaf = true;
+    const cluster = founded(14, {
+      configured,
+      // The new nodes vote in the main group while the volatile one cannot take them in.
+      transport(transport, id) {
+        const send = transport.send.bind(transport);
+        transport.send = (to, lane, parts, all) =>
+          (isDeaf && id > 3 && parts[0]![0] === 9) || send(to, lane, parts, all);
+        return transport;
+      },
+    });
+    change(cluster, 1, { key: 'a', set: 'old' });
+    cluster.start(4);
+    cluster.start(5);
+    cluster.world.run(5000);
+    expect(valuesAt(cluster, 1, ['a'])).toEqual(['old']);
+    cluster.world.network.partition(['n1', 'n2'], ['n3', 'n4', 'n5']);
+    isDeaf = false;
+    expect(change(cluster, 4, { key: 'a', set: 'new' })[0]).toBe(null);
+    expect(() => valuesAt(cluster, 1, ['a'])).toThrow('no leader is known');
+    cluster.world.network.healAll();
+    expect(valuesAt(cluster, 1, ['a'])).toEqual(['new']);
+  });
+});
