@@ -19,6 +19,7 @@ const list = (count, make) => Array.from({ length: count }, (_, i) => make(i));
 const insertRows = (count) => `INSERT INTO t (name) VALUES ${list(count, (i) => `('n${i}')`)}`;
 const NUMBERS =
   'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 99000) SELECT i, i * 7 AS j, hex(i) AS h FROM n';
+const COUNT = { counter: 'requests', add: 1 };
 const params = (count, make) => list(count, make).join();
 const lists = (make) => ({
   statements: [{ sql: 'INSERT INTO t (name) VALUES (?)', many: list(99_000, make) }],
@@ -28,6 +29,7 @@ const lists = (make) => ({
 const LOADS = {
   'a statement of 64,000 rows': ['execute', { sql: insertRows(64_000) }],
   'the same in a batch': ['batch', { sql: insertRows(64_000) }],
+  'the same with a counter': ['txn', { statements: [COUNT, { sql: insertRows(64_000) }] }],
   '32,000 parameters': [
     'execute',
     {
@@ -52,6 +54,10 @@ const LOADS = {
   ],
   'SELECT 1, 99,000 times': ['batch', { sql: 'SELECT 1;'.repeat(99_000), slow: true }],
   '99,000 parameter lists': ['txn', { ...lists((i) => [`name ${i}`]), slow: true }],
+  'as many with a counter': [
+    'txn',
+    { statements: [COUNT, ...lists((i) => [`name ${i}`]).statements], slow: true },
+  ],
   '14 MB of parameter lists': ['txn', { ...lists((i) => [`${i} ${'x'.repeat(130)}`]), slow: true }],
   'integers beyond 2^53': ['txn', { ...lists((i) => [`#${9e15 + i}000#`]), slow: true }],
   'a text of 15 MB, refused': ['execute', { sql: `SELECT '${'x'.repeat(15e6)}'` }],

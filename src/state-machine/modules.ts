@@ -13,7 +13,7 @@ import { malformed } from '../wire/bytes.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
-import { decodeOperation } from '../wire/operation.ts';
+import { decodeOperation, Op } from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import type { BoundValue } from '../wire/value.ts';
 import type { Capture } from './capture/capture.ts';
@@ -23,6 +23,7 @@ import { ModuleRecords } from './module-records.ts';
 import type { PendingRead } from './pending-read.ts';
 import type { Settings } from './settings-module.ts';
 import type { StateModule } from './state-module.ts';
+import { callsOf } from './well-formed.ts';
 
 const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.flatMap(({ section, isSecret }) =>
   isSecret ? [] : section,
@@ -57,10 +58,12 @@ function asked(called: number | string, args: unknown, level: number): Asked {
 
 /** Throws what would come of the operations of modules in `body`, where that is known before they run. */
 export function refuseCalls(body: Uint8Array, level: number): void {
-  const operation = decodeOperation(body);
-  if (operation.op === 'call') asked(operation.code, operation.params, level);
-  if (operation.op !== 'txn') return;
-  operation.statements.forEach(({ call, sql, params }, position) => {
+  if (body[0] !== Op.txn) {
+    const operation = decodeOperation(body);
+    if (operation.op === 'call') asked(operation.code, operation.params, level);
+    return;
+  }
+  callsOf(body).forEach(({ call, sql, params }, position) => {
     try {
       if (call) asked(sql, params, level);
     } catch (error) {
@@ -152,9 +155,7 @@ export class Modules {
    * first one that cannot be.
    */
   prepare(ordinal: number, body: Uint8Array): void {
-    const operation = decodeOperation(body);
-    if (operation.op !== 'txn') throw malformed(`operation ${operation.op}`);
-    const answers = operation.statements.map(({ call, sql, params }, position) => {
+    const answers = callsOf(body).map(({ call, sql, params }, position) => {
       try {
         return call && this.#perform(sql, params, true);
       } catch (error) {

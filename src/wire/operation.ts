@@ -315,17 +315,26 @@ function readBody(input: ByteReader, code: number, textAbove: string | null): De
   }
 }
 
-function readTransaction(input: ByteReader): DecodedOperation {
+/** Reads a transaction behind its code; `read` reads each statement. */
+export function readTransaction(
+  input: ByteReader,
+  read: typeof readStatement = readStatement,
+): DecodedOperation & { readonly op: 'txn' } {
   const { slow = false, guard } = LAYOUTS.txn.read(input);
-  const statements = readCounted(input, () => {
-    const sql = input.text(SQL_TEXT);
-    const shape = input.u8();
-    const expect = shape & STATEMENT_EXPECT ? EXPECTATION.read(input) : undefined;
-    const many = shape & STATEMENT_MANY ? readCounted(input, () => readParams(input)) : undefined;
-    const call = shape & STATEMENT_CALL ? (true as const) : undefined;
-    return { sql, expect, many, params: many ? undefined : readParams(input), call };
-  });
-  return { op: 'txn', slow, guard, statements };
+  return { op: 'txn', slow, guard, statements: readCounted(input, () => read(input)) };
+}
+
+/** Reads a statement of a transaction; `readList` reads each of many lists of parameters. */
+export function readStatement(
+  input: ByteReader,
+  readList: typeof readParams = readParams,
+): DecodedStatement {
+  const sql = input.text(SQL_TEXT);
+  const shape = input.u8();
+  const expect = shape & STATEMENT_EXPECT ? EXPECTATION.read(input) : undefined;
+  const many = shape & STATEMENT_MANY ? readCounted(input, () => readList(input)) : undefined;
+  const call = shape & STATEMENT_CALL ? (true as const) : undefined;
+  return { sql, expect, many, params: many ? undefined : readParams(input), call };
 }
 
 /** Reads the guard of a transaction behind its flags. */

@@ -16,6 +16,7 @@ import { expect } from 'vitest';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import { applyWork } from '../../src/state-machine/database/apply-work.ts';
 import { applyInThread, type EntryThread } from '../../src/state-machine/database/entry-work.ts';
+import { WrongForecast } from '../../src/state-machine/database/forecast.ts';
 import * as modules from '../../src/state-machine/modules.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import type { CheckpointContent } from '../../src/storage/contract.ts';
@@ -165,7 +166,13 @@ function sameThread(engine: Engine): EntryThread {
     apply: (...of) =>
       applyInThread(
         (work, store, done) => {
-          done(structuredClone(applyWork(engine, store, structuredClone(work))));
+          try {
+            done(structuredClone(applyWork(engine, store, structuredClone(work))));
+          } catch (error) {
+            if (!(error instanceof WrongForecast)) throw error;
+            store.abort();
+            done(null);
+          }
         },
         ...of,
       ),

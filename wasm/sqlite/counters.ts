@@ -30,8 +30,8 @@ export class Counters {
   readonly #total: number;
   readonly #deferred: number;
   readonly #deferredImmediate: number;
-  /** What the statements before inserted last, while `NONE` stands in its place. */
-  #inserted = 0n;
+  /** What the statements before inserted last, while `NONE` stands in its place. As halves: a bigint for each row is slow. */
+  readonly #inserted = { low: 0, high: 0 };
 
   constructor(instance: Instance, db: Pointer, offsets: CounterOffsets) {
     this.#instance = instance;
@@ -66,7 +66,8 @@ export class Counters {
     const words = this.#instance.i32;
     const at = this.#rowid;
     if ((words[at] === 0 && words[at + 1] === 0) || this.#isNone) return;
-    this.#inserted = this.#instance.int64(at << 2);
+    this.#inserted.low = words[at]!;
+    this.#inserted.high = words[at + 1]!;
     words[at] = NONE.low;
     words[at + 1] = NONE.high;
   }
@@ -78,7 +79,8 @@ export class Counters {
 
   /** What `last_insert_rowid()` answers. */
   get insertedInCommand(): bigint {
-    return this.#isNone ? this.#inserted : this.#instance.int64(this.#rowid << 2);
+    if (!this.#isNone) return this.#instance.int64(this.#rowid << 2);
+    return (BigInt(this.#inserted.high) << 32n) + BigInt(this.#inserted.low >>> 0);
   }
 
   /** A bigint when it is no safe integer; 0 when the statement has inserted nothing. */

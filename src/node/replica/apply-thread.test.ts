@@ -2,8 +2,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { engineUnderTest } from '../../../test/kit/engine.ts';
-import { applyNext, entryOf, execute, openTestMachine } from '../../../test/kit/entries.ts';
+import {
+  applyNext,
+  entryOf,
+  execute,
+  openTestMachine,
+  raiseLevel,
+} from '../../../test/kit/entries.ts';
 import { type TestThreads, testThreads } from '../../../test/kit/reader-threads.ts';
+import { ADD, GET } from '../../modules/counters/operations.ts';
 import { createNodePlatform } from '../../runtime/servers/platform.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { createLogger } from '../../telemetry/logger.ts';
@@ -138,4 +145,44 @@ test('a machine that is closed meanwhile hears nothing more', async () => {
   threaded.close();
   await sleep(50);
   expect(ends).toEqual([]);
+});
+
+const add: Operation = { op: 'call', code: ADD.code, params: ['n', 1, null, null, null] };
+/** Counts up to `most`, stores the count as a row's name, and runs `sql`. */
+const counted = (sql: string, most: number | null = null): Operation => ({
+  op: 'txn',
+  statements: [
+    { sql: ADD.name, params: ['n', 1, null, null, most], call: true },
+    { sql: 'INSERT INTO t (name) VALUES (?)', params: [{ $ref: { statement: 0, column: 0 } }] },
+    { sql },
+  ],
+});
+
+test.each<[string, Operation[], { ok: string; count: number; left: number }]>([
+  ['beside it', [add, execute(FILL), add], { ok: '+++', count: 2, left: 1 }],
+  [
+    'in its transaction',
+    [add, counted(FILL), counted('SELECT 1')],
+    { ok: '+++', count: 3, left: 1 },
+  ],
+  [
+    'that refuse a transaction',
+    [counted(FILL), counted('SELECT 1', 1), add],
+    { ok: '+-+', count: 2, left: 1 },
+  ],
+  ['whose SQL fails', [counted(FILL), counted('no SQL'), add], { ok: '+-+', count: 2, left: 1 }],
+  [
+    'that depend on failed SQL',
+    [execute(FILL), counted('no SQL'), counted('SELECT 1', 1)],
+    { ok: '+-+', count: 1, left: 0 },
+  ],
+])('a long statement with operations of modules %s', async (_, operations, wanted) => {
+  await open();
+  for (const machine of [threaded, alone]) raiseLevel(machine);
+  await apply([execute(CREATE)]);
+  const count = (): unknown => threaded.readModule(GET.name, ['n']).rows[0]![0];
+  const outcomes = await apply(operations, () => expect(count()).toBe(0));
+  const ok = outcomes.map((outcome) => (outcome.ok ? '+' : '-')).join('');
+  expect({ ok, count: count(), left: left() }).toEqual(wanted);
+  await apply([execute('UPDATE t SET name = name || hex(zeroblob(60))'), add]);
 });

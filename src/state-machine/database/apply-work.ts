@@ -4,22 +4,23 @@ import type { PageStore } from '../../../wasm/page-store.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
 import { ENTRY_HEADER_BYTES } from '../../wire/entry.ts';
+import { hasCalls } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import { Capture } from '../capture/capture.ts';
 import { atOnce, Pace } from '../pace.ts';
 import { Database } from './database.ts';
 import type { EntryResult, EntryWork } from './entry-work.ts';
+import { forecastModules } from './forecast.ts';
 import { TableMarks } from './tables.ts';
 
-/** Applies an entry on the pages of `store`. Throws when the engine fails, as `Database.apply` does. */
+/** Applies an entry on the pages of `store`. Throws when the engine fails, as `Database.apply` does, and `WrongForecast`. */
 export function applyWork(engine: Engine, store: PageStore, work: EntryWork): EntryResult {
   const { index, level, settings } = work;
   const tables = new TableMarks();
   for (const [name, changedAt] of work.tables) tables.changed([name], changedAt);
-  const database = new Database(engine, store, tables, settings, new Pace(null), () => {
-    throw new Error('operations of modules are not applied in a thread');
-  });
+  const modules = forecastModules(work.forecast);
+  const database = new Database(engine, store, tables, settings, new Pace(null), () => modules);
   const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
   database.setSettings(settings, level, capture);
   const entry = entryOf(work);
@@ -36,11 +37,11 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
   }
 }
 
-function entryOf({ bytes, ...columns }: EntryWork): AdmittedEntry {
+function entryOf({ bytes, forecast: { verdicts }, ...columns }: EntryWork): AdmittedEntry {
   const input = new ByteReader(bytes, ENTRY_HEADER_BYTES);
   const header = readBatchHeader(input);
   const outcomes: CommandOutcome[] = [];
-  return { ...columns, input, header, outcomes, calls: 0, hasCalls: () => false };
+  return { ...columns, input, header, outcomes, verdicts, hasCalls: (at) => hasCalls(bytes, at) };
 }
 
 function encode({ count, verdicts, outcomes }: AdmittedEntry): Uint8Array {

@@ -11,6 +11,7 @@ import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Sliced } from '../pace.ts';
 import { runBatch } from './batch.ts';
+import { startCalls } from './calls.ts';
 import type { CommandContext } from './context.ts';
 import type { EntryTransaction, Past } from './entry-transaction.ts';
 import { isCrash, isLimit, PartFailed, publicError, TakesLong } from './errors.ts';
@@ -70,7 +71,8 @@ export class Commands {
       if (verdicts[ordinal] !== Verdict.run) continue;
       const start = starts[ordinal]!;
       if (calls > 0 && admission.hasCalls(start)) {
-        outcomes[ordinal] = yield* this.#runCalls(ordinal);
+        outcomes[ordinal] =
+          startCalls(this.#context, admission, ordinal) ?? (yield* this.#runBesideCalls(ordinal));
         if (this.#context.pace.due()) yield;
         continue;
       }
@@ -83,26 +85,10 @@ export class Commands {
     }
   }
 
-  /**
-   * Runs a command with operations of modules. They come first, since SQL may take more than one attempt; what they did stays when
-   * it succeeds.
-   */
-  *#runCalls(ordinal: number): Sliced<CommandOutcome> {
-    const { starts, ends, input } = this.#admission!;
-    const { index } = this.#context;
-    const modules = this.#context.modules();
-    const body = input.bytes.subarray(starts[ordinal], ends[ordinal]);
-    try {
-      if (body[0] !== Op.txn) {
-        return { ok: true, index, result: { type: 'statement', result: modules.run(body) } };
-      }
-      modules.prepare(ordinal, body);
-    } catch (error) {
-      modules.settle(false);
-      return { ok: false, index, error: publicError(error) };
-    }
+  /** Runs the SQL of a transaction; what its operations of modules did stays when it succeeds. */
+  *#runBesideCalls(ordinal: number): Sliced<CommandOutcome> {
     const outcome = yield* this.#runOne(ordinal, null);
-    modules.settle(outcome.ok);
+    this.#context.modules().settle(outcome.ok);
     return outcome;
   }
 

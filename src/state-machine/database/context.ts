@@ -20,6 +20,9 @@ import { RETAINED_BYTES } from './retained.ts';
 import type { TableMarks } from './tables.ts';
 import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './texts.ts';
 
+/** What commands need of the modules. */
+export type CommandModules = Pick<Modules, 'restart' | 'run' | 'prepare' | 'answersOf' | 'settle'>;
+
 const NO_ANSWERS: readonly never[] = [];
 
 /** Statements whose tables are kept apart. */
@@ -29,7 +32,7 @@ const MANY_WRITES = 64;
 export class CommandContext {
   readonly texts: SqlTexts = new SqlTexts();
   readonly tables: TableMarks;
-  readonly modules: () => Modules;
+  readonly modules: () => CommandModules;
   /** What the operations of modules in this transaction answered, by their position. */
   answers: readonly (StatementResult | undefined)[] = NO_ANSWERS;
   #keys: ForeignKeys | null = null;
@@ -75,7 +78,7 @@ export class CommandContext {
   #text: SqlText | null = null;
   #textReadAt = 0;
 
-  constructor(tables: TableMarks, pace: Pace, modules: () => Modules) {
+  constructor(tables: TableMarks, pace: Pace, modules: () => CommandModules) {
     this.tables = tables;
     this.modules = modules;
     this.pace = pace;
@@ -194,8 +197,8 @@ export class CommandContext {
   }
 
   #wrote(written: readonly string[]): void {
-    this.#written.push(written);
     // A hundred thousand statements tend to write the same few.
+    if (!this.#written.includes(written)) this.#written.push(written);
     if (this.#written.length === MANY_WRITES) this.#written = [[...new Set(this.#written.flat())]];
     if (isSchemaChange(written)) this.schema++;
   }

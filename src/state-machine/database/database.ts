@@ -9,12 +9,11 @@ import { Op } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Capture } from '../capture/capture.ts';
-import type { Modules } from '../modules.ts';
 import { atOnce, type Pace, type Sliced } from '../pace.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { Maintenance } from '../sql-text.ts';
 import { Commands } from './commands.ts';
-import { CommandContext } from './context.ts';
+import { CommandContext, type CommandModules } from './context.ts';
 import { EntryHost } from './entry-host.ts';
 import { EntryTransaction } from './entry-transaction.ts';
 import type { EntryThread } from './entry-work.ts';
@@ -48,7 +47,7 @@ export class Database {
     tables: TableMarks,
     settings: ClusterSettings,
     pace: Pace,
-    modules: () => Modules,
+    modules: () => CommandModules,
     thread?: EntryThread,
   ) {
     this.#thread = thread;
@@ -87,7 +86,7 @@ export class Database {
    */
   *apply(admission: AdmittedEntry, index: number): Sliced<boolean> {
     const context = this.#context;
-    context.mayLeave = this.#thread?.isUsable === true && admission.calls === 0;
+    context.mayLeave = this.#thread?.isUsable === true;
     try {
       return yield* this.#applyHere(admission, index, false);
     } catch (error) {

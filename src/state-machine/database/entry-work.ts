@@ -12,11 +12,13 @@ import type { Block } from '../capture/items.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { CommandContext } from './context.ts';
+import { type Forecast, runModules } from './forecast.ts';
 
 /** What a thread has to know, as a structured clone carries it. */
 export interface EntryWork
-  extends Pick<AdmittedEntry, 'count' | 'runs' | 'verdicts' | 'starts' | 'ends' | 'texts'> {
+  extends Pick<AdmittedEntry, 'count' | 'runs' | 'calls' | 'starts' | 'ends' | 'texts'> {
   readonly index: LogIndex;
+  readonly forecast: Forecast;
   readonly level: number;
   readonly settings: ClusterSettings;
   /** The entry's record, in a buffer of its own. */
@@ -69,14 +71,16 @@ export function* applyInThread(
   entry: AdmittedEntry,
 ): Sliced<EntryResult | null> {
   const { pace, index, tables } = context;
-  const work = workOf(context, entry, yield* copied(entry.input.bytes, pace));
+  const forecast = yield* runModules(context, entry, () => true);
+  const work = workOf(context, entry, forecast, yield* copied(entry.input.bytes, pace));
   const result = yield* pace.until<EntryResult | null>((done) => doWork(work, store, done));
   if (result === null) return null;
-  const outcomes = yield* readOutcomes(new ByteReader(result.outcomes), pace, entry.runs);
-  let next = 0;
-  for (let ordinal = 0; ordinal < entry.count; ordinal++) {
-    if (entry.verdicts[ordinal] === Verdict.run) entry.outcomes[ordinal] = outcomes[next++]!;
+  const input = new ByteReader(result.outcomes);
+  for (const [ordinal, verdict] of forecast.verdicts.entries()) {
+    if (verdict === Verdict.run) entry.outcomes[ordinal] = yield* readOutcome(input, pace);
   }
+  const succeeded = (ordinal: number): boolean => entry.outcomes[ordinal]!.ok;
+  if (![...forecast.answers.keys()].every(succeeded)) yield* runModules(context, entry, succeeded);
   tables.changed(result.changedTables, index);
   if (context.capture) context.capture.fromThread = result.blocks;
   store.commit();
@@ -96,9 +100,10 @@ function* copied(bytes: Uint8Array, pace: Pace): Sliced<Uint8Array> {
 function workOf(
   { index, level, settings, tables }: CommandContext,
   entry: AdmittedEntry,
+  forecast: Forecast,
   bytes: Uint8Array,
 ): EntryWork {
-  const { count, runs, verdicts, starts, ends, texts } = entry;
+  const { count, runs, calls, starts, ends, texts } = entry;
   const ofCommands = (column: readonly number[]): number[] => column.slice(0, count);
   return {
     index,
@@ -108,24 +113,19 @@ function workOf(
     tables: tables.all(),
     count,
     runs,
-    verdicts: ofCommands(verdicts),
+    calls,
+    forecast,
     starts: ofCommands(starts),
     ends: ofCommands(ends),
     texts: ofCommands(texts),
   };
 }
 
-function* readOutcomes(input: ByteReader, pace: Pace, count: number): Sliced<CommandOutcome[]> {
-  const outcomes: CommandOutcome[] = [];
-  while (outcomes.length < count) {
-    const reading = readLongOutcome(input);
-    for (;;) {
-      const step = reading.next();
-      if (pace.due()) yield;
-      if (!step.done) continue;
-      outcomes.push(step.value);
-      break;
-    }
+function* readOutcome(input: ByteReader, pace: Pace): Sliced<CommandOutcome> {
+  const reading = readLongOutcome(input);
+  for (;;) {
+    const step = reading.next();
+    if (pace.due()) yield;
+    if (step.done) return step.value;
   }
-  return outcomes;
 }

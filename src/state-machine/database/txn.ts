@@ -34,7 +34,12 @@ export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   context.rememberReals();
   const run = function* (): Sliced<void> {
     for (let i = 0; i < count; i++) {
-      results.push(yield* runPart(context, i, refs));
+      try {
+        const begun = runStatement(context, refs, context.answers[i]);
+        results.push('rowsAffected' in begun ? begun : yield* begun);
+      } catch (error) {
+        throw isCrash(error) || isLimit(error) ? error : publicError(error, i);
+      }
       if (context.pace.due()) yield;
     }
     context.finish();
@@ -92,25 +97,12 @@ function tablesBehind({ writer }: CommandContext, table: string): readonly strin
   }
 }
 
-/** Runs statement `position`; errors say which one it was. */
-function* runPart(
-  context: CommandContext,
-  position: number,
-  refs: RefReader,
-): Sliced<StatementResult> {
-  try {
-    return yield* runStatement(context, refs, context.answers[position]);
-  } catch (error) {
-    if (isCrash(error) || isLimit(error)) throw error;
-    throw publicError(error, position);
-  }
-}
-
-function* runStatement(
+/** The result of a statement; for one with many lists of parameters the work that leads to it, since slices have their price. */
+function runStatement(
   context: CommandContext,
   refs: RefReader,
   answered: StatementResult | undefined,
-): Sliced<StatementResult> {
+): StatementResult | Sliced<StatementResult> {
   const { input } = context;
   const text = context.texts.read(input);
   const shape = input.u8();
@@ -120,21 +112,20 @@ function* runStatement(
   }
   const expect = shape & STATEMENT_EXPECT ? EXPECTATION.read(input) : undefined;
   const many = (shape & STATEMENT_MANY) !== 0;
-  let result: StatementResult;
-  if (text.maintenance !== null) {
-    refuseUnlessAlone(context, text.maintenance);
-    result = context.writer.privileged(() =>
-      many ? atOnce(runMany(context, text, refs)) : runOnce(context, text, refs),
-    );
-  } else {
-    result = many ? yield* runMany(context, text, refs) : runOnce(context, text, refs);
-  }
-  if (expect !== undefined) checkExpectation(result, expect);
-  return result;
+  if (text.maintenance === null) return (many ? runMany : runOnce)(context, text, refs, expect);
+  refuseUnlessAlone(context, text.maintenance);
+  return context.writer.privileged(() =>
+    many ? atOnce(runMany(context, text, refs, expect)) : runOnce(context, text, refs, expect),
+  );
 }
 
-function runOnce(context: CommandContext, text: SqlText, refs: RefReader): StatementResult {
-  return runBound(context, text, prepareText(context, text), refs);
+function runOnce(
+  context: CommandContext,
+  text: SqlText,
+  refs: RefReader,
+  expect: Expectation | undefined,
+): StatementResult {
+  return expected(runBound(context, text, prepareText(context, text), refs), expect);
 }
 
 /** Runs a statement once per parameter list; rows are joined, changes added up. */
@@ -142,6 +133,7 @@ function* runMany(
   context: CommandContext,
   text: SqlText,
   refs: RefReader,
+  expect: Expectation | undefined,
 ): Sliced<StatementResult> {
   const { input } = context;
   const statement = prepareText(context, text);
@@ -160,11 +152,11 @@ function* runMany(
     if (left % RUNS_PER_LOOK === 0 && context.pace.due()) yield;
   }
   const { columns } = last;
-  if (columns === undefined) return { rowsAffected, lastInsertRowid };
-  return { rowsAffected, lastInsertRowid, columns, rows };
+  return expected({ rowsAffected, lastInsertRowid, ...(columns && { columns, rows }) }, expect);
 }
 
-function checkExpectation(result: StatementResult, expect: Expectation): void {
+function expected(result: StatementResult, expect: Expectation | undefined): StatementResult {
+  if (expect === undefined) return result;
   const rows = result.rows?.length ?? 0;
   const { rowsAffected } = result;
   const unmet =
@@ -173,6 +165,7 @@ function checkExpectation(result: StatementResult, expect: Expectation): void {
     below('minRows', expect.minRows, rows) ??
     below('minRowsAffected', expect.minRowsAffected, rowsAffected);
   if (unmet !== undefined) throw new QuorliteError('EXPECTATION_FAILED', unmet);
+  return result;
 }
 
 function unequal(name: string, wanted: number | undefined, found: number): string | undefined {

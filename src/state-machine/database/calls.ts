@@ -1,0 +1,27 @@
+/** Runs the operations of modules in one command. They come before its SQL, which may take more than one attempt. */
+import { Op } from '../../wire/operation.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
+import type { AdmittedEntry } from '../admission.ts';
+import type { CommandContext } from './context.ts';
+import { publicError } from './errors.ts';
+
+/** The command's outcome; null for a transaction whose SQL is to run, after which the modules are to be settled. */
+export function startCalls(
+  context: CommandContext,
+  { starts, ends, input }: AdmittedEntry,
+  ordinal: number,
+): CommandOutcome | null {
+  const { index } = context;
+  const modules = context.modules();
+  const body = input.bytes.subarray(starts[ordinal], ends[ordinal]);
+  try {
+    if (body[0] !== Op.txn) {
+      return { ok: true, index, result: { type: 'statement', result: modules.run(body) } };
+    }
+    modules.prepare(ordinal, body);
+    return null;
+  } catch (error) {
+    modules.settle(false);
+    return { ok: false, index, error: publicError(error) };
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * How an entry with operations of modules is applied in a thread, though their records stay with the node. The node runs them
+ * beforehand as if all SQL succeeded, and once more afterwards if some did not. The thread gives the entry back when SQL would
+ * go by answers that hold no longer.
+ */
+import { Op } from '../../wire/operation.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import { type AdmittedEntry, Verdict } from '../admission.ts';
+import type { Sliced } from '../pace.ts';
+import { startCalls } from './calls.ts';
+import type { CommandContext, CommandModules } from './context.ts';
+
+/** What modules answer in an entry. */
+export interface Forecast {
+  /** The entry's verdicts, in which commands that need no SQL are answered. */
+  readonly verdicts: readonly number[];
+  /** In the other transactions with operations of modules, by ordinal and position. */
+  readonly answers: ReadonlyMap<number, readonly (StatementResult | undefined)[]>;
+  /** Ordinal of the last transaction with such operations, be it refused. */
+  readonly last: number;
+}
+
+/** Runs all operations of modules, and writes the outcomes of commands that need no SQL. `succeeds`: the SQL of the others. */
+export function* runModules(
+  context: CommandContext,
+  entry: AdmittedEntry,
+  succeeds: (ordinal: number) => boolean,
+): Sliced<Forecast> {
+  const verdicts = entry.verdicts.slice(0, entry.count);
+  const answers = new Map<number, readonly (StatementResult | undefined)[]>();
+  let last = -1;
+  if (entry.calls === 0) return { verdicts, answers, last };
+  const modules = context.modules();
+  modules.restart();
+  for (let ordinal = 0; ordinal < entry.count; ordinal++) {
+    const start = entry.starts[ordinal]!;
+    if (verdicts[ordinal] !== Verdict.run || !entry.hasCalls(start)) continue;
+    if (context.pace.due()) yield;
+    if (entry.input.bytes[start] === Op.txn) last = ordinal;
+    const outcome = startCalls(context, entry, ordinal);
+    if (outcome === null) {
+      answers.set(ordinal, modules.answersOf(ordinal).map(cloneable));
+      modules.settle(succeeds(ordinal));
+    } else {
+      entry.outcomes[ordinal] = outcome;
+      verdicts[ordinal] = Verdict.answered;
+    }
+  }
+  return { verdicts, answers, last };
+}
+
+function cloneable(answer: StatementResult | undefined): StatementResult | undefined {
+  if (answer === undefined) return undefined;
+  const { rowsAffected, lastInsertRowid, columns, rows } = answer;
+  return { rowsAffected, lastInsertRowid, columns, rows };
+}
+
+/** Thrown in a thread before anything is committed: the node has to apply the entry itself. */
+export class WrongForecast extends Error {}
+
+/** The modules as a thread has them. */
+export function forecastModules({ answers, last }: Forecast): CommandModules {
+  let hasBegun = false;
+  let current = -1;
+  return {
+    restart() {
+      if (hasBegun) throw new WrongForecast('COMMIT failed in an entry with operations of modules');
+      hasBegun = true;
+    },
+    run() {
+      throw new WrongForecast('an operation of a module was not answered');
+    },
+    prepare(ordinal) {
+      current = ordinal;
+    },
+    answersOf: (ordinal) => answers.get(ordinal) ?? [],
+    settle(ok) {
+      if (ok || current === last) return;
+      throw new WrongForecast('a transaction failed on whose operations a later one may depend');
+    },
+  };
+}
