@@ -14,8 +14,8 @@ export function startThree(watched = false) {
   return startNodes([1, 2, 3], { watched });
 }
 
-/** Starts these; `prepare` gets the data folder of each before. */
-export async function startNodes(ids, { watched = false, prepare = () => {} } = {}) {
+/** Starts these, but for the `embedded` one, which is left to the caller; `prepare` gets the data folder of each before. */
+export async function startNodes(ids, { watched = false, prepare = () => {}, embedded } = {}) {
   const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-bench-'));
   const urls = [];
   for (const _ of ids) urls.push(`http://127.0.0.1:${await freePort()}`);
@@ -49,9 +49,10 @@ export async function startNodes(ids, { watched = false, prepare = () => {} } = 
   }
 
   for (const id of ids) prepare(join(folder, `node-${id}`), id);
-  for (const id of ids) start(id);
+  for (const id of ids) if (id !== embedded) start(id);
   return {
     urls,
+    folder,
     start,
     kill,
     longestPause,

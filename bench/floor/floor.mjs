@@ -3,7 +3,7 @@
  * processes; one gathers INSERTs into batches, sends them to two others over WebSockets, writes and syncs them itself,
  * waits until one other has synced, applies the batch to SQLite, answers. What Quorlite reaches is judged as a part of it.
  *
- *     npm run build && node bench/floor/floor.mjs [--json]
+ *     npm run build && node bench/floor/floor.mjs [--no-sync] [--json]
  */
 import { fork } from 'node:child_process';
 import { fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
@@ -16,6 +16,7 @@ import { createMemoryPageStore } from '../../dist/wasm/page-store/memory.js';
 import { MEASURED, WARM_UP } from '../loads.mjs';
 
 const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
+const SYNCS = !process.argv.includes('--no-sync');
 const IN_FLIGHT = 4;
 const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };
 
@@ -50,7 +51,7 @@ function openLog(directory, name) {
   const file = openSync(join(directory, name), 'w');
   return (bytes) => {
     writeSync(file, bytes);
-    fdatasyncSync(file);
+    if (SYNCS) fdatasyncSync(file);
   };
 }
 
@@ -136,7 +137,7 @@ async function lead(directory, ports) {
 async function main() {
   const directory = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-floor-'));
   const children = ['one', 'two'].map((name) =>
-    fork(import.meta.filename, ['--follow', directory, name]),
+    fork(import.meta.filename, ['--follow', directory, name, ...process.argv.slice(2)]),
   );
   try {
     const ports = await Promise.all(

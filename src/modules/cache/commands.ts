@@ -8,7 +8,7 @@ import { readListWords } from '../list-words.ts';
 import type { CacheResult } from './client.ts';
 
 const USAGE =
-  '.cache [--volatile] NAME get KEY|set KEY JSON [ttlMs=N]|take KEY|delete KEY|clear|keys [PREFIX] [after=KEY]';
+  '.cache NAME [volatile] get KEY|set KEY JSON [ttlMs=N]|take KEY|delete KEY|clear|keys [PREFIX] [after=KEY]';
 /** Words behind each verb, at least and at most. */
 const WORDS: { readonly [verb: string]: readonly [number, number] } = {
   get: [1, 1],
@@ -23,9 +23,9 @@ const WORDS: { readonly [verb: string]: readonly [number, number] } = {
 export const cacheCommand: DotCommand = {
   usage: USAGE,
   help: 'an entry of a cache, or change it',
-  async run(shell, given, signal) {
-    const volatile = given[0] === '--volatile';
-    const [name, verb = '', ...words] = given.slice(Number(volatile));
+  async run(shell, [name, ...given], signal) {
+    const volatile = given[0] === 'volatile';
+    const [verb = '', ...words] = given.slice(Number(volatile));
     const [least, most] = (Object.hasOwn(WORDS, verb) && WORDS[verb]) || [Infinity, 0];
     if (name === undefined || words.length < least || words.length > most) throw usage();
     const { timeoutMs, client, settings } = shell;
