@@ -65,8 +65,11 @@ const LATE = [
   'src/modules/locks/held.ts',
   'src/modules/locks/operations.ts',
   'src/modules/locks/state.ts',
+  'src/modules/topics/group-operations.ts',
+  'src/modules/topics/groups.ts',
   'src/modules/topics/operations.ts',
   'src/modules/topics/order.ts',
+  'src/modules/topics/pages.ts',
   'src/modules/topics/state.ts',
   // What a leader says, and what comes back.
   'src/node/writes/encode-command.ts',

@@ -36,7 +36,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     callLimits,
   );
   const calls = createModuleCalls(reached, integers, callLimits);
-  const { lock, locks, close } = createLocks(calls, reached);
+  const { lock, close, ...locks } = createLocks(calls, reached);
   return {
     execute,
     query,
@@ -53,7 +53,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     counters: createCounterList(calls),
     cache: createCaches(calls, lock, reached),
     lock,
-    locks,
+    ...locks,
     ...createTopics(calls, reached),
     changes: createChanges(calls, reached, integers),
     webhooks: createWebhooks(calls),

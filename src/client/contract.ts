@@ -3,7 +3,7 @@
 import type { Cache, CacheOptions } from '../modules/cache/client.ts';
 import type { ChangeFeed } from '../modules/changes/client.ts';
 import type { Counter, CounterEntry } from '../modules/counters/client.ts';
-import type { Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
+import type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
 import type { HeldLock } from '../modules/locks/held.ts';
 import type { ModulePart } from '../modules/parts.ts';
 import type { Topics } from '../modules/topics/client.ts';
@@ -220,6 +220,13 @@ export interface Client extends ChangeFeed, Topics {
    * await db.txn([{ sql: 'UPDATE invoices SET paid = 1 WHERE id = 7' }], { lock });
    */
   lock(key: string, options?: LockOptions): Promise<Lock>;
+  /** Waits for one of so many permits: a lock that several hold at a time, each with its own token and lease. */
+  semaphore(key: string, permits: number, options?: LockOptions): Promise<Lock>;
+  /**
+   * Leader election: of all who call this with one key, one runs `work` at a time. It has to end when the `signal` of its lock fires;
+   * whoever has lost the lead stands again. Settles as the first `work` does that ends without having lost it.
+   */
+  lead<T>(key: string, work: (lock: Lock) => T | Promise<T>, options?: LeadOptions): Promise<T>;
   /** Locks that are held, by their keys, up to 100 unless `limit` says otherwise: by whom, for how long, and who waits. */
   locks(options?: ListOptions & ReadOptions): Promise<LockEntry[]>;
   readonly settings: {

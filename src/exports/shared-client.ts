@@ -46,10 +46,11 @@ export type {
   SetOptions,
 } from '../modules/counters/client.ts';
 export type { CounterChange } from '../modules/counters/operations.ts';
-export type { Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
+export type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
 export type { HeldLock } from '../modules/locks/held.ts';
 export type { ListenOptions, TopicEntry, TopicEvent, Topics } from '../modules/topics/client.ts';
-export type { TopicNotice } from '../modules/topics/operations.ts';
+export type { ConsumeOptions, GroupEntry, GroupEvent } from '../modules/topics/consume.ts';
+export type { TopicNotice, TopicReceipt } from '../modules/topics/operations.ts';
 export type { WebhookEntry, Webhooks, WebhookTarget } from '../modules/webhooks/client.ts';
 export type { Constraint, ConstraintKind } from '../wire/constraint.ts';
 export { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';

@@ -11,6 +11,26 @@ export function textIn(given: BoundValue | undefined, what: string, most: number
   throw badRequest(`${what} is a text of 1 to ${most} characters`);
 }
 
+/** A whole number within bounds; `what` it is. */
+export function wholeIn(
+  given: BoundValue | undefined,
+  what: string,
+  least: number,
+  most: number,
+): number {
+  const number = given as number;
+  if (Number.isSafeInteger(number) && number >= least && number <= most) return number;
+  throw badRequest(`${what} is a whole number from ${least} to ${most}`);
+}
+
+/** Milliseconds that a read may wait for a change; 0 when nothing was said. */
+export function waitIn(given: BoundValue | undefined): number {
+  return wholeIn(given ?? 0, 'waitMs', 0, Number.MAX_SAFE_INTEGER);
+}
+
+/** Longest lease, milliseconds: a day. */
+export const MAX_LEASE_MS = 86_400_000;
+
 /** Most names or keys that are listed at once. */
 const MAX_LISTED = 1000;
 

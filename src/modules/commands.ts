@@ -5,7 +5,13 @@ import { cacheCommand } from './cache/commands.ts';
 import { changesCommand } from './changes/commands.ts';
 import { counterCommand, countersCommand } from './counters/commands.ts';
 import { lockCommand, locksCommand, unlockCommand } from './locks/commands.ts';
-import { listenCommand, notifyCommand, topicsCommand } from './topics/commands.ts';
+import {
+  deleteGroupCommand,
+  groupsCommand,
+  listenCommand,
+  notifyCommand,
+  topicsCommand,
+} from './topics/commands.ts';
 import { webhookCommand, webhooksCommand } from './webhooks/commands.ts';
 
 /** Their commands by name. */
@@ -19,6 +25,8 @@ export const MODULE_COMMANDS: { readonly [name: string]: DotCommand } = {
   '.notify': notifyCommand,
   '.listen': listenCommand,
   '.topics': topicsCommand,
+  '.groups': groupsCommand,
+  '.ungroup': deleteGroupCommand,
   '.changes': changesCommand,
   '.webhook': webhookCommand,
   '.webhooks': webhooksCommand,

@@ -6,6 +6,7 @@ import { CHANGES } from './changes/operations.ts';
 import { COUNTER_OPERATIONS } from './counters/operations.ts';
 import { HOLD } from './locks/held.ts';
 import { LOCK_OPERATIONS } from './locks/operations.ts';
+import { GROUP_OPERATIONS } from './topics/group-operations.ts';
 import { TOPIC_OPERATIONS } from './topics/operations.ts';
 import { EPOCH_OPERATIONS } from './volatile/operations.ts';
 import { WEBHOOK_OPERATIONS } from './webhooks/operations.ts';
@@ -18,6 +19,7 @@ export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...LOCK_OPERATIONS,
   HOLD,
   ...TOPIC_OPERATIONS,
+  ...GROUP_OPERATIONS,
   CHANGES,
   ...WEBHOOK_OPERATIONS,
   ...VOLATILE_TWINS,

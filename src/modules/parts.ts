@@ -3,10 +3,10 @@ import type { ModuleCall } from '../wire/module-operation.ts';
 import type { CallStatement } from '../wire/operation.ts';
 import { type CacheChange, cacheCall } from './cache/operations.ts';
 import { type CounterChange, writtenCall } from './counters/operations.ts';
-import { publishCall, type TopicNotice } from './topics/operations.ts';
+import { type TopicNotice, type TopicReceipt, topicCall } from './topics/operations.ts';
 
 /** What may stand there beside SQL. Each module has a field of its own, by which it is known. */
-export type ModulePart = CounterChange | CacheChange | TopicNotice;
+export type ModulePart = CounterChange | CacheChange | TopicNotice | TopicReceipt;
 
 /** The same as it goes to the cluster; null for what is no part of a module. Throws `BAD_REQUEST`. */
 export function callOfPart(part: object): CallStatement | null {
@@ -17,5 +17,5 @@ export function callOfPart(part: object): CallStatement | null {
 function callIn(part: object): ModuleCall | null {
   if ('counter' in part) return writtenCall(part as CounterChange);
   if ('cache' in part) return cacheCall(part as CacheChange);
-  return 'topic' in part ? publishCall(part as TopicNotice) : null;
+  return 'topic' in part ? topicCall(part as TopicNotice) : null;
 }

@@ -8,6 +8,7 @@ import { changeRoutes } from './changes/routes.ts';
 import { counterPart, counterRoutes } from './counters/routes.ts';
 import { lockCondition, lockRoutes } from './locks/routes.ts';
 import type { ModulePart } from './parts.ts';
+import { groupRoutes, receiptPart } from './topics/group-routes.ts';
 import { topicPart, topicRoutes } from './topics/routes.ts';
 import { webhookRoutes } from './webhooks/routes.ts';
 
@@ -17,6 +18,7 @@ export const moduleRoutes: readonly AnyRoute[] = [
   ...cacheRoutes,
   ...lockRoutes,
   ...topicRoutes,
+  ...groupRoutes,
   ...changeRoutes,
   ...webhookRoutes,
 ];
@@ -30,5 +32,6 @@ export const MODULE_CONDITIONS: { readonly [field: string]: Shape<CallStatement>
 export const MODULE_PARTS: { readonly [field: string]: Shape<ModulePart> } = {
   counter: counterPart,
   cache: cachePart,
+  receipt: receiptPart,
   topic: topicPart,
 };

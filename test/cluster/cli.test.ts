@@ -268,7 +268,13 @@ describe('dev', () => {
     ]);
     const heard = await run(['sql', urls[0]!, '-c', '.listen "a b" after=0 count=2']);
     expect([heard.code, heard.stdout]).toEqual([0, `${first} {"n":"<b>"}\n${second} 2\n`]);
-    for (const wrong of ['.notify x {', '.listen x after=soon']) {
+    const member = '.listen "a b" group=g count=1';
+    const shared = await run(['sql', urls[0]!, '--format', 'json'], {
+      input: [member, member, '.groups a', '.ungroup "a b" g'].join('\n'),
+    });
+    const group = '[{"topic":"a b","group":"g","waiting":0,"taken":0,"gaps":0}]';
+    expect(shared.stdout).toBe(`${heard.stdout}${group}\ndeleted\n`);
+    for (const wrong of ['.ungroup x', '.notify x {', '.listen x after=soon']) {
       const { code, stderr } = await run(['sql', urls[0]!, '-c', wrong]);
       expect([code, stderr]).toEqual([2, expect.stringContaining(wrong.split(' ')[0]!)]);
     }

@@ -1,4 +1,5 @@
 /** A client behind proxies that know nothing of WebSockets: plain requests, without anybody asking for them. */
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, request, type Server } from 'node:http';
 import { type AddressInfo, connect as connectTcp, type Socket } from 'node:net';
@@ -25,6 +26,8 @@ class Middleman {
   upgrades: Upgrades;
   /** Bytes of answers are thrown away: what the node did, nobody hears. */
   deaf = false;
+  /** Requests stay without an answer, and upgrades wait until one has come: all is slow. */
+  busy = false;
   seen = { upgrades: 0, posts: 0 };
 
   constructor(target: string, upgrades: Upgrades) {
@@ -32,6 +35,7 @@ class Middleman {
     this.upgrades = upgrades;
     this.#server.on('request', (incoming, outgoing) => {
       this.seen.posts++;
+      if (this.busy) return;
       const { hostname, port } = this.#target;
       const { url: path, method, headers } = incoming;
       const onward = request({ hostname, port, path, method, headers }, (answer) => {
@@ -42,12 +46,13 @@ class Middleman {
       outgoing.on('close', () => onward.destroy());
       incoming.pipe(onward);
     });
-    this.#server.on('upgrade', (incoming, socket, head) => {
+    this.#server.on('upgrade', async (incoming, socket, head) => {
       this.seen.upgrades++;
       this.#sockets.add(socket as Socket);
       socket.on('error', () => {});
       if (this.upgrades === 'refuse') socket.end('HTTP/1.1 502 Bad Gateway\r\n\r\n');
       if (this.upgrades !== 'pass') return;
+      if (this.busy) await once(this.#server, 'request');
       const onward = connectTcp(Number(this.#target.port), this.#target.hostname);
       this.#sockets.add(onward);
       const lines = incoming.rawHeaders.map((text, i) => text + (i % 2 === 0 ? ': ' : '\r\n'));
@@ -142,6 +147,13 @@ describe.each<[Upgrades, number]>([
     expect(proxy.seen.upgrades).toBe(attempts);
     expect(proxy.seen.posts).toBeGreaterThan(5);
   });
+});
+
+test('an upgrade that is merely slow wins over the request that is tried beside it', async () => {
+  const { proxy, db } = await behind('pass');
+  proxy.busy = true;
+  await uses(db, 'over_slow');
+  expect(proxy.seen.posts).toBe(proxy.seen.upgrades);
 });
 
 test('where upgrades pass there are no other requests', async () => {

@@ -77,6 +77,38 @@ export function testClientLocks(fixture: ClientFixture): void {
       await next.release();
     });
 
+    test('a semaphore lets so many in, and the next one when any of them leaves', async () => {
+      const { client, second } = fixture;
+      const [a, b] = [await client.semaphore('few', 2), await second.semaphore('few', 2)];
+      await expectCode(client.semaphore('few', 2, { waitMs: 0 }), 'LOCK_HELD');
+      const waiting = client.semaphore('few', 2, { waitMs: 60_000 });
+      await b.release();
+      const c = await waiting;
+      const held = await client.locks({ prefix: 'few' });
+      expect(held.map(({ token }) => token)).toEqual([a.token, c.token]);
+      await Promise.all([a.release(), c.release()]);
+      await expectCode(client.semaphore('few', 0), 'BAD_REQUEST');
+    });
+
+    test('who leads stands again after a loss, and steps down with the end of its work', async () => {
+      const { client, second } = fixture;
+      let terms = 0;
+      const led = client.lead('chief', async (lock) => {
+        if (++terms === 1) await (await second.lock('chief', { token: lock.token })).release();
+        await client.txn([{ sql: 'SELECT 1' }], { lock });
+        return terms;
+      });
+      expect(await led).toBe(2);
+      await expect(second.lead('chief', () => Promise.reject(new Error('own')))).rejects.toThrow(
+        'own',
+      );
+      expect(await client.locks({ prefix: 'chief' })).toEqual([]);
+      await expectCode(
+        client.lead('', () => {}),
+        'BAD_REQUEST',
+      );
+    });
+
     test('a wait that is given up leaves no place behind', async () => {
       const held = await fixture.client.lock('given up');
       const waiting = new AbortController();

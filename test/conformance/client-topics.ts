@@ -77,6 +77,51 @@ export function testClientTopics(fixture: ClientFixture): void {
       expect(await events.next()).toEqual({ done: true, value: undefined });
     });
 
+    test('each event goes to one member of a group, and to another when that one leaves', async () => {
+      const { client, second } = fixture;
+      const [topic, group] = ['work/<i>', 'a "b"\n'];
+      const [a, b] = [client.consume(topic, group), second.consume(topic, group)];
+      const waiting = a.next();
+      await client.txn([1, new Uint8Array([2]), 3].map((notify) => ({ topic, notify })));
+      const { value: first } = await waiting;
+      expect(first).toMatchObject({ value: 1, attempt: 1 });
+      expect((await b.next()).value.value).toEqual(new Uint8Array([2]));
+      const groups = () => client.groups({ prefix: `${topic}/` });
+      expect(await groups()).toEqual([{ topic, group, waiting: 1, taken: 2, gaps: 0 }]);
+      await a.return!();
+      expect(first.signal.aborted).toBe(true);
+      const { value: again } = await b.next();
+      expect(again).toMatchObject({ id: first.id, value: 1, attempt: 2 });
+      await expectCode(client.txn([first.receipt]), 'LOCK_LOST');
+      await expectCode(client.txn([again.receipt, { sql: 'nonsense' }]), 'SQL_ERROR');
+      await client.txn([again.receipt]);
+      await (await b.next()).value.retry(50);
+      const { value: last } = await b.next();
+      expect([last.value, last.attempt, await last.ack()]).toEqual([3, 2, true]);
+      await b.return!();
+      expect(await groups()).toMatchObject([{ waiting: 0, taken: 0 }]);
+      expect(await client.deleteGroup(topic, group)).toBe(true);
+      expect(await client.deleteGroup(topic, group)).toBe(false);
+    });
+
+    test('a member that hangs loses its event; one that waits ends by its signal', async () => {
+      const { client, second } = fixture;
+      const { index: after } = await client.notify('hangs', 'old');
+      await client.notify('hangs', 'new');
+      const { value: hung } = await client
+        .consume('hangs', 'g', { after, ttlMs: 200, maxHoldMs: 1 })
+        .next();
+      const stop = new AbortController();
+      const other = second.consume('hangs', 'g', { signal: stop.signal });
+      expect((await other.next()).value).toMatchObject({ value: 'new', attempt: 2 });
+      expect(await hung.ack()).toBe(false);
+      const waiting = other.next();
+      stop.abort();
+      await expectCode(waiting, 'ABORTED');
+      expect(await client.groups({ prefix: 'hangs/' })).toMatchObject([{ waiting: 0, taken: 0 }]);
+      await expectCode(client.consume('hangs', 'a/b').next(), 'BAD_REQUEST');
+    });
+
     test('refuses what is no topic, event or position', async () => {
       await expectCode(fixture.client.notify('', 1), 'BAD_REQUEST');
       await expectCode(fixture.client.notify('t', undefined), 'BAD_REQUEST');

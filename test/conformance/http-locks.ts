@@ -22,6 +22,14 @@ export function describeLocks(api: () => HttpCaller): void {
     await api().send('DELETE', `${path}?token=${next.token}`, '');
   });
 
+  test('held by as many as it has permits', async () => {
+    const path = `/v1/locks/few${Date.now()}`;
+    const tries = await Promise.all(
+      [1, 2, 3].map(() => api().post(path, { permits: 2, waitMs: 0 })),
+    );
+    expect(tries.map(({ status }) => status).sort()).toEqual([200, 200, 409]);
+  });
+
   test('a request that is sent again gets the lock that it has', async () => {
     const path = `/v1/locks/again${Date.now()}`;
     const key = { 'idempotency-key': `lock ${Date.now()}` };

@@ -205,6 +205,32 @@ export function describeTopics(api: () => HttpCaller): void {
     }
   });
 
+  test('a group: taken, renewed, given back, acknowledged alone and with SQL', async () => {
+    const path = newTopic();
+    const topic = decodeURIComponent(path.split('/')[3]!);
+    const post = (verb: string, body: object) => api().post(`${path}/groups/g/${verb}`, body);
+    expect((await post('take', { waitMs: 20 })).body.events).toEqual([]);
+    const waiting = post('take', {});
+    await api().post(path, '{"a":\n1}');
+    const [{ receipt, ...event }] = (await waiting).body.events;
+    expect(event).toEqual({ id: expect.any(String), value: { a: 1 }, attempt: 1 });
+    expect((await post('renew', { receipt })).body.changed).toBe(true);
+    await post('retry', { receipt });
+    expectProblem(await post('renew', { receipt }), 409, 'LOCK_LOST');
+    await api().post(path, '2');
+    const [again, next] = (await post('take', { limit: 5 })).body.events;
+    expect([again.attempt, next.value]).toEqual([2, 2]);
+    expect((await post('ack', { receipt })).body.changed).toBe(false);
+    expect((await post('ack', { receipt: again.receipt })).body.changed).toBe(true);
+    const statements = [{ topic, group: 'g', receipt: next.receipt }, { sql: 'SELECT 1' }];
+    expect((await api().post('/v1/txn', { statements })).status).toBe(200);
+    expectProblem(await api().post('/v1/txn', { statements }), 409, 'LOCK_LOST');
+    const { body } = await api().get(`/v1/groups?prefix=${encodeURIComponent(topic)}/`);
+    expect(body.groups).toEqual([{ topic, group: 'g', waiting: 0, taken: 0, gaps: 0 }]);
+    expectProblem(await post('ack', { receipt: 'mine' }), 400, 'BAD_REQUEST');
+    expect((await api().send('DELETE', `${path}/groups/g`, '')).body.changed).toBe(true);
+  });
+
   test.each(['soon', '-1', '1.2.3'])('refuses the position %s', async (after) => {
     expectProblem(await api().get(`/v1/topics/t/events?after=${after}`), 400, 'BAD_REQUEST');
   });

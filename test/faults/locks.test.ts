@@ -1,15 +1,17 @@
 /**
- * Locks over real processes: their holders are killed or hang, and so do the nodes. Who waits gets the lock, and what was written under
+ * Locks over real processes: their holders are killed, frozen, cut off or hang, and so do the nodes. Who waits gets the lock, and what was written under
  * locks is what a single writer would have written.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
+import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
 import type { NodeConfig } from '../../src/config/node-config.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
+import { startApp } from '../kit/app-process.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 import { MAIN, type NodeProcess, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { History } from '../sim/chaos-history.ts';
@@ -87,6 +89,82 @@ test('a node that stops frees the locks of its own client, and sends away who wa
   expect((await waiting).signal.aborted).toBe(false);
 });
 
+test('holders that are frozen or cut off make way, are told, and write nothing', {
+  timeout: 90_000,
+}, async () => {
+  const { urls } = await started();
+  const client = opened(urls);
+  await client.execute('CREATE TABLE t (n)');
+  const insert = [{ sql: 'INSERT INTO t VALUES (1)' }];
+  const frozen = startApp(
+    urls,
+    `const lock = await db.lock('frozen', { ttlMs: 1500 });
+    say('holds');
+    await new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
+    say(await db.txn(${JSON.stringify(insert)}, { lock }).catch(({ code }) => code));`,
+  );
+  let isCut = false;
+  class Cable extends WebSocket {
+    override send(bytes: Uint8Array): void {
+      if (!isCut) super.send(bytes);
+    }
+  }
+  const remote = patientClient(urls, { webSocket: Cable });
+  clients.push(remote);
+  const lock = await remote.lock('cut off', { ttlMs: 1500 });
+  await frozen.says('holds');
+  frozen.signal('SIGSTOP');
+  isCut = true;
+  await Promise.all(['frozen', 'cut off'].map((key) => client.lock(key, { waitMs: 60_000 })));
+  await expect.poll(() => lock.signal.aborted, { timeout: 30_000 }).toBe(true);
+  frozen.signal('SIGCONT');
+  isCut = false;
+  await frozen.says('LOCK_LOST');
+  await expect(remote.txn(insert, { lock })).rejects.toMatchObject({ code: 'LOCK_LOST' });
+  expect(await client.query('SELECT * FROM t')).toEqual([]);
+});
+
+test('clocks that jump an hour ahead and back neither end a lease nor prolong it', {
+  timeout: 90_000,
+}, async () => {
+  cluster = await ProcessCluster.create(3);
+  const clock = `const { now } = Date; let hours = 0; Date.now = () => now() + hours * 3600000;
+    process.on('SIGUSR2', () => process.stdout.write('jumped ' + (hours = hours ? -1 : 1) + '\\n'));`;
+  const command = [
+    process.execPath,
+    '--import',
+    `data:text/javascript,${encodeURIComponent(clock)}`,
+    MAIN,
+  ];
+  await cluster.start({ command });
+  const client = opened(cluster.urls);
+  await client.execute('CREATE TABLE t (at)');
+  await client.settings.set({ topicMs: 600_000 });
+  await client.notify('kept', 1);
+  const lock = await client.lock('long', { ttlMs: 600_000 });
+  for (const jumped of [/jumped 1/, /jumped -1/]) {
+    await client.lock('short', { ttlMs: 500, maxHoldMs: 1, waitMs: 60_000 });
+    for (const node of cluster.nodes) node.signal('SIGUSR2');
+    await Promise.all(cluster.nodes.map((node) => node.says(jumped)));
+    await client.txn([{ sql: 'INSERT INTO t VALUES (unixepoch())' }], { lock });
+  }
+  await client.lock('short', { waitMs: 60_000 });
+  expect(await client.topics()).toMatchObject([{ events: 1 }]);
+  const { at } = await client.queryOne<{ at: number }>('SELECT min(at) AS at FROM t');
+  expect(at - Date.now() / 1000, 'SQL saw the jump').toBeGreaterThan(3000);
+});
+
+/** Adds to a counter and reads it in turn. */
+async function count(client: Client, history: History, isOver: () => boolean): Promise<void> {
+  const counter = client.counter('n');
+  for (let adds = true; !isOver(); adds = !adds) {
+    const call = history.begin(adds ? 'add' : 'read', performance.now());
+    const value = Number(adds ? (await counter.add(1)).value : await counter.get());
+    Object.assign(call, { value, outcome: 'ok', to: performance.now() });
+    await sleep(5);
+  }
+}
+
 /** Adds one under a lock, with a read and a write of their own: without the lock others would come between them. */
 async function addUnderLock(client: Client, hangs: boolean): Promise<number> {
   const how = hangs ? { ttlMs: 300, maxHoldMs: 1 } : { ttlMs: 2000 };
@@ -97,7 +175,7 @@ async function addUnderLock(client: Client, hangs: boolean): Promise<number> {
   return n + 1;
 }
 
-test('what is written under a lock is linearizable, whoever hangs or dies', {
+test('counters and what is written under a lock are linearizable, whoever hangs or dies', {
   timeout: 120_000,
 }, async () => {
   const { urls } = await started();
@@ -122,6 +200,11 @@ test('what is written under a lock is linearizable, whoever hangs or dies', {
     }
   };
   const working = Array.from({ length: CLIENTS }, (_, i) => work(opened([urls[i % 3]!, ...urls])));
+  const counted = new History();
+  for (const url of urls) {
+    clients.push(patientClient([url, ...urls], { followLeader: false }));
+    working.push(count(clients.at(-1)!, counted, () => stopped));
+  }
   try {
     for (let kill = 0; kill < KILLS; kill++) {
       await sleep(1500);
@@ -137,5 +220,6 @@ test('what is written under a lock is linearizable, whoever hangs or dies', {
   }
   const { n } = await setup.queryOne<{ n: number }>('SELECT n FROM counter');
   history.checkCounter(n);
+  counted.checkCounter(Number(await setup.counter('n').get()));
   expect(n).toBeGreaterThan(0);
 });

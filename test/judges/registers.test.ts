@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { quorliteOn, SERVER_RUNTIMES } from '../kit/runtimes.ts';
+import { recordModules } from './modules.ts';
 import { type Operation, recordHistory, SCHEMA } from './registers.ts';
 
 const SECONDS = Number(process.env['PORCUPINE'] ?? 0);
@@ -24,7 +25,7 @@ test.skipIf(SECONDS === 0)(`the judge notices a read that is late by one write${
 });
 
 test.skipIf(SECONDS === 0)(
-  `reads and writes at all nodes are linearizable, whoever dies${WHY}`,
+  `rows, counters and locks at all nodes are linearizable, whoever dies${WHY}`,
   {
     timeout: 1000 * (SECONDS + 600),
   },
@@ -38,13 +39,14 @@ test.skipIf(SECONDS === 0)(
       await client.close();
       const until = performance.now() + 1000 * SECONDS;
       const isOver = (): boolean => performance.now() >= until;
-      const [history] = await Promise.all([
+      const [history, ofModules] = await Promise.all([
         recordHistory(cluster.nodes, isOver),
+        recordModules(cluster.urls, isOver),
         breakNodes(cluster, isOver),
       ]);
-      const verdicts = judge(history);
+      const verdicts = judge([...history, ...ofModules]);
       process.stderr.write(`key, operations, verdict\n${verdicts.join('\n')}\n`);
-      expect(verdicts.filter((verdict) => verdict.endsWith(' Ok'))).toHaveLength(4);
+      expect(verdicts.filter((verdict) => verdict.endsWith(' Ok'))).toHaveLength(6);
     } finally {
       await cluster.dispose();
     }

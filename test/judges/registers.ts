@@ -111,7 +111,8 @@ function any(count: number): number {
   return Math.floor(Math.random() * count);
 }
 
-function now(): number {
+/** The clock of a history. */
+export function now(): number {
   return Math.round(performance.now() * 1000);
 }
 

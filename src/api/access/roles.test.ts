@@ -56,6 +56,11 @@ describe('the HTTP API', () => {
       'POST /v1/locks/:key/renew',
       'DELETE /v1/locks/:key',
       'POST /v1/topics/:topic',
+      'POST /v1/topics/:topic/groups/:group/take',
+      'POST /v1/topics/:topic/groups/:group/ack',
+      'POST /v1/topics/:topic/groups/:group/renew',
+      'POST /v1/topics/:topic/groups/:group/retry',
+      'DELETE /v1/topics/:topic/groups/:group',
     ]);
     expect(paths('admin')).toContain('PATCH /v1/settings');
   });

@@ -1,11 +1,10 @@
-/** `db.lock(…)` and `db.locks()`: what applications call. */
+/** `db.lock(…)`, `db.semaphore(…)`, `db.lead(…)` and `db.locks()`: what applications call. */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { aborted as abortedCall } from '../../client/abort.ts';
-import type { CallOptions, ReadOptions } from '../../client/contract.ts';
+import type { CallOptions, Client } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { ListOptions } from '../../wire/module-operation.ts';
 import type { HeldLock } from './held.ts';
 
 /** Whoever closes a client waits so long until its locks are free, milliseconds. */
@@ -21,9 +20,14 @@ export interface LockOptions extends CallOptions {
   readonly maxHoldMs?: number | undefined;
   /** Who holds it, for people. */
   readonly owner?: string | undefined;
+  /** How many may hold it at a time, up to 1,000; default 1. */
+  readonly permits?: number | undefined;
   /** Takes over a lock that is held already, by the token that came with it. */
   readonly token?: number | undefined;
 }
+
+/** Options of `lead`. Its `signal` ends the wait, and the work. */
+export type LeadOptions = Omit<LockOptions, 'waitMs' | 'token'>;
 
 /**
  * A lock that this client holds. Its `token` grows from one holder to the next: who gets it can refuse an older one. In `txn` the
@@ -37,7 +41,7 @@ export interface Lock extends HeldLock {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** A lock in a list. */
+/** A holder of a lock in a list. */
 export interface LockEntry extends HeldLock {
   readonly owner: string;
   /** For how long it is held, milliseconds. */
@@ -51,9 +55,7 @@ export interface LockEntry extends HeldLock {
 }
 
 /** Locks of one client. */
-export interface Locks {
-  lock(key: string, options?: LockOptions): Promise<Lock>;
-  locks(options?: ListOptions & ReadOptions): Promise<LockEntry[]>;
+export interface Locks extends Pick<Client, 'lock' | 'semaphore' | 'lead' | 'locks'> {
   /** Frees all that this client holds, and then closes it. */
   close(client: () => Promise<void>): Promise<void>;
 }
@@ -66,12 +68,14 @@ export function createLocks(
   const held = new Set<Lock>();
   const lost = (what: string): QuorliteError => new QuorliteError('LOCK_LOST', what);
   const aborted = (signal: AbortSignal): QuorliteError => abortedCall(signal, 'not-applied');
+  const holding = { calls, clock, held, lost, aborted };
+  const late = () => import('./late.ts');
+  const lock: Locks['lock'] = async (...given) => (await late()).hold(holding, ...given);
   return {
-    lock: async (key, options) => {
-      const { hold } = await import('./late.ts');
-      return hold({ calls, clock, held, lost, aborted }, key, options);
-    },
-    locks: async (options) => (await import('./late.ts')).listLocks(calls, options),
+    lock,
+    semaphore: (key, permits, options) => lock(key, { ...options, permits }),
+    lead: async (...given) => (await late()).lead(holding, ...given),
+    locks: async (options) => (await late()).listLocks(calls, options),
     async close(client) {
       if (held.size > 0) {
         await Promise.all(Array.from(held, (lock) => lock.release({ timeoutMs: CLOSE_MS })));

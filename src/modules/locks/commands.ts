@@ -6,10 +6,10 @@ import { UsageError } from '../../cli/usage.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { readListWords } from '../list-words.ts';
 
-const LOCK_USAGE = '.lock KEY [waitMs=N] [ttlMs=N] [owner=NAME]';
+const LOCK_USAGE = '.lock KEY [waitMs=N] [ttlMs=N] [permits=N] [owner=NAME]';
 const UNLOCK_USAGE = '.unlock KEY TOKEN';
 const LOCKS_USAGE = '.locks [PREFIX] [after=KEY]';
-const OPTION = /^(waitMs|ttlMs|owner)=(.*)$/s;
+const OPTION = /^(waitMs|ttlMs|permits|owner)=(.*)$/s;
 
 /** `.lock`. */
 export const lockCommand: DotCommand = {
@@ -23,6 +23,7 @@ export const lockCommand: DotCommand = {
     const {
       waitMs,
       ttlMs,
+      permits = 1,
       owner = 'shell',
     } = Object.fromEntries(given) as {
       [name: string]: string | undefined;
@@ -30,6 +31,7 @@ export const lockCommand: DotCommand = {
     const { token } = await shell.client.lock(key, {
       waitMs: waitMs === undefined ? undefined : Number(waitMs),
       ttlMs: ttlMs === undefined ? undefined : Number(ttlMs),
+      permits: Number(permits),
       owner,
       signal,
       timeoutMs: shell.timeoutMs,

@@ -1,18 +1,20 @@
 /**
- * How long a lease and the wait for a lock are unless a client says otherwise, how often it renews a lock that it
- * holds, and when it takes it for lost. Loaded with the first lock; what the client has anyway comes as `Holding`,
+ * How long the wait for a lock is unless a client says otherwise, and what its holder is told when it is
+ * released or lost. Loaded with the first lock; what the client has anyway comes as `Holding`,
  * since bundlers would make a third file of what both import.
  */
 import type { CallOptions } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { QuorliteError } from '../../wire/error.ts';
+import { DEFAULT_TTL_MS, isLoss, type Lease, renewUntilLost } from '../lease.ts';
 import type { Lock, LockOptions } from './client.ts';
+import type { HeldLock } from './held.ts';
 import { ACQUIRE, RELEASE, RENEW } from './operations.ts';
-import { DEFAULT_TTL_MS, isHeld, takeTurn } from './turn.ts';
+import { isHeld, takeTurn } from './turn.ts';
 
-/** A failed renewal is tried again after this part of the lease. */
-const AGAIN_PART = 10;
+/** Locks whose lease has ended under their holder. */
+export const lapsed: WeakSet<Lock> = new WeakSet();
 
 /** What a client holds locks with. */
 export interface Holding {
@@ -33,14 +35,14 @@ export async function hold(
   options: LockOptions = {},
 ): Promise<Lock> {
   const { ttlMs = DEFAULT_TTL_MS, waitMs = 10_000, maxHoldMs = Infinity, owner, token } = options;
-  const { signal, timeoutMs } = options;
+  const { signal, timeoutMs, permits = null } = options;
   const { calls, clock } = holding;
   const until = clock.monotonicMs() + waitMs;
   for (;;) {
     const askedAt = clock.monotonicMs();
     const asked =
       token === undefined
-        ? { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner ?? null] }
+        ? { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner ?? null, permits] }
         : { operation: RENEW, params: [key, token, ttlMs] };
     if (signal?.aborted) throw holding.aborted(signal);
     const answer = calls.write(asked, { timeoutMs });
@@ -91,21 +93,8 @@ async function release(
   await calls.write({ operation: RELEASE, params: [key, token] }, options).catch(() => {});
 }
 
-function isLoss(error: unknown): boolean {
-  return (error as QuorliteError).code === 'LOCK_LOST';
-}
-
-interface Held {
-  readonly key: string;
-  readonly token: number;
-  readonly ttlMs: number;
-  readonly maxHoldMs: number;
-  /** The lease counts from here. */
-  readonly leasedAt: number;
-}
-
 /** A lock that is renewed until it is released or lost. */
-function keep(holding: Holding, { key, token, ...lease }: Held): Lock {
+function keep(holding: Holding, { key, token, ...lease }: HeldLock & Lease): Lock {
   const { held } = holding;
   const gone = new AbortController();
   function leave(why: string): boolean {
@@ -123,33 +112,10 @@ function keep(holding: Holding, { key, token, ...lease }: Held): Lock {
     [Symbol.asyncDispose]: () => lock.release(),
   };
   held.add(lock);
-  const end = (): boolean => leave('was lost: its lease has ended');
-  renewUntilLost(holding, lock, lease).then(end, end);
+  const end = (): void => {
+    if (leave('was lost: its lease has ended')) lapsed.add(lock);
+  };
+  const renewal = { operation: RENEW, params: [key, token] };
+  renewUntilLost(holding, renewal, lease, gone.signal).then(end, end);
   return lock;
-}
-
-/** Resolves when the lease has ended; rejects when the lock was released, or its client closed. */
-async function renewUntilLost(
-  { calls, clock }: Holding,
-  { key, token, signal }: Lock,
-  { ttlMs, maxHoldMs, leasedAt }: Omit<Held, 'key' | 'token'>,
-): Promise<void> {
-  const last = clock.monotonicMs() + maxHoldMs;
-  let endsAt = leasedAt + ttlMs;
-  let next = leasedAt + ttlMs / 3;
-  for (;;) {
-    await clock.pause(Math.max(1, Math.min(next, endsAt) - clock.monotonicMs()), signal);
-    const now = clock.monotonicMs();
-    if (now >= endsAt) return;
-    next = now + ttlMs / AGAIN_PART;
-    if (now >= last) continue;
-    try {
-      const renewal = { operation: RENEW, params: [key, token] };
-      await calls.write(renewal, { signal, timeoutMs: endsAt - now });
-      endsAt = now + ttlMs;
-      next = now + ttlMs / 3;
-    } catch (error) {
-      if (isLoss(error)) return;
-    }
-  }
 }

@@ -1,7 +1,7 @@
 /** Which operations locks have, with their codes, roles and arguments. Those left out are null. */
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 
-/** Key, ttlMs, wait (whether to queue up), owner: a row of the token, whether it holds the lock, and ttlMs. */
+/** Key, ttlMs, wait (whether to queue up), owner, permits: a row of the token, whether it holds the lock, and ttlMs. */
 export const ACQUIRE: ModuleOperation = {
   code: 48,
   name: 'locks.acquire',
@@ -19,7 +19,7 @@ export const RELEASE: ModuleOperation = {
 };
 /** Key, token, waitMs: the same row as soon as the token holds the lock, or after `waitMs`; when that is 0, `LOCK_HELD` instead. */
 export const TURN: ModuleOperation = { code: 51, name: 'locks.turn', since: 2, role: 'read' };
-/** Prefix, after, limit: a row of key, token, owner, heldMs, leftMs, waiting and waiters (owners, as JSON) for each. */
+/** Prefix, after, limit: a row of key, token, owner, heldMs, leftMs, waiting and waiters (owners, as JSON) for each holder. */
 export const LIST: ModuleOperation = { code: 52, name: 'locks.list', since: 2, role: 'read' };
 
 /** All but the one of transactions, `HOLD`. */

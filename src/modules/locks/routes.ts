@@ -12,15 +12,15 @@ import { FRESHNESS_QUERY } from '../../api/freshness.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, object, type Shape, text } from '../../api/shape.ts';
-import { write } from '../../api/write.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
-import type { ModuleCall } from '../../wire/module-operation.ts';
 import { type CallStatement, writeOperation } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
+import { change } from '../change.ts';
+import { DEFAULT_TTL_MS } from '../lease.ts';
 import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
 import { type HeldLock, holding } from './held.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from './operations.ts';
-import { DEFAULT_TTL_MS, isHeld, type TurnCalls, takeTurn } from './turn.ts';
+import { isHeld, type TurnCalls, takeTurn } from './turn.ts';
 
 const ttlMs = integer('how long the lock is held unless it is renewed, milliseconds', 1);
 const token = integer('the one that came with the lock', 1);
@@ -40,6 +40,7 @@ interface AcquireBody {
   readonly ttlMs?: number;
   readonly waitMs?: number;
   readonly owner?: string;
+  readonly permits?: number;
 }
 
 const acquireBody: Shape<AcquireBody> = object<AcquireBody>(
@@ -47,6 +48,7 @@ const acquireBody: Shape<AcquireBody> = object<AcquireBody>(
     ttlMs: integer('how long it is held unless it is renewed, milliseconds; 10,000 if absent', 1),
     waitMs: integer('how long to wait for it, milliseconds; 0: not at all; 10,000 if absent', 0),
     owner: text('who holds it, for people', 0, 128),
+    permits: integer('how many may hold it at a time; 1 if absent', 1),
   },
   [],
 );
@@ -88,12 +90,12 @@ const ENTRY = {
 } as const;
 
 async function acquire(call: Call<AcquireBody>): Promise<Response> {
-  const { ttlMs = DEFAULT_TTL_MS, owner = null } = call.body;
+  const { ttlMs = DEFAULT_TTL_MS, owner = null, permits = null } = call.body;
   // A wait is no longer than any other request.
   const waitMs = timeoutOf(call, call.body.waitMs);
   const key = call.path['key']!;
   const askedAt = call.api.monotonicMs();
-  const asked = { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner] };
+  const asked = { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner, permits] };
   const { rows, index } = await change(call, asked);
   const token = rows[0]![0] as number;
   const place = { key, token, ttlMs, holds: isHeld(rows), index, askedAt };
@@ -133,17 +135,6 @@ type Rows = Awaited<ReturnType<TurnCalls['read']>>;
 function answerLock(call: Call<unknown>, rows: Rows, index: number): Response {
   const [token, , ttlMs] = rows[0]!;
   return answerAt(call, `"token":${token},"fence":${token},"ttlMs":${ttlMs}`, index);
-}
-
-/** Asks for a change as the caller did, once however often the request comes with its key. */
-async function change(
-  call: Call<unknown>,
-  { operation, params }: ModuleCall,
-  timeoutMs?: number,
-): Promise<{ readonly rows: Rows; readonly index: number }> {
-  const asked = { op: 'call', code: operation.code, params } as const;
-  const { index, result } = await write(call, asked, timeoutOf(call, timeoutMs), 'statement');
-  return { rows: result.result.rows ?? [], index };
 }
 
 /** What a wait asks for until the caller hangs up, and the return of the place afterwards. */

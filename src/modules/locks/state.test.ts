@@ -216,3 +216,38 @@ describe('a lock', () => {
     );
   });
 });
+
+describe('a lock with permits', () => {
+  const share = (owner: string, permits: number, ttlMs = 100): Operation =>
+    call(ACQUIRE, 'job', ttlMs, true, owner, permits);
+  /** Owners, each with for how long it holds the lock. */
+  const holders = (from = machine): string[] =>
+    from.readModule(LIST.name, ['', null, 1]).rows.map((row) => `${row[2]} ${row[3]}`);
+
+  it('has so many holders, each on its own lease, and the next in the queue follows any of them', () => {
+    applyAt(0, share('a', 2, 900), share('b', 2), share('c', 2, 900), share('d', 2, 900));
+    expect(holders()).toEqual(['a 0', 'b 0']);
+    const writes = applyAt(1, call(HOLD, 'job', 2), call(HOLD, 'job', 3));
+    expect(writes.map(({ ok }) => ok)).toEqual([true, false]);
+    applyAt(100, { op: 'tick' });
+    expect(holders()).toEqual(['a 100', 'c 0']);
+    applyAt(150, call(RELEASE, 'job', 1));
+    const other = restarted();
+    expect(holders(other)).toEqual(['c 50', 'd 0']);
+    other.close();
+  });
+
+  it('has no more holders than any of them permits, and nobody passes one that waits to be alone', () => {
+    applyAt(0, share('reader', 9), share('writer', 1), share('late', 9), share('later', 9));
+    expect(holders()).toEqual(['reader 0']);
+    applyAt(0, call(RELEASE, 'job', 1));
+    expect(holders()).toEqual(['writer 0']);
+    applyAt(0, call(RELEASE, 'job', 2));
+    expect(holders()).toEqual(['late 0', 'later 0']);
+  });
+
+  it('is shared again when one has died that waited to be alone', () => {
+    applyAt(0, share('reader', 9, 900), share('dead', 1), share('late', 9, 900));
+    expect(placesAt(300, call(RENEW, 'job', 3))).toEqual([[3, 1]]);
+  });
+});

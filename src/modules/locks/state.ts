@@ -1,13 +1,14 @@
 /**
  * Who gets a lock and when: the order of those who wait, how long a lease may be, how many may wait. Whoever wants a lock gets a
- * place in its queue, with a token; the first place holds the lock. A place lasts as long as its lease, which its owner renews,
+ * place in its queue, with a token; the first place holds the lock, and as many behind it as all of them permit.
+ * A place lasts as long as its lease, which its owner renews,
  * holding or waiting: so a dead one makes way, wherever it stands.
  */
 import type { ActingModule, ModuleAnswer, Moment, Operate } from '../../state-machine/module.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
-import type { BoundValue } from '../../wire/value.ts';
-import { listIn, textIn } from '../arguments.ts';
+import type { BoundValue, SqlValue } from '../../wire/value.ts';
+import { listIn, MAX_LEASE_MS, textIn, waitIn, wholeIn } from '../arguments.ts';
 import { HOLD } from './held.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW, TURN } from './operations.ts';
 
@@ -17,8 +18,8 @@ const LOCK_VERSION = 1;
 const MAX_KEY_LENGTH = 4096;
 /** Longest name of an owner, UTF-16 units. */
 const MAX_OWNER_LENGTH = 128;
-/** Longest lease, milliseconds: a day. */
-const MAX_TTL_MS = 86_400_000;
+/** Most who hold one lock. */
+const MAX_PERMITS = 1000;
 /** Most who wait for one lock. */
 const MAX_WAITING = 1000;
 /** Owners of waiting places that a list names. */
@@ -36,9 +37,11 @@ interface Place {
   /** Since when it holds the lock, or waits for it; replicated milliseconds. */
   readonly since: number;
   readonly owner: string;
+  /** How many may hold the lock while this one does, itself among them. */
+  readonly permits: number;
 }
 
-/** The places of a lock, its holder's first; or the last token. */
+/** The places of a lock, its holders' first; or the last token. */
 type LockRecord = readonly Place[] | number;
 
 type Records = Parameters<ReturnType<Operate<LockRecord>>>[0];
@@ -73,18 +76,20 @@ const acquire: Operate<LockRecord> = (args) => {
   const ttlMs = ttlIn(args[1]);
   const waits = args[2] === 1;
   const owner = ownerIn(args[3]);
+  const permits = wholeIn(args[4] ?? 1, 'permits', 1, MAX_PERMITS);
   return (locks, at) => {
     const places = placesOf(locks, key);
     if (places.length === 0) refuseFull(locks.size, at);
-    else if (!waits) throw held(key, places[0]!, at);
     const { elapsed } = at;
-    const alive = places.filter((place, i) => i === 0 || place.endsAt > elapsed);
-    if (alive.length > MAX_WAITING) throw tooMany(key);
     const token = ((locks.get(LAST_TOKEN) as number | undefined) ?? 0) + 1;
+    const place = { token, ttlMs, endsAt: elapsed + ttlMs, since: elapsed, owner, permits };
+    const queue = handOver([...places, place], elapsed, elapsed);
+    const waiting = queue.length - holdersIn(queue);
+    if (waiting > 0 && !waits) throw held(key, places[0]!, at);
+    if (waiting > MAX_WAITING) throw tooMany(key);
     locks.set(LAST_TOKEN, token);
-    const place = { token, ttlMs, endsAt: elapsed + ttlMs, since: elapsed, owner };
-    locks.set(key, [...alive, place]);
-    return answer(place, alive.length === 0);
+    locks.set(key, queue);
+    return answer(place, waiting === 0);
   };
 };
 
@@ -96,8 +101,11 @@ const renew: Operate<LockRecord> = (args) => {
     const [places, at] = find(locks, key, token);
     const ttlMs = given ?? places[at]!.ttlMs;
     const renewed = { ...places[at]!, ttlMs, endsAt: elapsed + ttlMs };
-    locks.set(key, places.with(at, renewed));
-    return answer(renewed, at === 0);
+    const next = places.with(at, renewed);
+    // One that died while it waited to be alone must not keep those from sharing who stand behind it.
+    const left = renewed.permits > 1 ? handOver(next, elapsed, elapsed) : next;
+    locks.set(key, left);
+    return answer(renewed, isHolder(left, token));
   };
 };
 
@@ -106,8 +114,8 @@ const release: Operate<LockRecord> = (args) => {
   const token = tokenIn(args);
   return (locks, { elapsed }) => {
     const [places, at] = find(locks, key, token);
-    const left = places.toSpliced(at, 1);
-    locks.set(key, (at === 0 ? handOver(left, elapsed, elapsed) : left) ?? null);
+    const left = handOver(places, elapsed, elapsed, token);
+    locks.set(key, left.length > 0 ? left : null);
     return answer(places[at]!, false);
   };
 };
@@ -117,7 +125,7 @@ const hold: Operate<LockRecord> = (args) => {
   const token = tokenIn(args);
   return (locks) => {
     const [places, at] = find(locks, key, token);
-    if (at > 0) throw lost(key, token);
+    if (!isHolder(places, token)) throw lost(key, token);
     return answer(places[at]!, true, false);
   };
 };
@@ -125,56 +133,80 @@ const hold: Operate<LockRecord> = (args) => {
 const turn: Operate<LockRecord> = (args) => {
   const key = keyIn(args);
   const token = tokenIn(args);
-  const waitMs = args[2] ?? 0;
-  if (!Number.isSafeInteger(waitMs) || (waitMs as number) < 0) {
-    throw badRequest('waitMs is a whole number of milliseconds');
-  }
+  const waitMs = waitIn(args[2]);
   return (locks, now) => {
     const [places, at] = find(locks, key, token);
-    if (at === 0) return answer(places[at]!, true, false);
+    if (isHolder(places, token)) return answer(places[at]!, true, false);
     if (waitMs === 0) throw held(key, places[0]!, now);
-    // Tokens grow along the queue.
     const isOver = (): boolean => {
-      const [first] = placesOf(locks, key);
-      return first === undefined || first.token >= token;
+      const now = placesOf(locks, key);
+      return now.length === 0 || isHolder(now, token);
     };
-    const wait = { waitMs: waitMs as number, waitsFor: key, isOver };
+    const wait = { waitMs, waitsFor: key, isOver };
     return { ...answer(places[at]!, false, false), ...wait };
   };
 };
 
 const list: Operate<LockRecord> = (args) => {
   const [prefix, after, limit] = listIn(args);
-  return (locks, { elapsed }) => ({
-    rowsAffected: 0,
-    lastInsertRowid: 0,
-    columns: LIST_COLUMNS,
-    rows: locks.list(prefix, after, limit, elapsed).map(([key, places]) => {
-      const [{ token, owner, since, endsAt }, ...rest] = places as [Place, ...Place[]];
-      const waiting = rest.filter((place) => place.endsAt > elapsed);
-      const waiters = waiting.slice(0, SHOWN_WAITERS).map((place) => place.owner);
-      const times = [elapsed - since, endsAt - elapsed];
-      return [key, token, owner, ...times, waiting.length, JSON.stringify(waiters)];
-    }),
-  });
+  return (locks, { elapsed }) => {
+    const rows: SqlValue[][] = [];
+    for (const [key, record] of locks.list(prefix, after, limit, elapsed)) {
+      // The holders of one lock stay together.
+      if (rows.length >= limit) break;
+      const places = record as readonly Place[];
+      const holders = holdersIn(places);
+      const waiting = places.slice(holders).filter((place) => place.endsAt > elapsed);
+      const waiters = JSON.stringify(waiting.slice(0, SHOWN_WAITERS).map(({ owner }) => owner));
+      for (const { token, owner, since, endsAt } of places.slice(0, holders)) {
+        rows.push([key, token, owner, elapsed - since, endsAt - elapsed, waiting.length, waiters]);
+      }
+    }
+    return { rowsAffected: 0, lastInsertRowid: 0, columns: LIST_COLUMNS, rows };
+  };
 };
 
+/** How many of the first places hold the lock. Whoever leaves the queue, none of the others stops holding it. */
+function holdersIn(places: readonly Place[]): number {
+  let [holders, most] = [0, MAX_PERMITS];
+  for (const { permits } of places) {
+    most = Math.min(most, permits);
+    if (holders >= most) break;
+    holders++;
+  }
+  return holders;
+}
+
+/** Whether the turn of a token has come: tokens grow along the queue. */
+function isHolder(places: readonly Place[], token: number): boolean {
+  return token <= places[holdersIn(places) - 1]!.token;
+}
+
+/** When the first lease of a holder ends. */
+function firstEnd(places: readonly Place[]): number {
+  return Math.min(...places.slice(0, holdersIn(places)).map(({ endsAt }) => endsAt));
+}
+
 /**
- * Who holds a lock when its holder's lease ended at `end`, as is found `now`: the first who waited then. If time has jumped, those who
- * waited could not renew their places meanwhile, and begin anew.
+ * The queue after a lease has ended at `end`, or was `released` then, as is found `now`: those move up who waited then. If time has
+ * jumped, they could not renew their places meanwhile, and begin anew.
  */
 function handOver(
-  waiting: readonly Place[],
+  places: readonly Place[],
   end: number,
   now: number,
-): readonly Place[] | undefined {
-  const alive = waiting.filter(({ endsAt }) => endsAt > end);
-  if (alive.length === 0) return undefined;
-  return alive.map((place, i) => ({
-    ...place,
-    since: i === 0 ? now : place.since,
-    endsAt: place.endsAt > now ? place.endsAt : now + place.ttlMs,
-  }));
+  released?: number,
+): readonly Place[] {
+  const { token: lastHolder } = places[holdersIn(places) - 1]!;
+  const alive = places.filter(
+    ({ token, endsAt }) => token !== released && endsAt > (token <= lastHolder ? now : end),
+  );
+  const holders = holdersIn(alive);
+  return alive.map((place, i) => {
+    const since = i < holders && place.token > lastHolder ? now : place.since;
+    const endsAt = place.endsAt > now ? place.endsAt : now + place.ttlMs;
+    return since === place.since && endsAt === place.endsAt ? place : { ...place, since, endsAt };
+  });
 }
 
 function placesOf(locks: Records, key: string): readonly Place[] {
@@ -201,9 +233,7 @@ function tokenIn([, token]: readonly BoundValue[]): number {
 
 /** Throws `BAD_REQUEST`. */
 function ttlIn(ttlMs: BoundValue | undefined): number {
-  const isWhole = Number.isSafeInteger(ttlMs) && (ttlMs as number) > 0;
-  if (isWhole && (ttlMs as number) <= MAX_TTL_MS) return ttlMs as number;
-  throw badRequest(`the ttlMs of a lock is a whole number from 1 to ${MAX_TTL_MS}`);
+  return wholeIn(ttlMs, 'the ttlMs of a lock', 1, MAX_LEASE_MS);
 }
 
 /** Throws `BAD_REQUEST`. */
@@ -248,19 +278,20 @@ export const locks: ActingModule<LockRecord> = {
       return;
     }
     out.uint(record.length);
-    for (const { token, ttlMs, endsAt, since, owner } of record) {
+    for (const { token, ttlMs, endsAt, since, owner, permits } of record) {
       out.uint(token);
       out.uint(ttlMs);
       out.f64(endsAt);
       out.f64(since);
       out.text(owner);
+      out.uint(permits);
     }
   },
   read: readRecord,
-  endsAt: (record) => (typeof record === 'number' ? Number.POSITIVE_INFINITY : record[0]!.endsAt),
+  endsAt: (record) => (typeof record === 'number' ? Number.POSITIVE_INFINITY : firstEnd(record)),
   successor: (record, now) => {
-    const [{ endsAt }, ...waiting] = record as [Place, ...Place[]];
-    return handOver(waiting, endsAt, now);
+    const left = handOver(record as Place[], firstEnd(record as Place[]), now);
+    return left.length > 0 ? left : undefined;
   },
   stats: (records) => ({ locks: Math.max(0, records - 1) }),
   operations: {
@@ -286,5 +317,6 @@ function readRecord(input: ByteReader): LockRecord {
     endsAt: input.f64(),
     since: input.f64(),
     owner: input.text(),
+    permits: input.uint(),
   }));
 }

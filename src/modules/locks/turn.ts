@@ -6,8 +6,6 @@ import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { ModuleCall } from '../../wire/module-operation.ts';
 import { RELEASE, RENEW, TURN } from './operations.ts';
 
-/** How long a lease is unless somebody says otherwise, milliseconds. */
-export const DEFAULT_TTL_MS = 10_000;
 /** A node is asked again after so long at the latest, milliseconds. */
 const LOOK_MS = 5000;
 /** How much longer its answer may take. */
@@ -30,7 +28,7 @@ export interface Place {
   readonly key: string;
   readonly token: number;
   readonly ttlMs: number;
-  /** Whether it is the first one, which holds the lock. */
+  /** Whether it holds the lock. */
   readonly holds: boolean;
   /** Index of the entry that gave it. */
   readonly index: number;

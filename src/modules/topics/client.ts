@@ -2,9 +2,11 @@
 import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
+import { QuorliteError } from '../../wire/error.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
 import { readContent } from '../content.ts';
-import { EVENTS, LIST, publishCall } from './operations.ts';
+import type { ConsumeOptions, GroupEntry, GroupEvent } from './consume.ts';
+import { ACK, EVENTS, LIST, publishCall } from './operations.ts';
 
 /** Events come from nodes that are at most so far behind the leader, milliseconds: not from one that is cut off. */
 const LAG_MS = 5000;
@@ -59,6 +61,22 @@ export interface Topics {
   listen<T = unknown>(topic: string, options?: ListenOptions): AsyncIterableIterator<TopicEvent<T>>;
   /** Topics that have events, by their names, up to 100 unless `limit` says otherwise. */
   topics(options?: ListOptions & ReadOptions): Promise<TopicEntry[]>;
+  /**
+   * Events of a topic as a member of a group: each goes to one member, at least once. An event is handled when the loop asks for the
+   * next one; that of a member that dies, throws or leaves the loop goes to another one.
+   *
+   * @example
+   * for await (const { value } of db.consume<Order>('orders', 'shipping')) await handle(value);
+   */
+  consume<T = unknown>(
+    topic: string,
+    group: string,
+    options?: ConsumeOptions,
+  ): AsyncIterableIterator<GroupEvent<T>>;
+  /** Groups, by `topic/group`, up to 100 unless `limit` says otherwise. */
+  groups(options?: ListOptions & ReadOptions): Promise<GroupEntry[]>;
+  /** Forgets a group and where it was; false when there is none. */
+  deleteGroup(topic: string, group: string, options?: CallOptions): Promise<boolean>;
 }
 
 /** A page of events, as `EVENTS` answers it. */
@@ -66,9 +84,11 @@ export type Page = readonly (readonly unknown[])[];
 
 /** See `Topics`. */
 export function createTopics(
-  { read, write, list }: ModuleCalls,
+  calls: ModuleCalls,
   clock: Pick<Driver, 'pause' | 'monotonicMs'>,
 ): Topics {
+  const { read, write, list } = calls;
+  const groups = () => import('./consume.ts');
   /** Index of the last event of this client: for a listener that begins behind it, that is no news. */
   let minIndex = 0;
   return {
@@ -97,6 +117,12 @@ export function createTopics(
         yield* follow({ page, clock, signal, readContent }, from, first);
       })();
     },
+    async *consume(topic, group, options) {
+      const client = { calls, clock, readContent, ACK, QuorliteError };
+      yield* (await groups()).consume(client, topic, group, options);
+    },
+    groups: async (options) => (await groups()).listGroups(calls, options),
+    deleteGroup: async (...given) => (await groups()).deleteGroup(calls, ...given),
     topics: async (options) =>
       (await list(LIST, [], { ...options, integers: 'auto' })).map(
         ([topic, events, oldest, newest]) => ({ topic, events, oldest, newest }) as TopicEntry,

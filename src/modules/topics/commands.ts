@@ -1,13 +1,17 @@
-/** `.notify`, `.listen` and `.topics` of the shell. */
+/** `.notify`, `.listen`, `.topics`, `.groups` and `.ungroup` of the shell. */
 import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { displayValue, formatRows } from '../../cli/shell/format.ts';
 import { UsageError } from '../../cli/usage.ts';
 import { readListWords } from '../list-words.ts';
+import type { TopicEvent } from './client.ts';
+import type { GroupEvent } from './consume.ts';
 
 const NOTIFY_USAGE = '.notify TOPIC JSON';
-const LISTEN_USAGE = '.listen TOPIC [after=ID] [count=N]';
+const LISTEN_USAGE = '.listen TOPIC [after=ID] [count=N] [group=NAME]';
+const GROUPS_USAGE = '.groups [PREFIX] [after=TOPIC/GROUP]';
+const UNGROUP_USAGE = '.ungroup TOPIC GROUP';
 const TOPICS_USAGE = '.topics [PREFIX] [after=TOPIC]';
-const OPTION = /^(?:after=(\d[\d.]{0,24})|count=(\d{1,15}))$/;
+const OPTION = /^(?:after=(\d[\d.]{0,24})|count=(\d{1,15})|group=(.+))$/s;
 
 /** `.notify`. */
 export const notifyCommand: DotCommand = {
@@ -35,9 +39,15 @@ export const listenCommand: DotCommand = {
     const after = options.find((one) => one?.[1])?.[1];
     let left = Number(options.find((one) => one?.[2])?.[2] ?? Infinity);
     if (left === 0) return undefined;
-    for await (const { id, value } of client.listen(topic, { after, signal })) {
+    const group = options.find((one) => one?.[3])?.[3];
+    const events: AsyncIterable<TopicEvent & Partial<GroupEvent>> =
+      group === undefined
+        ? client.listen(topic, { after, signal })
+        : client.consume(topic, group, { after, signal });
+    for await (const { id, value, ack } of events) {
       const shown = value instanceof Uint8Array ? value : JSON.stringify(value);
       output.line(`${id} ${displayValue(shown)}`);
+      await ack?.();
       if (--left === 0) break;
     }
     return undefined;
@@ -56,6 +66,34 @@ export const topicsCommand: DotCommand = {
     const columns = names.map((name) => ({ name, decltype: null }));
     const rows = found.map(({ topic, events, oldest, newest }) => [topic, events, oldest, newest]);
     for (const line of formatRows(format, { columns, rows })) output.line(line);
+    return undefined;
+  },
+};
+
+/** `.groups`. */
+export const groupsCommand: DotCommand = {
+  usage: GROUPS_USAGE,
+  help: 'groups of topics, and what they have left to do',
+  async run({ client, settings: { consistency, format }, timeoutMs, output }, words, signal) {
+    const options = { ...readListWords(words, GROUPS_USAGE), consistency, signal, timeoutMs };
+    const names = ['topic', 'group', 'waiting', 'taken', 'gaps'] as const;
+    const rows = (await client.groups(options)).map((entry) => names.map((name) => entry[name]));
+    const columns = names.map((name) => ({ name, decltype: null }));
+    for (const line of formatRows(format, { columns, rows })) output.line(line);
+    return undefined;
+  },
+};
+
+/** `.ungroup`. */
+export const deleteGroupCommand: DotCommand = {
+  usage: UNGROUP_USAGE,
+  help: 'forget a group and where it was',
+  async run({ client, timeoutMs, output }, [topic, group, ...more], signal) {
+    if (topic === undefined || group === undefined || more.length > 0) {
+      throw new UsageError(UNGROUP_USAGE, '.groups lists them');
+    }
+    const was = await client.deleteGroup(topic, group, { signal, timeoutMs });
+    output.line(was ? 'deleted' : 'there is no such group');
     return undefined;
   },
 };

@@ -39,6 +39,7 @@ async function readPage(call: Call, after: string | null, waitMs: number): Promi
   );
 }
 
-function eventJson(value: SqlValue): string {
+/** An event as JSON. */
+export function eventJson(value: SqlValue): string {
   return value instanceof Uint8Array ? `{"$blob":"${encodeBase64(value)}"}` : String(value);
 }

@@ -3,13 +3,11 @@
  * comes as `Following`, since bundlers would make a third file of what both import.
  */
 import type { Driver } from '../../client/driver.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import { outlast } from '../outlast.ts';
 import type { Page, TopicEvent } from './client.ts';
 
 /** A node is asked again after so long, milliseconds; its answer says how far the listener is, also where nothing is published. */
 const WAIT_MS = 20_000;
-/** Pause after a failure. */
-const AGAIN_MS = 250;
 
 /** How the cluster is asked for events. */
 export interface Following {
@@ -34,11 +32,7 @@ export async function* follow<T>(
     try {
       rows = await asked;
     } catch (error) {
-      const { retryable, code } = error as QuorliteError;
-      // A client inside the node that stops is told at once, a remote one after it has tried the others.
-      const isOver = code === 'SHUTTING_DOWN' && clock.monotonicMs() - askedAt < AGAIN_MS;
-      if (!retryable || isOver) throw error;
-      await clock.pause(AGAIN_MS, signal);
+      await outlast(error, askedAt, clock, signal);
     }
     for (const [id, value] of rows as readonly (readonly [string, string | Uint8Array | null])[]) {
       after = id;

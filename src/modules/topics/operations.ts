@@ -27,8 +27,11 @@ export const EVENTS: ModuleOperation = {
 /** Prefix, after, limit: a row of topic, events, oldest and newest (indexes) for each. */
 export const LIST: ModuleOperation = { code: 58, name: 'topics.list', since: 2, role: 'read' };
 
-/** All of them. */
-export const TOPIC_OPERATIONS: readonly ModuleOperation[] = [PUBLISH, EVENTS, LIST];
+/** Topic, group, receipt: the event is handled. One row is affected unless the receipt is void, which in a transaction is `LOCK_LOST`. */
+export const ACK: ModuleOperation = { code: 59, name: 'topics.ack', since: 2, role: 'write' };
+
+/** All but those of `group-operations.ts`. */
+export const TOPIC_OPERATIONS: readonly ModuleOperation[] = [PUBLISH, EVENTS, LIST, ACK];
 
 /**
  * An event as it is written down. It may stand among the statements of a transaction: it is sent if that takes effect, and only then.
@@ -47,4 +50,18 @@ export function publishCall({ topic, notify, ...rest }: TopicNotice): ModuleCall
   for (const name in rest) throw badRequest(`an event has no field ${name}`);
   const event = writeContent(notify, 'an event is bytes or JSON');
   return { operation: PUBLISH, params: [topic, event] };
+}
+
+/** Among the statements of a transaction: an event of a group is handled by it. `LOCK_LOST` when another member has got the event since. */
+export interface TopicReceipt {
+  readonly topic: string;
+  readonly group: string;
+  /** What came with the event. */
+  readonly receipt: string;
+}
+
+/** The operation that an event or a receipt stands for. Throws `BAD_REQUEST`. */
+export function topicCall(part: TopicNotice | TopicReceipt): ModuleCall {
+  if ('notify' in part || !('receipt' in part)) return publishCall(part as TopicNotice);
+  return { operation: ACK, params: [part.topic, part.group, part.receipt] };
 }

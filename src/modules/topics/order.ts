@@ -30,8 +30,36 @@ export interface TopicHead {
   readonly endsAt: number;
 }
 
-/** Events stand below `eventKey`, heads below `headKey`; below '' the last index of all topics that went. */
-export type TopicRecord = TopicEvent | TopicHead | LogIndex;
+/** An event that was handed to a member of a group, and is not acknowledged. Never changed in place. */
+export interface Claim {
+  /** Number and index of the event: numbers begin anew when a topic went. */
+  readonly number: number;
+  readonly index: LogIndex;
+  /** How often it was handed out. */
+  readonly attempt: number;
+  /** Index of the entry that handed it out last; 0 after it was given back. */
+  readonly takenAt: LogIndex;
+  /** When it is due again, replicated milliseconds; `Infinity` once it is. */
+  readonly endsAt: number;
+}
+
+/** A group, of which one member gets each event. Never changed in place. */
+export interface TopicGroup {
+  /** Position behind the last event that was handed out. */
+  readonly after: string;
+  /** How often it found that events went before they were handled. */
+  readonly gaps: number;
+  /** Oldest first. */
+  readonly claims: readonly Claim[];
+}
+
+/** Events stand below `eventKey`, heads below `headKey`; below '' the last index of all topics that went. Groups, and their number, are never evicted. */
+export type TopicRecord = TopicEvent | TopicHead | TopicGroup | number;
+
+/** Whether a record is that of a group. */
+export function isGroup(record: TopicRecord): record is TopicGroup {
+  return typeof record !== 'number' && 'claims' in record;
+}
 
 const HEAD = 't';
 const EVENT = 'e';
@@ -72,13 +100,14 @@ export class TopicOrder implements RecordOrder<TopicRecord> {
   #evictions = 0;
 
   added(key: string, record: TopicRecord, bytes: number): void {
-    if (typeof record === 'number') this.#gone = record;
-    else if ('last' in record) this.#keptOf(key.slice(HEAD.length)).head = record;
+    if (key === '') this.#gone = record as LogIndex;
+    if (typeof record === 'number' || isGroup(record)) return;
+    if ('last' in record) this.#keptOf(key.slice(HEAD.length)).head = record;
     else this.#count(key, 1, bytes);
   }
 
   removed(key: string, record: TopicRecord, bytes: number): void {
-    if (typeof record === 'number') return;
+    if (typeof record === 'number' || isGroup(record)) return;
     if ('last' in record) {
       const kept = this.#keptOf(key.slice(HEAD.length));
       kept.head = null;

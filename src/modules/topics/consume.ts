@@ -1,0 +1,184 @@
+/**
+ * When a member of a group takes an event, acknowledges it or gives it back. Loaded with the first call about groups; what the client has
+ * anyway comes as `Consuming`, since bundlers would make a third file of what both import.
+ */
+import type { CallOptions, ReadOptions } from '../../client/contract.ts';
+import type { ModuleCalls } from '../../client/module-calls.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import type { ListOptions, ModuleOperation } from '../../wire/module-operation.ts';
+import { DEFAULT_TTL_MS, isLoss, type Leasing, renewUntilLost } from '../lease.ts';
+import { outlast } from '../outlast.ts';
+import type { TopicEvent } from './client.ts';
+import { DEFER, GROUPS, TAKE, UNGROUP, WORK } from './group-operations.ts';
+import type { TopicReceipt } from './operations.ts';
+
+/** A member without work asks the leader again after so long, milliseconds: its own node may be cut off. */
+const WAIT_MS = 20_000;
+/** How much longer than its wait a read may take. */
+const PATIENCE_MS = 10_000;
+
+/** Options of `consume`. */
+export interface ConsumeOptions {
+  /** Where the group begins if it is new, as for `listen`; default 0, all that is kept. */
+  readonly after?: string | number | undefined;
+  /** How long an event stays with a member that has died; default 10,000. A living one renews that. */
+  readonly ttlMs?: number | undefined;
+  /** After so long with one event it is not renewed any more, so that a member that hangs loses it. */
+  readonly maxHoldMs?: number | undefined;
+  /** Ends the loop with `ABORTED`, after the event in hand. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** An event in the hands of one member of a group. */
+export interface GroupEvent<T = unknown> extends TopicEvent<T> {
+  /** How often it was handed out, from 1 on. */
+  readonly attempt: number;
+  /** Fires when the event is not this member's any more. */
+  readonly signal: AbortSignal;
+  /** Among the statements of `txn` it acknowledges the event, so that they take effect exactly once. */
+  readonly receipt: TopicReceipt;
+  /** Acknowledges it now, as before a `break`; false when it was not this member's any more. */
+  ack(): Promise<boolean>;
+  /** Gives it back: a member gets it again after `delayMs`, default 0. */
+  retry(delayMs?: number): Promise<void>;
+}
+
+/** A group in a list. */
+export interface GroupEntry {
+  readonly topic: string;
+  readonly group: string;
+  /** Events that wait for a member. */
+  readonly waiting: number;
+  /** Events that members have in hand. */
+  readonly taken: number;
+  /** How often events went before they were handled. */
+  readonly gaps: number;
+}
+
+/** What a member needs of its client. */
+export interface Consuming extends Leasing {
+  readonly ACK: ModuleOperation;
+  readonly QuorliteError: typeof QuorliteError;
+  readContent<T>(kept: string | Uint8Array): T;
+}
+
+type Member = ConsumeOptions & { readonly topic: string; readonly group: string };
+type Row = readonly [
+  id: string | null,
+  value: string | Uint8Array,
+  attempt: number | bigint,
+  receipt: string,
+];
+
+/** Events for one member, each when it is done with the one before. */
+export async function* consume<T>(
+  client: Consuming,
+  topic: string,
+  group: string,
+  options?: ConsumeOptions,
+): AsyncGenerator<GroupEvent<T>, void, undefined> {
+  const member = { ...options, topic, group };
+  let settling: Promise<unknown> | undefined;
+  try {
+    for (;;) {
+      const [event, isSettled] = keep<T>(client, member, ...(await take(client, member)));
+      let isHandled = false;
+      try {
+        yield event;
+        isHandled = true;
+      } finally {
+        // It shares a log entry with the next `take`. What nobody can be told comes again when its lease ends.
+        if (!isSettled()) settling = (isHandled ? event.ack() : event.retry()).catch(() => {});
+      }
+    }
+  } finally {
+    await settling;
+  }
+}
+
+/** Waits for an event, also while the cluster is away: its row, and from when its lease counts. Throws `INDEX_GONE`. */
+async function take(
+  { calls, clock, QuorliteError }: Consuming,
+  { topic, group, ttlMs = DEFAULT_TTL_MS, after = 0, signal }: Member,
+): Promise<[Row, number]> {
+  const taking = { operation: TAKE, params: [topic, group, ttlMs, 1, String(after)] };
+  const waiting = { operation: WORK, params: [topic, group, WAIT_MS] };
+  for (;;) {
+    const askedAt = clock.monotonicMs();
+    try {
+      const { rows, index: minIndex } = await calls.write(taking, { signal });
+      const row = rows[0] as Row | undefined;
+      if (row?.[0] === null) throw new QuorliteError('INDEX_GONE', row[1] as string);
+      if (row !== undefined) return [row, askedAt];
+      await calls.read(waiting, {
+        consistency: 'session',
+        minIndex,
+        signal,
+        timeoutMs: WAIT_MS + PATIENCE_MS,
+      });
+    } catch (error) {
+      await outlast(error, askedAt, clock, signal);
+    }
+  }
+}
+
+/** An event whose lease is renewed, and whether its member has said what becomes of it. */
+function keep<T>(
+  client: Consuming,
+  { topic, group, ttlMs = DEFAULT_TTL_MS, maxHoldMs = Infinity }: Member,
+  [id, kept, attempt, receipt]: Row,
+  leasedAt: number,
+): [GroupEvent<T>, () => boolean] {
+  const value = client.readContent<T>(kept);
+  const claim = [topic, group, receipt];
+  const gone = new AbortController();
+  let isSettled = false;
+  function leave(): void {
+    if (gone.signal.aborted) return;
+    gone.abort(new client.QuorliteError('LOCK_LOST', `event ${id} is not this member's any more`));
+  }
+  function settle(operation: ModuleOperation, ...rest: number[]): ReturnType<ModuleCalls['write']> {
+    isSettled = true;
+    leave();
+    return client.calls.write({ operation, params: [...claim, ...rest] });
+  }
+  const renewal = { operation: DEFER, params: [...claim, ttlMs] };
+  renewUntilLost(client, renewal, { ttlMs, maxHoldMs, leasedAt }, gone.signal).then(leave, leave);
+  const event: GroupEvent<T> = {
+    id: id!,
+    index: Number.parseInt(id!, 10),
+    value,
+    attempt: Number(attempt),
+    signal: gone.signal,
+    receipt: { topic, group, receipt },
+    ack: async () => (await settle(client.ACK)).rowsAffected > 0,
+    async retry(delayMs = 0) {
+      await settle(DEFER, delayMs, 1).catch((error) => {
+        if (!isLoss(error)) throw error;
+      });
+    },
+  };
+  return [event, () => isSettled];
+}
+
+/** See `Topics`. */
+export async function listGroups(
+  { list }: ModuleCalls,
+  options: (ListOptions & ReadOptions) | undefined,
+): Promise<GroupEntry[]> {
+  const rows = await list(GROUPS, [], { ...options, integers: 'auto' });
+  return rows.map(
+    ([topic, group, waiting, taken, gaps]) =>
+      ({ topic, group, waiting, taken, gaps }) as GroupEntry,
+  );
+}
+
+/** See `Topics`. */
+export async function deleteGroup(
+  { write }: ModuleCalls,
+  topic: string,
+  group: string,
+  options?: CallOptions,
+): Promise<boolean> {
+  return (await write({ operation: UNGROUP, params: [topic, group] }, options)).rowsAffected > 0;
+}

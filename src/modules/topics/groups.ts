@@ -1,0 +1,309 @@
+/**
+ * Which member of a group gets an event, when another one gets it again, how many groups there may be and how many events each may have
+ * under way. The cluster knows no members, only claims on a lease: whoever asks gets the oldest event that nobody has.
+ */
+import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import type { BoundValue, SqlValue } from '../../wire/value.ts';
+import { listIn, MAX_LEASE_MS, textIn, waitIn, wholeIn } from '../arguments.ts';
+import { DEFER, GROUPS, TAKE, UNGROUP, WORK } from './group-operations.ts';
+import { ACK } from './operations.ts';
+import type { Claim, TopicGroup, TopicRecord } from './order.ts';
+import {
+  eventOf,
+  firstBehind,
+  hasMissed,
+  headOf,
+  isBehind,
+  PAGE_LENGTH,
+  positionIn,
+  type Records,
+  rowOf,
+  topicIn,
+} from './pages.ts';
+
+/** Most groups of all topics. */
+const MAX_GROUPS = 10_000;
+/** Most events of a group that were handed out and are not acknowledged; newer ones wait. */
+const MAX_CLAIMS = 1000;
+/** Longest name, UTF-16 units. */
+const MAX_GROUP_LENGTH = 128;
+/** Groups stand below this and `topic/group`; their number below `COUNT`. */
+const GROUP = 'g';
+const COUNT = 'n';
+/** The `endsAt` of a claim that the next member gets. */
+const DUE = Number.POSITIVE_INFINITY;
+
+const TAKE_COLUMNS = ['id', 'value', 'attempt', 'receipt'];
+const LIST_COLUMNS = ['topic', 'group', 'waiting', 'taken', 'gaps'];
+
+const take: Operate<TopicRecord> = (args) => {
+  const [topic, key] = namesIn(args);
+  const ttlMs = wholeIn(args[2], 'ttlMs', 1, MAX_LEASE_MS);
+  const limit = wholeIn(args[3] ?? 1, 'limit', 1, MAX_CLAIMS);
+  const after = args[4] ?? '0';
+  positionIn(after);
+  return (records, { index, elapsed }) => {
+    const group = groupOf(records, key) ?? found(records, after as string);
+    const behindGap = skipGap(records, topic, group);
+    if (behindGap !== null) {
+      records.set(key, behindGap);
+      const what = `events went before group ${quoted(key)} had handled them: it goes on with those that are kept`;
+      return answer(0, TAKE_COLUMNS, [[null, what, null, null]]);
+    }
+    const [next, rows] = handOut(records, topic, group, limit, index, elapsed + ttlMs);
+    records.set(key, next);
+    return answer(rows.length, TAKE_COLUMNS, rows);
+  };
+};
+
+const ack: Operate<TopicRecord> = (args) => {
+  const [, key] = namesIn(args);
+  const isMeant = receiptIn(args[2]);
+  return (records, { strict }) => {
+    const was = replaceClaim(records, key, isMeant, () => []);
+    if (!was && strict) throw lost(key);
+    return answer(Number(was));
+  };
+};
+
+const defer: Operate<TopicRecord> = (args) => {
+  const [, key] = namesIn(args);
+  const isMeant = receiptIn(args[2]);
+  const givesBack = args[4] === 1;
+  const ms = wholeIn(args[3], givesBack ? 'delayMs' : 'ttlMs', 0, MAX_LEASE_MS);
+  return (records, { elapsed }) => {
+    const endsAt = ms === 0 ? DUE : elapsed + ms;
+    const deferred = (claim: Claim): Claim[] => [
+      { ...claim, endsAt, takenAt: givesBack ? 0 : claim.takenAt },
+    ];
+    if (!replaceClaim(records, key, isMeant, deferred)) throw lost(key);
+    return answer(1);
+  };
+};
+
+const work: Operate<TopicRecord> = (args) => {
+  const [topic, key] = namesIn(args);
+  const waitMs = waitIn(args[2]);
+  return (records) => {
+    const isOver = (): boolean => hasWork(records, topic, groupOf(records, key));
+    return isOver() ? answer(0) : { ...answer(0), waitMs, isOver };
+  };
+};
+
+const list: Operate<TopicRecord> = (args) => {
+  const [prefix, after, limit] = listIn(args);
+  return (records, { elapsed }) => {
+    const groups = records.list(GROUP + prefix, GROUP + after, limit, elapsed);
+    return answer(
+      0,
+      LIST_COLUMNS,
+      groups.map(([key, group]) => entryOf(records, key, group as TopicGroup)),
+    );
+  };
+};
+
+const ungroup: Operate<TopicRecord> = (args) => {
+  const [, key] = namesIn(args);
+  return (records) => {
+    if (groupOf(records, key) === undefined) return answer(0);
+    records.set(key, null);
+    records.set(COUNT, (records.get(COUNT) as number) - 1 || null);
+    return answer(1);
+  };
+};
+
+/** The operations by their names. */
+export const GROUP_OPERATE: ActingModule<TopicRecord>['operations'] = {
+  [TAKE.name]: take,
+  [ACK.name]: ack,
+  [DEFER.name]: defer,
+  [WORK.name]: work,
+  [GROUPS.name]: list,
+  [UNGROUP.name]: ungroup,
+};
+
+/** A new group. Throws `OVERLOADED`. */
+function found(records: Records, after: string): TopicGroup {
+  const count = (records.get(COUNT) as number | undefined) ?? 0;
+  if (count >= MAX_GROUPS) {
+    const hint = 'delete those that nobody uses';
+    throw new QuorliteError('OVERLOADED', `topics have ${count} groups and take no more`, {
+      retryable: false,
+      hint,
+    });
+  }
+  records.set(COUNT, count + 1);
+  return { after, gaps: 0, claims: [] };
+}
+
+/** The group without the events that went before it had handled them; null when none did. */
+function skipGap(records: Records, topic: string, group: TopicGroup): TopicGroup | null {
+  const from = positionIn(group.after)!;
+  const missed = hasMissed(
+    records,
+    topic,
+    from,
+    eventOf(records, topic, firstBehind(records, topic, from)),
+  );
+  const claims = group.claims.filter(
+    ({ number, index, endsAt }) =>
+      endsAt !== DUE || eventOf(records, topic, number)?.index === index,
+  );
+  if (!missed && claims.length === group.claims.length) return null;
+  return { after: missed ? '0' : group.after, gaps: group.gaps + 1, claims };
+}
+
+/** Claims events for a member, those that are due again before new ones: what becomes of the group, and their rows. */
+function handOut(
+  records: Records,
+  topic: string,
+  group: TopicGroup,
+  limit: number,
+  takenAt: LogIndex,
+  endsAt: number,
+): [TopicGroup, SqlValue[][]] {
+  const rows: SqlValue[][] = [];
+  let length = 0;
+  const hasRoom = (): boolean => rows.length < limit && length < PAGE_LENGTH;
+  function claim(number: number, attempt: number): Claim {
+    const event = eventOf(records, topic, number)!;
+    length += event.value.length;
+    rows.push([
+      ...rowOf(event, eventOf(records, topic, number + 1)),
+      attempt,
+      `${number}-${takenAt}`,
+    ]);
+    return { number, index: event.index, attempt, takenAt, endsAt };
+  }
+  const claims = group.claims.map((old) =>
+    old.endsAt === DUE && hasRoom() ? claim(old.number, old.attempt + 1) : old,
+  );
+  let { after } = group;
+  const from = positionIn(after)!;
+  for (
+    let number = firstBehind(records, topic, from);
+    hasRoom() && claims.length < MAX_CLAIMS;
+    number++
+  ) {
+    // Events of this very entry have no ids yet: more may follow.
+    if ((eventOf(records, topic, number)?.index ?? takenAt) === takenAt) {
+      if (from.index < takenAt) after = String(takenAt - 1);
+      break;
+    }
+    claims.push(claim(number, 1));
+    after = rows.at(-1)![0] as string;
+  }
+  return [{ ...group, after, claims }, rows];
+}
+
+/** False when the group has no such claim. */
+function replaceClaim(
+  records: Records,
+  key: string,
+  isMeant: (claim: Claim) => boolean,
+  by: (claim: Claim) => Claim[],
+): boolean {
+  const group = groupOf(records, key);
+  const at = group?.claims.findIndex(isMeant) ?? -1;
+  if (group === undefined || at < 0) return false;
+  records.set(key, { ...group, claims: group.claims.toSpliced(at, 1, ...by(group.claims[at]!)) });
+  return true;
+}
+
+function hasWork(records: Records, topic: string, group: TopicGroup | undefined): boolean {
+  if (group === undefined || group.claims.some(({ endsAt }) => endsAt === DUE)) return true;
+  const head = headOf(records, topic);
+  return (
+    head !== undefined &&
+    group.claims.length < MAX_CLAIMS &&
+    isBehind(head, positionIn(group.after)!)
+  );
+}
+
+function entryOf(records: Records, key: string, { after, claims, gaps }: TopicGroup): SqlValue[] {
+  const cut = key.lastIndexOf('/');
+  const topic = key.slice(GROUP.length, cut);
+  const fresh =
+    (headOf(records, topic)?.last ?? 0) + 1 - firstBehind(records, topic, positionIn(after)!);
+  const taken = claims.filter(({ takenAt, endsAt }) => takenAt > 0 && endsAt !== DUE).length;
+  return [topic, key.slice(cut + 1), fresh + claims.length - taken, taken, gaps];
+}
+
+function groupOf(records: Records, key: string): TopicGroup | undefined {
+  return records.get(key) as TopicGroup | undefined;
+}
+
+function answer(rowsAffected: number, names: string[] = [], rows: SqlValue[][] = []): ModuleAnswer {
+  const columns = names.map((name) => ({ name, decltype: null }));
+  return { rowsAffected, lastInsertRowid: 0, columns, rows };
+}
+
+/** The topic, and the key of the group. Throws `BAD_REQUEST`. */
+function namesIn(args: readonly BoundValue[]): [string, string] {
+  const topic = topicIn(args[0]);
+  const group = textIn(args[1], 'the name of a group', MAX_GROUP_LENGTH);
+  if (group.includes('/')) throw badRequest('the name of a group has no slash');
+  return [topic, `${GROUP}${topic}/${group}`];
+}
+
+/** Tells the claim that a receipt is for. Throws `BAD_REQUEST`. */
+function receiptIn(given: BoundValue | undefined): (claim: Claim) => boolean {
+  const match = typeof given === 'string' && /^(\d{1,15})-([1-9]\d{0,14})$/.exec(given);
+  if (!match) throw badRequest('a receipt is the text that came with an event of a group');
+  const [, number, takenAt] = match.map(Number);
+  return (claim) => claim.number === number && claim.takenAt === takenAt;
+}
+
+function quoted(key: string): string {
+  return JSON.stringify(key.slice(GROUP.length));
+}
+
+function lost(key: string): QuorliteError {
+  const why = 'it was acknowledged, given back or handed to another member';
+  return new QuorliteError(
+    'LOCK_LOST',
+    `the receipt for an event of group ${quoted(key)} is void: ${why}`,
+  );
+}
+
+/** When the next of its events is due again. */
+export function groupEndsAt({ claims }: TopicGroup): number {
+  return claims.reduce((first, { endsAt }) => Math.min(first, endsAt), DUE);
+}
+
+/** The group when leases have ended by `now`. Their receipts are good until somebody else takes the events. */
+export function groupAt(group: TopicGroup, now: number): TopicGroup {
+  return {
+    ...group,
+    claims: group.claims.map((claim) => (claim.endsAt > now ? claim : { ...claim, endsAt: DUE })),
+  };
+}
+
+/** Appends a group. */
+export function writeGroup(out: ByteWriter, { after, gaps, claims }: TopicGroup): void {
+  out.text(after);
+  out.uint(gaps);
+  out.uint(claims.length);
+  for (const { number, index, attempt, takenAt, endsAt } of claims) {
+    for (const whole of [number, index, attempt, takenAt]) out.uint(whole);
+    out.f64(endsAt);
+  }
+}
+
+/** The opposite of `writeGroup`. */
+export function readGroup(input: ByteReader): TopicGroup {
+  return {
+    after: input.text(),
+    gaps: input.uint(),
+    claims: Array.from({ length: input.uint() }, () => ({
+      number: input.uint(),
+      index: input.uint(),
+      attempt: input.uint(),
+      takenAt: input.uint(),
+      endsAt: input.f64(),
+    })),
+  };
+}

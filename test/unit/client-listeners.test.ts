@@ -1,0 +1,90 @@
+/** What keeps a crowd of listeners from holding each other up, and how those who wait for good outlast what is cut off. */
+import { expect, onTestFinished, test } from 'vitest';
+import { afterPatience } from '../../src/client/remote/patience.ts';
+import { webClock } from '../../src/client/remote/web-clock.ts';
+import { ListenerTurns } from '../../src/node/reads/listener-turns.ts';
+import { drive, keepDriving, ServedCluster } from '../kit/virtual-clients.ts';
+// Loaded before virtual time runs.
+import '../../src/modules/locks/late.ts';
+import '../../src/modules/topics/listen.ts';
+
+function founded(seed: string) {
+  const nodes = new ServedCluster(seed);
+  const leader = nodes.elect().id;
+  nodes.world.run(2000);
+  const pass = (ms: number) =>
+    drive(nodes.world, new Promise<void>((resolve) => nodes.world.after(ms, resolve)));
+  return { nodes, leader, follower: (leader % 3) + 1, pass };
+}
+
+test('patience does not run out in a turn for which the own process stood still', async () => {
+  const order: string[] = [];
+  await new Promise<void>((resolve) => {
+    afterPatience(webClock().timers, 20, resolve);
+    setTimeout(() => order.push('answer'), 30);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
+  });
+  expect(order).toEqual(['answer']);
+});
+
+test('listeners are served in their order, a few in a turn, but for those who left', () => {
+  const next: (() => void)[] = [];
+  const turns = new ListenerTurns({ ...webClock().timers, soon: (run) => next.push(run) });
+  const served: number[][] = [[]];
+  const all = [...Array(20).keys()];
+  all.map((n) => turns.take(() => served.at(-1)!.push(n)))[9]!();
+  for (const run of next) {
+    served.push([]);
+    run();
+  }
+  expect(served.map(({ length }) => length)).toEqual([8, 8, 3, 0]);
+  expect(served.flat()).toEqual(all.toSpliced(9, 1));
+});
+
+test('a client follows the leader when it does more than listen', async () => {
+  const { nodes, leader, follower, pass } = founded('listeners stay');
+  const client = nodes.connect([follower]);
+  const first = client.listen('t').next();
+  await pass(2000);
+  expect(nodes.servers.get(leader)!.stats().accepted).toBe(0);
+  await drive(nodes.world, Promise.all([client.notify('t', 1), first]));
+  await pass(500);
+  expect(nodes.servers.get(leader)!.stats().connections).toBe(1);
+});
+
+test('a listener leaves a node that is cut off from the others', async () => {
+  const { nodes, leader, follower, pass } = founded('listeners leave');
+  const first = nodes.connect([follower], { followLeader: false }).listen('t').next();
+  await pass(500);
+  for (const id of [1, 2, 3])
+    if (id !== follower) nodes.world.network.cut(`n${id}`, `n${follower}`);
+  await drive(nodes.world, nodes.embedded(leader).notify('t', 7));
+  expect((await drive(nodes.world, first)).value.value).toBe(7);
+});
+
+test('who leads and is cut off is told before another one leads, and stands again however long it is away', async () => {
+  const { nodes, pass } = founded('lead');
+  const story: string[] = [];
+  const stand = (name: string, signal?: AbortSignal) =>
+    nodes.connect([1, 2, 3]).lead(
+      'chief',
+      async (lock) => {
+        if (story.push(`${name} leads`) > 4) return;
+        await new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
+        story.push(`${name} ${lock.signal.reason.code}`);
+      },
+      { signal },
+    );
+  const a = stand('a');
+  const { name } = nodes.world.processes.at(-1)!;
+  while (story.length === 0) await pass(100);
+  const resign = new AbortController();
+  const b = stand('b', resign.signal);
+  nodes.world.network.isolate(name);
+  await pass(35_000);
+  nodes.world.network.healAll();
+  resign.abort();
+  onTestFinished(keepDriving(nodes.world));
+  await Promise.all([a, b]);
+  expect(story).toEqual(['a leads', 'a LOCK_LOST', 'b leads', 'b ABORTED', 'a leads']);
+});
