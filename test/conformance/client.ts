@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, describe } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { testClientCache } from './client-cache.ts';
+import { testClientChanges } from './client-changes.ts';
 import { testClientCluster } from './client-cluster.ts';
 import { testClientConstraints } from './client-constraints.ts';
 import { testClientCounters } from './client-counters.ts';
@@ -74,6 +75,7 @@ export function testClient(name: string, factory: () => Promise<ClientUnderTest>
     testClientCache(fixture);
     testClientLocks(fixture);
     testClientTopics(fixture);
+    testClientChanges(fixture);
     testClientCluster(fixture);
     testClientFailures(fixture);
   });

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { describeBadInput } from './http-bad-input.ts';
 import { describeCache } from './http-cache.ts';
+import { describeChanges } from './http-changes.ts';
 import { describeCounters } from './http-counters.ts';
 import { describeLocks } from './http-locks.ts';
 import { expectProblem, HttpCaller, type HttpTarget } from './http-support.ts';
@@ -36,6 +37,7 @@ export function testHttpApi(name: string, factory: () => Promise<HttpTarget>): v
     describe('caches', () => describeCache(() => api));
     describe('locks', () => describeLocks(() => api));
     describe('topics', () => describeTopics(() => api));
+    describe('change feed', () => describeChanges(() => api));
     describe('idempotency', () => describeIdempotency(() => api));
     describe('the node', () => describeNode(() => api));
     describe('bad input', () => describeBadInput(() => api));

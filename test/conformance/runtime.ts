@@ -7,7 +7,10 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
 import { connect } from '../../src/client/remote/connect.ts';
+import { nextEvents, sentEvents } from '../kit/feed-reader.ts';
+import { eventually } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
+import { startReceiver } from '../kit/receiver.ts';
 
 /** A node on the runtime under test. */
 export interface RuntimeNode {
@@ -165,6 +168,29 @@ export function testRuntime(
       expect(await readAll(client)).toEqual(before);
       expect(await exportHash(client)).toBe(hash);
     });
+
+    if (runtime.serves) {
+      test('the change feed and a webhook go on after a kill', { timeout: timeoutMs }, async () => {
+        const node = await started();
+        const client = connected(node);
+        const { target, requests } = await startReceiver();
+        await client.settings.set({ changeMs: 3_600_000 });
+        await client.webhooks.set('all', target);
+        await client.execute('CREATE TABLE t (k PRIMARY KEY) WITHOUT ROWID');
+        await client.snapshot();
+        await node.kill();
+        await node.start();
+        await client.execute("INSERT INTO t VALUES ('é')");
+        const [created, inserted] = await nextEvents(client.changes({ after: 0 }), 2);
+        expect(inserted!.changes).toEqual([
+          { op: 'insert', table: 't', key: { k: 'é' }, after: { k: 'é' } },
+        ]);
+        const sent = sentEvents(await fetch(`${node.url!()}/v1/changes?after=${created!.id}`));
+        expect(JSON.parse((await sent.next()).value.data)).toEqual(inserted);
+        await sent.return(undefined);
+        await eventually(() => requests.at(-1)?.events.at(-1)?.id === inserted!.id);
+      });
+    }
 
     if (stops) {
       test('stops in order, and goes on where it was', {

@@ -1,4 +1,4 @@
-/** Reads the change feed of a state machine. */
+/** Reads the change feed: of a state machine, of a client, over HTTP. */
 import type { ChangeEvent } from '../../src/modules/changes/client.ts';
 import { decodePage } from '../../src/modules/changes/decode.ts';
 import { CHANGES } from '../../src/modules/changes/operations.ts';
@@ -18,4 +18,28 @@ export function eventsBehind(
     at = reached;
   }
   return all;
+}
+
+/** The next events of a listener. */
+export async function nextEvents(
+  feed: AsyncIterator<ChangeEvent>,
+  count: number,
+): Promise<ChangeEvent[]> {
+  const events: ChangeEvent[] = [];
+  for (let left = count; left > 0; left--) events.push((await feed.next()).value);
+  return events;
+}
+
+/** The fields of each Server-Sent Event of an answer, where each field has one line. */
+export async function* sentEvents(
+  response: Response,
+): AsyncGenerator<{ id: string; event?: string; data?: string }> {
+  if (!response.ok) throw new Error(await response.text());
+  let text = '';
+  for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) {
+    const events = (text + chunk).split('\n\n');
+    text = events.pop()!;
+    for (const event of events)
+      yield Object.fromEntries(event.split('\n').map((line) => line.split(/: (.*)/s)));
+  }
 }

@@ -110,6 +110,24 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     }, 60_000);
   }
 
+  test.each([true, false])(
+    'the change feed is turned on by the first call (in a worker: %s)',
+    async (inWorker) => {
+      await newProfile();
+      const page = await openTab();
+      const event = await page.evaluate(`(async () => {
+      const { client } = await Q.startNode({ storage: Q.memory('a'), inWorker: ${inWorker} });
+      await client.settings.set({ changeMs: 60000 });
+      const feed = client.changes();
+      await client.batch('CREATE TABLE t (v); INSERT INTO t VALUES (1.5)');
+      return (await feed.next()).value;
+    })()`);
+      expect(event).toMatchObject({
+        changes: [{ op: 'create' }, { op: 'insert', after: { v: 1.5 } }],
+      });
+    },
+  );
+
   test('without a storage it goes on where its data is, whatever files the browser gives later', async () => {
     await newProfile();
     const page = await openTab();
