@@ -12,7 +12,10 @@ import type { CallLimits, Driver, DriverQuery } from './driver.ts';
 export function holdsDate(params: unknown): boolean {
   if (typeof params !== 'object' || params === null) return false;
   const values: readonly unknown[] = Array.isArray(params) ? params : Object.values(params);
-  for (let i = 0; i < values.length; i++) if (values[i] instanceof Date) return true;
+  for (let i = 0; i < values.length; i++) {
+    const value = values[i];
+    if (typeof value === 'object' && value instanceof Date) return true;
+  }
   return false;
 }
 

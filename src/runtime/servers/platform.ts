@@ -29,6 +29,8 @@ function runtimeName(): string {
 }
 
 function createNodeClock(): Clock {
+  // The global is a getter, which costs as much as reading the clock.
+  const { performance } = globalThis;
   return { monotonicMs: () => performance.now(), wallMs: () => Date.now() };
 }
 
