@@ -205,6 +205,7 @@ export class Modules {
     name: string,
     args: unknown,
     index: LogIndex,
+    wall: number,
   ): StatementResult & { readonly pending?: PendingRead | undefined } {
     const { current: settings, level } = this.#settings;
     if (moduleOperation(name)?.role !== 'read') throw malformed(`read ${name}`);
@@ -216,7 +217,7 @@ export class Modules {
       set: () => {},
       list: (prefix, after, most, now) => records.list(prefix, after, most, now),
     };
-    const result = run(seen, { index, elapsed: this.seen, settings, strict: false });
+    const result = run(seen, { index, elapsed: this.seen, wall, settings, strict: false });
     records.answered(result);
     const { waitMs, waitsFor, isOver } = result;
     if (waitMs === undefined) return result;

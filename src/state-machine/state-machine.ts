@@ -332,7 +332,11 @@ class Replica implements StateMachine {
   }
 
   readModule(name: string, args: unknown): ReturnType<StateMachine['readModule']> {
-    const { columns = [], rows = [], pending } = this.#modules.read(name, args, this.#index);
+    const {
+      columns = [],
+      rows = [],
+      pending,
+    } = this.#modules.read(name, args, this.#index, this.wall);
     return { columns, rows: rows as SqlValue[][], index: this.#index, pending };
   }
 

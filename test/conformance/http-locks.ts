@@ -60,6 +60,7 @@ export function describeLocks(api: () => HttpCaller): void {
         key: `${prefix}a`,
         token: expect.any(Number),
         owner: 'a',
+        since: expect.any(Number),
         heldMs: expect.any(Number),
         leftMs: expect.any(Number),
         waiting: 0,

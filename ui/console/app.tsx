@@ -11,6 +11,7 @@ import { answering, canSignOut, signedIn, signOut } from './state/session.ts';
 import { BackupView } from './views/backup-view.tsx';
 import { ClusterView } from './views/cluster-view.tsx';
 import { CountersView } from './views/counters-view.tsx';
+import { LateView } from './views/late-view.tsx';
 import { LogView } from './views/log-view.tsx';
 import { MetricsView } from './views/metrics-view.tsx';
 import { SignIn } from './views/sign-in.tsx';
@@ -21,7 +22,12 @@ const NAMES: { readonly [view in View]: readonly [name: string, icon: IconName] 
   cluster: ['Cluster', 'cluster'],
   sql: ['SQL', 'prompt'],
   tables: ['Tables', 'table'],
+  live: ['Live', 'pulse'],
+  changes: ['Changes', 'swap'],
+  caches: ['Caches', 'bolt'],
   counters: ['Counters', 'plus'],
+  locks: ['Locks', 'lock'],
+  topics: ['Topics', 'waves'],
   log: ['Log', 'log'],
   metrics: ['Metrics', 'chart'],
   backup: ['Backup', 'disk'],
@@ -65,6 +71,8 @@ function Main(): JSX.Element {
     if (!first.current) box.current?.focus({ preventScroll: true });
     first.current = false;
     box.current?.scrollTo(0, 0);
+    const link = document.querySelector<HTMLElement>('.nav [aria-current]');
+    link?.parentElement?.scrollTo({ left: link.offsetLeft - innerWidth / 2 });
   }, [view]);
   return (
     <main ref={box} class="main" tabIndex={-1} aria-label={NAMES[view][0]}>
@@ -73,6 +81,11 @@ function Main(): JSX.Element {
       {view === 'sql' && <SqlView />}
       {view === 'tables' && <TablesView />}
       {view === 'counters' && <CountersView />}
+      {view === 'live' && <LateView name="LiveView" />}
+      {view === 'changes' && <LateView name="ChangesView" />}
+      {view === 'caches' && <LateView name="CachesView" />}
+      {view === 'locks' && <LateView name="LocksView" />}
+      {view === 'topics' && <LateView name="TopicsView" />}
       {view === 'log' && <LogView />}
       {view === 'metrics' && <MetricsView />}
       {view === 'backup' && <BackupView />}

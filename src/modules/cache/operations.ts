@@ -15,7 +15,7 @@ export const DELETE: ModuleOperation = { code: 41, name: 'cache.delete', since: 
 export const CLEAR: ModuleOperation = { code: 42, name: 'cache.clear', since: 2, role: 'write' };
 /** Cache, then keys: a row for each. */
 export const GET: ModuleOperation = { code: 43, name: 'cache.get', since: 2, role: 'read' };
-/** Cache, prefix, after, limit: a row of key and version for each. */
+/** Cache, prefix, after, limit: a row of key and version for each; without a cache, of the name of each cache and 0. */
 export const KEYS: ModuleOperation = { code: 44, name: 'cache.keys', since: 2, role: 'read' };
 
 /** All of them. */

@@ -19,7 +19,7 @@ import type { QueryResult } from '../../node/contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
-import { LIST_QUERY, listQuery } from '../list-query.ts';
+import { LIST_QUERY, listAnswer, listQuery } from '../list-query.ts';
 import {
   type CacheChange,
   type CacheCondition,
@@ -126,7 +126,7 @@ function read(
     ...freshnessQuery(call),
     sql: ofKind(operation, flagIn(call, 'volatile')).name,
     call: true,
-    params: [call.path['cache']!, ...args],
+    params: [call.path['cache'] ?? null, ...args],
     timeoutMs: timeoutOf(call, timeoutQuery(call)),
   });
 }
@@ -135,6 +135,11 @@ async function get(call: Call): Promise<Response> {
   const { rows, index } = await read(call, [call.path['key']!]);
   const [value, version] = rows[0]!;
   return valueResponse(call, value!, Number(version), index);
+}
+
+async function names(call: Call): Promise<Response> {
+  const { rows, index } = await read(call, listQuery(call), KEYS);
+  return answerAt(call, `"caches":${JSON.stringify(rows.map(([cache]) => ({ cache })))}`, index);
 }
 
 /** The values below some keys, or without any a list of keys. */
@@ -274,6 +279,15 @@ function conditionIn({ query, request }: Call): number | 'present' | null {
 
 /** See the file's comment. */
 export const cacheRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'GET',
+    path: '/v1/cache',
+    summary: 'Caches that have entries, by their names',
+    access: 'read',
+    query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...COMMON },
+    answer: listAnswer('CachesAnswer', 'caches', { cache: { type: 'string' } }),
+    handle: names,
+  }),
   route({
     method: 'GET',
     path: '/v1/cache/:cache/:key',

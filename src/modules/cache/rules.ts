@@ -33,6 +33,8 @@ export interface CacheStore {
   clear(cache: string): boolean;
   /** Keys with their versions. */
   list(cache: string, prefix: string, after: string, limit: number): [string, number][];
+  /** Caches that have entries. */
+  names(prefix: string, after: string, limit: number): string[];
 }
 
 /** When and within which limits an operation runs. */
@@ -137,10 +139,13 @@ export const get: CacheRule = ([name, ...given]) => {
 
 /** See `KEYS`. */
 export const keys: CacheRule = ([name, ...given]) => {
-  const cache = textIn(name, 'the name of a cache', MAX_NAME_LENGTH);
+  const cache = name === null ? null : textIn(name, 'the name of a cache', MAX_NAME_LENGTH);
   const [prefix, after, limit] = listIn(given);
   return (store) => {
-    const rows = store.list(cache, prefix, after, limit);
+    const rows =
+      cache === null
+        ? store.names(prefix, after, limit).map((one) => [one, 0])
+        : store.list(cache, prefix, after, limit);
     return { rowsAffected: 0, lastInsertRowid: 0, columns: KEY_COLUMNS, rows };
   };
 };

@@ -60,6 +60,11 @@ class DurableStore implements CacheStore {
     return known;
   }
 
+  names(prefix: string, after: string, limit: number): string[] {
+    const found = this.#records.list(nameKey(prefix), nameKey(after), limit, this.#now);
+    return found.map(([key]) => key.slice(nameKey('').length));
+  }
+
   list(cache: string, prefix: string, after: string, limit: number): [string, number][] {
     const life = this.#lifeOf(cache);
     if (life === 0) return [];

@@ -44,9 +44,11 @@ export interface Lock extends HeldLock {
 /** A holder of a lock in a list. */
 export interface LockEntry extends HeldLock {
   readonly owner: string;
-  /** For how long it is held, milliseconds. */
+  /** When it got the lock by the leader's clock, milliseconds since 1970. */
+  readonly since: number;
+  /** For how long it was held at the last entry of the log, milliseconds. */
   readonly heldMs: number;
-  /** What is left of its lease, milliseconds. */
+  /** What was left of its lease then, milliseconds. */
   readonly leftMs: number;
   /** How many wait for it. */
   readonly waiting: number;

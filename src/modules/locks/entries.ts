@@ -11,8 +11,8 @@ export async function listLocks(
   options: (ListOptions & ReadOptions) | undefined,
 ): Promise<LockEntry[]> {
   const rows = await list(LIST, [], { ...options, integers: 'auto' });
-  return rows.map(([key, token, owner, heldMs, leftMs, waiting, waiters]) => {
-    const entry = { key, token, owner, heldMs, leftMs, waiting };
+  return rows.map(([key, token, owner, heldMs, leftMs, waiting, waiters, since]) => {
+    const entry = { key, token, owner, since, heldMs, leftMs, waiting };
     return { ...entry, waiters: JSON.parse(waiters as string) } as LockEntry;
   });
 }

@@ -19,7 +19,7 @@ export const RELEASE: ModuleOperation = {
 };
 /** Key, token, waitMs: the same row as soon as the token holds the lock, or after `waitMs`; when that is 0, `LOCK_HELD` instead. */
 export const TURN: ModuleOperation = { code: 51, name: 'locks.turn', since: 2, role: 'read' };
-/** Prefix, after, limit: a row of key, token, owner, heldMs, leftMs, waiting and waiters (owners, as JSON) for each holder. */
+/** Prefix, after, limit: a row of key, token, owner, heldMs, leftMs, waiting, waiters (owners, as JSON) and since for each holder. */
 export const LIST: ModuleOperation = { code: 52, name: 'locks.list', since: 2, role: 'read' };
 
 /** All but the one of transactions, `HOLD`. */

@@ -79,6 +79,7 @@ const ENTRY = {
   key: { type: 'string' },
   token: { type: 'integer' },
   owner: { type: 'string' },
+  since: { type: 'integer', description: 'when it got the lock, milliseconds since 1970' },
   heldMs: { type: 'integer', description: 'for how long it is held' },
   leftMs: { type: 'integer', description: 'what is left of its lease' },
   waiting: { type: 'integer', description: 'how many wait for it' },
@@ -122,8 +123,8 @@ async function release(call: Call): Promise<Response> {
 
 async function list(call: Call): Promise<Response> {
   const { rows, index } = await readList(call, LIST);
-  const locks = rows.map(([key, token, owner, heldMs, leftMs, waiting, waiters]) => ({
-    ...{ key, token, owner, heldMs, leftMs, waiting },
+  const locks = rows.map(([key, token, owner, heldMs, leftMs, waiting, waiters, since]) => ({
+    ...{ key, token, owner, since, heldMs, leftMs, waiting },
     waiters: JSON.parse(waiters as string),
   }));
   return answerAt(call, `"locks":${JSON.stringify(locks)}`, index);

@@ -51,7 +51,7 @@ function placesAt(elapsed: number, ...operations: Operation[]): (readonly SqlVal
 
 /** Token, owner, for how long it is held, what is left of the lease, how many wait and who. */
 function seen(key: string, from: StateMachine = machine): readonly SqlValue[] | undefined {
-  return from.readModule(LIST.name, [key]).rows[0]?.slice(1);
+  return from.readModule(LIST.name, [key]).rows[0]?.slice(1, 7);
 }
 
 function restarted(from: StateMachine = machine): StateMachine {

@@ -60,6 +60,7 @@ const LIST_COLUMNS: ModuleAnswer['columns'] = [
   { name: 'leftMs', decltype: 'INTEGER' },
   { name: 'waiting', decltype: 'INTEGER' },
   { name: 'waiters', decltype: 'TEXT' },
+  { name: 'since', decltype: 'INTEGER' },
 ];
 
 function answer({ token, ttlMs }: Place, holds: boolean, changed: boolean = true): ModuleAnswer {
@@ -149,7 +150,7 @@ const turn: Operate<LockRecord> = (args) => {
 
 const list: Operate<LockRecord> = (args) => {
   const [prefix, after, limit] = listIn(args);
-  return (locks, { elapsed }) => {
+  return (locks, { elapsed, wall = 0 }) => {
     const rows: SqlValue[][] = [];
     for (const [key, record] of locks.list(prefix, after, limit, elapsed)) {
       // The holders of one lock stay together.
@@ -159,7 +160,8 @@ const list: Operate<LockRecord> = (args) => {
       const waiting = places.slice(holders).filter((place) => place.endsAt > elapsed);
       const waiters = JSON.stringify(waiting.slice(0, SHOWN_WAITERS).map(({ owner }) => owner));
       for (const { token, owner, since, endsAt } of places.slice(0, holders)) {
-        rows.push([key, token, owner, elapsed - since, endsAt - elapsed, waiting.length, waiters]);
+        const [heldMs, leftMs] = [elapsed - since, endsAt - elapsed];
+        rows.push([key, token, owner, heldMs, leftMs, waiting.length, waiters, wall - heldMs]);
       }
     }
     return { rowsAffected: 0, lastInsertRowid: 0, columns: LIST_COLUMNS, rows };

@@ -124,6 +124,13 @@ export class VolatileStore implements CacheStore {
     return true;
   }
 
+  names(prefix: string, after: string, limit: number): string[] {
+    const found = [...this.#shelves.keys()].filter(
+      (name) => name > after && name.startsWith(prefix),
+    );
+    return found.sort().slice(0, limit);
+  }
+
   list(cache: string, prefix: string, after: string, limit: number): [string, number][] {
     const found: [string, number][] = [];
     this.#shelves.get(cache)?.items.forEach((item, key) => {

@@ -2,7 +2,20 @@
 import { type ReadonlySignal, type Signal, signal } from '@preact/signals';
 
 /** The views, in their order. */
-export const VIEWS = ['cluster', 'sql', 'tables', 'counters', 'log', 'metrics', 'backup'] as const;
+export const VIEWS = [
+  'cluster',
+  'sql',
+  'tables',
+  'live',
+  'changes',
+  'caches',
+  'counters',
+  'locks',
+  'topics',
+  'log',
+  'metrics',
+  'backup',
+] as const;
 
 /** A view. */
 export type View = (typeof VIEWS)[number];

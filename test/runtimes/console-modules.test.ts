@@ -1,0 +1,176 @@
+/** The console's views of what stands beside SQL, as a person uses them while an application works. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { type Console, looksGood, startConsole } from './console-kit.ts';
+import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
+
+/** Text that must stay text, in a page and in a path. */
+const ODD = 'a/b?<img src=x>#%2F & 😀';
+
+describe.skipIf(!INSTALLED)(
+  'modules in the console (needs the packages of test/runtimes)',
+  { timeout: 2 * WAIT_MS },
+  () => {
+    let served: Console;
+    let page: Page;
+
+    beforeAll(async () => {
+      served = await startConsole();
+      page = await served.open('locks');
+    }, WAIT_MS);
+    afterAll(() => served?.close());
+    afterEach(() => {
+      expect(served.complaints.splice(0)).toEqual([]);
+    });
+
+    const named = (role: string, name: string) =>
+      page.locator(`role=${role}[name=${JSON.stringify(name)}]`);
+    const press = (name: string) => named('button', name).click();
+    const follow = (name: string) => named('link', name).first().click();
+    const shows = (text: string) => page.locator(`text=${text}`).first().waitFor();
+    const texts = (selector: string) =>
+      expect.poll(() => page.locator(selector).allTextContents(), { timeout: WAIT_MS / 2 });
+    const column = (heading: string) => texts(`td[data-heading="${heading}"]`);
+    async function enter(label: string, text: string): Promise<void> {
+      await named('textbox', label).fill(text);
+      await page.keyboard.press('Enter');
+    }
+    async function remove(action: string, name: string): Promise<void> {
+      await press(`${action} ${name}`);
+      await press(action);
+    }
+
+    test('locks: holders and who waits; a release lets the next one in', async () => {
+      const db = served.client;
+      await shows('Nobody holds a lock');
+      const ttlMs = 600_000;
+      await db.lock(ODD, { owner: '<b>billing</b>', ttlMs });
+      const next = db.lock(ODD, { owner: 'reports', waitMs: Infinity, ttlMs });
+      for (const owner of ['worker-1', 'worker-2'])
+        await db.semaphore('imports', 2, { owner, ttlMs });
+      await db.lock('long'.repeat(60), { ttlMs });
+      await column('Holder').toEqual(['<b>billing</b>', 'worker-1', 'worker-2', 'unnamed']);
+      await column('Waiting').toEqual(['reports', 'nobody', 'nobody', 'nobody']);
+      const moments = [0, 1].map((i) => page.locator('time').nth(i).getAttribute('datetime'));
+      const [since, until] = (await Promise.all(moments)).map((text) => Date.parse(text!));
+      expect([Math.abs(Date.now() - since!) < ttlMs, Math.round((until! - since!) / 1000)]).toEqual(
+        [true, 600],
+      );
+      await looksGood(page, 'locks');
+      await named('searchbox', 'Locks that begin with').fill('a/b?');
+      await column('Key').toEqual([ODD]);
+      await remove('Release', ODD);
+      await next;
+      await column('Holder').toEqual(['reports']);
+    });
+
+    test('caches of both kinds: names, pages of keys, a value; deleted and cleared', async () => {
+      const db = served.client;
+      const [durable, volatile] = [db.cache(ODD), db.cache('sessions', { volatile: true })];
+      await durable.set(ODD, { user: '<i>' });
+      await Promise.all(Array.from({ length: 101 }, (_, i) => volatile.set(`k${100 + i}`, i)));
+      await follow('Caches');
+      await follow(ODD);
+      await press(ODD);
+      await texts('dialog dd').toEqual([ODD, '1', '{\n  "user": "<i>"\n}']);
+      await press('Close');
+      await remove('Delete', ODD);
+      await shows('This cache has no entries');
+      await follow('All caches');
+      await press('Volatile');
+      await column('Name').toEqual(['sessions']);
+      await texts('.figures dd').toContain('101');
+      await looksGood(page, 'caches');
+      await follow('sessions');
+      await press('Next keys');
+      await column('Key').toEqual(['k200']);
+      await follow('All caches');
+      await remove('Clear', 'sessions');
+      await shows('No volatile cache has entries');
+      expect(await volatile.keys()).toEqual([]);
+    });
+
+    test('topics: groups, events as they come and after a pause, and a new one', async () => {
+      const db = served.client;
+      for (const n of [1, 2]) await db.notify(ODD, n);
+      await db.txn(Array.from({ length: 1500 }, (_, notify) => ({ topic: 'orders', notify })));
+      const member = db.consume('orders', 'shipping', { ttlMs: 600_000 });
+      await member.next();
+      await follow('Topics');
+      await column('Events kept').toEqual(['2', '1,500']);
+      await column('Waiting').toEqual(['1,499']);
+      await looksGood(page, 'topics');
+      await member.return!();
+      await remove('Delete', 'orders/shipping');
+      await shows('There is no group');
+      await follow('orders');
+      await column('Value').toEqual(Array.from({ length: 100 }, (_, i) => String(1499 - i)));
+      await follow('All topics');
+      await enter('Any topic', ODD);
+      await column('Value').toEqual(['2', '1']);
+      await press('Pause');
+      await db.notify(ODD, '<b>\u2028');
+      await enter('New event, as JSON', '{');
+      await shows('BAD_REQUEST');
+      await press('Resume');
+      await enter('New event, as JSON', '{"id": 7}');
+      await column('Value').toEqual(['{"id": 7}', '"<b>\u2028"', '2', '1']);
+      await looksGood(page, 'topic');
+    });
+
+    test('changes: how to turn the feed on, rows of one table, and a webhook that fails', async () => {
+      const db = served.client;
+      await db.batch(
+        'CREATE TABLE books (id INTEGER PRIMARY KEY, title, pages); CREATE TABLE other (n)',
+      );
+      await follow('Changes');
+      await shows('changeMs');
+      await db.settings.set({ changeMs: 600_000 });
+      const receiver = createServer((_, answer) => answer.writeHead(503).end()).listen(
+        0,
+        '127.0.0.1',
+      );
+      onTestFinished(async () => {
+        await db.webhooks.delete('search');
+        receiver.close();
+      });
+      await once(receiver, 'listening');
+      const url = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/hook`;
+      await db.webhooks.set('search', { url, secret: 'a secret of this test, and a long one' });
+      await enter('Tables, with commas between them', 'books');
+      await shows('Nothing has changed yet');
+      await db.batch(`INSERT INTO books VALUES (1, '<i>Emma', 9); INSERT INTO other VALUES (1);
+      UPDATE books SET pages = 474; DELETE FROM books`);
+      await column('Change').toEqual(['delete', 'update', 'insert']);
+      await column('Values').toEqual([
+        'id: 1, title: <i>Emma, pages: 474',
+        'pages: 9 → 474',
+        'id: 1, title: <i>Emma, pages: 9',
+      ]);
+      await column('Failures').toEqual([expect.stringContaining('503')]);
+      await looksGood(page, 'changes');
+    });
+
+    test('a live query: rows come, move and go, and its failure is told', async () => {
+      const db = served.client;
+      await db.batch(
+        "CREATE TABLE scores (name, n); INSERT INTO scores VALUES ('ada', 1), ('bob', 2)",
+      );
+      await follow('Live');
+      await enter('Query', 'SELECT name, n FROM scores ORDER BY n DESC');
+      const names = () => texts('.grid td:nth-child(2)');
+      await names().toEqual(['bob', 'ada']);
+      await db.batch(
+        "UPDATE scores SET n = 5 WHERE name = 'ada'; INSERT INTO scores VALUES ('cy', 0)",
+      );
+      await names().toEqual(['ada', 'bob', 'cy']);
+      await looksGood(page, 'live');
+      await db.execute('DELETE FROM scores WHERE n = 2');
+      await names().toEqual(['ada', 'cy']);
+      await db.execute('DROP TABLE scores');
+      await shows('no such table');
+    });
+  },
+);

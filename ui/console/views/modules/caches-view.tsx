@@ -1,0 +1,173 @@
+/** The caches view, durable or volatile: their names, the keys of one, a value. Lists look at every entry, so they are asked for on request only. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { Dialog } from '../../../kit/dialog.tsx';
+import type { JsonValue } from '../../../kit/values.ts';
+import { go, linkTo, route } from '../../state/route.ts';
+import { useAnswer } from '../../state/watch.ts';
+import { ProblemNote } from '../problem.tsx';
+import { RowDialog } from '../row-dialog.tsx';
+import { List } from './lists.tsx';
+import { Head, useRemovals } from './parts.tsx';
+
+const KINDS = {
+  durable: { label: 'Durable', about: 'Kept on disk with the tables.', metrics: 'cache' },
+  volatile: {
+    label: 'Volatile',
+    about: 'Kept in the memory of the nodes alone.',
+    metrics: 'volatile',
+  },
+} as const;
+
+type Kind = keyof typeof KINDS;
+
+interface Entry {
+  readonly version: number;
+  readonly value?: unknown;
+  readonly bytes?: string;
+}
+
+/** The view; its address ends in `kind/cache`. */
+export function CachesView(): JSX.Element {
+  const { detail } = route.value;
+  const [first, ...rest] = detail.split('/');
+  const kind = first === 'volatile' ? first : 'durable';
+  const cache = rest.join('/');
+  return (
+    <div class="view module caches">
+      {cache === '' ? (
+        <AllCaches kind={kind} />
+      ) : (
+        <OneCache key={detail} kind={kind} cache={cache} />
+      )}
+    </div>
+  );
+}
+
+function AllCaches({ kind }: { readonly kind: Kind }): JSX.Element {
+  const { version, dialog, button } = useRemovals();
+  const { label, about, metrics: of } = KINDS[kind];
+  const figures = {
+    entries: `${of}_entries`,
+    size: `${of}_bytes`,
+    hits: `${of}_hits_total`,
+    misses: `${of}_misses_total`,
+    evicted: `${of}_evictions_total`,
+  };
+  return (
+    <>
+      <Head title={`${label} caches`} figures={figures}>
+        {about} Hits and misses are those of this node.
+      </Head>
+      <div class="group">
+        {Object.entries(KINDS).map(([one, { label }]) => (
+          <button
+            key={one}
+            type="button"
+            class="button"
+            aria-pressed={one === kind}
+            onClick={() => go('caches', one)}
+          >
+            {label}
+          </button>
+        ))}
+      </div>
+      <List<{ cache: string }>
+        key={kind}
+        label="Caches"
+        path={`${pathOf(kind)}&`}
+        version={version}
+        none={`No ${kind} cache has entries.`}
+        keyOf={({ cache }) => cache}
+        columns={{
+          Name: ({ cache }) => (
+            <a class="mono name" href={linkTo('caches', `${kind}/${cache}`)}>
+              {cache}
+            </a>
+          ),
+          '': ({ cache }) =>
+            button({
+              action: 'Clear',
+              name: cache,
+              consequence: 'All its entries go, on all nodes.',
+              path: pathOf(kind, cache),
+            }),
+        }}
+      />
+      {dialog}
+    </>
+  );
+}
+
+function OneCache({ kind, cache }: { readonly kind: Kind; readonly cache: string }): JSX.Element {
+  const { version, dialog, button } = useRemovals();
+  const [opened, setOpened] = useState<string | null>(null);
+  const path = `${pathOf(kind, cache)}&`;
+  return (
+    <>
+      <Head title={cache}>
+        A {kind} cache. <a href={linkTo('caches', kind)}>All caches</a>
+      </Head>
+      <List<{ key: string; version: number }>
+        label="Keys"
+        path={path}
+        version={version}
+        none="This cache has no entries."
+        keyOf={({ key }) => key}
+        columns={{
+          Key: ({ key }) => (
+            <button type="button" class="link name" onClick={() => setOpened(key)}>
+              <span class="mono">{key}</span>
+            </button>
+          ),
+          Version: (entry) => entry.version,
+          '': ({ key }) =>
+            button({
+              action: 'Delete',
+              name: key,
+              consequence: 'The entry goes, on all nodes.',
+              path: pathOf(kind, cache, key),
+            }),
+        }}
+      />
+      {opened !== null && <Value path={path} name={opened} close={() => setOpened(null)} />}
+      {dialog}
+    </>
+  );
+}
+
+function Value(props: {
+  readonly path: string;
+  readonly name: string;
+  readonly close: () => void;
+}): JSX.Element | null {
+  const { path, name, close } = props;
+  const { value, problem } = useAnswer<{ entries: (Entry | null)[] }>(
+    `${path}key=${encodeURIComponent(name)}`,
+    0,
+  );
+  if (value === null && problem === null) return null;
+  const entry = value?.entries[0];
+  if (!entry) {
+    return (
+      <Dialog title="Entry" close={close}>
+        {problem ? <ProblemNote problem={problem} /> : <p>It has expired, or was removed.</p>}
+      </Dialog>
+    );
+  }
+  const isJson = entry.bytes === undefined;
+  const shown: JsonValue = isJson ? JSON.stringify(entry.value, null, 2) : { $blob: entry.bytes };
+  return (
+    <RowDialog
+      title="Entry"
+      columns={['key', 'version', 'value']}
+      types={['', '', isJson ? 'json' : 'bytes']}
+      row={[name, entry.version, shown]}
+      close={close}
+    />
+  );
+}
+
+function pathOf(kind: Kind, ...names: string[]): string {
+  return `${['v1/cache', ...names.map(encodeURIComponent)].join('/')}?volatile=${kind === 'volatile'}`;
+}

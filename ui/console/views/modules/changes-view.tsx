@@ -1,0 +1,163 @@
+/** The changes view: the change feed from now on, row by row, and how far webhooks are. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { count, plural, timeOfDay } from '../../../kit/format.ts';
+import { cellText, type JsonValue } from '../../../kit/values.ts';
+import type { StreamEvent } from '../../logic/event-lines.ts';
+import { useAnswer, useStream } from '../../state/watch.ts';
+import { PAGE, shorten, Table } from './lists.tsx';
+import { Head, LineForm, PauseButton } from './parts.tsx';
+
+type Row = { readonly [column: string]: JsonValue };
+
+interface Change {
+  readonly op: string;
+  readonly table: string;
+  readonly key?: Row;
+  readonly before?: Row;
+  readonly after?: Row;
+  readonly sql?: string;
+}
+
+/** A change in words. */
+type Line = {
+  readonly [field in 'id' | 'time' | 'index' | 'op' | 'table' | 'key' | 'values']: string;
+};
+
+const GAP: Line = {
+  id: '0',
+  time: '',
+  index: '',
+  op: 'gap',
+  table: '',
+  key: '',
+  values: 'Earlier changes went before they were shown.',
+};
+
+interface Webhook {
+  readonly name: string;
+  readonly origin: string;
+  readonly tables: readonly string[] | null;
+  readonly after: string;
+  readonly failures: number;
+  readonly error: string | null;
+}
+
+/** The view. */
+export function ChangesView(): JSX.Element {
+  const [{ tables, asked }, setFilter] = useState({ tables: '', asked: 0 });
+  const follow = (text: string): void =>
+    setFilter({ tables: text.trim().replaceAll(/\s*,\s*/g, ','), asked: asked + 1 });
+  return (
+    <div class="view module changes">
+      <Head title="Change feed" figures={{ kept: 'change_bytes' }}>
+        What transactions change from now on: the latest {PAGE} rows, newest first.
+      </Head>
+      <LineForm
+        label="Tables, with commas between them"
+        action="Follow"
+        example="all tables"
+        optional
+        submit={follow}
+      />
+      <Feed key={asked} path={`v1/changes${tables && `?tables=${encodeURIComponent(tables)}`}`} />
+      <Webhooks />
+    </div>
+  );
+}
+
+function Feed({ path }: { readonly path: string }): JSX.Element {
+  const [isPaused, setPaused] = useState(false);
+  return (
+    <div class="part">
+      <div class="view-head">
+        <h3>Changes</h3>
+        <PauseButton isPaused={isPaused} set={setPaused} />
+      </div>
+      <Table<Line>
+        {...useStream(path, [], withChanges, isPaused)}
+        label="Changes"
+        none="Listening. Nothing has changed yet."
+        keyOf={({ id }) => id}
+        columns={{
+          Change: ({ op }) => <span class={`chip change-${op}`}>{op}</span>,
+          Table: ({ table }) => <span class="mono name">{table}</span>,
+          Time: ({ time }) => time,
+          Index: ({ index }) => index,
+          Key: ({ key }) => <span class="mono name">{key}</span>,
+          Values: ({ values }) => <span class="mono name wide">{values}</span>,
+        }}
+      />
+    </div>
+  );
+}
+
+function Webhooks(): JSX.Element {
+  const { value, problem } = useAnswer<{ webhooks: Webhook[] }>('v1/webhooks', 0, 2000);
+  return (
+    <div class="part">
+      <h3>Webhooks</h3>
+      <Table<Webhook>
+        value={value?.webhooks ?? null}
+        problem={problem}
+        label="Webhooks"
+        none="There is no webhook. db.webhooks.set(name, { url, secret }) makes one."
+        keyOf={({ name }) => name}
+        columns={{
+          Name: ({ name }) => <span class="mono strong name">{name}</span>,
+          Receiver: ({ origin }) => <span class="name">{origin}</span>,
+          Tables: ({ tables }) => <span class="name">{tables?.join(', ') ?? 'all'}</span>,
+          'Delivered up to': ({ after }) => after,
+          Failures: ({ failures, error }) =>
+            failures === 0 ? (
+              'none'
+            ) : (
+              <span class="name doubt-text">
+                {plural(failures, 'attempt')}: {error}
+              </span>
+            ),
+        }}
+      />
+    </div>
+  );
+}
+
+function withChanges(before: readonly Line[], { event, id, data }: StreamEvent): readonly Line[] {
+  if (event === 'gap') return [GAP];
+  const { index, time, changes } = JSON.parse(data!) as {
+    index: number;
+    time: number;
+    changes: Change[];
+  };
+  const lines = changes.slice(-PAGE).map(
+    (change, i): Line => ({
+      id: `${id} ${i}`,
+      time: timeOfDay(time),
+      index: count(index),
+      op: change.op,
+      table: change.table,
+      key: rowText(change.key),
+      values: shorten(change.sql ?? valuesOf(change)),
+    }),
+  );
+  return [...lines.reverse(), ...before].slice(0, PAGE);
+}
+
+/** Of an update, only the columns that differ. */
+function valuesOf({ before, after }: Change): string {
+  if (before === undefined || after === undefined) return rowText(after ?? before);
+  const differing = Object.keys(after).filter(
+    (name) => JSON.stringify(after[name]) !== JSON.stringify(before[name]),
+  );
+  return differing
+    .map(
+      (name) => `${name}: ${cellText(before[name] ?? null).text} → ${cellText(after[name]!).text}`,
+    )
+    .join(', ');
+}
+
+function rowText(row: Row = {}): string {
+  return Object.entries(row)
+    .map(([name, value]) => `${name}: ${cellText(value).text}`)
+    .join(', ');
+}

@@ -1,0 +1,143 @@
+/** How the views of modules show lists: how long a page is, how one is searched, and that rows become cards on a phone. */
+import type { ComponentChildren, JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { useAnswer, type Watched } from '../../state/watch.ts';
+import { ProblemNote } from '../problem.tsx';
+
+/** Rows of a page, and the newest events of a stream that are kept. */
+export const PAGE = 100;
+
+/** What a table shows. */
+export interface TableProps<T> {
+  readonly label: string;
+  /** Cells by their headings; that of buttons is ''. */
+  readonly columns: { readonly [heading: string]: (entry: T) => ComponentChildren };
+  /** Tells a row from all others. */
+  readonly keyOf: (entry: T) => string | number;
+  /** What is said when there are no rows. */
+  readonly none: string;
+}
+
+/** Entries, or why there are none. */
+export function Table<T>(props: TableProps<T> & Watched<readonly T[]>): JSX.Element {
+  const { label, keyOf, none, value, problem } = props;
+  const columns = Object.entries(props.columns);
+  return (
+    <>
+      {problem && <ProblemNote problem={problem} />}
+      {!problem && !value?.length && <p class="soft no-entries">{value ? none : 'asking…'}</p>}
+      {value !== null && value.length > 0 && (
+        <table class="listing" aria-label={label}>
+          <thead>
+            <tr>
+              {columns.map(([heading]) => (
+                <th key={heading} scope="col">
+                  {heading || <span class="hidden">Actions</span>}
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {value.map((entry) => (
+              <tr key={keyOf(entry)}>
+                {columns.map(([heading, cell]) => (
+                  <td key={heading} data-heading={heading}>
+                    {cell(entry)}
+                  </td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+    </>
+  );
+}
+
+/** What a list of the API is asked with. Its `label`, in lower case, is the field of the answer. */
+export interface ListProps<T> extends TableProps<T> {
+  /** Ends in `?` or `&`. */
+  readonly path: string;
+  /** What the list is sorted by, where that is not `keyOf`. */
+  readonly nameOf?: (entry: T) => string;
+  /** Asked for again when this changes. */
+  readonly version: number;
+  /** Absent: it is asked for again on request. */
+  readonly everyMs?: number;
+}
+
+/** A list of the API, a page at a time. */
+export function List<T>(props: ListProps<T>): JSX.Element {
+  const { label, path, keyOf, nameOf = keyOf, version, everyMs } = props;
+  const [prefix, setPrefix] = useState('');
+  const [trail, setTrail] = useState<readonly string[]>([]);
+  const [refreshes, setRefreshes] = useState(0);
+  const field = label.toLowerCase();
+  const query = new URLSearchParams({ prefix, after: trail.at(-1) ?? '', limit: String(PAGE) });
+  const { value, problem } = useAnswer<{ [field: string]: T[] }>(
+    path + query,
+    version + refreshes,
+    everyMs,
+  );
+  const entries = value?.[field] ?? null;
+  const isFull = entries !== null && entries.length >= PAGE;
+  const none =
+    trail.length > 0 ? 'There are no more.' : prefix ? 'None begins with that.' : props.none;
+  return (
+    <div class="part">
+      <div class="view-head">
+        <h3>{label}</h3>
+        <input
+          type="search"
+          class="field push"
+          aria-label={`${label} that begin with`}
+          placeholder="begins with…"
+          value={prefix}
+          onInput={(event) => {
+            setPrefix(event.currentTarget.value);
+            setTrail([]);
+          }}
+        />
+        {everyMs === undefined && (
+          <button
+            type="button"
+            class="button"
+            aria-label={`Refresh ${field}`}
+            onClick={() => setRefreshes(refreshes + 1)}
+          >
+            Refresh
+          </button>
+        )}
+      </div>
+      <Table {...props} none={none} value={entries} problem={problem} />
+      {(isFull || trail.length > 0) && (
+        <div class="row">
+          <button
+            type="button"
+            class="button"
+            disabled={trail.length === 0}
+            onClick={() => setTrail(trail.slice(0, -1))}
+          >
+            Previous {field}
+          </button>
+          <button
+            type="button"
+            class="button"
+            disabled={!isFull}
+            onClick={() => setTrail([...trail, String(nameOf(entries!.at(-1)!))])}
+          >
+            Next {field}
+          </button>
+        </div>
+      )}
+    </div>
+  );
+}
+
+/** Longest text of an event or a change that is shown, UTF-16 units. */
+const SHOWN_CHARS = 1000;
+
+/** A text that may be of any length, for a cell. */
+export function shorten(text: string): string {
+  return text.length > SHOWN_CHARS ? `${text.slice(0, SHOWN_CHARS)}…` : text;
+}

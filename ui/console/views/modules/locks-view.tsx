@@ -1,0 +1,72 @@
+/** The locks view: who holds what, since when, who waits; and the release of a lock whose holder hangs. */
+import type { JSX } from 'preact';
+import { count, timeOfDay } from '../../../kit/format.ts';
+import { List } from './lists.tsx';
+import { Head, useRemovals } from './parts.tsx';
+
+interface Holder {
+  readonly key: string;
+  readonly token: number;
+  readonly owner: string;
+  readonly since: number;
+  readonly heldMs: number;
+  readonly leftMs: number;
+  readonly waiting: number;
+  readonly waiters: readonly string[];
+}
+
+/** The view. */
+export function LocksView(): JSX.Element {
+  const { version, dialog, button } = useRemovals();
+  return (
+    <div class="view module locks">
+      <Head title="Who holds what" figures={{ 'locks held': 'locks' }}>
+        A holder renews its lease while it lives. A semaphore has a row for each holder.
+      </Head>
+      <List<Holder>
+        label="Locks"
+        path="v1/locks?consistency=stale&"
+        version={version}
+        everyMs={1000}
+        none="Nobody holds a lock. Take one with db.lock(key), or with .lock KEY in the shell."
+        keyOf={({ token }) => token}
+        nameOf={({ key }) => key}
+        columns={{
+          Key: ({ key }) => <span class="mono strong name">{key}</span>,
+          Holder: ({ owner }) => <span class={owner ? 'name' : 'soft'}>{owner || 'unnamed'}</span>,
+          Token: ({ token }) => token,
+          Since: ({ since }) => momentOf(since),
+          'Lease until': ({ since, heldMs, leftMs }) => momentOf(since + heldMs + leftMs),
+          Waiting: waitersOf,
+          '': ({ key, token }) =>
+            button({
+              action: 'Release',
+              name: key,
+              consequence: `The next in the queue gets the lock. The holder of token ${token} works on until its next renewal, but transactions that name the lock fail at once.`,
+              path: `v1/locks/${encodeURIComponent(key)}?token=${token}`,
+            }),
+        }}
+      />
+      {dialog}
+    </div>
+  );
+}
+
+/** The time of day, with the date unless that is today. */
+function momentOf(wallMs: number): JSX.Element {
+  const date = new Date(wallMs);
+  const day =
+    date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString()} `;
+  return <time dateTime={date.toISOString()}>{day + timeOfDay(wallMs).slice(0, 8)}</time>;
+}
+
+function waitersOf({ waiting, waiters }: Holder): JSX.Element {
+  if (waiting === 0) return <span class="soft">nobody</span>;
+  const more = waiting - waiters.length;
+  return (
+    <span class="name doubt-text">
+      {waiters.map((owner) => owner || 'unnamed').join(', ')}
+      {more > 0 && ` and ${count(more)} more`}
+    </span>
+  );
+}

@@ -1,0 +1,166 @@
+/** What the views of modules share: their head with figures, a form of one field, and the question before something is destroyed. */
+import type { ComponentChildren, JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { Icon } from '../../../icons.tsx';
+import { Dialog } from '../../../kit/dialog.tsx';
+import { bytes, count } from '../../../kit/format.ts';
+import type { Problem } from '../../logic/api-types.ts';
+import { sampleOf } from '../../logic/prometheus.ts';
+import { reading } from '../../state/live.ts';
+import { problemIn, send } from '../../state/session.ts';
+import { ProblemNote } from '../problem.tsx';
+
+/** The title of a view, a sentence about it, and figures of this node: metrics by their labels. */
+export function Head(props: {
+  readonly title: string;
+  readonly figures?: { readonly [label: string]: string };
+  readonly children: ComponentChildren;
+}): JSX.Element {
+  const { title, figures, children } = props;
+  return (
+    <header class="module-head">
+      <div>
+        <h2>{title}</h2>
+        <p class="soft">{children}</p>
+      </div>
+      {figures && (
+        <dl class="figures">
+          {Object.entries(figures).map(([label, metric]) => (
+            <div key={label}>
+              <dt class="soft">{label}</dt>
+              <dd class="mono">{figureOf(metric)}</dd>
+            </div>
+          ))}
+        </dl>
+      )}
+    </header>
+  );
+}
+
+function figureOf(metric: string): string {
+  if (reading.value === null) return '…';
+  return (metric.endsWith('bytes') ? bytes : count)(
+    sampleOf(reading.value, `quorlite_${metric}`) ?? 0,
+  );
+}
+
+/** A field and its button. */
+export function LineForm(props: {
+  readonly label: string;
+  readonly action: string;
+  readonly example: string;
+  readonly optional?: boolean;
+  readonly submit: (text: string) => void;
+}): JSX.Element {
+  const { label, action, example, optional = false, submit } = props;
+  return (
+    <form
+      class="line-form"
+      onSubmit={(event) => {
+        event.preventDefault();
+        submit(event.currentTarget.querySelector('input')!.value);
+      }}
+    >
+      <label class="labelled">
+        <span>{label}</span>
+        <input
+          class="field mono"
+          required={!optional}
+          placeholder={example}
+          spellcheck={false}
+          autocapitalize="off"
+        />
+      </label>
+      <button type="submit" class="button">
+        {action}
+      </button>
+    </form>
+  );
+}
+
+/** Stops a stream so that it can be read, and lets it go on. */
+export function PauseButton(props: {
+  readonly isPaused: boolean;
+  readonly set: (isPaused: boolean) => void;
+}): JSX.Element {
+  const { isPaused, set } = props;
+  return (
+    <button type="button" class="button push" onClick={() => set(!isPaused)}>
+      <Icon name={isPaused ? 'play' : 'pause'} /> {isPaused ? 'Resume' : 'Pause'}
+    </button>
+  );
+}
+
+/** Something that `DELETE path` destroys. */
+export interface Removal {
+  readonly action: string;
+  readonly name: string;
+  readonly consequence: string;
+  readonly path: string;
+}
+
+/** Removals of one view. The question stays with what was chosen, whatever becomes of its row. */
+export interface Removals {
+  /** Grows with each one that was done. */
+  readonly version: number;
+  readonly dialog: JSX.Element | null;
+  button(removal: Removal): JSX.Element;
+}
+
+/** See `Removals`. */
+export function useRemovals(): Removals {
+  const [asked, setAsked] = useState<Removal | null>(null);
+  const [version, setVersion] = useState(0);
+  return {
+    version,
+    dialog: asked && (
+      <Question removal={asked} close={() => setAsked(null)} done={() => setVersion(version + 1)} />
+    ),
+    button: (removal) => (
+      <button
+        type="button"
+        class="button"
+        aria-label={`${removal.action} ${removal.name}`}
+        onClick={() => setAsked(removal)}
+      >
+        {removal.action}
+      </button>
+    ),
+  };
+}
+
+function Question(props: {
+  readonly removal: Removal;
+  readonly close: () => void;
+  readonly done: () => void;
+}): JSX.Element {
+  const { removal, close, done } = props;
+  const [problem, setProblem] = useState<Problem | null>(null);
+  const [isBusy, setBusy] = useState(false);
+  async function remove(): Promise<void> {
+    setBusy(true);
+    try {
+      await send(removal.path, undefined, { method: 'DELETE' });
+      done();
+      close();
+    } catch (error) {
+      setProblem(problemIn(error));
+      setBusy(false);
+    }
+  }
+  return (
+    <Dialog title={`${removal.action}?`} close={close}>
+      <p class="mono strong name">{removal.name}</p>
+      <p>{removal.consequence}</p>
+      {problem && <ProblemNote problem={problem} write />}
+      <div class="dialog-foot">
+        <button type="button" class="button" onClick={close}>
+          Cancel
+        </button>
+        <button type="button" class="button danger" disabled={isBusy} onClick={() => void remove()}>
+          {removal.action}
+        </button>
+      </div>
+    </Dialog>
+  );
+}

@@ -1,0 +1,188 @@
+/** The topics view: what topics keep and what their groups have left to do; the events of one topic as they come, and a new one. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { count } from '../../../kit/format.ts';
+import type { Problem } from '../../logic/api-types.ts';
+import type { StreamEvent } from '../../logic/event-lines.ts';
+import { go, linkTo, route } from '../../state/route.ts';
+import { call, problemIn } from '../../state/session.ts';
+import { useAnswer, useStream } from '../../state/watch.ts';
+import { ProblemNote } from '../problem.tsx';
+import { List, PAGE, shorten, Table } from './lists.tsx';
+import { Head, LineForm, PauseButton, useRemovals } from './parts.tsx';
+
+const EVERY_MS = 2000;
+const FIGURES = {
+  topics: 'topics',
+  events: 'topic_events',
+  size: 'topic_bytes',
+  evicted: 'topic_evictions_total',
+};
+
+interface Topic {
+  readonly topic: string;
+  readonly events: number;
+  readonly oldest: number;
+  readonly newest: number;
+}
+
+interface Group {
+  readonly topic: string;
+  readonly group: string;
+  readonly waiting: number;
+  readonly taken: number;
+  readonly gaps: number;
+}
+
+/** The view. */
+export function TopicsView(): JSX.Element {
+  const topic = route.value.detail;
+  return (
+    <div class="view module topics">
+      {topic === '' ? <AllTopics /> : <OneTopic key={topic} topic={topic} />}
+    </div>
+  );
+}
+
+function AllTopics(): JSX.Element {
+  const { version, dialog, button } = useRemovals();
+  return (
+    <>
+      <Head title="Topics and groups" figures={FIGURES}>
+        Every listener gets every event; of a group, one member does.
+      </Head>
+      <List<Topic>
+        label="Topics"
+        path="v1/topics?consistency=stale&"
+        version={0}
+        everyMs={EVERY_MS}
+        none="No topic has events. Open one below and publish the first."
+        keyOf={({ topic }) => topic}
+        columns={{
+          Topic: linkOf,
+          'Events kept': ({ events }) => count(events),
+          'Oldest index': ({ oldest }) => count(oldest),
+          'Newest index': ({ newest }) => count(newest),
+        }}
+      />
+      <LineForm
+        label="Any topic"
+        action="Open"
+        example="orders"
+        submit={(name) => go('topics', name)}
+      />
+      <List<Group>
+        label="Groups"
+        path="v1/groups?consistency=stale&"
+        version={version}
+        everyMs={EVERY_MS}
+        none="There is no group. One begins with db.consume(topic, group)."
+        keyOf={({ topic, group }) => `${topic}/${group}`}
+        columns={{
+          Topic: linkOf,
+          Group: ({ group }) => <span class="mono name">{group}</span>,
+          Waiting: ({ waiting }) => count(waiting),
+          Taken: ({ taken }) => count(taken),
+          Gaps: ({ gaps }) => <span class={gaps > 0 ? 'doubt-text' : ''}>{count(gaps)}</span>,
+          '': ({ topic, group }) =>
+            button({
+              action: 'Delete',
+              name: `${topic}/${group}`,
+              consequence:
+                'The cluster forgets which events the group has handled. A member that still runs begins it anew, and may get all of them again.',
+              path: `${pathOf(topic)}/groups/${encodeURIComponent(group)}`,
+            }),
+        }}
+      />
+      {dialog}
+    </>
+  );
+}
+
+function OneTopic({ topic }: { readonly topic: string }): JSX.Element {
+  const [refusal, setRefusal] = useState<Problem | null>(null);
+  const { value, problem } = useAnswer<{ topics: Topic[] }>(
+    `v1/topics?consistency=stale&limit=1&prefix=${encodeURIComponent(topic)}`,
+    0,
+  );
+  function publish(body: string): void {
+    setRefusal(null);
+    const headers = { 'content-type': 'application/json' };
+    call(pathOf(topic), { method: 'POST', headers, body }).catch((error) =>
+      setRefusal(problemIn(error)),
+    );
+  }
+  return (
+    <>
+      <Head title={topic}>
+        Its latest events as they come, newest first. <a href={linkTo('topics')}>All topics</a>
+      </Head>
+      <LineForm label="New event, as JSON" action="Publish" example='{"id": 7}' submit={publish} />
+      {refusal && <ProblemNote problem={refusal} write />}
+      {value ? (
+        <Events topic={topic} kept={value.topics.find((one) => one.topic === topic)} />
+      ) : (
+        problem && <ProblemNote problem={problem} />
+      )}
+    </>
+  );
+}
+
+function Events({
+  topic,
+  kept,
+}: {
+  readonly topic: string;
+  readonly kept: Topic | undefined;
+}): JSX.Element {
+  const [isPaused, setPaused] = useState(false);
+  const [after] = useState(() => lastPageOf(kept));
+  const events = useStream(`${pathOf(topic)}/events?after=${after}`, [], withEvent, isPaused);
+  return (
+    <div class="part">
+      <div class="view-head">
+        <h3>Events</h3>
+        <PauseButton isPaused={isPaused} set={setPaused} />
+      </div>
+      <Table<StreamEvent>
+        {...events}
+        label="Events"
+        none="Listening. This topic keeps no events."
+        keyOf={({ id }) => id!}
+        columns={{
+          Id: ({ id, event }) => event ?? id,
+          Value: ({ data, event }) =>
+            event ? (
+              <span class="doubt-text name">Earlier events went before they were shown.</span>
+            ) : (
+              <span class="mono name wide">{data}</span>
+            ),
+        }}
+      />
+    </div>
+  );
+}
+
+/** Where the last page of a topic begins if its events are spread evenly: all of them may be many megabytes. */
+function lastPageOf(kept: Topic | undefined): number {
+  if (kept === undefined || kept.events <= PAGE || kept.oldest === kept.newest) return 0;
+  return Math.floor(kept.newest - ((kept.newest - kept.oldest) * PAGE) / kept.events);
+}
+
+function withEvent(before: readonly StreamEvent[], event: StreamEvent): readonly StreamEvent[] {
+  return event.event === 'gap'
+    ? [event]
+    : [{ ...event, data: shorten(event.data!) }, ...before.slice(0, PAGE - 1)];
+}
+
+function linkOf({ topic }: Topic | Group): JSX.Element {
+  return (
+    <a class="mono name" href={linkTo('topics', topic)}>
+      {topic}
+    </a>
+  );
+}
+
+function pathOf(topic: string): string {
+  return `v1/topics/${encodeURIComponent(topic)}`;
+}
