@@ -25,6 +25,9 @@ export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...VOLATILE_TWINS,
 ];
 
+const KNOWN = new Map<number | string, ModuleOperation>();
+for (const one of MODULE_OPERATIONS) KNOWN.set(one.code, one).set(one.name, one);
+
 /** What the metrics of modules are, for people. */
 export const MODULE_METRICS: { readonly [name: string]: string } = {
   counters: 'Counters',
@@ -60,5 +63,5 @@ export function callName(code: number): string {
 
 /** The operation with a code, or with a name; undefined when no module has it. */
 export function moduleOperation(called: number | string): ModuleOperation | undefined {
-  return MODULE_OPERATIONS.find(({ code, name }) => code === called || name === called);
+  return KNOWN.get(called);
 }

@@ -13,8 +13,9 @@ import type {
 } from '../storage/contract.ts';
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';
 import type { QuorliteError } from '../wire/error.ts';
+import type { Steps } from '../wire/long-result.ts';
 import type { Membership } from '../wire/membership.ts';
-import type { Column, CommandOutcome } from '../wire/result.ts';
+import type { Column, CommandOutcome, StatementResult } from '../wire/result.ts';
 import type { BoundValue, Params, SqlValue } from '../wire/value.ts';
 import type { EntryThread } from './database/entry-work.ts';
 import type * as modules from './modules.ts';
@@ -194,6 +195,8 @@ export interface StateMachine {
     name: string,
     args: unknown,
   ): {
+    /** Of a list over many records: its rows are those that these steps come to. */
+    scan?: Steps<StatementResult> | undefined;
     columns: readonly Column[];
     rows: SqlValue[][];
     index: LogIndex;

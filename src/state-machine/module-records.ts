@@ -7,9 +7,13 @@
 import { VersionedMap } from '../storage/versioned-map.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { crc32c } from '../wire/crc32c.ts';
+import type { Steps } from '../wire/long-result.ts';
 import type { StatementResult } from '../wire/result.ts';
 import { DueHeap, type Place } from './due-heap.ts';
+import { firstKeys, type Page } from './first-keys.ts';
+import { atOnce } from './pace.ts';
 import type { ClusterSettings } from './settings.ts';
+import { Staged } from './staged.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from './state-module.ts';
 
 /** Most records that go because their time is over, and most that go for want of room, in one entry: the next ones go on. */
@@ -58,19 +62,6 @@ interface Held<V> {
   readonly end: Place<string> | null;
 }
 
-/** What somebody changed; null deletes. */
-class Staged<V> {
-  readonly changes = new Map<string, V | null>();
-  /** How many records more there are. */
-  growth = 0;
-
-  clear(): void {
-    if (this.changes.size === 0) return;
-    this.changes.clear();
-    this.growth = 0;
-  }
-}
-
 /** See the file's comment. */
 export class ModuleRecords<V> implements StateModule {
   readonly section: string;
@@ -85,8 +76,7 @@ export class ModuleRecords<V> implements StateModule {
   /** How many of them nothing takes the place of. */
   #gone = 0;
   #now = 0;
-  readonly #entry = new Staged<V>();
-  readonly #command = new Staged<V>();
+  readonly #staged = new Staged<V>();
   readonly #scratch = new ByteWriter();
   /** Nothing was ever here: no checkpoint needs to know of the module. */
   #isBare = true;
@@ -103,21 +93,19 @@ export class ModuleRecords<V> implements StateModule {
 
   /** Records, with what the commands before have done. */
   get size(): number {
-    return this.#map.size - this.#gone + this.#entry.growth + this.#command.growth;
+    const growth = this.#staged.growth((key) => this.committed(key, this.#now) !== undefined);
+    return this.#map.size - this.#gone + growth;
   }
 
   get(key: string): V | undefined {
-    let changed = this.#command.changes.get(key);
-    if (changed === undefined) changed = this.#entry.changes.get(key);
+    const changed = this.#staged.get(key);
     if (changed !== undefined) return changed ?? undefined;
     return this.committed(key, this.#now);
   }
 
   /** Sets a record, or deletes it: null. */
   set(key: string, value: V | null): void {
-    const had = this.get(key) !== undefined;
-    setLast(this.#command.changes, key, value);
-    this.#command.growth += Number(value !== null) - Number(had);
+    this.#staged.set(key, value);
   }
 
   // What becomes of them.
@@ -137,32 +125,30 @@ export class ModuleRecords<V> implements StateModule {
 
   /** The commands of the entry run (again): none has done anything. */
   restart(): void {
-    this.#entry.clear();
-    this.#command.clear();
+    this.#staged.clear();
   }
 
   /** A command ended; what it did stays only if it succeeded. */
   settle(ok: boolean): void {
-    if (ok) {
-      for (const [key, value] of this.#command.changes) setLast(this.#entry.changes, key, value);
-      this.#entry.growth += this.#command.growth;
-    }
-    this.#command.clear();
+    this.#staged.settle(ok);
   }
 
   /** The entry has taken effect: readers see it from now on. */
   commit(settings: ClusterSettings): void {
-    if (this.#over.size + this.#entry.changes.size > 0) this.#changes++;
+    this.#staged.settle(false);
+    if (this.#over.size + this.#staged.length > 0) this.#changes++;
     for (const [key, value] of this.#over) this.#put(key, value);
-    this.#over.clear();
+    if (this.#over.size > 0) this.#over.clear();
     this.#gone = 0;
-    for (const [key, value] of this.#entry.changes) this.#put(key, value);
-    this.#entry.clear();
-    if (this.#order !== undefined) this.#makeRoom(this.#order, settings);
+    this.#staged.tell((key, value) => this.#put(key, value));
+    const written = this.#staged.length;
+    this.#staged.clear();
+    if (this.#order !== undefined) this.#makeRoom(this.#order, settings, written);
   }
 
-  #makeRoom(order: RecordOrder<V>, settings: ClusterSettings): void {
-    for (let count = 0; count < MOST_GONE; count++) {
+  #makeRoom(order: RecordOrder<V>, settings: ClusterSettings, written: number): void {
+    // As many more as were written, or large entries would bring more than may go.
+    for (let count = 0; count < MOST_GONE + written; count++) {
       const key = order.surplus(settings);
       if (key === undefined) return;
       const left = order.evicted(key);
@@ -219,24 +205,14 @@ export class ModuleRecords<V> implements StateModule {
     return this.#map.size;
   }
 
-  /**
-   * Up to `most` records that readers see, in the order of their keys: those that begin with `prefix` and stand behind `after`. All
-   * records are looked at, since nobody else needs them in an order.
-   */
+  /** Up to `most` records that readers see, in the order of their keys: those that begin with `prefix` and stand behind `after`. */
   list(prefix: string, after: string, most: number, now: number): [string, V][] {
-    let found: [string, V][] = [];
-    let last: string | undefined;
-    this.#map.forEach(({ value }, key) => {
-      if (last !== undefined && key >= last) return;
-      if (key <= after || !key.startsWith(prefix)) return;
-      const seen = this.#valueAt(value, now);
-      if (seen === undefined) return;
-      found.push([key, seen]);
-      if (found.length < 2 * most) return;
-      found = found.sort(byKey).slice(0, most);
-      last = found.at(-1)![0];
-    });
-    return found.sort(byKey).slice(0, most);
+    return atOnce(this.scan([prefix, after, most], now));
+  }
+
+  /** The same in steps, between which entries may be applied. */
+  scan(page: Page, now: number): Steps<[string, V][]> {
+    return firstKeys(this.#map.entries(), page, ({ value }) => this.#valueAt(value, now));
   }
 
   /** Tells whether the record below `key`, or any where none is named, has changed since it was asked last. */
@@ -281,11 +257,11 @@ export class ModuleRecords<V> implements StateModule {
 
   freeze(): FrozenModule {
     const fork = this.#map.fork();
+    const out = new ByteWriter();
     const encode = (
       key: string,
       held: Held<V> | undefined,
     ): readonly [Uint8Array, Uint8Array | null] => {
-      const out = new ByteWriter();
       out.text(key);
       const name = out.take();
       if (held === undefined) return [name, null];
@@ -311,14 +287,4 @@ export class ModuleRecords<V> implements StateModule {
   forget(mark: ModuleMark): void {
     this.#map.forget(mark);
   }
-}
-
-function byKey([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number {
-  return a < b ? -1 : 1;
-}
-
-/** What was changed last stands last. */
-function setLast<V>(changes: Map<string, V>, key: string, value: V): void {
-  changes.delete(key);
-  changes.set(key, value);
 }

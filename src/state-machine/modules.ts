@@ -13,11 +13,13 @@ import { malformed } from '../wire/bytes.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
+import type { Steps } from '../wire/long-result.ts';
 import { decodeOperation, Op } from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import type { BoundValue } from '../wire/value.ts';
 import type { Capture } from './capture/capture.ts';
 import { publicError } from './database/errors.ts';
+import { andThen, KEYS_PER_STEP } from './first-keys.ts';
 import type { ActingModule, Operate } from './module.ts';
 import { ModuleRecords } from './module-records.ts';
 import type { PendingRead } from './pending-read.ts';
@@ -30,6 +32,13 @@ const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.flatMap(({ section, is
 );
 /** Sections of the state that observers have. What else there is, sessions, keys and secrets, is other people's. */
 export const OBSERVED_SECTIONS: readonly string[] = ['settings', 'tables', ...ACTING_SECTIONS];
+
+/** Modules by the names of their operations. */
+const OWNERS = new Map(
+  ACTING_MODULES.flatMap((module) =>
+    Object.keys(module.operations).map((name) => [name, module] as const),
+  ),
+);
 
 /** An operation whose arguments make sense, and whose it is. */
 interface Asked {
@@ -50,7 +59,7 @@ function asked(called: number | string, args: unknown, level: number): Asked {
     throw new QuorliteError('NOT_SUPPORTED', `${name} needs ${release} on all nodes`);
   }
   if (!Array.isArray(args)) throw badRequest(`${name} takes a list of values`);
-  const module = must(ACTING_MODULES.find(({ operations }) => Object.hasOwn(operations, name)));
+  const module = must(OWNERS.get(name));
   // Parts of a transaction are called by their names.
   if (module.isSecret && called === name) throw badRequest(`${name} cannot stand in a transaction`);
   return { module, run: module.operations[name]!(args as readonly BoundValue[]) };
@@ -206,18 +215,33 @@ export class Modules {
     args: unknown,
     index: LogIndex,
     wall: number,
-  ): StatementResult & { readonly pending?: PendingRead | undefined } {
+  ): StatementResult & {
+    readonly pending?: PendingRead | undefined;
+    readonly scan?: Steps<StatementResult>;
+  } {
     const { current: settings, level } = this.#settings;
     if (moduleOperation(name)?.role !== 'read') throw malformed(`read ${name}`);
     const { module, run } = asked(name, args, level);
     const records = this.#recordsOf(module);
+    let long: Steps<[string, unknown][]> | undefined;
     const seen: Parameters<typeof run>[0] = {
       size: records.committedSize,
       get: (key: string) => records.committed(key, this.seen),
       set: () => {},
-      list: (prefix, after, most, now) => records.list(prefix, after, most, now),
+      list(prefix, after, most, now) {
+        if (records.committedSize <= KEYS_PER_STEP) return records.list(prefix, after, most, now);
+        long = records.scan([prefix, after, most], now);
+        return [];
+      },
     };
-    const result = run(seen, { index, elapsed: this.seen, wall, settings, strict: false });
+    const moment = { index, elapsed: this.seen, wall, settings, strict: false };
+    const result = run(seen, moment);
+    // An operation lists once at most; it runs again when a long list is there.
+    if (long)
+      return {
+        ...result,
+        scan: andThen(long, (found) => run({ ...seen, list: () => found }, moment)),
+      };
     records.answered(result);
     const { waitMs, waitsFor, isOver } = result;
     if (waitMs === undefined) return result;

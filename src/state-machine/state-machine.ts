@@ -336,8 +336,9 @@ class Replica implements StateMachine {
       columns = [],
       rows = [],
       pending,
+      scan,
     } = this.#modules.read(name, args, this.#index, this.wall);
-    return { columns, rows: rows as SqlValue[][], index: this.#index, pending };
+    return { columns, rows: rows as SqlValue[][], index: this.#index, pending, scan };
   }
 
   openRead(request: ReadRequest): ReadCursor {

@@ -4,7 +4,7 @@ const CHUNK = 4096;
 
 /** The key of some bytes. */
 export function keyOfBytes(bytes: Uint8Array): string {
-  if (bytes.length <= CHUNK) return String.fromCharCode(...bytes);
+  if (bytes.length <= CHUNK) return Reflect.apply(String.fromCharCode, null, bytes);
   let key = '';
   for (let at = 0; at < bytes.length; at += CHUNK) {
     key += String.fromCharCode(...bytes.subarray(at, at + CHUNK));

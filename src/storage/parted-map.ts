@@ -4,8 +4,8 @@
  */
 
 const PARTS = 256;
-/** Units at the end of a text that decide on its part. */
-const TAIL = 12;
+/** Units at the end of a text that decide on its part: many keys end alike, as `user:7:preferences` does. */
+const TAIL = 64;
 
 /** What a map does that its owner needs. Iterated like one: while it changes, in no promised order. */
 export class PartedMap<K extends string | number, V> {
@@ -22,11 +22,6 @@ export class PartedMap<K extends string | number, V> {
 
   delete(key: K): void {
     this.#parts[partOf(key)]?.delete(key);
-  }
-
-  /** Several times as fast as to iterate. */
-  forEach(visit: (value: V, key: K) => void): void {
-    for (const part of this.#parts) part?.forEach(visit);
   }
 
   *entries(): IterableIterator<[K, V]> {

@@ -116,13 +116,6 @@ export class VersionedMap<K extends string | number, V> {
       if (value !== undefined) yield [key, value];
   }
 
-  /** Looks at all pairs at once, several times as fast as `entries`. */
-  forEach(visit: (value: V, key: K) => void): void {
-    this.#cells.forEach(({ value }, key) => {
-      if (value !== undefined) visit(value, key);
-    });
-  }
-
   *keys(): IterableIterator<K> {
     for (const [key] of this.entries()) yield key;
   }

@@ -19,6 +19,8 @@ const TWO_28 = 268435456;
 const SHORT_TEXT = 48;
 /** Texts of so many bytes are worth a closer look. */
 const LONG_TEXT = 16 * 1024;
+/** Units of short texts, by length. A text that is joined unit by unit stays a chain of pieces, thirty times its size. */
+const CODES: number[][] = [];
 let quick: QuickText | null = null;
 
 /** What a runtime does with long texts faster than `TextDecoder`. */
@@ -342,14 +344,10 @@ export class ByteReader {
     const length = this.uint();
     const at = this.#take(length);
     if (length <= SHORT_TEXT) {
-      let text = '';
-      let i = at;
-      for (const end = at + length; i < end; i++) {
-        const byte = this.bytes[i]!;
-        if (byte > 127) break;
-        text += String.fromCharCode(byte);
-      }
-      if (i === at + length) return text;
+      const codes = (CODES[length] ??= []);
+      let bits = 0;
+      for (let i = 0; i < length; i++) bits |= codes[i] = this.bytes[at + i]!;
+      if (bits < 128) return String.fromCharCode(...codes);
     }
     return decodeUtf8(this.bytes.subarray(at, at + length), isWhole);
   }

@@ -161,6 +161,37 @@ describe.each([true, false])('time to live, volatile: %s', (volatile) => {
   );
 });
 
+test.each([true, false])(
+  'many keys are listed page by page beside writes, volatile: %s',
+  async (volatile) => {
+    const cluster = new ServedCluster(15, { size: 1 });
+    cluster.elect();
+    cluster.write(1, { op: 'settings', patch: { cacheEntries: 5000 } });
+    const cache = cluster.embedded(1).cache('c', { volatile });
+    const keys = numbered(9000);
+    for (let from = 0; from < keys.length; from += 1800) {
+      await drive(
+        cluster.world,
+        Promise.all(keys.slice(from, from + 1800).map((key) => cache.set(key, 1))),
+      );
+      if (volatile) cluster.world.run(200);
+    }
+    const listed: string[] = [];
+    for (let page = 0; page < 6; page++) {
+      const both = Promise.all([
+        cache.keys({ after: listed.at(-1), limit: 1000 }),
+        cache.set('8999', page),
+      ]);
+      listed.push(...(await drive(cluster.world, both))[0]);
+    }
+    expect(listed).toEqual(keys.slice(4000));
+    expect(await drive(cluster.world, cache.keys({ prefix: '77', limit: 2 }))).toEqual([
+      '7700',
+      '7701',
+    ]);
+  },
+);
+
 describe('crashes', () => {
   test('the time that an idle leader counted is not lost with it', () => {
     const cluster = founded(7);

@@ -3,18 +3,23 @@ import { expect, test } from 'vitest';
 import { testThreads } from '../../../test/kit/reader-threads.ts';
 import { startThreaded } from '../../../test/kit/threaded-node.ts';
 
-test('whoever takes longer than a claim lasts keeps it', { timeout: 60_000 }, async () => {
-  const node = await startThreaded(await testThreads());
-  const cache = node.client.cache<number>('slow');
-  let made = 0;
-  const make = async (): Promise<number> => {
-    made++;
-    await sleep(11_000);
-    return made;
-  };
-  expect(await Promise.all([1, 2].map(() => cache.getOrSet('n', make)))).toEqual([1, 1]);
-  expect(made).toBe(1);
-  // Released at once: the next one need not wait for its end.
-  expect(await node.client.locks()).toEqual([]);
-  await node.shutdown();
-});
+test.concurrent.each([false, true])(
+  'whoever takes longer than a claim lasts keeps it, volatile: %s',
+  { timeout: 60_000 },
+  async (volatile) => {
+    const node = await startThreaded(await testThreads());
+    const cache = node.client.cache<number>('slow', { volatile });
+    let made = 0;
+    const make = async (): Promise<number> => {
+      made++;
+      await sleep(11_000);
+      return made;
+    };
+    expect(await Promise.all([1, 2].map(() => cache.getOrSet('n', make)))).toEqual([1, 1]);
+    expect(made).toBe(1);
+    // Released at once: the next one need not wait for its end.
+    expect(await node.client.locks()).toEqual([]);
+    expect(await node.client.cache('quorlite.claims slow', { volatile }).keys()).toEqual([]);
+    await node.shutdown();
+  },
+);

@@ -32,9 +32,17 @@ export class CacheEntry {
  */
 export type CacheRecord = CacheEntry | number;
 
+/** The cache that was named last, and its key: a text that is made anew is hashed anew. */
+let named = '';
+let namedKey = 'c';
+
 /** Key of the record of a cache. */
 export function nameKey(cache: string): string {
-  return `c${cache}`;
+  if (cache !== named) {
+    named = cache;
+    namedKey = `c${cache}`;
+  }
+  return namedKey;
 }
 
 /** Key of the record of an entry. */
@@ -145,8 +153,8 @@ export class CacheOrder implements RecordOrder<CacheRecord> {
   answered({ columns, rows = [] }: StatementResult): void {
     // A list of keys finds nothing and misses nothing.
     if (columns?.[0]?.name !== 'value') return;
-    for (const [value] of rows) {
-      if (value === null) this.#misses++;
+    for (const row of rows) {
+      if (row[0] === null) this.#misses++;
       else this.#hits++;
     }
   }

@@ -2,6 +2,7 @@
  * What each cache operation does, durable or volatile: conditions (`onlyIf`), time to live, longest key, largest value, how
  * many keys are read at once.
  */
+import type { Page } from '../../state-machine/first-keys.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
@@ -31,10 +32,6 @@ export interface CacheStore {
   remove(cache: string, key: string): void;
   /** False when there was nothing. */
   clear(cache: string): boolean;
-  /** Keys with their versions. */
-  list(cache: string, prefix: string, after: string, limit: number): [string, number][];
-  /** Caches that have entries. */
-  names(prefix: string, after: string, limit: number): string[];
 }
 
 /** When and within which limits an operation runs. */
@@ -121,34 +118,35 @@ export const clear: CacheRule = (args) => {
 };
 
 /** See `GET`. */
-export const get: CacheRule = ([name, ...given]) => {
-  const cache = textIn(name, 'the name of a cache', MAX_NAME_LENGTH);
-  if (given.length > MAX_KEYS) throw badRequest(`up to ${MAX_KEYS} keys are read at once`);
-  const keys = given.map((key) => textIn(key, 'a key', MAX_NAME_LENGTH));
+export const get: CacheRule = (args) => {
+  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
+  const count = args.length - 1;
+  if (count > MAX_KEYS) throw badRequest(`up to ${MAX_KEYS} keys are read at once`);
+  for (let i = 1; i <= count; i++) textIn(args[i], 'a key', MAX_NAME_LENGTH);
   return (store, { settings: { resultBytes } }) => {
-    let length = 0;
-    const rows = keys.map((key) => {
-      const entry = store.get(cache, key);
+    const rows: SqlValue[][] = Array(count);
+    for (let i = 0, length = 0; i < count; i++) {
+      const entry = store.get(cache, args[i + 1] as string);
       length += entry?.value.length ?? 0;
       if (length > resultBytes) throw tooMuch(resultBytes);
-      return [contentOf(entry), entry?.version ?? 0];
-    });
+      rows[i] = [contentOf(entry), entry?.version ?? 0];
+    }
     return { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
   };
 };
 
-/** See `KEYS`. */
-export const keys: CacheRule = ([name, ...given]) => {
-  const cache = name === null ? null : textIn(name, 'the name of a cache', MAX_NAME_LENGTH);
-  const [prefix, after, limit] = listIn(given);
-  return (store) => {
-    const rows =
-      cache === null
-        ? store.names(prefix, after, limit).map((one) => [one, 0])
-        : store.list(cache, prefix, after, limit);
-    return { rowsAffected: 0, lastInsertRowid: 0, columns: KEY_COLUMNS, rows };
-  };
-};
+/** The arguments of `KEYS`: a cache and a page of its keys, or null and a page of the names of caches. Throws `BAD_REQUEST`. */
+export function keysIn([name, ...given]: readonly BoundValue[]): [string | null, Page] {
+  return [
+    name === null ? null : textIn(name, 'the name of a cache', MAX_NAME_LENGTH),
+    listIn(given),
+  ];
+}
+
+/** What `KEYS` answers. */
+export function keysAnswer(rows: [key: string, version: number][]): StatementResult {
+  return { rowsAffected: 0, lastInsertRowid: 0, columns: KEY_COLUMNS, rows };
+}
 
 type Condition = 'absent' | 'present' | number | null;
 

@@ -1,4 +1,5 @@
 /** How durable caches stand among the records of the state machine, and in checkpoints. */
+import type { Page } from '../../state-machine/first-keys.ts';
 import type { ActingModule, Operate } from '../../state-machine/module.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -10,7 +11,8 @@ import {
   type CacheStore,
   clear,
   get,
-  keys,
+  keysAnswer,
+  keysIn,
   remove,
   type Stored,
   set,
@@ -21,14 +23,12 @@ const CACHE_VERSION = 1;
 
 type Records = Parameters<ReturnType<Operate<CacheRecord>>>[0];
 
-/** Caches in records, at one moment. */
+/** Caches in records. */
 class DurableStore implements CacheStore {
   readonly #records: Records;
-  readonly #now: number;
 
-  constructor(records: Records, now: number) {
+  constructor(records: Records) {
     this.#records = records;
-    this.#now = now;
   }
 
   /** 0 for a cache that has no entries. */
@@ -60,24 +60,32 @@ class DurableStore implements CacheStore {
     return known;
   }
 
-  names(prefix: string, after: string, limit: number): string[] {
-    const found = this.#records.list(nameKey(prefix), nameKey(after), limit, this.#now);
-    return found.map(([key]) => key.slice(nameKey('').length));
+  names([prefix, after, limit]: Page, now: number): [string, number][] {
+    const found = this.#records.list(nameKey(prefix), nameKey(after), limit, now);
+    return found.map(([key]) => [key.slice(nameKey('').length), 0]);
   }
 
-  list(cache: string, prefix: string, after: string, limit: number): [string, number][] {
+  list(cache: string, [prefix, after, limit]: Page, now: number): [string, number][] {
     const life = this.#lifeOf(cache);
     if (life === 0) return [];
     return this.#records
-      .list(entryKey(life, prefix), entryKey(life, after), limit, this.#now)
+      .list(entryKey(life, prefix), entryKey(life, after), limit, now)
       .map(([key, entry]) => [key.slice(key.indexOf(':') + 1), (entry as CacheEntry).version]);
   }
 }
 
+const keys: Operate<CacheRecord> = (args) => {
+  const [name, page] = keysIn(args);
+  return (records, { elapsed }) => {
+    const store = new DurableStore(records);
+    return keysAnswer(name === null ? store.names(page, elapsed) : store.list(name, page, elapsed));
+  };
+};
+
 function overRecords(rule: CacheRule): Operate<CacheRecord> {
   return (args) => {
     const run = rule(args);
-    return (records, at) => run(new DurableStore(records, at.elapsed), at);
+    return (records, at) => run(new DurableStore(records), at);
   };
 }
 
@@ -103,7 +111,7 @@ export const cache: ActingModule<CacheRecord> = {
     [DELETE.name]: overRecords(remove),
     [CLEAR.name]: overRecords(clear),
     [GET.name]: overRecords(get),
-    [KEYS.name]: overRecords(keys),
+    [KEYS.name]: keys,
   },
 };
 

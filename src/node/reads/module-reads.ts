@@ -13,11 +13,13 @@ import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import type { QueryHost } from '../live/host.ts';
 import { TrackedReads } from '../live/tracked-reads.ts';
 import { ListenerTurns } from './listener-turns.ts';
+import { Scans } from './scans.ts';
 
 interface Look {
   readonly error: QuorliteError | null;
   readonly result: QueryResult | null;
   readonly pending?: PendingRead | undefined;
+  readonly scan?: ReturnType<StateMachine['readModule']>['scan'];
 }
 
 /** A read that waits for a change. */
@@ -41,6 +43,7 @@ interface Group {
 /** See the file's comment. */
 export class ModuleReads {
   readonly #host: QueryHost;
+  readonly #scans: Scans;
   readonly #turns: ListenerTurns;
   /** By their subjects. */
   readonly #groups = new Map<string, Group>();
@@ -53,6 +56,7 @@ export class ModuleReads {
 
   constructor(host: QueryHost) {
     this.#host = host;
+    this.#scans = new Scans(host.platform);
     this.#turns = new ListenerTurns(host.platform.timers);
   }
 
@@ -73,6 +77,7 @@ export class ModuleReads {
       leaveLine = this.#inTurn(request, () => {
         const look = this.#look(request);
         if (isPending(look)) stop = this.#wait(request, look, done);
+        else if (look.scan) stop = this.#scan(request, look, done);
         else done(look.error, look.result);
       });
     });
@@ -101,12 +106,22 @@ export class ModuleReads {
   #look({ sql, params }: QueryRequest): Look {
     const { gate, stateMachine } = this.#host;
     try {
-      const { columns, rows, index, pending } = stateMachine().readModule(sql, params);
+      const { columns, rows, index, pending, scan } = stateMachine().readModule(sql, params);
       if (pending && this.#closed) throw this.#closed;
-      return { error: null, result: { columns, rows, index, lagMs: gate.lagNow() }, pending };
+      return { error: null, result: { columns, rows, index, lagMs: gate.lagNow() }, pending, scan };
     } catch (error) {
       return { error: asQuorliteError(error, 'not-applied'), result: null };
     }
+  }
+
+  #scan(
+    { timeoutMs }: QueryRequest,
+    { result, scan }: Look,
+    done: Callback<QueryResult>,
+  ): () => void {
+    return this.#scans.run(scan!, timeoutMs, (error, found) =>
+      done(error, found && { ...result!, rows: found.rows! }),
+    );
   }
 
   /** Waits until there is something to tell, or for as long as it may. */

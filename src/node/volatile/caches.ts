@@ -3,7 +3,8 @@
  * long a node that starts holds `/readyz` back for its copy. Answers carry the index 0, since callers know the main log alone.
  */
 import { GET, KEYS, ofKind } from '../../modules/cache/operations.ts';
-import { type CacheMoment, get, keys } from '../../modules/cache/rules.ts';
+import { type CacheMoment, get, keysAnswer, keysIn } from '../../modules/cache/rules.ts';
+import { andThen } from '../../state-machine/first-keys.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -13,6 +14,7 @@ import type { BoundValue, SqlInput } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult, WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { lateRead } from '../reads/read-gate.ts';
+import { Scans } from '../reads/scans.ts';
 import { NO_SESSION } from '../writes/no-session.ts';
 import type { VolatilePart } from './contract.ts';
 import { VolatileGroup, type VolatileHost } from './group.ts';
@@ -29,6 +31,7 @@ const KEYS_NAME = ofKind(KEYS, true).name;
 export class VolatileCaches implements VolatilePart {
   readonly #node: VolatileHost;
   readonly group: VolatileGroup;
+  readonly #scans: Scans;
   /** The session of writes that bring none: its next sequence, the lowest unanswered one, and those answered above that. */
   #sequence = 1;
   #floor = 1;
@@ -41,6 +44,7 @@ export class VolatileCaches implements VolatilePart {
   constructor(node: VolatileHost) {
     this.#node = node;
     this.group = new VolatileGroup(node);
+    this.#scans = new Scans(node.options.platform);
     this.#arrivesBy = node.waiting() === '' ? 0 : node.now() + ARRIVAL_MS;
   }
 
@@ -87,53 +91,58 @@ export class VolatileCaches implements VolatilePart {
     else while (this.#answered.delete(++this.#floor));
   }
 
-  query(
-    { sql, params, consistency, timeoutMs }: QueryRequest,
-    done: Callback<QueryResult>,
-  ): () => void {
+  query(request: QueryRequest, done: Callback<QueryResult>): () => void {
     const { replica, isMember } = this.group;
-    const atOnce = consistency === 'stale' && isMember;
-    const pass = (refused: QuorliteError | null): void => {
-      let found: StatementResult;
-      try {
-        if (refused) throw refused;
-        found = this.#read(sql, params);
-      } catch (error) {
-        done(asQuorliteError(error, 'not-applied'), null);
-        return;
-      }
-      done(null, {
-        columns: found.columns!,
-        rows: found.rows!,
-        index: 0,
-        lagMs: atOnce ? null : 0,
-      });
-    };
-    if (atOnce) pass(null);
+    const atOnce = request.consistency === 'stale' && isMember;
+    const answer: Callback<StatementResult> = (error, found) =>
+      done(
+        error,
+        found && { columns: found.columns!, rows: found.rows!, index: 0, lagMs: atOnce ? null : 0 },
+      );
+    let stop: (() => void) | undefined;
+    if (atOnce) stop = this.#read(request, answer);
     else if (replica.reads.pending >= this.#node.options.limits.maxPendingReads) {
-      pass(overloaded('too many reads wait on this node', 'maxPendingReads'));
+      throw overloaded('too many reads wait on this node', 'maxPendingReads');
     } else {
       replica.wake();
-      return replica.reads.add(replica.clock.now() + timeoutMs, pass);
+      stop = replica.reads.add(replica.clock.now() + request.timeoutMs, (refused) => {
+        if (refused) done(refused, null);
+        else stop = this.#read(request, answer);
+      });
     }
-    return () => {};
+    return () => stop?.();
   }
 
-  peek({ name }: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined {
-    return this.group.isMember ? this.#read(name, params).rows : undefined;
+  peek(_: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined {
+    return this.group.isMember ? this.#get(params as BoundValue[]).rows : undefined;
   }
 
-  #read(name: string, params: unknown): StatementResult {
-    const isGet = name === GET_NAME;
-    if (!(isGet || name === KEYS_NAME) || !Array.isArray(params)) throw malformed(`read ${name}`);
+  /** Returns how to give up, unless it is done. */
+  #read(
+    { sql, params, timeoutMs }: QueryRequest,
+    done: Callback<StatementResult>,
+  ): (() => void) | undefined {
+    let found: StatementResult;
+    try {
+      if ((sql !== GET_NAME && sql !== KEYS_NAME) || !Array.isArray(params))
+        throw malformed(`read ${sql}`);
+      if (sql === KEYS_NAME) {
+        const scan = this.group.replica.machine.store.scan(...keysIn(params));
+        return this.#scans.run(andThen(scan, keysAnswer), timeoutMs, done);
+      }
+      found = this.#get(params);
+    } catch (error) {
+      done(asQuorliteError(error, 'not-applied'), null);
+      return undefined;
+    }
+    done(null, found);
+    return undefined;
+  }
+
+  #get(params: readonly BoundValue[]): StatementResult {
     const { store } = this.group.replica.machine;
     const settings = this.#node.replica.stateMachine.settings() as CacheMoment['settings'];
-    const result = (isGet ? get : keys)(params as BoundValue[])(store, {
-      elapsed: store.now,
-      settings,
-      strict: false,
-    });
-    if (!isGet) return result;
+    const result = get(params)(store, { elapsed: store.now, settings, strict: false });
     for (const row of result.rows!) {
       if (row[0] === null) this.#misses++;
       else this.#hits++;

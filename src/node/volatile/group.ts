@@ -218,10 +218,10 @@ export class VolatileGroup {
   }
 
   #dispatch(from: ReplicaId, input: ByteReader): void {
-    const { raft, transfers } = this.replica;
+    const { transfers } = this.replica;
     switch (input.u8()) {
       case Says.raft:
-        raft.step(readMessage(input));
+        this.replica.step(readMessage(input));
         return;
       case Says.calls:
         this.#forwarded.take(from, input.raw(input.remaining));

@@ -141,6 +141,12 @@ export class VolatileReplica implements TransferHost {
     this.#node.options.platform.timers.soon(() => this.#turn());
   }
 
+  /** Takes in a message. A leader answers at once what it commits, so that the next writes of the same callers are in the coming turn. */
+  step(message: Message): void {
+    this.raft.step(message);
+    if (!this.#scheduled && this.raft.role === 'leader') this.#drain();
+  }
+
   tick(count: number): void {
     const { raft } = this;
     for (let i = 0; i < count; i++) raft.tick();
@@ -189,21 +195,26 @@ export class VolatileReplica implements TransferHost {
     }
   }
 
+  /** Takes effects until there are none or enough was applied. Acknowledgements leave before anything is. */
   #drain(): void {
-    const until = this.retention.bytes + TURN_BYTES;
-    while (this.raft.hasEffects() && this.retention.bytes < until)
-      this.#act(this.raft.takeEffects());
+    const { raft, retention } = this;
+    const until = retention.bytes + TURN_BYTES;
+    while (raft.hasEffects() && retention.bytes < until) {
+      const committed: Entry[] = [];
+      while (raft.hasEffects()) this.#act(raft.takeEffects(), committed);
+      for (const entry of committed) this.#apply(entry);
+    }
+    this.reads.applied(this.applied);
   }
 
-  #act(effects: Effects): void {
+  #act(effects: Effects, committed: Entry[]): void {
     if (effects.softState) this.#roleChanged();
     for (const message of effects.messages) if (!this.#notices.hold(message)) this.#send(message);
     for (const { token } of effects.writes) this.raft.storageDone(token);
-    for (const entry of effects.committed) this.#apply(entry);
+    for (const entry of effects.committed) committed.push(entry);
     for (const grant of effects.reads) this.reads.granted(grant);
     if (effects.readsDropped.length > 0) this.reads.askAgain();
     for (const { to } of effects.snapshots) this.transfers.start(to);
-    this.reads.applied(this.applied);
   }
 
   readonly #send = (message: Message): void => {

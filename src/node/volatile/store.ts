@@ -4,8 +4,10 @@
  */
 import type { CacheStore, Stored } from '../../modules/cache/rules.ts';
 import { DueHeap, type Place } from '../../state-machine/due-heap.ts';
+import { firstKeys, type Page } from '../../state-machine/first-keys.ts';
 import { PartedMap } from '../../storage/parted-map.ts';
 import { Fifo } from '../../wire/fifo.ts';
+import type { Steps } from '../../wire/long-result.ts';
 
 /** Most entries that go in one step for each reason, beyond one for each write: the next steps go on. */
 const MOST_GONE = 2000;
@@ -124,20 +126,11 @@ export class VolatileStore implements CacheStore {
     return true;
   }
 
-  names(prefix: string, after: string, limit: number): string[] {
-    const found = [...this.#shelves.keys()].filter(
-      (name) => name > after && name.startsWith(prefix),
-    );
-    return found.sort().slice(0, limit);
-  }
-
-  list(cache: string, prefix: string, after: string, limit: number): [string, number][] {
-    const found: [string, number][] = [];
-    this.#shelves.get(cache)?.items.forEach((item, key) => {
-      if (key > after && key.startsWith(prefix) && item.endsAt > this.now)
-        found.push([key, item.version]);
-    });
-    return found.sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, limit);
+  /** Keys with their versions; without a cache, names of caches. */
+  scan(cache: string | null, page: Page): Steps<[string, number][]> {
+    if (cache === null) return firstKeys(this.#shelves, page, () => 0);
+    const pairs = this.#shelves.get(cache)?.items.entries() ?? [];
+    return firstKeys(pairs, page, (item) => (item.endsAt > this.now ? item.version : undefined));
   }
 
   /** When the next entry ends; `Infinity` when none does. */

@@ -3,6 +3,7 @@ import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { must } from '../../wire/assert.ts';
 import { keyOfBytes } from '../byte-key.ts';
 import type { CheckpointCut, SectionDelta } from '../contract.ts';
+import { PartedMap } from '../parted-map.ts';
 import type { GenerationReader, GenerationSource, IndexedPage, SourcePage } from './generation.ts';
 
 /** The pages and pairs of the cut as they are. */
@@ -143,14 +144,14 @@ function* mergedEntries(
   layers: readonly GenerationReader[],
   whole: boolean,
 ): IterableIterator<readonly [Uint8Array, Uint8Array | null]> {
-  const seen = new Set<string>();
+  const seen = new PartedMap<string, true>();
   const oldest = layers.at(-1);
   for (const source of [delta, ...layers]) {
     if (source === undefined) continue;
     for (const pair of source.entries(section)) {
       const key = keyOfBytes(pair[0]);
-      if (seen.has(key)) continue;
-      if (source !== oldest) seen.add(key);
+      if (seen.get(key)) continue;
+      if (source !== oldest) seen.set(key, true);
       if (pair[1] !== null || !whole) yield pair;
     }
   }

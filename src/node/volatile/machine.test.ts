@@ -1,0 +1,110 @@
+import { expect, test } from 'vitest';
+import { type Change, changeRequest, rowOf } from '../../../test/kit/volatile.ts';
+import { createVirtualWorld } from '../../runtime/virtual/world.ts';
+import { atOnce } from '../../state-machine/pace.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { BatchBuilder } from '../../wire/command.ts';
+import { type Entry, EntryKind, stampEntry } from '../../wire/entry.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
+import { operationBytes } from '../writes/encode-command.ts';
+import { VolatileMachine, writeBounds } from './machine.ts';
+
+const CACHES = ['a', '\ufeffb'];
+
+type Command = readonly [session: number, sequence: number, change: Change];
+
+function entryOf(elapsed: number, commands: readonly Command[], cacheEntries = 12): Entry {
+  const batch = new BatchBuilder();
+  for (const [session, sequence, change] of commands) {
+    batch.begin(session, sequence, 1);
+    batch.writer.raw(operationBytes(changeRequest(change).operation));
+    batch.end();
+  }
+  const bounds = new ByteWriter(32);
+  writeBounds(bounds, { cacheEntries, cacheBytes: 2 ** 28, valueBytes: 2 ** 26, ceiling: 2 ** 28 });
+  return stampEntry(batch.finish(0, elapsed, bounds.bytes), 1, 2, EntryKind.commands, 0);
+}
+
+function apply(machine: VolatileMachine, entry: Entry): CommandOutcome[] {
+  const outcomes: CommandOutcome[] = [];
+  machine.apply(entry, (_, outcome) => outcomes.push(outcome));
+  return outcomes;
+}
+
+function contentOf({ store }: VolatileMachine): unknown {
+  const lists = [null, ...CACHES].map((cache) => atOnce(store.scan(cache, ['', '', 100])));
+  return [store.entries, store.bytes, store.version, lists];
+}
+
+test('a snapshot that is taken while writes go on, and the log behind it, give the same answers', () => {
+  const { random } = createVirtualWorld('snapshots');
+  let elapsed = 0;
+  function next(): Entry {
+    const [cache, key] = [random.pick(CACHES), `${random.below(12)}`];
+    const ttlMs = random.pick([undefined, 300, 3000]);
+    const set = { cache, key, set: random.pick([elapsed, Uint8Array.of(elapsed)]), ttlMs };
+    const change = random.chance(0.03)
+      ? { cache, clear: true }
+      : random.pick<Change>([set, set, set, { cache, key, delete: true }]);
+    elapsed += random.below(100);
+    // Some are sent twice.
+    return entryOf(elapsed, [[1 + random.below(3), 1 + random.below(100), change]]);
+  }
+  for (let round = 0; round < 300; round++) {
+    const [leader, follower] = [new VolatileMachine(), new VolatileMachine()];
+    for (let i = random.below(60); i > 0; i--) apply(leader, next());
+    const [frozen, then] = [leader.freeze(), contentOf(leader)];
+    const log: [Entry, CommandOutcome[]][] = [];
+    for (let isWhole = false; !isWhole; ) {
+      for (const entry of Array.from({ length: random.below(6) }, next))
+        log.push([entry, apply(leader, entry)]);
+      if (random.chance(0.3)) leader.store.sweep();
+      const out = new ByteWriter();
+      frozen.write(out, 1);
+      isWhole = follower.restore(new ByteReader(out.view()));
+    }
+    expect(contentOf(follower)).toEqual(then);
+    expect(log.map(([entry]) => apply(follower, entry))).toEqual(
+      log.map(([, outcomes]) => outcomes),
+    );
+    expect(contentOf(follower)).toEqual(contentOf(leader));
+  }
+});
+
+test('a large cache is empty at once when it is cleared, and freed in steps', () => {
+  const machine = new VolatileMachine();
+  const { store } = machine;
+  const sets = Array.from(
+    { length: 25_000 },
+    (_, i): Command => [1, i + 1, { key: `${i}`, set: i, ttlMs: 9 }],
+  );
+  apply(machine, entryOf(0, sets, 20_000));
+  expect(['4999', '5000', '24999'].map((key) => store.get('c', key)?.value)).toEqual([
+    undefined,
+    '5000',
+    '24999',
+  ]);
+  apply(
+    machine,
+    entryOf(0, [
+      [2, 1, { clear: true }],
+      [2, 2, { key: '5000', set: 'new' }],
+    ]),
+  );
+  expect([store.entries, store.sweep(), store.nextEnd]).toEqual([1, true, 9]);
+  while (store.sweep());
+  expect([store.get('c', '5000')?.value, store.nextEnd]).toEqual(['"new"', Infinity]);
+});
+
+test('what is remembered of senders is bounded in time and in bytes', () => {
+  const machine = new VolatileMachine();
+  const swap = (at: number, sequence: number, set: unknown): CommandOutcome =>
+    apply(machine, entryOf(at, [[1, sequence, { key: 'k', set }]]))[0]!;
+  const large = new Uint8Array(17 * 2 ** 20);
+  expect([1, 2, 3].map((sequence) => rowOf(swap(0, sequence, large))[1])).toEqual([1, 2, 3]);
+  expect(rowOf(swap(600_000, 2, 0))[1]).toBe(2);
+  expect(swap(600_000, 3, 0)).toMatchObject({
+    error: { code: 'RESULT_NOT_KEPT', outcome: 'applied' },
+  });
+  expect([1, 2].map(() => rowOf(swap(1_201_000, 2, 0))[1])).toEqual([4, 4]);
+});
