@@ -157,6 +157,7 @@ class Service implements NodeService {
       gate: replica.reads,
       watchers,
       platform: options.platform,
+      live: options.seldom,
       stateMachine: () => this.#machine,
     });
     return this.#moduleReads;

@@ -101,6 +101,7 @@ class Service implements ObserverService, ObserverHost {
       gate: this.#gate,
       watchers: this.#watchers,
       platform,
+      live: () => import('../node/live/tracked-reads.ts'),
       stateMachine: () => observer.machine,
     });
     this.#freshness = new Freshness({

@@ -130,8 +130,7 @@ export class Dependencies {
   }
 
   #program({ sql, params }: Query): Rows {
-    // SQLite never compiles an EXPLAIN again: another schema needs another text.
-    return this.#read({ sql: `EXPLAIN /*${this.#index}*/ ${sql}`, params });
+    return this.#read({ sql: `EXPLAIN ${sql}`, params });
   }
 
   #read(query: Query): Rows {

@@ -2,7 +2,7 @@
 import { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
-import { CACHED, withHead } from '../../wire/live.ts';
+import { CACHED, LIVE, withHead } from '../../wire/live.ts';
 import { valuesText } from '../../wire/same-rows.ts';
 import { type Params, readParams, toSqlParams } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
@@ -91,6 +91,7 @@ function argumentsOf({ sql: name, params }: QueryRequest): [string, Uint8Array, 
   const [sql, encoded, version, waitMs = 0]: readonly unknown[] = Array.isArray(params)
     ? params
     : [];
+  if (name !== LIVE && name !== CACHED) throw badRequest(`there is no read ${name}`);
   const areTexts = typeof sql === 'string' && typeof version === 'string';
   if (areTexts && encoded instanceof Uint8Array && typeof waitMs === 'number' && waitMs >= 0) {
     return [sql, encoded, version, waitMs];

@@ -8,12 +8,22 @@ import type { TimerHandle } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { PendingRead } from '../../state-machine/pending-read.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import { CACHED, LIVE } from '../../wire/live.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import type { QueryHost } from '../live/host.ts';
-import { TrackedReads } from '../live/tracked-reads.ts';
+import type { TrackedReads } from '../live/tracked-reads.ts';
 import { ListenerTurns } from './listener-turns.ts';
 import { Scans } from './scans.ts';
+
+/** The code of live and cached queries. */
+interface LiveCode {
+  readonly TrackedReads: typeof TrackedReads;
+}
+
+/** What such reads need of the node around them. */
+export interface ModuleReadHost extends QueryHost {
+  /** That code, or how to load it. */
+  readonly live: LiveCode | (() => Promise<LiveCode>);
+}
 
 interface Look {
   readonly error: QuorliteError | null;
@@ -42,8 +52,8 @@ interface Group {
 
 /** See the file's comment. */
 export class ModuleReads {
-  readonly #host: QueryHost;
   readonly #scans: Scans;
+  readonly #host: ModuleReadHost;
   readonly #turns: ListenerTurns;
   /** By their subjects. */
   readonly #groups = new Map<string, Group>();
@@ -54,7 +64,7 @@ export class ModuleReads {
   #tracked: TrackedReads | null = null;
   #closed: QuorliteError | null = null;
 
-  constructor(host: QueryHost) {
+  constructor(host: ModuleReadHost) {
     this.#host = host;
     this.#scans = new Scans(host.platform);
     this.#turns = new ListenerTurns(host.platform.timers);
@@ -69,9 +79,8 @@ export class ModuleReads {
         done(refused, null);
         return;
       }
-      if (request.sql === LIVE || request.sql === CACHED) {
-        if (this.#closed !== null) done(this.#closed, null);
-        else stop = (this.#tracked ??= new TrackedReads(this.#host)).run(request, done);
+      if (request.sql.startsWith('query.')) {
+        stop = this.#track(request, done);
         return;
       }
       leaveLine = this.#inTurn(request, () => {
@@ -94,6 +103,24 @@ export class ModuleReads {
     this.#closed = error;
     this.#tracked?.close(error);
     for (const waiting of this.#all()) this.#settle(waiting, { error, result: null });
+  }
+
+  /** Runs a live or cached query, when the code for it is here. */
+  #track(request: QueryRequest, done: Callback<QueryResult>, code: ModuleReadHost['live'] = this.#host.live): () => void {
+    if (typeof code === 'object') this.#tracked ??= new code.TrackedReads(this.#host);
+    let stop: (() => void) | null = () => {};
+    if (this.#closed) done(this.#closed, null);
+    else if (this.#tracked) return this.#tracked.run(request, done);
+    else if (typeof code === 'function') {
+      code().then(
+        (loaded) => (stop &&= this.#track(request, done, loaded)),
+        (error) => stop && done(asQuorliteError(error, 'not-applied'), null),
+      );
+    }
+    return () => {
+      stop?.();
+      stop = null;
+    };
   }
 
   /** Listeners wait for their turn; other reads never do. */

@@ -75,9 +75,11 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       const begun = now();
       return service.query(request, (error, result) => {
         const ms = now() - begun;
-        const statement = { op: 'query', sql: request.sql };
+        const isCached = request.call && request.sql === 'query.cached';
+        const sql = isCached ? String((request.params as unknown[] | undefined)?.[0]) : request.sql;
+        const statement = { op: 'query', sql };
         // A read of a module may have waited for a change, as it was asked to.
-        if (request.call) {
+        if (request.call && !isCached) {
           if (logStatements) say(ms, error, statement, false);
         } else if (isSaid(ms)) say(ms, error, statement);
         explaining.error(error, (told) => done(told, result));

@@ -16,7 +16,7 @@ import type { SqlValue } from '../../wire/value.ts';
 import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from '../contract.ts';
 import type { Database } from '../database/database.ts';
 import { isCrash, missingFile } from '../database/errors.ts';
-import { selectAllOf } from '../database/names.ts';
+import { readTables } from './read-tables.ts';
 import { bindValues } from '../database/params.ts';
 import { RETAINED_BYTES } from '../database/retained.ts';
 import type { ClusterSettings } from '../settings.ts';
@@ -51,6 +51,8 @@ export class Reads {
   readonly #applied: () => LogIndex;
   readonly #limits: () => EngineLimits;
   readonly #texts = new ReadTexts();
+  /** By what the engine says of a statement, which is another object under another schema. */
+  readonly #tables = new WeakMap<object, string[]>();
 
   constructor(
     { engine, readHost, readMemoryBytes }: ReadsOptions,
@@ -193,9 +195,11 @@ export class Reads {
     try {
       const reader = this.pool.instant();
       const statement = prepareRead(reader, sql, this.#limits);
-      const { read, written } = statement.tables();
-      if (statement.explain) return ['', ...written];
-      return read.filter((name) => isTable(reader, name));
+      const named = statement.tables();
+      if (statement.explain) return ['', ...named.written];
+      const tables = this.#tables.get(named) ?? readTables(reader, statement.sql, named.read);
+      this.#tables.set(named, tables);
+      return tables;
     } catch (error) {
       if (isCrash(error)) this.#crashed(error);
       throw isCrash(error) ? endedTwice(error) : readError(error);
@@ -235,13 +239,3 @@ export class Reads {
   }
 }
 
-/** SQLite names common table expressions, too, when a statement reads no column of them. */
-function isTable(reader: Reader, name: string): boolean {
-  try {
-    reader.prepare(selectAllOf(name));
-    return true;
-  } catch (error) {
-    if (error instanceof SqlError && error.kind === 'sql') return false;
-    throw error;
-  }
-}

@@ -1,0 +1,26 @@
+/** A virtual cluster whose time passes by itself until the test is over, for tests that await their clients. */
+import { onTestFinished } from 'vitest';
+// Loaded at once: virtual time would race on while a client waits for it.
+import '../../src/client/live/late.ts';
+import { keepDriving, ServedCluster, type ServedClusterOptions } from './virtual-clients.ts';
+
+/** See the file's comment. */
+export interface RunningCluster {
+  readonly cluster: ServedCluster;
+  /** Waits for so many virtual milliseconds. */
+  pass(ms: number): Promise<void>;
+  /** A metric of a node, by its name without `quorlite_`. */
+  metric(id: number, name: string): number;
+}
+
+/** Starts one, with a leader. */
+export function runningCluster(seed: string, options: ServedClusterOptions = {}): RunningCluster {
+  const cluster = new ServedCluster(seed, options);
+  cluster.elect();
+  onTestFinished(keepDriving(cluster.world));
+  return {
+    cluster,
+    pass: (ms) => new Promise((resolve) => cluster.world.after(ms, resolve)),
+    metric: (id, name) => cluster.opened(id).service.metrics().find((one) => one.name === `quorlite_${name}`)!.value,
+  };
+}
