@@ -280,6 +280,21 @@ describe('dev', () => {
     }
   });
 
+  test('a live query in the shell', async () => {
+    const sql = (text: string) => run(['sql', urls[0]!, '--format', 'json', '-c', text]);
+    await sql('CREATE TABLE followed (n)');
+    let isOver = false;
+    const following = sql('.live "SELECT count(*) AS n FROM followed" count=2').finally(() => {
+      isOver = true;
+    });
+    while (!isOver) await sql('INSERT INTO followed VALUES (1)');
+    const lines = (await following).stdout.trim().split('\n');
+    const [first, second] = lines.map((line) => JSON.parse(line)[0].n);
+    expect(second).toBeGreaterThan(first);
+    const { code, stderr } = await sql('.live SELECT 1');
+    expect([code, stderr]).toEqual([2, expect.stringContaining('in quotes')]);
+  });
+
   test('caches in the shell', async () => {
     const input = [
       `.cache "a b" set 'k 1' '{"x": [1]}' ttlMs=600000`,

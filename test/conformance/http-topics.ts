@@ -10,7 +10,7 @@ interface Message {
 }
 
 /** Reads Server-Sent Events by the rules of the HTML standard; comes back with `Last-Event-ID` when it is told to. */
-class EventReader {
+export class EventReader {
   readonly #api: HttpCaller;
   readonly #path: string;
   #lastEventId = '';

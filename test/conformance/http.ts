@@ -1,9 +1,11 @@
 /** The HTTP API as a black box: what every running node must answer, alone or in a cluster. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { describeBadInput } from './http-bad-input.ts';
 import { describeCache } from './http-cache.ts';
 import { describeChanges } from './http-changes.ts';
 import { describeCounters } from './http-counters.ts';
+import { describeLive } from './http-live.ts';
 import { describeLocks } from './http-locks.ts';
 import { expectProblem, HttpCaller, type HttpTarget } from './http-support.ts';
 import { describeTopics } from './http-topics.ts';
@@ -29,6 +31,7 @@ export function testHttpApi(name: string, factory: () => Promise<HttpTarget>): v
 
     describe('execute', () => describeExecute(() => api));
     describe('query', () => describeQuery(() => api));
+    describe('live queries', () => describeLive(() => api));
     describe('values', () => describeValues(() => api));
     describe('formats of rows', () => describeFormats(() => api));
     describe('txn', () => describeTxn(() => api));

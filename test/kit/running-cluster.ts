@@ -21,6 +21,10 @@ export function runningCluster(seed: string, options: ServedClusterOptions = {})
   return {
     cluster,
     pass: (ms) => new Promise((resolve) => cluster.world.after(ms, resolve)),
-    metric: (id, name) => cluster.opened(id).service.metrics().find((one) => one.name === `quorlite_${name}`)!.value,
+    metric: (id, name) =>
+      cluster
+        .opened(id)
+        .service.metrics()
+        .find((one) => one.name === `quorlite_${name}`)!.value,
   };
 }

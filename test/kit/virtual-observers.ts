@@ -1,6 +1,8 @@
 /** Observers of virtual clusters, each in a process of its own with a disk that outlives it. */
+
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { QueryResult } from '../../src/node/contract.ts';
+import { TrackedReads } from '../../src/node/live/tracked-reads.ts';
 import type { ObserverService } from '../../src/observer/contract.ts';
 import { openObserver } from '../../src/observer/service.ts';
 import type { Link, LinkEvents } from '../../src/platform/links.ts';
@@ -118,6 +120,7 @@ function open(runtime: VirtualProcess, options: VirtualObserverOptions): Observe
   folder.lock();
   const client = clientRuntime(runtime);
   return openObserver({
+    live: { TrackedReads },
     urls: nodes.map(urlOf),
     token,
     platform: runtime.platform,

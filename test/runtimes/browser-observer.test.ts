@@ -151,6 +151,24 @@ describe.skipIf(NO_CHROMIUM !== null)(
         },
       );
 
+      test('a live query in an observer is run by the page, and hears of writes at servers', async () => {
+        const { client } = cluster.nodes[0]!;
+        await client.execute('CREATE TABLE followed (n)');
+        const page = await openTab();
+        await observe(page);
+        await agree(page);
+        await page.evaluate(`void (async () => {
+        for await (globalThis.rows of node.client.live('SELECT n FROM followed', [], { consistency: 'session' }));
+      })()`);
+        await page.waitForFunction('globalThis.rows?.length === 0');
+        await client.execute('INSERT INTO followed VALUES (7)');
+        await page.waitForFunction('rows.added[0]?.n === 7');
+        const runs = cluster.nodes
+          .flatMap((node) => node.service.metrics())
+          .filter(({ name }) => name.includes('live_query_runs'));
+        expect(runs.map(({ value }) => value)).toEqual([0, 0, 0]);
+      });
+
       test('outlives the server that feeds it, and the leader', async () => {
         const page = await openTab();
         await observe(page, "storage: Q.memory('copy')");

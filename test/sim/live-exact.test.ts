@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
-import { runningCluster } from '../kit/running-cluster.ts';
 import { resultsOf } from '../kit/live.ts';
+import { runningCluster } from '../kit/running-cluster.ts';
 import { Dice } from './random.ts';
 
 const ROUNDS = 120;
@@ -45,7 +45,7 @@ const EXACT = [
 const QUERIES = [
   ...EXACT,
   'SELECT parent.n FROM parent JOIN boxes USING (id)',
-'SELECT docs.id FROM docs JOIN words USING (body)',
+  'SELECT docs.id FROM docs JOIN words USING (body)',
   'SELECT * FROM terms',
   'SELECT count(*) FROM words_content',
   'SELECT * FROM sqlite_sequence',
@@ -77,9 +77,11 @@ function writes(a: number, b: number): string[] {
 }
 
 async function write(client: Client, sql: string): Promise<void> {
-  await (sql.includes(';') ? client.batch(sql) : client.execute(sql)).catch((error: QuorliteError) => {
-    if (error.code !== 'SQL_CONSTRAINT' && !/duplicate column/.test(error.message)) throw error;
-  });
+  await (sql.includes(';') ? client.batch(sql) : client.execute(sql)).catch(
+    (error: QuorliteError) => {
+      if (error.code !== 'SQL_CONSTRAINT' && !/duplicate column/.test(error.message)) throw error;
+    },
+  );
 }
 
 test.each([1, 2])('all agree after every write, seed %i', { timeout: 120_000 }, async (seed) => {

@@ -23,7 +23,9 @@ async function begin(seed: string, options?: ServedClusterOptions) {
 
 test('a thousand followers and a hundred writes of one batch cost one run', async () => {
   const { cluster, db, id, metric } = await begin('shared');
-  const all = [db, cluster.embedded(id)].flatMap(({ live }) => Array.from({ length: 500 }, () => live(COUNT)));
+  const all = [db, cluster.embedded(id)].flatMap(({ live }) =>
+    Array.from({ length: 500 }, () => live(COUNT)),
+  );
   await Promise.all(all.map(nextRows));
   await expectCode(db.live(COUNT).next(), 'OVERLOADED');
   const waiting = Promise.all(all.map(nextRows));
@@ -42,14 +44,18 @@ test('a slow follower costs nothing, is forgotten, and then gets one difference'
   await nextRows(live);
   for (let i = 0; i < 20; i++) await db.execute('UPDATE t SET v = v + 1 WHERE id = 2');
   await pass(11_000);
-  expect([RUNS, 'live_queries', 'live_query_bytes'].map((name) => metric(id, name))).toEqual([1, 0, 0]);
+  expect([RUNS, 'live_queries', 'live_query_bytes'].map((name) => metric(id, name))).toEqual([
+    1, 0, 0,
+  ]);
   const { added, changed, removed } = await nextRows(live);
   expect([added, changed, removed]).toEqual([[], [{ id: 2, v: 20 }], []]);
 });
 
 test('of 10,000 rows only those that changed are sent, also to who skipped versions', async () => {
   const { cluster, db, id } = await begin('patches');
-  await db.execute('WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 10000) INSERT INTO t SELECT i, i FROM n');
+  await db.execute(
+    'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 10000) INSERT INTO t SELECT i, i FROM n',
+  );
   const sql = 'SELECT * FROM t ORDER BY v';
   const [quick, slow] = [db.live(sql), db.live(sql, [], { key: 'id' })];
   await Promise.all([quick.next(), slow.next()]);
@@ -76,7 +82,8 @@ test('of 10,000 rows only those that changed are sent, also to who skipped versi
 
 test('a node refuses results beyond its memory, until others end', async () => {
   const { db, id, metric } = await begin('full');
-  const large = (i: number) => db.live("SELECT printf('%*s', 1000000, ?) FROM json_each('[1, 2, 3, 4]')", [i]);
+  const large = (i: number) =>
+    db.live("SELECT printf('%*s', 1000000, ?) FROM json_each('[1, 2, 3, 4]')", [i]);
   const all = Array.from({ length: 16 }, (_, i) => large(i));
   for (const live of all) {
     await live.next();
@@ -89,9 +96,13 @@ test('a node refuses results beyond its memory, until others end', async () => {
 });
 
 test('at a node that is cut off: a remote client leaves, an embedded one says so and goes on behind a snapshot', async () => {
-  const { cluster, db, follower, pass, metric } = await begin('cut', { checkpoint: { bytes: 2000, ms: 500 } });
+  const { cluster, db, follower, pass, metric } = await begin('cut', {
+    checkpoint: { bytes: 2000, ms: 500 },
+  });
   const told: unknown[] = [];
-  const inside = cluster.embedded(follower).live(COUNT, [], { onStale: (reason) => told.push(reason?.code) });
+  const inside = cluster
+    .embedded(follower)
+    .live(COUNT, [], { onStale: (reason) => told.push(reason?.code) });
   const remote = cluster.connect([follower, ...others(cluster, follower)]).live(COUNT);
   const offline = cluster.embedded(follower).live(COUNT, [], { consistency: 'stale' });
   for (const live of [inside, remote, offline]) await live.next();
@@ -109,7 +120,11 @@ test('at a node that is cut off: a remote client leaves, an embedded one says so
   network.healAll();
   await pass(15_000);
   expect(metric(follower, 'snapshot_received_bytes_total')).toBeGreaterThan(0);
-  expect([here!.at(-1), waiting!.at(-1), told]).toEqual([[{ n: 40 }], [{ n: 40 }], ['NOT_READY', undefined]]);
+  expect([here!.at(-1), waiting!.at(-1), told]).toEqual([
+    [{ n: 40 }],
+    [{ n: 40 }],
+    ['NOT_READY', undefined],
+  ]);
 });
 
 test('a change of node alone is no news', async () => {
@@ -166,9 +181,22 @@ test('below feature level 2 they are refused, and cached queries are plain ones'
 test('arguments that no client sends are refused', async () => {
   const { cluster, id } = await begin('arguments');
   const none = new Uint8Array([0]);
-  for (const params of [undefined, [1, none, ''], [COUNT, new Uint8Array([9, 9]), ''], [COUNT, none, '', -1]]) {
-    const request = { sql: LIVE, call: true, params, consistency: 'stale', timeoutMs: 100 } as const;
-    const error = await new Promise((resolve) => cluster.opened(id).service.query(request, resolve));
+  for (const params of [
+    undefined,
+    [1, none, ''],
+    [COUNT, new Uint8Array([9, 9]), ''],
+    [COUNT, none, '', -1],
+  ]) {
+    const request = {
+      sql: LIVE,
+      call: true,
+      params,
+      consistency: 'stale',
+      timeoutMs: 100,
+    } as const;
+    const error = await new Promise((resolve) =>
+      cluster.opened(id).service.query(request, resolve),
+    );
     expect(error).toMatchObject({ code: 'BAD_REQUEST' });
   }
 });

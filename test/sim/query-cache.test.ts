@@ -13,7 +13,8 @@ async function begin(seed: string) {
   const db = running.cluster.connect([1, 2, 3]);
   await db.batch('CREATE TABLE t (n); INSERT INTO t VALUES (0)');
   await db.queryCache.configure({ byDefault: true });
-  const read = async (options?: QueryOptions) => (await db.queryOne<{ n: number }>('SELECT n FROM t', [], options)).n;
+  const read = async (options?: QueryOptions) =>
+    (await db.queryOne<{ n: number }>('SELECT n FROM t', [], options)).n;
   return { ...running, db, read, other: running.cluster.connect([1, 2, 3]) };
 }
 
@@ -71,13 +72,23 @@ test('without a quorum it answers what a node would', async () => {
   await query('SELECT n FROM t', [], { cache: true });
   for (const id of others(cluster, 1)) cluster.member(id).process.kill();
   await expectCode(query('SELECT n FROM t', [], { cache: true }), 'NO_QUORUM');
-  expect(await query('SELECT n FROM t', [], { cache: true, consistency: 'stale' })).toEqual([{ n: 0 }]);
+  expect(await query('SELECT n FROM t', [], { cache: true, consistency: 'stale' })).toEqual([
+    { n: 0 },
+  ]);
 });
 
 test('clock and chance are never kept, wherever they hide', async () => {
   const { db, pass } = await begin('volatile');
   await db.batch("CREATE VIEW dice AS SELECT RANDOM() AS r; UPDATE t SET n = 'now'");
-  const all = ['* FROM dice', 'randomblob(8)', 'CURRENT_TIMESTAMP', 'unixepoch()', "time('n' || 'ow')", 'julianday(n) FROM t', "timediff('now', '2000-01-01')"];
+  const all = [
+    '* FROM dice',
+    'randomblob(8)',
+    'CURRENT_TIMESTAMP',
+    'unixepoch()',
+    "time('n' || 'ow')",
+    'julianday(n) FROM t',
+    "timediff('now', '2000-01-01')",
+  ];
   for (const what of all) {
     const first = await db.query(`SELECT ${what}`);
     await pass(1100);
@@ -119,8 +130,22 @@ test('transactions pass it by; errors and PRAGMAs are those of plain reads', asy
   const { db, read } = await begin('refusals');
   await db.transaction((tx) => tx.query('SELECT n FROM t'));
   expect((await db.queryCache.stats()).misses).toBe(0);
-  for (const sql of ['SELECT x FROM t', ADD, '', 'SELECT ?', 'SELECT 1; SELECT 2', 'PRAGMA foreign_keys = ON', 'PRAGMA page_size', 'EXPLAIN SELECT 1', 'QUERY PLAN SELECT 1']) {
-    const outcome = (cache: boolean) => db.queryRaw(sql, [], { cache }).then(({ columns, rows }) => [columns, rows], (error) => error.toJSON());
+  for (const sql of [
+    'SELECT x FROM t',
+    ADD,
+    '',
+    'SELECT ?',
+    'SELECT 1; SELECT 2',
+    'PRAGMA foreign_keys = ON',
+    'PRAGMA page_size',
+    'EXPLAIN SELECT 1',
+    'QUERY PLAN SELECT 1',
+  ]) {
+    const outcome = (cache: boolean) =>
+      db.queryRaw(sql, [], { cache }).then(
+        ({ columns, rows }) => [columns, rows],
+        (error) => error.toJSON(),
+      );
     expect(await outcome(true), sql).toEqual(await outcome(false));
   }
   for (const options of [null, { ttl: 1 }, { maxBytes: -1 }, { ttlMs: '1' }, { byDefault: 1 }]) {

@@ -21,8 +21,8 @@ interface LiveCode {
 
 /** What such reads need of the node around them. */
 export interface ModuleReadHost extends QueryHost {
-  /** That code, or how to load it. */
-  readonly live: LiveCode | (() => Promise<LiveCode>);
+  /** That code, or how to load it; absent where nobody asks for such queries. */
+  readonly live?: LiveCode | (() => Promise<LiveCode>);
 }
 
 interface Look {
@@ -79,7 +79,7 @@ export class ModuleReads {
         done(refused, null);
         return;
       }
-      if (request.sql.startsWith('query.')) {
+      if (this.#host.live && request.sql.startsWith('query.')) {
         stop = this.#track(request, done);
         return;
       }
@@ -106,7 +106,11 @@ export class ModuleReads {
   }
 
   /** Runs a live or cached query, when the code for it is here. */
-  #track(request: QueryRequest, done: Callback<QueryResult>, code: ModuleReadHost['live'] = this.#host.live): () => void {
+  #track(
+    request: QueryRequest,
+    done: Callback<QueryResult>,
+    code: ModuleReadHost['live'] = this.#host.live,
+  ): () => void {
     if (typeof code === 'object') this.#tracked ??= new code.TrackedReads(this.#host);
     let stop: (() => void) | null = () => {};
     if (this.#closed) done(this.#closed, null);

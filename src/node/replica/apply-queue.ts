@@ -22,7 +22,7 @@ export interface ApplyHost {
   readonly timers: Timers;
   /** How long entries are gathered, milliseconds; 0: not at all. */
   readonly gatherMs: number;
-  /** Whether entries are applied as they come: this replica leads, or somebody waits for an index. */
+  /** Whether entries are applied as they come: this replica leads, or somebody waits for an index or follows a query. */
   hurried(): boolean;
   /** Applies one entry and calls `done` after it, at once or later. */
   apply(entry: Entry, done: () => void): void;

@@ -69,7 +69,8 @@ export class Replica {
       clock: platform.clock,
       timers: platform.timers,
       gatherMs: limits.applyGatherMs,
-      hurried: () => this.raft.role === 'leader' || this.applyWaiters.length > 0,
+      hurried: () =>
+        this.reads.live.queries > 0 || this.raft.role === 'leader' || this.applyWaiters.length > 0,
       apply: (entry, done) => this.#apply(entry, done),
       wake: () => this.wake(),
     });

@@ -13,6 +13,7 @@ function openObserverHere(parts: CoreParts): Core {
   const { config, platform, tabs, engine, storage, logger, openThreads } = parts;
   const service = openObserver({
     ...observerSettings(config.node),
+    live: () => import('../../node/live/tracked-reads.ts'),
     platform,
     runtime: browserClientRuntime(tabs, platform),
     engine,

@@ -1,6 +1,8 @@
 /** The core of an observer in a process: what `openNode` is for a member. Loaded only where there is one. */
+
 import type { Engine } from '../../../wasm/engine.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { TrackedReads } from '../../node/live/tracked-reads.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
 import type { ObserverService, ObserverStorage } from '../../observer/contract.ts';
@@ -29,6 +31,7 @@ export async function openNodeObserver(
 ): Promise<{ readonly core: ObserverService; readonly observing: Observing }> {
   const { driver, resolved, platform, logger, engine, storage } = parts;
   const core = openObserver({
+    live: { TrackedReads },
     ...observerSettings(resolved),
     platform,
     runtime: observerRuntime(platform, findWebSocket()),

@@ -2,7 +2,9 @@
  * The Durable Object class of observers, and how old its data may be when it wakes before it catches up. Apart from the
  * class of nodes, so that a Worker without observers does not carry them.
  */
+
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { TrackedReads } from '../../node/live/tracked-reads.ts';
 import { observerRuntime } from '../../observer/runtime.ts';
 import { openObserver } from '../../observer/service.ts';
 import { observerSettings } from '../observer-settings.ts';
@@ -36,6 +38,7 @@ function openObserverObject(
 ): ObjectNode {
   const parts = openObject(resolved, storage);
   const observer = openObserver({
+    live: { TrackedReads },
     ...observerSettings(resolved),
     ...parts,
     runtime: observerRuntime(parts.platform, WebSocket),

@@ -6,11 +6,16 @@ import { selectAllOf } from '../database/names.ts';
 /** Lower case. The authorizer, which has `named` some, misses a table whose only columns in use are those of USING or NATURAL. */
 export function readTables(reader: Reader, sql: string, named: readonly string[]): string[] {
   reader.setDeadline(Infinity);
-  const schema = rowsOf(reader, "SELECT rootpage, tbl_name, iif(type = 'view', sql, '') FROM sqlite_schema");
+  const schema = rowsOf(
+    reader,
+    "SELECT rootpage, tbl_name, iif(type = 'view', sql, '') FROM sqlite_schema",
+  );
   const mayMiss = /using|natural/i.test(sql + schema.map(([, , view]) => view));
   const program = mayMiss ? rowsOf(reader, `EXPLAIN ${sql}`) : [];
   const pages = program.filter((row) => row[1] === 'OpenRead').map((row) => row[3]);
-  const opened = schema.filter(([page]) => pages.includes(page)).map(([, name]) => String(name).toLowerCase());
+  const opened = schema
+    .filter(([page]) => pages.includes(page))
+    .map(([, name]) => String(name).toLowerCase());
   // SQLite names common table expressions, too, when a statement reads no column of them.
   return [...new Set([...named, ...opened])].filter((name) => compiled(reader, selectAllOf(name)));
 }
@@ -31,7 +36,8 @@ function compiled(reader: Reader, sql: string): Statement | null {
   try {
     return reader.prepare(sql);
   } catch (error) {
-    if (error instanceof SqlError && (error.kind === 'sql' || error.kind === 'not-allowed')) return null;
+    if (error instanceof SqlError && (error.kind === 'sql' || error.kind === 'not-allowed'))
+      return null;
     throw error;
   }
 }

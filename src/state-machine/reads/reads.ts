@@ -16,7 +16,6 @@ import type { SqlValue } from '../../wire/value.ts';
 import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from '../contract.ts';
 import type { Database } from '../database/database.ts';
 import { isCrash, missingFile } from '../database/errors.ts';
-import { readTables } from './read-tables.ts';
 import { bindValues } from '../database/params.ts';
 import { RETAINED_BYTES } from '../database/retained.ts';
 import type { ClusterSettings } from '../settings.ts';
@@ -25,6 +24,7 @@ import { Cursor } from './cursor.ts';
 import { valuesOf } from './detached.ts';
 import { ReaderPool } from './pool.ts';
 import { endedTwice, readError, tooLarge } from './read-errors.ts';
+import { readTables } from './read-tables.ts';
 import { prepareRead, ReadTexts } from './read-text.ts';
 
 /** Engine time that a read may take before others have their turn, milliseconds. */
@@ -238,4 +238,3 @@ export class Reads {
     this.pool.retire();
   }
 }
-

@@ -1,0 +1,91 @@
+/** Live and cached queries over three real processes that are killed and paused: results are whole, never go back, and reach the end. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import type { LiveQuery } from '../../src/client/live/contract.ts';
+import { nextRows } from '../kit/live.ts';
+import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
+
+const FOLLOWERS = 1000;
+const CLIENTS = 4;
+
+interface Account {
+  readonly id: number;
+  readonly money: number;
+  readonly moves: number;
+}
+
+/** Keeps the accounts by the differences alone, until there are none. Returns what was wrong. */
+async function follow(live: LiveQuery<Account>, first: readonly Account[]): Promise<string[]> {
+  const accounts = new Map(first.map((row) => [row.id, row]));
+  const sum = (name: keyof Account): number =>
+    [...accounts.values()].reduce((total, row) => total + row[name], 0);
+  for await (const rows of live) {
+    const before = sum('moves');
+    for (const { id } of rows.removed) accounts.delete(id);
+    for (const row of rows.changed) accounts.set(row.id, row);
+    if (accounts.size === 0) return before > 0 ? [] : ['saw no move'];
+    const isRight =
+      sum('money') === 0 &&
+      sum('moves') > before &&
+      rows.every((row) => accounts.get(row.id) === row);
+    if (!isRight) return [JSON.stringify({ rows, before })];
+  }
+  return ['ended early'];
+}
+
+test('a thousand followers while leaders are killed and paused', { timeout: 120_000 }, async () => {
+  const cluster = await ProcessCluster.create(3);
+  onTestFinished(() => cluster.dispose());
+  await cluster.start();
+  const { urls } = cluster;
+  const clients = Array.from({ length: CLIENTS + 2 }, (_, i) =>
+    patientClient([urls[i % 3]!, ...urls]),
+  );
+  onTestFinished(async () => void (await Promise.all(clients.map((client) => client.close()))));
+  const writer = clients[CLIENTS]!;
+  const reader = clients[CLIENTS + 1]!;
+  await writer.batch(`CREATE TABLE bank (id INTEGER PRIMARY KEY, money DEFAULT 0, moves DEFAULT 0);
+    INSERT INTO bank (id) VALUES (0), (1), (2), (3), (4)`);
+  const all = Array.from({ length: FOLLOWERS }, (_, i) =>
+    clients[i % CLIENTS]!.live<Account>(
+      'SELECT * FROM bank WHERE ? ORDER BY money',
+      [1 + (i % 25)],
+      { key: 'id' },
+    ),
+  );
+  const following = (await Promise.all(all.map(nextRows))).map((first, i) =>
+    follow(all[i]!, first),
+  );
+  let isOver = false;
+  const write = async (): Promise<void> => {
+    const sql = 'UPDATE bank SET money = money + ?, moves = moves + 1 WHERE id = ?';
+    for (let n = 1; !isOver; n++) {
+      await writer.txn([
+        { sql, params: [n, n % 5] },
+        { sql, params: [-n, (n + 2) % 5] },
+      ]);
+      for (const _ of ['miss', 'hit']) {
+        expect(
+          await reader.query('SELECT sum(moves) / 2 AS n FROM bank', [], { cache: true }),
+        ).toEqual([{ n }]);
+      }
+    }
+  };
+  const disturb = async (): Promise<void> => {
+    await sleep(500);
+    const killed = await cluster.leader();
+    await killed.stop('SIGKILL');
+    await cluster.leader(killed);
+    await killed.start();
+    const paused = await cluster.leader();
+    paused.signal('SIGSTOP');
+    await sleep(4500);
+    paused.signal('SIGCONT');
+    await sleep(500);
+    isOver = true;
+  };
+  await Promise.all([write(), disturb()]);
+  await writer.execute('DELETE FROM bank');
+  expect((await Promise.all(following)).flat()).toEqual([]);
+  expect((await reader.queryCache.stats()).hits).toBeGreaterThan(0);
+});
