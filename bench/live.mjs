@@ -4,7 +4,9 @@
  *
  *     npm run build && node bench/live.mjs
  */
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Worker } from 'node:worker_threads';
 import { connect, startNode } from '../dist/node/index.js';
 import { startThree } from './three-nodes.mjs';
 
@@ -54,23 +56,19 @@ async function rate(run, outstanding) {
 /** Writes beside 1,000 followers of so many different queries. */
 async function beside(what, sql, different) {
   const alone = await rate(() => db.execute(sql), 16);
-  const clients = [at(leader), at(leader)];
-  const all = Array.from({ length: 1000 }, (_, i) =>
-    clients[i % 2].live('SELECT * FROM t WHERE ? LIMIT 20', [1 + (i % different)]),
-  );
-  await Promise.all(all.map((live) => live.next()));
-  let results = 0;
-  const loops = all.map(async (live) => {
-    for await (const _ of live) results++;
-  });
+  const workerData = { url: cluster.urls[leader - 1], different };
+  const followers = new Worker(new URL('live-followers.mjs', import.meta.url), { workerData });
+  await once(followers, 'message');
   await cluster.longestPause(leader);
   const writes = await rate(() => db.execute(sql), 16);
   const pause = await cluster.longestPause(leader);
+  followers.postMessage('count');
+  const [results] = await once(followers, 'message');
   say(
     what,
     `${writes} writes/s, ${(writes / alone).toFixed(2)} of alone; ${results / SECONDS} results/s; longest pause ${Math.round(pause)} ms`,
   );
-  await Promise.all([...all.map((live) => live.return()), ...loops]);
+  await followers.terminate();
 }
 
 async function cached(what, sql) {
@@ -91,7 +89,7 @@ const db = connect(cluster.urls, { timeoutMs: 60_000 });
 const opened = [db];
 let leader;
 try {
-  const node = await startNode({ storage: 'memory', log: 'warn' });
+  const node = await startNode({ storage: 'memory', log: 'error' });
   for (const client of [db, node.client]) await client.batch(SCHEMA);
   ({ leader } = await db.status());
   await hears('embedded in a single node', node.client, node.client);

@@ -42,7 +42,7 @@ function section(file: string, heading: string): string {
 }
 
 /** Options of calls that are named like limits. */
-const OPTIONS = ['maxLagMs', 'maxHoldMs'];
+const OPTIONS = ['maxEntries', 'maxBytes', 'maxLagMs', 'maxHoldMs'];
 
 describe('tables', () => {
   const marked = documents().flatMap((file) => {

@@ -14,9 +14,11 @@ export const NODE_QUERIES = 10_000;
 export const NODE_BYTES: number = 64 * MIB;
 /** A query that nobody waits for is kept for so long, at most twice, milliseconds. */
 export const IDLE_MS = 5000;
-/** Live queries work for so long before others have their turn. A query that took longer rests for as long as it took. */
-export const SLICE_MS = 5;
-/** Rows that followers are told of in one turn; each follower counts for a hundred more. */
-export const TURN_ROWS = 20_000;
+/** A follower takes the time of one more listener for so many rows that it has, and for so many bytes that it is sent. */
+export const TOLD_ROWS = 200;
+/** See `TOLD_ROWS`. */
+export const TOLD_BYTES = 32_768;
+/** A query that took longer than this rests for as long as it took, milliseconds. */
+export const QUICK_MS = 5;
 /** The longest rest of a query, milliseconds. */
 export const REST_MS = 1000;

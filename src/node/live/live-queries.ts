@@ -9,7 +9,7 @@ import { amendError, QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
 import { memoryOf, type Table } from '../../wire/live.ts';
 import type { Callback, QueryResult, ReadClient } from '../contract.ts';
-import { Turns } from '../reads/read-turns.ts';
+import { ListenerTurns } from '../reads/listener-turns.ts';
 import { hasChanged, type Query, type Sources } from './dependencies.ts';
 import type { QueryHost } from './host.ts';
 import {
@@ -18,8 +18,8 @@ import {
   LIVE_ROWS,
   NODE_BYTES,
   NODE_QUERIES,
-  SLICE_MS,
-  TURN_ROWS,
+  TOLD_BYTES,
+  TOLD_ROWS,
 } from './limits.ts';
 import { type Follower, type LiveHost, LiveQuery } from './live-query.ts';
 
@@ -32,13 +32,10 @@ export class LiveQueries implements LiveHost {
   readonly stateMachine: () => StateMachine;
   readonly #host: QueryHost;
   readonly #sourcesOf: (query: Query) => Sources;
-  readonly #turns: Turns;
+  readonly #runs: ListenerTurns;
+  readonly #answers: ListenerTurns;
   readonly #queries = new Map<string, LiveQuery>();
   readonly #byTable = new Map<string | null, Set<LiveQuery>>();
-  /** Answers that wait for their turn; each returns what it counts for. */
-  readonly #answers = new Map<Follower, () => number>();
-  /** What the answers of this turn count for. */
-  #told = 0;
   /** The beginning of the names of versions. */
   readonly #name: string;
   #versions = 0;
@@ -50,7 +47,8 @@ export class LiveQueries implements LiveHost {
     this.stateMachine = host.stateMachine;
     this.#host = host;
     this.#sourcesOf = sourcesOf;
-    this.#turns = new Turns({ ...host.gate.host, sliceMs: () => SLICE_MS });
+    this.#runs = new ListenerTurns(host.platform.timers);
+    this.#answers = new ListenerTurns(host.platform.timers);
     const name = new Uint8Array(8);
     host.platform.entropy.fill(name);
     this.#name = hexOf(name);
@@ -59,10 +57,15 @@ export class LiveQueries implements LiveHost {
   /** Lets somebody wait for news of the query that `key` stands for. Returns how to give up. Throws `OVERLOADED`. */
   follow(key: string, query: Query, follower: Follower): () => void {
     const live = this.#queries.get(key) ?? this.#open(key, query);
-    live.add(follower);
+    let isWanted = true;
+    const own: Follower = {
+      ...follower,
+      done: (error, result) => isWanted && follower.done(error, result),
+    };
+    live.add(own);
     return () => {
-      live.remove(follower);
-      this.#answers.delete(follower);
+      isWanted = false;
+      live.remove(own);
     };
   }
 
@@ -71,8 +74,8 @@ export class LiveQueries implements LiveHost {
     for (const live of this.#queries.values()) this.drop(live, error);
   }
 
-  later(job: () => void): void {
-    this.#turns.after(job);
+  inTurn(job: () => void): void {
+    this.#runs.take(job, Infinity);
   }
 
   watch(live: LiveQuery): Sources {
@@ -108,11 +111,9 @@ export class LiveQueries implements LiveHost {
   }
 
   tell(follower: Follower, answer: Table, index: LogIndex, rows: number): void {
-    this.#answers.set(follower, () => {
+    const answered = (): void =>
       follower.done(null, { ...answer, index, lagMs: this.#host.gate.lagNow() });
-      return 100 + rows + memoryOf(answer.rows) / 100;
-    });
-    this.#tellSome();
+    this.#answers.take(answered, 1 + rows / TOLD_ROWS + memoryOf(answer.rows) / TOLD_BYTES);
   }
 
   drop(live: LiveQuery, error?: QuorliteError): void {
@@ -167,21 +168,6 @@ export class LiveQueries implements LiveHost {
     for (const table of live.sources.tables) {
       const queries = this.#byTable.get(table);
       if (queries?.delete(live) && queries.size === 0) this.#byTable.delete(table);
-    }
-  }
-
-  /** By count, not by the clock: followers in this process work after the turn. */
-  #tellSome(): void {
-    for (const [follower, answer] of this.#answers) {
-      if (this.#told >= TURN_ROWS) return;
-      if (this.#told++ === 0) {
-        this.platform.timers.soon(() => {
-          this.#told = 0;
-          this.#tellSome();
-        });
-      }
-      this.#answers.delete(follower);
-      this.#told += answer();
     }
   }
 

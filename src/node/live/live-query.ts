@@ -11,7 +11,7 @@ import { matchRows } from '../../wire/same-rows.ts';
 import type { Callback, QueryResult } from '../contract.ts';
 import { inTurns } from '../in-turns.ts';
 import { hasChanged, type Query, type Sources } from './dependencies.ts';
-import { REST_MS, SLICE_MS } from './limits.ts';
+import { QUICK_MS, REST_MS } from './limits.ts';
 import { Versions } from './versions.ts';
 
 /** Somebody who asks for news. */
@@ -27,8 +27,8 @@ export interface Follower {
 export interface LiveHost {
   readonly platform: Platform;
   stateMachine(): StateMachine;
-  /** Runs a job in a later turn. */
-  later(job: () => void): void;
+  /** Runs a job, one in each turn of the loop, so that writes pass between them. */
+  inTurn(job: () => void): void;
   /** Finds the query's sources, and calls its `step` from now on when one changes. */
   watch(live: LiveQuery): Sources;
   /** Runs the statement on what is applied here. Returns how to give up. */
@@ -101,7 +101,7 @@ export class LiveQuery {
       this.sources.tables.some((table) => hasChanged(machine, table, this.#index));
     if (isOld) {
       this.#state = 'busy';
-      this.#host.later(() => this.#attempt(() => this.#run()));
+      this.#host.inTurn(() => this.#attempt(() => this.#run()));
     } else {
       this.#index = machine.applied.index;
       this.#answer(followers);
@@ -161,7 +161,7 @@ export class LiveQuery {
         this.#state = 'still';
         this.step();
       });
-    if (tookMs > SLICE_MS) timers.after(Math.min(tookMs, REST_MS), wake);
+    if (tookMs > QUICK_MS) timers.after(Math.min(tookMs, REST_MS), wake);
     else wake();
   }
 

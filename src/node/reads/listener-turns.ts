@@ -9,31 +9,32 @@ const PER_TURN = 8;
 /** See the file's comment. The line is no longer than the requests that a node takes. */
 export class ListenerTurns {
   readonly #timers: Timers;
-  readonly #line = new Set<() => void>();
+  readonly #line = new Map<() => void, number>();
   #served = 0;
 
   constructor(timers: Timers) {
     this.#timers = timers;
   }
 
-  /** Calls `serve` at once where this turn has room, else in a later one. Returns how to leave the line. */
-  take(serve: () => void): () => void {
-    if (this.#line.size === 0 && this.#served < PER_TURN) this.#serve(serve);
-    else this.#line.add(serve);
+  /** Calls `serve`, which counts for `weight` listeners, at once where this turn has room, else in a later one. Returns how to leave the line. */
+  take(serve: () => void, weight: number = 1): () => void {
+    if (this.#line.size === 0 && this.#served < PER_TURN) this.#serve(serve, weight);
+    else this.#line.set(serve, weight);
     return () => this.#line.delete(serve);
   }
 
-  #serve(serve: () => void): void {
-    if (this.#served++ === 0) this.#timers.soon(() => this.#next());
+  #serve(serve: () => void, weight: number): void {
+    if (this.#served === 0) this.#timers.soon(() => this.#next());
+    this.#served += weight;
     serve();
   }
 
   #next(): void {
     this.#served = 0;
-    for (const serve of this.#line) {
+    for (const [serve, weight] of this.#line) {
       if (this.#served >= PER_TURN) return;
       this.#line.delete(serve);
-      this.#serve(serve);
+      this.#serve(serve, weight);
     }
   }
 }
