@@ -7,6 +7,16 @@ import { engineUnderTest } from '../kit/engine.ts';
 
 /** What the events of each tell, in this order. */
 const TOLD: { readonly [name: string]: readonly RegExp[] } = {
+  'a lock and a live query': [
+    /gets the lock/,
+    /was killed/,
+    /lease of .* is over/,
+    /gets the lock/,
+    /is paused/,
+    /gets the lock/,
+    /goes on/,
+    /refused: LOCK_LOST/,
+  ],
   'split vote': [
     /was killed/,
     /stands for election in term 3/,
@@ -64,7 +74,9 @@ describe.each(SCENARIOS)('$name', (scenario) => {
 });
 
 test('those that end well end with equal databases everywhere', () => {
-  const whole = SCENARIOS.filter(({ name }) => !/old disk|members change|split vote/.test(name));
+  const whole = SCENARIOS.filter(
+    ({ name }) => !/a lock|old disk|members change|split vote/.test(name),
+  );
   for (const scenario of whole.slice(0, 4)) {
     const { player } = played(scenario);
     const hashes = player.simulation.members.map((member) => member.view().hash);

@@ -1,6 +1,7 @@
 /** What the keys of the demo do (space, arrows, digits, k, p), and how its page is put together. */
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { BillingPanel } from './billing-panel.tsx';
 import { Checks } from './checks.tsx';
 import { EventList } from './event-list.tsx';
 import { LogView } from './log-view.tsx';
@@ -12,6 +13,7 @@ import {
   act,
   at,
   failure,
+  hasBilling,
   moment,
   notice,
   picked,
@@ -31,6 +33,7 @@ import { openRun, TimeControls, Toolbar } from './toolbar.tsx';
 import { Tour, touring } from './tour.tsx';
 
 const TABS: readonly { readonly tab: Tab; readonly name: string }[] = [
+  { tab: 'billing', name: 'Lock' },
   { tab: 'log', name: 'Log' },
   { tab: 'sql', name: 'SQL' },
   { tab: 'events', name: 'Events' },
@@ -45,9 +48,11 @@ export function App(): JSX.Element {
     document.addEventListener('keydown', keys);
     return () => document.removeEventListener('keydown', keys);
   }, []);
+  const tabs = hasBilling.value ? TABS : TABS.slice(1);
+  const shown = tabs.some((one) => one.tab === tab.value) ? tab.value : 'log';
   return (
     <main
-      class={`page tab-${tab.value} ${toldBy()}`}
+      class={`page tab-${shown} ${toldBy()}`}
       onDragOver={(event) => event.preventDefault()}
       onDrop={(event) => {
         event.preventDefault();
@@ -78,12 +83,12 @@ export function App(): JSX.Element {
         </div>
       </div>
       <nav class="tabs" aria-label="Panels">
-        {TABS.map(({ tab: one, name }) => (
+        {tabs.map(({ tab: one, name }) => (
           <button
             key={one}
             type="button"
             class="button"
-            aria-pressed={tab.value === one}
+            aria-pressed={shown === one}
             onClick={() => {
               tab.value = one;
             }}
@@ -93,6 +98,7 @@ export function App(): JSX.Element {
         ))}
       </nav>
       <div class="right">
+        {hasBilling.value && <BillingPanel />}
         <LogView />
         <SqlPanel />
         <EventList />

@@ -2,6 +2,7 @@
 import type {
   AnswerView,
   ArrivalView,
+  BillingView,
   EntryView,
   EventView,
   MessageView,
@@ -16,6 +17,7 @@ export interface Moment {
   readonly nodes: readonly NodeView[];
   readonly arcs: readonly number[];
   readonly cuts: readonly number[];
+  readonly billing?: BillingView | undefined;
 }
 
 /** Messages that are held back are looked for in the newest ones. */
@@ -49,7 +51,13 @@ export class History {
       for (const node of frame.nodes) {
         if (node !== null) this.syncs.add(node.id, frame.at, node.durable);
       }
-      this.moments.push({ at: frame.at, nodes, arcs: frame.arcs, cuts });
+      this.moments.push({
+        at: frame.at,
+        nodes,
+        arcs: frame.arcs,
+        cuts,
+        billing: frame.billing ?? before?.billing,
+      });
     }
     for (const message of news.messages) this.messages.push(message);
     for (const arrival of news.arrivals) {

@@ -3,6 +3,7 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import type { MessageView, NodeView } from '../sim/protocol.ts';
+import { holder, LockIcon } from './billing-panel.tsx';
 import { termColour } from './colours.ts';
 import { onFrame, still } from './frames.ts';
 import { drawRing, type Point, placeOf, sideOf } from './ring.ts';
@@ -180,6 +181,11 @@ function NodeButton({
         <span class="node-name">n{id}</span>
         <span class="node-role">{word}</span>
       </span>
+      {holder.value === id && (
+        <span class="node-lock">
+          <LockIcon />
+        </span>
+      )}
       <span class="node-facts">
         {down ? (
           <span>{node.why === '' ? 'its disk is kept' : 'stopped'}</span>

@@ -9,7 +9,8 @@ import { touring } from './tour.tsx';
 function play(chosen: Scenario): void {
   touring.value = 0;
   selected.value = 0;
-  tab.value = 'log';
+  // The log, where the run has no such panel.
+  tab.value = 'billing';
   restart(runOf(chosen), null);
   scenario.value = chosen;
   setPlaying(true);

@@ -10,6 +10,8 @@ export const SOURCES = {
   entry: 'src/wire/entry.ts',
   sql: 'src/state-machine/state-machine.ts',
   reads: 'src/node/reads/read-gate.ts',
+  locks: 'src/modules/locks/state.ts',
+  live: 'src/node/live/live-query.ts',
   engine: 'wasm/sqlite/engine.ts',
   events: 'browser-demo/src/sim/narrator.ts',
   rules: 'browser-demo/src/sim/checker.ts',

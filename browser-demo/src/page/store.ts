@@ -37,13 +37,17 @@ export const events: Signal<readonly EventView[]> = signal([]);
 export const answersVersion: Signal<number> = signal(0);
 export const checks: Signal<readonly CheckView[]> = signal([]);
 export const inputs: Signal<readonly TimedInput[]> = signal([]);
+/** Whether the run has a lock and a live query, now or later. */
+export const hasBilling: ReadonlySignal<boolean> = computed(() =>
+  inputs.value.some(({ input }) => input.type === 'billing'),
+);
 export const seed: Signal<string> = signal(FIRST_SEED);
 export const load: Signal<number> = signal(0);
 export const chaos: Signal<boolean> = signal(false);
 /** The node whose menu is open; 0 for none. */
 export const selected: Signal<number> = signal(0);
 /** The panels beside the ring. */
-export type Tab = 'log' | 'sql' | 'events';
+export type Tab = 'billing' | 'log' | 'sql' | 'events';
 /** Which of them a narrow screen shows. */
 export const tab: Signal<Tab> = signal('log');
 /** The message whose menu is open; null for none. */

@@ -4,11 +4,12 @@
  */
 import type { AdminRequest } from '../../../src/node/contract.ts';
 import type { VirtualWorld } from '../../../src/runtime/virtual/contract.ts';
+import { Billing } from './billing.ts';
 import { Cast } from './cast.ts';
 import type { Checker } from './checker.ts';
 import { copyDisk, type DiskFolder, flipBit, restoreDisk } from './disks.ts';
 import { type Member, urlOf } from './member.ts';
-import type { AnswerView, EventKind, Input } from './protocol.ts';
+import type { AnswerView, BillingView, EventKind, Input } from './protocol.ts';
 import { Statements } from './statements.ts';
 import type { Wires } from './wires.ts';
 import { Workload } from './workload.ts';
@@ -32,6 +33,7 @@ export interface Stage {
   /** Ends the life of a node. */
   die(member: Member, how: () => void): void;
   answered(answer: AnswerView): void;
+  billed(view: BillingView): void;
   tell(node: number, kind: EventKind, text: string): void;
 }
 
@@ -41,6 +43,7 @@ export class Acts {
   readonly #stage: Stage;
   readonly #statements: Statements;
   readonly #cast: Cast;
+  #billing: Billing | null = null;
 
   constructor(stage: Stage) {
     const { world, members, checker } = stage;
@@ -78,6 +81,9 @@ export class Acts {
         if (member) this.#statements.run(member, input.sql, input.level);
         break;
       }
+      case 'billing':
+        this.#billing ??= new Billing(this.#stage, this.#cast.others());
+        break;
       case 'load':
         this.workload.setLoad(input.perSecond);
         break;

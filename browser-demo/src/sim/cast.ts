@@ -37,6 +37,11 @@ export class Cast {
     return input;
   }
 
+  /** The numbers of the four others. */
+  others(): number[] {
+    return [FIRST, SECOND, THIRD, FOURTH].map((part) => this.#node(part));
+  }
+
   #node(part: number): number {
     if (part >= 0) return part;
     if (part === WHO_LEADS) return this.#leading();

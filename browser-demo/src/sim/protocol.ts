@@ -19,6 +19,7 @@ export type Input =
   | { readonly type: 'partition'; readonly groups: readonly (readonly number[])[] }
   | { readonly type: 'cut' | 'heal'; readonly from: number; readonly to: number }
   | { readonly type: 'healAll' }
+  | { readonly type: 'billing' }
   | {
       readonly type: 'message';
       readonly id: number;
@@ -72,6 +73,48 @@ export interface NodeView {
 /** Of an answer with more rows only so many come to the page. */
 export const ROWS_SHOWN = 200;
 
+/** How long the lease of a biller is, milliseconds. */
+export const LEASE_MS = 3000;
+/** What the live query follows. */
+export const LIVE_SQL =
+  'SELECT token, node, count(*) AS sent FROM invoices GROUP BY token ORDER BY token DESC LIMIT 3';
+
+/** A program inside a node that wants the lock, as it sees itself. */
+export interface BillerView {
+  readonly node: number;
+  /** 0 before the first. */
+  readonly token: number;
+  /** `refused`: it wrote without the lock. */
+  readonly state: 'waits' | 'holds' | 'refused';
+  /** When its lease was last renewed. */
+  readonly renewed: number;
+}
+
+/** A row of the live query, and what happened to it last. */
+export interface LiveRowView {
+  readonly values: readonly string[];
+  readonly how: 'added' | 'changed';
+  readonly at: number;
+}
+
+/** A live query as its follower has it. */
+export interface LiveView {
+  /** Where it runs. */
+  readonly node: number;
+  readonly index: number;
+  readonly rows: readonly LiveRowView[];
+  /** Why it is not up to date, '' when it is. */
+  readonly error: string;
+}
+
+/** Three billers, their lock, and a live query of what they write. */
+export interface BillingView {
+  /** The token that holds the lock, as the cluster knows it; 0 for none. */
+  readonly token: number;
+  readonly billers: readonly BillerView[];
+  readonly live: LiveView;
+}
+
 /** A moment. */
 export interface Frame {
   readonly at: number;
@@ -81,6 +124,8 @@ export interface Frame {
   readonly arcs: readonly number[];
   /** Directions through which nothing gets, `from * 16 + to`; null as before. */
   readonly cuts: readonly number[] | null;
+  /** Absent as before. */
+  readonly billing?: BillingView | undefined;
 }
 
 /** What a message is about, for its colour and size. */

@@ -4,6 +4,7 @@ import type { Member } from './member.ts';
 import type {
   AnswerView,
   ArrivalView,
+  BillingView,
   EntryView,
   EventKind,
   EventView,
@@ -25,6 +26,8 @@ export class Recorder {
   answers: AnswerView[] = [];
   /** Newest entry that may have changed tables. */
   definedAt = 0;
+  /** Goes into the next picture. */
+  billing: BillingView | undefined;
   #views = new Map<number, NodeView>();
   #cuts = '';
   #arcs = '';
@@ -64,7 +67,9 @@ export class Recorder {
   /** Takes a picture, if it differs from the last one. */
   frame(at: number, members: readonly Member[], cuts: readonly number[], whole: boolean): void {
     if (this.off) return;
-    let changed = whole;
+    const { billing } = this;
+    this.billing = undefined;
+    let changed = whole || billing !== undefined;
     const nodes = members.map((member) => {
       const view = member.view();
       const before = this.#views.get(member.id);
@@ -80,7 +85,7 @@ export class Recorder {
     if (!changed && !cut && arcsKey === this.#arcs) return;
     this.#arcs = arcsKey;
     this.#cuts = cutsKey;
-    this.frames.push({ at, nodes, arcs, cuts: cut ? cuts : null });
+    this.frames.push({ at, nodes, arcs, cuts: cut ? cuts : null, billing });
   }
 
   /** Everything since the last time. */

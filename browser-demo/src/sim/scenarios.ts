@@ -43,6 +43,19 @@ function load(perSecond: number): Input {
 /** All of them, in the order of the menu. */
 export const SCENARIOS: readonly Scenario[] = [
   {
+    name: 'a lock and a live query',
+    watch:
+      'Programs in three nodes want one lock; its holder sends invoices, and a live query counts them. The holder dies, its lease runs out, and the next takes over. That one is paused for too long: it wakes up, believes that it still has the lock, and its write is refused.',
+    inputs: [
+      ...at(2, { type: 'billing' }),
+      ...at(7.5, { type: 'kill', node: FIRST }),
+      ...at(13, { type: 'restart', node: FIRST }),
+      ...at(15, { type: 'pause', node: SECOND }),
+      ...at(21, { type: 'resume', node: SECOND }),
+    ],
+    over: 25_000,
+  },
+  {
     name: 'split vote',
     watch:
       'The disks have become slow, and the leader dies. A vote counts once it is synced; until then others stand as well, the votes split, and nobody has three in time. With quick disks one node is first, and that settles it.',

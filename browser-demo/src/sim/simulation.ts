@@ -164,6 +164,7 @@ export class Simulation {
       act: (input) => this.act(input),
       join: (id) => this.#create(id, [...FOUNDERS, id]),
       die: (member, how) => this.#die(member, how),
+      billed: (view) => (this.#recorder.billing = view),
       answered: (answer) => this.#recorder.answer(answer),
       tell: (node, kind, text) => this.#tell(node, kind, text),
     });

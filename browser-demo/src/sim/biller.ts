@@ -1,0 +1,110 @@
+/** A program inside a node of the demo: it waits for a lock, and writes an invoice every so often while it believes that it holds it. */
+import { holding } from '../../../src/modules/locks/held.ts';
+import { ACQUIRE, RENEW, TURN } from '../../../src/modules/locks/operations.ts';
+import type { NodeService } from '../../../src/node/contract.ts';
+import { type Operation, writeOperation } from '../../../src/wire/operation.ts';
+import type { CommandOutcome } from '../../../src/wire/result.ts';
+import type { Member } from './member.ts';
+import { type BillerView, LEASE_MS } from './protocol.ts';
+
+/** The key of the lock. */
+export const KEY = 'billing';
+const STEP_MS = 700;
+/** Who was refused stays so for long enough to be seen. */
+const REFUSED_MS = 4000;
+const TIMEOUT_MS = 10_000;
+const TABLE =
+  'CREATE TABLE IF NOT EXISTS invoices (id INTEGER PRIMARY KEY, token INTEGER, node TEXT)';
+
+/** Whom a biller tells. */
+export interface BillerHost {
+  now(): number;
+  acknowledged(index: number): void;
+  refused(view: BillerView): void;
+}
+
+/** One for each life of a node. Its timers are the node's: it is paused with it, and dies with it. */
+export class Biller {
+  view: BillerView;
+  readonly service: NodeService;
+  readonly #member: Member;
+  readonly #host: BillerHost;
+
+  constructor(member: Member, host: BillerHost, afterMs: number) {
+    this.view = { node: member.id, token: 0, state: 'waits', renewed: 0 };
+    this.service = member.service!;
+    this.#member = member;
+    this.#host = host;
+    this.#after(afterMs, () => this.#write({ op: 'execute', sql: TABLE }, () => this.#acquire()));
+  }
+
+  #acquire(): void {
+    const params = [KEY, LEASE_MS, 1, `n${this.view.node}`];
+    this.#write({ op: 'call', code: ACQUIRE.code, params }, (outcome) => this.#placed(outcome));
+  }
+
+  /** Goes on from an answer that says where it stands in the line. */
+  #placed(outcome: CommandOutcome): void {
+    if (!outcome.ok || outcome.result.type !== 'statement') {
+      this.#after(STEP_MS, () => this.#acquire());
+      return;
+    }
+    const [token, holds] = outcome.result.result.rows![0] as [number, number];
+    this.view = {
+      ...this.view,
+      token,
+      state: holds ? 'holds' : 'waits',
+      renewed: this.#host.now(),
+    };
+    if (holds) this.#work();
+    else {
+      const turn = {
+        sql: TURN.name,
+        call: true,
+        params: [KEY, token, STEP_MS],
+        minIndex: outcome.index,
+      };
+      this.service.query({ ...turn, consistency: 'session', timeoutMs: TIMEOUT_MS }, () =>
+        this.#renew((renewed) => this.#placed(renewed)),
+      );
+    }
+  }
+
+  #work(): void {
+    const { token, node } = this.view;
+    const invoice = {
+      sql: 'INSERT INTO invoices (token, node) VALUES (?, ?)',
+      params: [token, `n${node}`],
+    };
+    this.#write({ op: 'txn', statements: [invoice, holding({ key: KEY, token })] }, (outcome) => {
+      if (outcome.ok || outcome.error.code !== 'LOCK_LOST')
+        this.#after(STEP_MS, () => this.#work());
+      else {
+        this.view = { ...this.view, state: 'refused' };
+        this.#host.refused(this.view);
+        this.#after(REFUSED_MS, () => this.#acquire());
+      }
+    });
+    this.#renew(({ ok }) => {
+      if (ok) this.view = { ...this.view, renewed: this.#host.now() };
+    });
+  }
+
+  #renew(done: (outcome: CommandOutcome) => void): void {
+    this.#write({ op: 'call', code: RENEW.code, params: [KEY, this.view.token] }, done);
+  }
+
+  #write(operation: Operation, done: (outcome: CommandOutcome) => void): void {
+    this.service.write(
+      { operation: (out) => writeOperation(out, operation), timeoutMs: TIMEOUT_MS },
+      (outcome) => {
+        if (outcome.ok) this.#host.acknowledged(outcome.index);
+        done(outcome);
+      },
+    );
+  }
+
+  #after(ms: number, run: () => void): void {
+    this.#member.process.platform.timers.after(ms, run);
+  }
+}
