@@ -28,7 +28,7 @@ const BUDGETS = [
     next: /^(open-member|link-transport|storage-opfs)-/,
     budget: 172.3 * KB,
   },
-  { name: 'worker script', files: ['worker.js'], budget: 110.3 * KB },
+  { name: 'worker script', files: ['worker.js'], budget: 111.8 * KB },
 ];
 /** Grows by what the build splits off: code that is loaded when it is needed. */
 const FILES = [

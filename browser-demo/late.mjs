@@ -104,10 +104,12 @@ const LATE = [
   'src/node/reports/metrics.ts',
   'src/node/recovery/remedy.ts',
   'src/node/shutdown.ts',
+  'src/node/volatile/caches.ts',
   'src/storage/file-log/recover.ts',
   'src/storage/file-log/salvage.ts',
   'src/storage/file-log/seal.ts',
 ];
+const WORKER = 'browser-demo/src/sim/worker.ts';
 const REST = 'browser-demo/src/sim/rest.ts';
 
 /** A number would be taken for another one while it is unset. */
@@ -116,13 +118,14 @@ const NUMBERS = /^export const \w+(: number)? = [\dx_ *]+;$/gm;
 /** The plugin for esbuild; `root` is the repository's folder. */
 export function late(root) {
   const files = LATE.map((path) => join(root, path));
+  const early = importedBy(join(root, WORKER), files);
   return {
     name: 'late',
     setup(build) {
       build.onResolve({ filter: /^\..*\.ts$/ }, ({ path, resolveDir, importer }) => {
         const file = resolve(resolveDir, path);
-        // Among themselves they are what they are.
-        if (!files.includes(file) || files.includes(importer)) return null;
+        // Among themselves, and for what only they import, they are what they are.
+        if (!files.includes(file) || !early.has(importer)) return null;
         return { path: file, namespace: 'unset' };
       });
       build.onResolve({ filter: /^unset:/ }, ({ path }) => {
@@ -137,6 +140,21 @@ export function late(root) {
       });
     },
   };
+}
+
+/** A file and all that it imports at once, up to the late ones. */
+function importedBy(entry, lateFiles) {
+  const found = new Set([entry]);
+  for (const file of found) {
+    const imports = readFileSync(file, 'utf8').matchAll(
+      /^(?:im|ex)port [{*][^;]*? from '(\..*\.ts)'/gm,
+    );
+    for (const [, path] of imports) {
+      const next = resolve(file, '..', path);
+      if (!lateFiles.includes(next)) found.add(next);
+    }
+  }
+  return found;
 }
 
 function unset(file) {
@@ -163,7 +181,7 @@ function exportsOf(file) {
   const late = [...found].filter(([line]) => !line.match(NUMBERS));
   return late.map(([, kind, name, rest]) => {
     // What is neither would be taken for a value that it is not.
-    if (kind === 'const' && !/^(: .*)? = [{[]/.test(rest))
+    if (kind === 'const' && !/^(: .*)? = [{[]|^: .*\[\] = /.test(rest))
       throw new Error(`${name} cannot be late: ${file}`);
     return name;
   });
