@@ -78,6 +78,11 @@ describe.skipIf(!INSTALLED)(
       await press('Close');
       await remove('Delete', ODD);
       await shows('This cache has no entries');
+      await durable.set('.', 1);
+      await press('Refresh keys');
+      await remove('Delete', '.');
+      await shows('cannot send the names');
+      await press('Cancel');
       await follow('All caches');
       await press('Volatile');
       await column('Name').toEqual(['sessions']);

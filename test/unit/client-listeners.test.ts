@@ -1,9 +1,10 @@
 /** What keeps a crowd of listeners from holding each other up, and how those who wait for good outlast what is cut off. */
 import { expect, onTestFinished, test } from 'vitest';
 import { afterPatience } from '../../src/client/remote/patience.ts';
+import { plainHashing } from '../../src/client/remote/plain-hashing.ts';
 import { webClock } from '../../src/client/remote/web-clock.ts';
 import { ListenerTurns } from '../../src/node/reads/listener-turns.ts';
-import { drive, keepDriving, ServedCluster } from '../kit/virtual-clients.ts';
+import { clientRuntime, drive, keepDriving, ServedCluster } from '../kit/virtual-clients.ts';
 // Loaded before virtual time runs.
 import '../../src/modules/locks/late.ts';
 import '../../src/modules/topics/listen.ts';
@@ -25,6 +26,22 @@ test('patience does not run out in a turn for which the own process stood still'
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
   });
   expect(order).toEqual(['answer']);
+});
+
+test('a client that takes long over its proof neither gives up its node nor dials others', async () => {
+  const token = 'the token of this test';
+  const nodes = new ServedCluster('slow proof', { token });
+  nodes.elect();
+  const findHashing = () =>
+    new Promise<typeof plainHashing>((resolve) =>
+      nodes.world.after(6000, () => resolve(plainHashing)),
+    );
+  const runtime = { ...clientRuntime(nodes.world.createProcess('slow')), findHashing };
+  await drive(
+    nodes.world,
+    nodes.connect([1, 2, 3], { token, runtime, followLeader: false }).ready(),
+  );
+  expect([1, 2, 3].map((id) => nodes.servers.get(id)!.stats().accepted)).toEqual([1, 0, 0]);
 });
 
 test('listeners are served in their order, a few in a turn, but for those who left', () => {

@@ -62,6 +62,8 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   readonly frames: FrameWriter = new FrameWriter();
   /** No new calls: the node stops, or a better one was found. */
   draining = false;
+  /** The node waits for this client's proof: the time that this takes is not held against it. */
+  isProving = false;
   maxRequests = 0;
   /** Bytes of a call that the node takes. */
   maxCallBytes = 0;
@@ -84,13 +86,18 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
 
   /** Dials; the events may come before this returns. */
   start(): void {
+    this.#awaitAnswer();
+    const link = this.#options.runtime.dial(streamUrl(this.url), this);
+    if (this.#state === 'closed') link.close();
+    else this.#link = link;
+  }
+
+  #awaitAnswer(): void {
     const { runtime, limits } = this.#options;
+    this.#unwatch();
     this.#unwatch = afterPatience(runtime.timers, limits.connectMs, () => {
       this.#fail(unreachable(this.url, `no answer within ${limits.connectMs} ms`));
     });
-    const link = runtime.dial(streamUrl(this.url), this);
-    if (this.#state === 'closed') link.close();
-    else this.#link = link;
   }
 
   get isOpen(): boolean {
@@ -171,14 +178,17 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   }
 
   #prove(proof: Uint8Array | Promise<Uint8Array>): void {
+    if (this.#state !== 'connecting') return;
+    this.isProving = proof instanceof Promise;
     if (proof instanceof Promise) {
+      this.#unwatch();
       proof.then(
         (bytes) => this.#prove(bytes),
         (error) => this.#fail(asQuorliteError(error)),
       );
       return;
     }
-    if (this.#state !== 'connecting') return;
+    this.#awaitAnswer();
     this.frames.begin(StreamFrame.proof, 0);
     this.frames.out.raw(proof);
     this.frames.end();

@@ -21,7 +21,7 @@ export interface RemoteLimits {
   readonly flushBytes: number;
   /** Bytes of rows that may be on their way to one stream. */
   readonly streamCreditBytes: number;
-  /** Milliseconds for connecting and the handshake. */
+  /** Milliseconds for connecting until the challenge, and again from the proof until the welcome. */
   readonly connectMs: number;
   /** Milliseconds after which a second node is dialled while the first one has not answered. */
   readonly hedgeMs: number;

@@ -116,7 +116,7 @@ export class Router implements ConnectionEvents {
       return;
     }
     this.#connectAfter(this.#options.limits.hedgeMs);
-    this.#dial(next.url);
+    if (![...this.#dialling].some(({ isProving }) => isProving)) this.#dial(next.url);
   }
 
   #connectAfter(ms: number): void {

@@ -81,8 +81,20 @@ const NO_ANSWER: Problem = {
   retryable: true,
 };
 
+const DOTS: Problem = {
+  title: 'Not sent',
+  status: 0,
+  code: 'BAD_REQUEST',
+  detail: 'a browser cannot send the names "." and ".." in a path',
+  hint: 'use the shell or a client',
+  outcome: 'not-applied',
+  retryable: false,
+};
+
 /** A request below the base; throws `ApiError`, or an `AbortError` when `signal` ended it. */
 async function request(path: string, init: RequestInit, bearer: string | null): Promise<Response> {
+  // The browser would resolve it, and the request would be about something else.
+  if (/^[^?]*\/\.\.?([/?]|$)/.test(path)) throw new ApiError(DOTS);
   const headers = new Headers(init.headers);
   if (bearer !== null) headers.set('authorization', `Bearer ${bearer}`);
   let response: Response;

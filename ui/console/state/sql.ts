@@ -253,8 +253,8 @@ function retryOf(
   };
 }
 
-/** `crypto.randomUUID` is there in secure contexts only. */
-function newKey(): string {
+/** An idempotency key. `crypto.randomUUID` is there in secure contexts only. */
+export function newKey(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }

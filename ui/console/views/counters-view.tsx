@@ -10,6 +10,7 @@ import { sampleOf } from '../logic/prometheus.ts';
 import { reading } from '../state/live.ts';
 import { go, route } from '../state/route.ts';
 import { get, problemIn, send } from '../state/session.ts';
+import { newKey } from '../state/sql.ts';
 import { ProblemNote } from './problem.tsx';
 
 interface Answer {
@@ -41,7 +42,7 @@ function look(name: string): Promise<void> {
 
 function change(name: string, body: object | undefined): Promise<void> {
   isWrite.value = true;
-  const key = crypto.randomUUID();
+  const key = newKey();
   const method = body === undefined ? 'DELETE' : 'POST';
   return ask(name, (path) => send<Answer>(path, body, { method, key }));
 }

@@ -3,6 +3,8 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Dialog } from '../../../kit/dialog.tsx';
 import type { JsonValue } from '../../../kit/values.ts';
+import { sampleOf } from '../../logic/prometheus.ts';
+import { reading } from '../../state/live.ts';
 import { go, linkTo, route } from '../../state/route.ts';
 import { useAnswer } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
@@ -47,6 +49,9 @@ export function CachesView(): JSX.Element {
 function AllCaches({ kind }: { readonly kind: Kind }): JSX.Element {
   const { version, dialog, button } = useRemovals();
   const { label, about, metrics: of } = KINDS[kind];
+  // A read would start the group of volatile caches.
+  const isUnused =
+    kind === 'volatile' && !(reading.value && sampleOf(reading.value, 'quorlite_volatile_epoch'));
   const figures = {
     entries: `${of}_entries`,
     size: `${of}_bytes`,
@@ -72,28 +77,32 @@ function AllCaches({ kind }: { readonly kind: Kind }): JSX.Element {
           </button>
         ))}
       </div>
-      <List<{ cache: string }>
-        key={kind}
-        label="Caches"
-        path={`${pathOf(kind)}&`}
-        version={version}
-        none={`No ${kind} cache has entries.`}
-        keyOf={({ cache }) => cache}
-        columns={{
-          Name: ({ cache }) => (
-            <a class="mono name" href={linkTo('caches', `${kind}/${cache}`)}>
-              {cache}
-            </a>
-          ),
-          '': ({ cache }) =>
-            button({
-              action: 'Clear',
-              name: cache,
-              consequence: 'All its entries go, on all nodes.',
-              path: pathOf(kind, cache),
-            }),
-        }}
-      />
+      {isUnused ? (
+        <p class="soft no-entries">Volatile caches are not in use.</p>
+      ) : (
+        <List<{ cache: string }>
+          key={kind}
+          label="Caches"
+          path={`${pathOf(kind)}&`}
+          version={version}
+          none={`No ${kind} cache has entries.`}
+          keyOf={({ cache }) => cache}
+          columns={{
+            Name: ({ cache }) => (
+              <a class="mono name" href={linkTo('caches', `${kind}/${cache}`)}>
+                {cache}
+              </a>
+            ),
+            '': ({ cache }) =>
+              button({
+                action: 'Clear',
+                name: cache,
+                consequence: 'All its entries go, on all nodes.',
+                path: pathOf(kind, cache),
+              }),
+          }}
+        />
+      )}
       {dialog}
     </>
   );

@@ -20,7 +20,7 @@ export function LocksView(): JSX.Element {
   const { version, dialog, button } = useRemovals();
   return (
     <div class="view module locks">
-      <Head title="Who holds what" figures={{ 'locks held': 'locks' }}>
+      <Head title="Who holds what">
         A holder renews its lease while it lives. A semaphore has a row for each holder.
       </Head>
       <List<Holder>
