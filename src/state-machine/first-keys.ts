@@ -22,9 +22,9 @@ export function* firstKeys<V, S>(
   let last: string | undefined;
   let count = 0;
   for (const [key, value] of pairs) {
+    const fits = (last === undefined || key <= last) && key > after && key.startsWith(prefix);
+    const shown = fits ? seen(value) : undefined;
     if (++count % KEYS_PER_STEP === 0) yield;
-    if ((last !== undefined && key > last) || key <= after || !key.startsWith(prefix)) continue;
-    const shown = seen(value);
     if (shown === undefined || found.set(key, shown).size < 2 * most) continue;
     const kept = first();
     found = new Map(kept);

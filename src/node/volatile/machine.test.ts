@@ -51,7 +51,7 @@ test('a snapshot that is taken while writes go on, and the log behind it, give t
     return entryOf(elapsed, [[1 + random.below(3), 1 + random.below(100), change]]);
   }
   for (let round = 0; round < 300; round++) {
-    const [leader, follower] = [new VolatileMachine(), new VolatileMachine()];
+    const [leader, follower] = [new VolatileMachine(1), new VolatileMachine(2)];
     for (let i = random.below(60); i > 0; i--) apply(leader, next());
     const [frozen, then] = [leader.freeze(), contentOf(leader)];
     const log: [Entry, CommandOutcome[]][] = [];
@@ -72,7 +72,7 @@ test('a snapshot that is taken while writes go on, and the log behind it, give t
 });
 
 test('a large cache is empty at once when it is cleared, and freed in steps', () => {
-  const machine = new VolatileMachine();
+  const machine = new VolatileMachine(1);
   const { store } = machine;
   const sets = Array.from(
     { length: 25_000 },
@@ -97,7 +97,7 @@ test('a large cache is empty at once when it is cleared, and freed in steps', ()
 });
 
 test('what is remembered of senders is bounded in time and in bytes', () => {
-  const machine = new VolatileMachine();
+  const machine = new VolatileMachine(1);
   const swap = (at: number, sequence: number, set: unknown): CommandOutcome =>
     apply(machine, entryOf(at, [[1, sequence, { key: 'k', set }]]))[0]!;
   const large = new Uint8Array(17 * 2 ** 20);

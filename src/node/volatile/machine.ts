@@ -16,9 +16,10 @@ import { CommandReader } from '../../wire/command.ts';
 import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import { type BoundValue, readParams, readValue, writeValue } from '../../wire/value.ts';
+import { type BoundValue, PARAMS_POSITIONAL, readValue, writeValue } from '../../wire/value.ts';
 import { Senders, writeSender } from './senders.ts';
-import { type Item, VolatileStore } from './store.ts';
+import type { Item } from './store/slots.ts';
+import { VolatileStore } from './store/store.ts';
 
 const RULES: ReadonlyMap<number, CacheRule> = new Map([
   [VOLATILE_CODES + SET.code, set],
@@ -56,6 +57,15 @@ function readBounds(input: ByteReader): Bounds & CacheMoment['settings'] {
   };
 }
 
+/** As many as `SET` takes, which has most. */
+function readArguments(input: ByteReader): BoundValue[] {
+  const args: BoundValue[] = [null, null, null, null, null, null, null];
+  const count = Math.min(input.uint(), args.length);
+  for (let i = 0; i < count; i++) args[i] = readValue(input);
+  input.finish();
+  return args;
+}
+
 /** A state as it was at one moment. */
 export interface FrozenMachine {
   /** Appends its next parts until `out` has so many bytes, or the last one. */
@@ -65,8 +75,13 @@ export interface FrozenMachine {
 
 /** See the file's comment. */
 export class VolatileMachine {
-  readonly store: VolatileStore = new VolatileStore();
+  readonly store: VolatileStore;
   readonly #senders = new Senders();
+
+  /** `seed`: of the hashes of keys. */
+  constructor(seed: number) {
+ this.store = new VolatileStore(seed);
+}
 
   /** Applies an entry of commands, and tells what became of each; returns how many entries of caches were evicted. */
   apply({ bytes, index }: Entry, tell: (ordinal: number, outcome: CommandOutcome) => void): number {
@@ -100,17 +115,16 @@ export class VolatileMachine {
     try {
       store.nextBytes = input.remaining;
       const rule = RULES.get(input.u8());
-      const args = readParams(input);
-      input.finish();
-      if (rule === undefined || !Array.isArray(args))
+      if (rule === undefined || input.u8() !== PARAMS_POSITIONAL)
         throw malformed('no write to a volatile cache');
+      const args = readArguments(input);
       if (rule === set && store.version >= ceiling) {
         throw new QuorliteError(
           'OVERLOADED',
           'volatile caches wait for the main log to reserve more versions',
         );
       }
-      const result = rule(args as BoundValue[])(store, at);
+      const result = rule(args)(store, at);
       return { ok: true, index, result: { type: 'statement', result } };
     } catch (error) {
       return { ok: false, index, error: asQuorliteError(error, 'not-applied') };

@@ -46,7 +46,7 @@ export interface VolatileHooks {
 /** See the file's comment. */
 export class VolatileReplica implements TransferHost {
   raft: Raft;
-  machine: VolatileMachine = new VolatileMachine();
+  machine: VolatileMachine;
   retention: Retention = new Retention();
   readonly proposals: Proposals;
   readonly reads: VolatileReads = new VolatileReads();
@@ -71,6 +71,7 @@ export class VolatileReplica implements TransferHost {
     this.#links = links;
     this.#hooks = hooks;
     this.clock = new TurnClock(platform.clock);
+    this.machine = new VolatileMachine(links.self);
     this.raft = this.#coreOf(NO_EPOCH);
     this.transfers = new Transfers(this, links, limits.snapshotChunkBytes);
     this.proposals = new Proposals({
@@ -106,7 +107,7 @@ export class VolatileReplica implements TransferHost {
     this.transfers.endAll();
     this.#links.epoch = epoch[0];
     this.raft = this.#coreOf(epoch);
-    this.machine = new VolatileMachine();
+    this.machine = new VolatileMachine(this.#links.self);
     this.machine.store.version = epoch[1];
     this.retention = new Retention();
     this.#notices = new CommitNotices();

@@ -115,7 +115,7 @@ export class Transfers {
         term: input.uint(),
         membership: decodeMembership(input.blob()),
       };
-      this.#incoming = { id, snapshot, machine: new VolatileMachine(), ordinal: 0 };
+      this.#incoming = { id, snapshot, machine: new VolatileMachine(this.#links.self), ordinal: 0 };
     }
     const incoming = this.#incoming;
     if (incoming?.id !== id || ordinal > incoming.ordinal + 1) return Taken.refused;
