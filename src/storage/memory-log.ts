@@ -1,4 +1,4 @@
-/** A log in memory: for the volatile cache group and for tests. Durable as long as the object lives. */
+/** A log in memory: for nodes without storage and for tests. Durable as long as the object lives. */
 import type { StorageWrite } from '../raft/contract.ts';
 import { assert } from '../wire/assert.ts';
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';

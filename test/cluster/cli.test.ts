@@ -298,6 +298,8 @@ describe('dev', () => {
   test('caches in the shell', async () => {
     const input = [
       `.cache "a b" set 'k 1' '{"x": [1]}' ttlMs=600000`,
+      `.cache "a b" volatile set 'k 1' 2`,
+      `.cache "a b" volatile take 'k 1'`,
       `.cache "a b" get 'k 1'`,
       `.cache "a b" keys k after=k`,
       `.cache "a b" take 'k 1'`,
@@ -315,6 +317,8 @@ describe('dev', () => {
     const unchanged = [{ version: 0, changed: 0 }];
     expect(answers).toEqual([
       [{ version, changed: 1 }],
+      [{ version: 1, changed: 1 }],
+      [{ value: '2' }],
       [{ value, version }],
       [{ key: 'k 1' }],
       [{ value }],

@@ -170,6 +170,20 @@ export function testRuntime(
     });
 
     if (runtime.serves) {
+      test('a volatile cache is empty after a kill, and goes on', {
+        timeout: timeoutMs,
+      }, async () => {
+        const node = await started();
+        const cache = connected(node).cache('c', { volatile: true });
+        const { version } = await cache.set('é', [1]);
+        expect(await cache.get('é')).toEqual([1]);
+        await node.kill();
+        await node.start();
+        expect(await cache.keys()).toEqual([]);
+        expect((await cache.set('é', 2, { ttlMs: 20 })).version).toBeGreaterThan(version);
+        await eventually(async () => (await cache.get('é')) === undefined);
+      });
+
       test('the change feed and a webhook go on after a kill', { timeout: timeoutMs }, async () => {
         const node = await started();
         const client = connected(node);

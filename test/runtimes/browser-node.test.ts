@@ -213,6 +213,8 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
       ),
     );
     await runCommands(tabs[0]!);
+    const cache = "node.client.cache('c', { volatile: true })";
+    await tabs[1]!.evaluate(`${cache}.set('k', 7)`);
     const leader = await tabs[0]!.evaluate<number>('node.client.status().then((s) => s.leader)');
     await tabs[leader - 1]!.close();
     const rest = tabs.filter((_, i) => i !== leader - 1);
@@ -220,6 +222,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     for (const tab of rest) {
       const rows = await tab.evaluate("node.client.query('SELECT text FROM notes ORDER BY id')");
       expect(rows).toEqual([{ text: 'one' }, { text: 'after' }]);
+      expect(await tab.evaluate(`${cache}.get('k')`)).toBe(7);
     }
     const hashes = await Promise.all(rest.map((tab) => tab.evaluate('node.databaseHash()')));
     expect(hashes[0]).toEqual(hashes[1]);

@@ -80,8 +80,8 @@ export class VolatileMachine {
 
   /** `seed`: of the hashes of keys. */
   constructor(seed: number) {
- this.store = new VolatileStore(seed);
-}
+    this.store = new VolatileStore(seed);
+  }
 
   /** Applies an entry of commands, and tells what became of each; returns how many entries of caches were evicted. */
   apply({ bytes, index }: Entry, tell: (ordinal: number, outcome: CommandOutcome) => void): number {

@@ -48,6 +48,8 @@ export class Ends {
 
   #isBefore(one: Slot, other: Slot): boolean {
     const slots = this.#slots;
-    return (slots.endsAt(one) - slots.endsAt(other) || slots.version(one) - slots.version(other)) < 0;
+    return (
+      (slots.endsAt(one) - slots.endsAt(other) || slots.version(one) - slots.version(other)) < 0
+    );
   }
 }

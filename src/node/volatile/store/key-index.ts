@@ -35,7 +35,8 @@ export class KeyIndex {
     const mask = table.length - 2;
     for (let at = hash & mask; table[at] !== 0; at = (at + 2) & mask) {
       const slot = table[at]!;
-      if (table[at + 1] === hash && slots.shelf(slot) === shelf && slots.key(slot) === key) return slot;
+      if (table[at + 1] === hash && slots.shelf(slot) === shelf && slots.key(slot) === key)
+        return slot;
     }
     return 0;
   }
@@ -77,6 +78,7 @@ function enter(table: Int32Array, slot: Slot, hash: number): void {
 
 function doubled(table: Int32Array): Int32Array {
   const larger = new Int32Array(2 * table.length);
-  for (let at = 0; at < table.length; at += 2) if (table[at] !== 0) enter(larger, table[at]!, table[at + 1]!);
+  for (let at = 0; at < table.length; at += 2)
+    if (table[at] !== 0) enter(larger, table[at]!, table[at + 1]!);
   return larger;
 }

@@ -29,7 +29,15 @@ export interface Item extends Stored {
 }
 
 /** The integers of a slot: its neighbours by age and on its shelf, and its place among the ends. */
-export const Field = { older: 0, newer: 1, previous: 2, next: 3, place: 4, hash: 5, bytes: 6 } as const;
+export const Field = {
+  older: 0,
+  newer: 1,
+  previous: 2,
+  next: 3,
+  place: 4,
+  hash: 5,
+  bytes: 6,
+} as const;
 
 const FIELDS = 7;
 /** Slots come in blocks, so that nothing is copied when there are more. */
@@ -111,6 +119,13 @@ export class Slots {
 
   item(slot: Slot): Item {
     const { value, version, endsAt } = this.stored(slot);
-    return { value, version, endsAt, shelf: this.shelf(slot)!, key: this.key(slot), bytes: this.get(slot, Field.bytes) };
+    return {
+      value,
+      version,
+      endsAt,
+      shelf: this.shelf(slot)!,
+      key: this.key(slot),
+      bytes: this.get(slot, Field.bytes),
+    };
   }
 }

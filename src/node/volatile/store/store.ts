@@ -109,7 +109,9 @@ export class VolatileStore implements CacheStore {
   scan(cache: string | null, page: Page): Steps<[string, number][]> {
     if (cache === null) return firstKeys(this.#shelves, page, () => 0);
     const slots = this.#slots;
-    return firstKeys(this.#keysOf(cache), page, (slot) => (slots.endsAt(slot) > this.now ? slots.version(slot) : undefined));
+    return firstKeys(this.#keysOf(cache), page, (slot) =>
+      slots.endsAt(slot) > this.now ? slots.version(slot) : undefined,
+    );
   }
 
   *#keysOf(cache: string): Iterable<[string, Slot]> {
@@ -117,11 +119,13 @@ export class VolatileStore implements CacheStore {
     const shelf = this.#shelves.get(cache);
     if (shelf === undefined) return;
     if (shelf.entries < KEYS_PER_STEP) {
-      for (let slot = shelf.first; slot !== 0; slot = slots.get(slot, Field.next)) yield [slots.key(slot), slot];
+      for (let slot = shelf.first; slot !== 0; slot = slots.get(slot, Field.next))
+        yield [slots.key(slot), slot];
       return;
     }
     // Between two steps a list may change, but a key keeps its slot. No page has the empty key.
-    for (let slot = 1; slot <= slots.last; slot++) yield [slots.shelf(slot) === shelf ? slots.key(slot) : '', slot];
+    for (let slot = 1; slot <= slots.last; slot++)
+      yield [slots.shelf(slot) === shelf ? slots.key(slot) : '', slot];
   }
 
   /** When the next entry ends; `Infinity` when none does. */
