@@ -52,7 +52,7 @@ export const MODULE_METRICS: { readonly [name: string]: string } = {
   topic_bytes: 'Bytes of the events that topics keep',
   topic_evictions_total: 'Events of topics that went for want of room',
   change_bytes: 'Bytes that the change feed keeps',
-  change_evictions_total: 'Blocks of changes that went for want of room',
+  change_evictions_total: 'Segments of the change feed that went for want of room',
   webhooks: 'Webhooks',
 };
 

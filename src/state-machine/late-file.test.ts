@@ -60,6 +60,19 @@ const refused = (): object =>
   });
 
 describe('without the cold half', () => {
+  test('the change feed waits for it, and misses nothing', async () => {
+    node = await start(lacking());
+    const { client } = node;
+    await client.execute('CREATE TABLE t (a)');
+    await client.settings.set({ changeMs: 60_000 });
+    const writing = client.execute('INSERT INTO t VALUES (1)');
+    await expect.poll(() => node.service.readiness().reasons.join(), later).toContain(url);
+    withheld = false;
+    await writing;
+    const { value } = await client.changes({ after: 0 }).next();
+    expect(value.changes).toMatchObject([{ op: 'insert', after: { a: 1 } }]);
+  });
+
   test('what needs it is refused before it is logged, and works when the file is there', async () => {
     node = await start(lacking());
     const { client } = node;

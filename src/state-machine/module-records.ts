@@ -28,8 +28,10 @@ export interface RecordShape<V> {
   read(input: ByteReader): V;
   /** When the record ends, replicated milliseconds; `Infinity` for never. */
   endsAt(value: V): number;
-  /** What takes the place of a record that has ended by `now`; absent: nothing does. */
-  readonly successor?: ((value: V, now: number) => V | undefined) | undefined;
+  /** What takes the place of a record that has ended by `now`; absent: nothing does. Lists give no `key`. */
+  readonly successor?: ((value: V, now: number, key?: string) => V | undefined) | undefined;
+  /** Of records that grow, and keep theirs up themselves; their order is told no bytes. Absent: that of what `write` writes. */
+  readonly checksum?: ((value: V) => number) | undefined;
   /** What metrics say of so many records; absent: their number. */
   readonly stats?: ((records: number) => { readonly [name: string]: number }) | undefined;
   /** Made with the records of a module that bounds them. */
@@ -146,6 +148,13 @@ export class ModuleRecords<V> implements StateModule {
     if (this.#order !== undefined) this.#makeRoom(this.#order, settings, written);
   }
 
+  /** Sets a record for an entry that nothing can undo any more, just before `commit`. */
+  put(key: string, value: V): void {
+    this.#changes++;
+    this.#over.delete(key);
+    this.#put(key, value);
+  }
+
   #makeRoom(order: RecordOrder<V>, settings: ClusterSettings, written: number): void {
     // As many more as were written, or large entries would bring more than may go.
     for (let count = 0; count < MOST_GONE + written; count++) {
@@ -172,10 +181,13 @@ export class ModuleRecords<V> implements StateModule {
     this.#isBare = false;
     const out = this.#scratch;
     out.length = 0;
-    out.text(key);
-    this.#shape.write(out, value);
+    let checksum = this.#shape.checksum?.(value);
+    if (checksum === undefined) {
+      out.text(key);
+      this.#shape.write(out, value);
+      checksum = crc32c(out.bytes, 0, out.length);
+    }
     const bytes = out.length;
-    const checksum = crc32c(out.bytes, 0, bytes);
     const endsAt = this.#shape.endsAt(value);
     const end = endsAt === Infinity ? null : this.#ends.add(key, endsAt);
     this.#map.set(key, { value, bytes, checksum, end });
@@ -194,11 +206,11 @@ export class ModuleRecords<V> implements StateModule {
   /** The record as entries have left it; when it has ended by `now`, what takes its place. */
   committed(key: string, now: number): V | undefined {
     const held = this.#map.get(key);
-    return held && this.#valueAt(held.value, now);
+    return held && this.#valueAt(held.value, now, key);
   }
 
-  #valueAt(value: V, now: number): V | undefined {
-    return this.#shape.endsAt(value) > now ? value : this.#shape.successor?.(value, now);
+  #valueAt(value: V, now: number, key?: string): V | undefined {
+    return this.#shape.endsAt(value) > now ? value : this.#shape.successor?.(value, now, key);
   }
 
   get committedSize(): number {

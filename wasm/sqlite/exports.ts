@@ -113,7 +113,6 @@ export interface SqliteExports {
   sqlite3_preupdate_old(db: Pointer, column: number, out: Pointer): number;
   sqlite3_preupdate_new(db: Pointer, column: number, out: Pointer): number;
   sqlite3_value_double(value: Pointer): number;
-  sqlite3_value_int64(value: Pointer): bigint;
 }
 
 /** What the trampolines offer to JavaScript beside the functions that go into SQLite's table. */

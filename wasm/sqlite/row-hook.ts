@@ -17,6 +17,9 @@ import type { WriterConnection } from './writer.ts';
 const BLOCK = { callback: 0, value: 4, oldRowid: 8, newRowid: 16, bytes: 24 } as const;
 /** SQLite's types of values. */
 const TYPE = { integer: 1, real: 2, text: 3, blob: 4 } as const;
+/** Offsets in a `sqlite3_value`, which begins with its integer, and what its flags say. Tests of the feed fail where a build has others. */
+const VALUE = { bytes: 8, length: 12, flags: 16 } as const;
+const FLAGS = { types: 0x43f, text: 2, integer: 4 } as const;
 /** Up to so many bytes are copied faster one by one. */
 const SHORT = 32;
 
@@ -64,10 +67,12 @@ export class RowHook {
 
   /** For the listener: appends the row's rowid, before or after. */
   writeRowid(out: ByteWriter, isAfter: boolean): void {
-    const at = this.#block + (isAfter ? BLOCK.newRowid : BLOCK.oldRowid);
-    const { i32 } = this.#instance;
-    const rowid = i32[(at >> 2) + 1]! * 2 ** 32 + (i32[at >> 2]! >>> 0);
-    writeValue(out, Number.isSafeInteger(rowid) ? rowid : this.#instance.int64(at));
+    this.#writeInteger(out, this.#block + (isAfter ? BLOCK.newRowid : BLOCK.oldRowid));
+  }
+
+  /** For the listener: the statement has used up its steps. */
+  interrupt(): void {
+    this.#instance.setWord(WORD.remaining, -1);
   }
 
   /** For the listener: appends the row's values, before or after. False when SQLite does not give them. */
@@ -141,12 +146,28 @@ export class RowHook {
     return this.#table;
   }
 
+  #writeInteger(out: ByteWriter, at: Pointer): void {
+    const { i32 } = this.#instance;
+    const number = i32[(at >> 2) + 1]! * 2 ** 32 + (i32[at >> 2]! >>> 0);
+    writeValue(out, Number.isSafeInteger(number) ? number : this.#instance.int64(at));
+  }
+
+  /** Plain integers and texts are read where they stand: each call into SQLite costs as much as copying them. */
   #writeValue(out: ByteWriter, value: Pointer, isReal: boolean): void {
+    const { i32 } = this.#instance;
+    const flags = i32[(value + VALUE.flags) >> 2]! & FLAGS.types;
+    if (flags === FLAGS.integer && !isReal) this.#writeInteger(out, value);
+    else if (flags === FLAGS.text) {
+      out.u8(TAG_TEXT);
+      this.#writeBytes(out, i32[(value + VALUE.bytes) >> 2]!, i32[(value + VALUE.length) >> 2]!);
+    } else this.#writeOther(out, value, isReal);
+  }
+
+  #writeOther(out: ByteWriter, value: Pointer, isReal: boolean): void {
     const { x } = this.#instance;
     const type = x.sqlite3_value_type(value);
     if (type === TYPE.integer && !isReal) {
-      const number = x.sqlite3_value_double(value);
-      writeValue(out, Number.isSafeInteger(number) ? number : x.sqlite3_value_int64(value));
+      this.#writeInteger(out, value);
     } else if (type === TYPE.integer || type === TYPE.real) {
       out.u8(TAG_REAL);
       out.f64(x.sqlite3_value_double(value));

@@ -1,54 +1,75 @@
-/** When the change feed begins and ends, and how what an entry has changed gets into it. */
+/** When the change feed begins and ends, how what an entry has changed gets into it, and when a segment is full. */
 import { Capture } from '../../state-machine/capture/capture.ts';
+import type { Block } from '../../state-machine/capture/items.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
+import { crc32c } from '../../wire/crc32c.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { blockKey, type FeedHead, type FeedRecord, HEAD } from './order.ts';
+import { emptySegment, HEAD, type Segment, segmentKey, writeBlock } from './segments.ts';
+
+/** Segments go as a whole, so each holds this share of the retention at most, and not many more bytes than these. */
+const SHARE = 1 / 16;
+const SEGMENT_BYTES = 32 * 1024;
 
 /** Keeps the feed under one set of settings. */
 export class FeedKeeper {
   /** Absent while the feed is off. */
   readonly capture: Capture | undefined;
-  readonly #records: ModuleRecords<FeedRecord>;
+  readonly #records: ModuleRecords<Segment>;
   readonly #keptMs: number;
+  readonly #segmentBytes: number;
+  /** The bytes of the newest segment. */
+  #out = new ByteWriter();
 
   /** `settings` are in force behind the entry `index`, which has taken effect. */
-  constructor(records: ModuleRecords<FeedRecord>, settings: ClusterSettings, index: LogIndex) {
-    const isOn = settings.changeMs > 0;
+  constructor(records: ModuleRecords<Segment>, settings: ClusterSettings, index: LogIndex) {
+    const { changeMs, changeBytes } = settings;
+    const isOn = changeMs > 0;
     this.#records = records;
-    this.#keptMs = settings.changeMs;
-    this.capture = isOn ? new Capture(settings.changeBytes) : undefined;
-    const head = records.get(HEAD) as FeedHead | undefined;
-    if (isOn === (head?.isOn ?? false)) return;
-    const last = head?.last ?? 0;
-    records.set(HEAD, { index, part: 0, endsAt: 0, last, floor: last, isOn });
-    records.settle(true);
+    this.#keptMs = changeMs;
+    this.#segmentBytes = Math.min(SEGMENT_BYTES, changeBytes * SHARE);
+    this.capture = isOn ? new Capture(changeBytes) : undefined;
+    const head = records.get(HEAD);
+    if (isOn === Boolean(head?.index)) return;
+    const number = head?.number ?? 1;
+    records.put(
+      HEAD,
+      emptySegment({ index: isOn ? index : 0, part: 0, number, floor: number, endsAt: 0 }),
+    );
     records.commit(settings);
   }
 
-  /** Stages the changes of the entry `index`, whose SQL is committed. */
+  /** Keeps the changes of the entry `index`, which has taken effect. */
   keep(index: LogIndex, time: number, elapsed: number): void {
-    const records = this.#records;
-    for (const { events, more, tables, body } of this.capture?.blocks() ?? []) {
-      const head = records.get(HEAD) as FeedHead;
-      const before = { index: head.index, part: head.part };
-      const part = events + (head.index === index ? head.part : 0);
-      // Blocks end in their order, also after `changeMs` was made shorter.
-      const endsAt = Math.max(elapsed + this.#keptMs, head.endsAt);
-      const last = head.last + 1;
-      records.set(blockKey(last), {
-        index,
-        part,
-        endsAt,
-        before,
-        time,
-        events,
-        more,
-        tables,
-        body,
-      });
-      records.set(HEAD, { index, part, endsAt, last, floor: head.floor, isOn: true });
+    this.capture?.give((block) => {
+      const head = this.#withRoom(elapsed + this.#keptMs);
+      this.#records.put(HEAD, this.#append(head, block, index, time));
+    });
+  }
+
+  /** The newest segment, or a new one if that is full or ends before `until`. */
+  #withRoom(until: number): Segment {
+    const head = this.#records.get(HEAD)!;
+    const { number, length, bytes } = head;
+    if (length > 0 && length < this.#segmentBytes && until <= head.endsAt) return head;
+    if (length > 0)
+      this.#records.put(segmentKey(number), { ...head, bytes: bytes.slice(0, length) });
+    // Segments end in their order, also after `changeMs` was made shorter.
+    const endsAt = Math.max(until + this.#keptMs * SHARE, head.endsAt);
+    return emptySegment({ ...head, number: length > 0 ? number + 1 : number, endsAt });
+  }
+
+  #append(head: Segment, block: Block, index: LogIndex, time: number): Segment {
+    if (head.bytes !== this.#out.bytes) {
+      this.#out = new ByteWriter(this.#segmentBytes + 2 * block.body.length);
+      this.#out.raw(head.bytes.subarray(0, head.length));
     }
-    records.settle(true);
+    const part = block.events + (head.index === index ? head.part : 0);
+    writeBlock(this.#out, block, index, part, time);
+    const { bytes, length } = this.#out;
+    const checksum = crc32c(bytes, head.length, length, head.checksum);
+    const { number, floor, before, endsAt } = head;
+    return { index, part, number, floor, before, endsAt, bytes, length, checksum };
   }
 }

@@ -2,13 +2,12 @@
 import type { IntegerMode } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { QuorliteError } from '../../wire/error.ts';
+import { outlast } from '../outlast.ts';
 import type { ChangeEvent, ChangeOptions, ReadPage } from './client.ts';
 import { decodePage } from './decode.ts';
 
 /** A node is asked again after so long, milliseconds. */
 const WAIT_MS = 20_000;
-/** Pause after a failure. */
-const AGAIN_MS = 250;
 /** A listener inside a node gets its pages at once: after so long it leaves the loop to others. */
 const TURN_MS = 10;
 
@@ -21,16 +20,18 @@ interface Following extends ChangeOptions {
 
 /** All events behind a position, without one those that come from here on; `first` is the page there. */
 export async function* follow<T>(
-  following: Following,
+  { page, clock, signal, tables, integers, progress }: Following,
   from: string | null,
   first: ReturnType<ReadPage>,
 ): AsyncGenerator<ChangeEvent<T>, void, undefined> {
-  const { page, clock, signal, tables, integers, progress } = following;
   let after = from;
   let turnAt = clock.monotonicMs();
   for (let asked = first; ; asked = page(after, WAIT_MS)) {
-    const rows = await unlessFailed(confirmed(asked, page, after), following);
-    if (rows === null) continue;
+    const askedAt = clock.monotonicMs();
+    const rows = await confirmed(asked, page, after).catch((error) =>
+      outlast(error, askedAt, clock, signal),
+    );
+    if (!rows) continue;
     const { events, reached } = decodePage(rows, tables, integers);
     yield* events as readonly ChangeEvent<T>[];
     if (progress && events.length === 0 && reached !== after) {
@@ -54,19 +55,4 @@ export function confirmed(
     if (error.code !== 'NOT_SUPPORTED') throw error;
     return page(after ?? '0', 0, 'linearizable');
   });
-}
-
-/** Null after a failure that may pass, and a pause. */
-async function unlessFailed<T>(asked: Promise<T>, { clock, signal }: Following): Promise<T | null> {
-  const askedAt = clock.monotonicMs();
-  try {
-    return await asked;
-  } catch (error) {
-    const { retryable, code } = error as QuorliteError;
-    // A client inside the node that stops is told at once, a remote one after it has tried the others.
-    const isOver = code === 'SHUTTING_DOWN' && clock.monotonicMs() - askedAt < AGAIN_MS;
-    if (!retryable || isOver) throw error;
-    await clock.pause(AGAIN_MS, signal);
-    return null;
-  }
 }

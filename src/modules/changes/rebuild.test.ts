@@ -157,18 +157,19 @@ function contentOf(machine: StateMachine): { [table: string]: string[] } {
   );
 }
 
-function opened(): StateMachine {
+/** With every other seed changes expire after a few entries. */
+function opened(seed: number): StateMachine {
   const machine = openTestMachine();
   raiseLevel(machine);
-  resultOf(applyNext(machine, { op: 'settings', patch: { changeMs: 1e9 } })[0]);
+  resultOf(applyNext(machine, { op: 'settings', patch: { changeMs: seed % 2 ? 1e9 : 3 } })[0]);
   resultOf(applyNext(machine, { op: 'batch', sql: SCHEMA, atomic: true })[0]);
   return machine;
 }
 
 test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))('seed %i', (seed) => {
   const dice = new Dice(seed);
-  const steady = opened();
-  let restored = opened();
+  const steady = opened(seed);
+  let restored = opened(seed);
   const mirror = new Mirror();
   const seen = new Set<string>();
   let after = '0';

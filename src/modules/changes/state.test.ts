@@ -243,6 +243,14 @@ describe('retention', () => {
     expectOldest(index);
   });
 
+  it('goes on when an entry with changes is the first behind the end of all', () => {
+    run(machine, fill(1, 1));
+    const index = machine.applied.index + 1;
+    applyEntry(machine, entryOf({ index, elapsed: machine.nextExpiry() }, [execute(fill(1, 1))]));
+    expect(eventsBehind(machine, 0)).toMatchObject([{ index }]);
+    expectOldest(index - 1);
+  });
+
   it('ends where the feed was off', () => {
     run(machine, fill(1, 1));
     set({ changeMs: 0 });

@@ -11,7 +11,7 @@ import { PATIENCE_MS } from '../changes/client.ts';
 import { type ChangePage, decodePage } from '../changes/decode.ts';
 import { changeJson } from '../changes/json.ts';
 import { CHANGES } from '../changes/operations.ts';
-import { type FeedHead, HEAD } from '../changes/order.ts';
+import { HEAD } from '../changes/segments.ts';
 import { changes } from '../changes/state.ts';
 import { TRIED } from './operations.ts';
 import { type Message, post } from './post.ts';
@@ -108,7 +108,7 @@ class Delivery {
   /** An idle cluster is not written to. */
   #hasPassedOthers({ after }: Webhook): boolean {
     const records = this.#node.replica.stateMachine.acting!.recordsIfAny(changes)!;
-    return after.includes('.') || (records.committed(HEAD, 0) as FeedHead).index > Number(after);
+    return after.includes('.') || records.committed(HEAD, 0)!.index > Number(after);
   }
 
   async #next({ after, tables }: Webhook): Promise<Batch> {

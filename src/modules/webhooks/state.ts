@@ -2,7 +2,8 @@
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { textIn } from '../arguments.ts';
-import { feedIsOff, positionIn, tablesIn } from '../changes/state.ts';
+import { feedIsOff, tablesIn } from '../changes/state.ts';
+import { positionIn } from '../topics/pages.ts';
 import { DELETE, LIST, SET, TRIED } from './operations.ts';
 
 /** Version of the encoding. */
@@ -42,7 +43,7 @@ const set: Operate<Webhook> = ([name, given, key, named = null, from = null]) =>
     );
   }
   const tables = tablesIn(named);
-  if (from !== null) positionIn(from);
+  positionIn(from);
   return (records, { index, settings }) => {
     if (settings.changeMs === 0) throw feedIsOff();
     const old = records.get(id);
@@ -76,9 +77,9 @@ const list: Operate<Webhook> = () => (records) => {
   return { ...affected(false), columns, rows: [[JSON.stringify(entries)]] };
 };
 
-const tried: Operate<Webhook> = ([name, turn, reached = null, problem = null]) => {
+const tried: Operate<Webhook> = ([name, turn, reached, problem = null]) => {
   const id = nameIn(name);
-  positionIn(reached);
+  positionIn(reached ?? '');
   const error = problem === null ? null : textIn(problem, 'what went wrong', 200);
   return (records, { index }) => {
     const old = records.get(id);

@@ -9,6 +9,7 @@ import {
   openTestMachine,
   raiseLevel,
 } from '../../../test/kit/entries.ts';
+import { eventsBehind } from '../../../test/kit/feed-reader.ts';
 import { type TestThreads, testThreads } from '../../../test/kit/reader-threads.ts';
 import { ADD, GET } from '../../modules/counters/operations.ts';
 import { createNodePlatform } from '../../runtime/servers/platform.ts';
@@ -97,6 +98,17 @@ test('what takes long is done by a thread, and what follows builds on it', async
   await apply([execute('INSERT INTO t (name) VALUES (2) RETURNING *')]);
   expect(left()).toBe(before);
   expect(threads.started).toBe(1);
+});
+
+test('the change feed is the same, and many rows are reason enough for a thread', async () => {
+  await open();
+  for (const machine of [threaded, alone]) raiseLevel(machine);
+  await apply([{ op: 'settings', patch: { changeMs: 1e9 } }, execute(CREATE)]);
+  await apply([execute('INSERT INTO t (name) VALUES (1)'), execute(FILL), execute(FILL)]);
+  await apply([execute('DELETE FROM t')]);
+  expect(left()).toBe(2);
+  await apply([execute('INSERT INTO t (name) VALUES (1)')]);
+  expect(eventsBehind(threaded, 0).flatMap(({ changes }) => changes)).toHaveLength(24_003);
 });
 
 test('a long text is compiled there, one that fails leaves nothing', async () => {

@@ -9,7 +9,7 @@ import { writeValue } from '../../wire/value.ts';
 import type { Effect } from '../database/effect.ts';
 import { selectAllOf } from '../database/names.ts';
 import { maintenanceOf } from '../sql-text.ts';
-import { type Block, Items } from './items.ts';
+import { type Block, Items, type KeepBlock } from './items.ts';
 import { type TableStatement, tableStatement } from './table-statement.ts';
 import {
   type Definition,
@@ -19,6 +19,16 @@ import {
   feedTable,
   named,
 } from './tables.ts';
+
+/** Copying rows counts as no step: a statement that changes more of them moves to a thread, where there is one. */
+const LOOP_ROWS = 3000;
+
+/** What matters here of the running command, as `CommandContext` has it. */
+interface Command {
+  readonly schema: number;
+  readonly mayLeave: boolean;
+  readonly canonical: boolean;
+}
 
 /** See the file's comment. */
 export class Capture extends Items {
@@ -31,6 +41,7 @@ export class Capture extends Items {
   #schema = -1;
   /** The running statement writes rows of users' tables. */
   #isHearing = false;
+  #rowsLeft = Infinity;
   /** The running statement, if it is about a table, and what that table was. */
   #defining: TableStatement | null = null;
   #was: Definition | undefined;
@@ -42,8 +53,13 @@ export class Capture extends Items {
     });
   }
 
-  /** A statement is about to run. `schema` grows when the schema may be another one. */
-  before({ sql, from, readonly }: Statement, effect: Effect, schema: number): void {
+  /** A statement is about to run. */
+  before(
+    { sql, from, readonly }: Statement,
+    effect: Effect,
+    { schema, mayLeave, canonical }: Command,
+  ): void {
+    this.#rowsLeft = mayLeave && !canonical ? LOOP_ROWS : Infinity;
     if (schema !== this.#schema) {
       this.#schema = schema;
       this.#described.clear();
@@ -70,12 +86,11 @@ export class Capture extends Items {
     if (this.#defining !== null) this.#defined(this.#defining, this.#was);
   }
 
-  /** The entry has taken effect: all that it changed, here or in a thread. */
-  blocks(): readonly Block[] {
-    const blocks = this.fromThread ?? this.take();
+  override give(keep: KeepBlock): void {
+    if (this.fromThread !== undefined) this.clear();
+    this.fromThread?.forEach(keep);
     this.fromThread = undefined;
-    this.clear();
-    return blocks;
+    super.give(keep);
   }
 
   #row(name: string, hasBefore: boolean, hasAfter: boolean): void {
@@ -85,6 +100,7 @@ export class Capture extends Items {
       this.#described.set(name, table);
     }
     if (table === null) return;
+    if (--this.#rowsLeft < 0) this.#hook.interrupt();
     if (table.columns.length === 0) {
       this.reset(name);
       return;

@@ -25,6 +25,9 @@ export interface Block {
   readonly body: Uint8Array;
 }
 
+/** Copies a block, whose `body` is written over afterwards. */
+export type KeepBlock = (block: Block) => void;
+
 /** See the file's comment. */
 export class Items {
   /** What follows the head of an item is written here. */
@@ -103,18 +106,16 @@ export class Items {
     if (this.#reset.size > 0) this.#reset.clear();
   }
 
-  /** The entry has taken effect: all that it changed. */
-  take(): Block[] {
+  /** The entry has taken effect: `keep` gets all that it changed. */
+  give(keep: KeepBlock): void {
     this.next();
-    const blocks: Block[] = [];
     const ends = this.#ends;
     for (let from = 0, at = 0; at < ends.length; from = ends[at - 1]!) {
       const first = at++;
       while (at < ends.length && this.#fits(from, ends[at]!)) at++;
-      this.#cut(blocks, from, ends[at - 1]!, at - first);
+      this.#cut(keep, from, ends[at - 1]!, at - first);
     }
     this.clear();
-    return blocks;
   }
 
   #push(kind: number, table: FeedTable): void {
@@ -139,11 +140,11 @@ export class Items {
   }
 
   /** Several transactions fit into one block; a single one may need more. */
-  #cut(blocks: Block[], start: number, end: number, events: number): void {
+  #cut(keep: KeepBlock, start: number, end: number, events: number): void {
     for (let from = start, to = start; from < end; from = to) {
       to = Math.min(end, from + BLOCK_ITEMS);
       while (!this.#fits(from, to)) to--;
-      blocks.push(this.#blockOf(from, to, events, to < end));
+      keep(this.#blockOf(from, to, events, to < end));
     }
   }
 
@@ -159,14 +160,11 @@ export class Items {
       }
       bytes[this.#starts[item]! + 1] = number;
     }
-    const head = this.#block;
-    head.length = 0;
-    head.uint(tables.length);
-    for (const table of tables) head.raw(table.bytes);
-    const items = bytes.subarray(this.#starts[from], this.#starts[to] ?? length);
-    const body = new Uint8Array(head.length + items.length);
-    body.set(head.view());
-    body.set(items, head.length);
-    return { events, more, tables: tables.map(({ folded }) => folded), body };
+    const body = this.#block;
+    body.length = 0;
+    body.uint(tables.length);
+    for (const table of tables) body.raw(table.bytes);
+    body.raw(bytes.subarray(this.#starts[from], this.#starts[to] ?? length));
+    return { events, more, tables: tables.map(({ folded }) => folded), body: body.view() };
   }
 }

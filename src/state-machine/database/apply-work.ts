@@ -8,6 +8,7 @@ import { hasCalls } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import { Capture } from '../capture/capture.ts';
+import type { Block } from '../capture/items.ts';
 import { atOnce, Pace } from '../pace.ts';
 import { Database } from './database.ts';
 import type { EntryResult, EntryWork } from './entry-work.ts';
@@ -26,11 +27,13 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
   const entry = entryOf(work);
   try {
     const schemaChanged = atOnce(database.applyAnew(entry, index));
+    const blocks: Block[] = [];
+    capture?.give((block) => blocks.push({ ...block, body: block.body.slice() }));
     return {
       outcomes: encode(entry),
       changedTables: tables.changedIn(index),
       schemaChanged,
-      blocks: capture?.blocks(),
+      blocks,
     };
   } finally {
     database.close();

@@ -162,7 +162,7 @@ export class CommandContext {
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
     const before = writer.totalChanges();
     let rows: SqlValue[][] | undefined;
-    this.capture?.before(statement, effect, schema);
+    this.capture?.before(statement, effect, this);
     try {
       while (statement.step()) this.#take(statement, (rows ??= []));
     } finally {
