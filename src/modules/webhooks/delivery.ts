@@ -15,7 +15,7 @@ import { HEAD } from '../changes/segments.ts';
 import { changes } from '../changes/state.ts';
 import { TRIED } from './operations.ts';
 import { type Message, post } from './post.ts';
-import { MAX_WEBHOOKS, type Webhook, webhooks } from './state.ts';
+import { type Webhook, webhooks } from './state.ts';
 
 /** The pause after a failure doubles from the first to the second, milliseconds. */
 const FIRST_PAUSE_MS = 500;
@@ -23,27 +23,11 @@ const LAST_PAUSE_MS = 60_000;
 /** A webhook whose tables are quiet moves past the changes of others after so long. */
 const QUIET_MS = 20_000;
 
-/** Names of the webhooks that each node is sending. */
-const sending = new WeakMap<NodeParts, Set<string>>();
-
 /** A page, and what was lost before it. */
 type Batch = ChangePage & { readonly gap?: string };
 
-/** For a leader, again and again: begins to send the webhooks that it does not send yet. */
-export function sendWebhooks(node: NodeParts): void {
-  const records = node.replica.stateMachine.acting?.recordsIfAny(webhooks);
-  if (records === undefined) return;
-  const names = sending.get(node) ?? new Set();
-  sending.set(node, names);
-  for (const [name, { setAt }] of records.list('', '', MAX_WEBHOOKS, 0)) {
-    if (names.has(name)) continue;
-    names.add(name);
-    void new Delivery(node, name, setAt).run().then(() => names.delete(name));
-  }
-}
-
 /** Sends one webhook, for as long as this node leads and nobody sets it anew. */
-class Delivery {
+export class Delivery {
   readonly #node: NodeParts;
   readonly #name: string;
   readonly #setAt: number;
@@ -60,17 +44,16 @@ class Delivery {
     this.#reads = new ModuleReads({ gate: replica.reads, watchers, platform, stateMachine });
   }
 
-  /** Never rejects: after a failure of the cluster the leader's next look begins anew. */
+  /** Rejects after a failure of the cluster. */
   async run(): Promise<void> {
-    const { watchers, options } = this.#node;
+    const { watchers } = this.#node;
     const unwatch = watchers.watch(() => {
       if (this.#webhook === undefined) this.#stop.abort();
     });
     try {
       for (let webhook = this.#webhook; webhook; webhook = this.#webhook) await this.#step(webhook);
     } catch (thrown) {
-      const { code } = asQuorliteError(thrown);
-      if (this.#webhook) options.logger.warn('webhook interrupted', { webhook: this.#name, code });
+      if (this.#webhook !== undefined) throw thrown;
     } finally {
       unwatch();
     }

@@ -1,5 +1,5 @@
 /** The numbers of a state machine, wherever it runs. */
-import { MODULE_METRICS } from '../../modules/operations.ts';
+import { MODULE_METRICS } from '../../modules/metric-texts.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Metric } from '../contract.ts';
 

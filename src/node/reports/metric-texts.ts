@@ -1,5 +1,5 @@
 /** The help text of each metric of nodes and observers. Loaded when somebody asks for them. */
-import { MODULE_METRICS } from '../../modules/operations.ts';
+import { MODULE_METRICS } from '../../modules/metric-texts.ts';
 import { assert } from '../../wire/assert.ts';
 import type { Metric } from '../contract.ts';
 

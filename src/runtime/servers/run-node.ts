@@ -5,7 +5,7 @@ import { createEmbeddedClient } from '../../client/embedded.ts';
 import { basePathOf } from '../../config/address.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
+import { sendWebhooks } from '../../modules/webhooks/sender.ts';
 import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
 import { onAppliedOf } from '../../node/observers/asked-tables.ts';

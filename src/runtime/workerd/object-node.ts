@@ -5,7 +5,7 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadModuleEngine } from '../../../wasm/load/worker.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { sendWebhooks } from '../../modules/webhooks/delivery.ts';
+import { sendWebhooks } from '../../modules/webhooks/sender.ts';
 import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
 import * as seldom from '../../node/operators-late.ts';
