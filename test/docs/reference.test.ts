@@ -104,7 +104,7 @@ describe('names', () => {
     // Some come only with a configuration that this node does not have.
     const source = [
       'node/reports/metric-texts',
-      'modules/operations',
+      'modules/metric-texts',
       'api/request-counter',
       'api/routes/metrics',
     ]
