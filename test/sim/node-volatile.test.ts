@@ -244,6 +244,22 @@ describe('crashes', () => {
     },
   );
 
+  test('a node that stops answers what waits for it, and refuses what follows', () => {
+    const cluster = founded(18);
+    change(cluster, 3, { key: 'a', set: 1 });
+    cluster.world.network.isolate('n3');
+    const { service } = cluster.member(3);
+    const heard: unknown[] = [];
+    service.write(changeRequest({ clear: true }), (outcome) =>
+      heard.push(outcome.ok || outcome.error),
+    );
+    service.query(getRequest(['a']), (error) => heard.push(error));
+    service.shutdown(() => service.query(getRequest(['a'], STALE), (error) => heard.push(error)));
+    cluster.world.run(2000);
+    const code = 'SHUTTING_DOWN';
+    expect(heard).toMatchObject([{ code, outcome: 'unknown' }, { code }, { code }]);
+  });
+
   test('versions are reserved as they are used, and none is given that is not', () => {
     const cluster = founded(9);
     let highest = change(cluster, 1, { key: 'a', set: 1 })[1];
@@ -298,6 +314,29 @@ describe('members', () => {
     cluster.world.run(10_000);
     expect(gauges(cluster, 'entries')).toEqual([201, 201, 201]);
     expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1]);
+  });
+
+  test('a far node comes to vote while writes never pause', () => {
+    const cluster = founded(16);
+    change(cluster, 1, { key: 'a', set: 1 });
+    for (const near of ['n1', 'n2'])
+      cluster.world.network.setPath(near, 'n3', { latencyMs: [200, 200] });
+    cluster.member(3).process.restart();
+    for (let i = 0; i < 500; i++) {
+      change(cluster, 1, { key: 'a', set: i });
+      cluster.world.run(15);
+    }
+    expect(gauges(cluster, 'is_voter')).toEqual([1, 1, 1]);
+  });
+
+  test('a first call that found no majority does not keep its node from being ready', () => {
+    const cluster = founded(17);
+    cluster.world.network.isolate('n3');
+    cluster.member(3).process.restart();
+    expect(() => valuesAt(cluster, 3, ['a'], { timeoutMs: 100 })).toThrow('no leader is known');
+    cluster.world.run(2000);
+    cluster.world.network.healAll();
+    cluster.until(() => cluster.member(3).service.readiness().ok, 10_000, 'node 3 is not ready');
   });
 
   test('one node grows to two', () => {

@@ -49,8 +49,7 @@ export class VolatileCaches implements VolatilePart {
   }
 
   get pending(): number {
-    const { proposals, reads } = this.group.replica;
-    return proposals.pending + reads.pending;
+    return this.group.replica.pending;
   }
 
   get waiting(): string {
@@ -157,21 +156,10 @@ export class VolatileCaches implements VolatilePart {
     this.group.tick(count);
     replica.proposals.expire(leaderKnown);
     replica.reads.refuse(now, () => lateRead(leaderKnown));
-    if (this.#arrivesBy > 0 && (now > this.#arrivesBy || this.#hasArrived())) {
+    if (this.#arrivesBy > 0 && (now > this.#arrivesBy || this.group.hasArrived)) {
       this.#arrivesBy = 0;
       this.#node.watchers.changed();
     }
-  }
-
-  #hasArrived(): boolean {
-    const { options, replica } = this.#node;
-    const hasNone = replica.stateMachine.level < GET.since && this.pending === 0;
-    return this.#votes || options.role === 'learner' || hasNone;
-  }
-
-  get #votes(): boolean {
-    const { membership, id } = this.group.replica.raft;
-    return membership.voters.includes(id) && membership.outgoing.length === 0;
   }
 
   stats(): { readonly [name: string]: number } {
@@ -179,7 +167,7 @@ export class VolatileCaches implements VolatilePart {
     return {
       volatile_epoch: this.group.links.epoch,
       volatile_is_leader: Number(raft.role === 'leader'),
-      volatile_is_voter: Number(this.#votes),
+      volatile_is_voter: Number(this.group.votes),
       volatile_log_bytes: retention.bytes,
       volatile_snapshots_total: snapshots,
       volatile_entries: machine.store.entries,

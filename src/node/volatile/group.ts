@@ -40,13 +40,14 @@ export class VolatileGroup {
   readonly #watch: EpochWatch;
   readonly #fence: Fence;
   readonly #forwarded: Forwarded;
-  /** The main group has confirmed what this node knows of epochs: before, its log may tell of one that is long over. */
-  #isStarted = false;
+  /** It runs once the main group has confirmed what this node knows of epochs: before, its log may tell of one that is long over. */
+  #phase: 'starts' | 'refused' | 'runs' = 'starts';
   /** The main group is asked for something. */
   #isAsking = false;
   #ceiling = 0;
-  /** What was committed at the tick before: who has that is caught up. */
+  /** What was committed up to an election timeout ago: who has that is caught up, also from afar. */
   #committed = 0;
+  #ticks = 0;
 
   constructor(node: VolatileHost) {
     this.#node = node;
@@ -75,6 +76,18 @@ export class VolatileGroup {
     this.#start();
   }
 
+  /** Whether this replica counts for every majority. */
+  get votes(): boolean {
+    const { membership, id } = this.replica.raft;
+    return membership.voters.includes(id) && membership.outgoing.length === 0;
+  }
+
+  /** Whether it votes, or is known not to be meant to. */
+  get hasArrived(): boolean {
+    if (this.#phase !== 'runs') return this.#phase === 'refused';
+    return this.votes || !this.#node.replica.raft.membership.voters.includes(this.#node.self);
+  }
+
   #bounds(): Bounds {
     const {
       cacheEntries = 0,
@@ -89,7 +102,7 @@ export class VolatileGroup {
     this.#isAsking = true;
     this.#confirm(() => {
       this.#isAsking = false;
-      if (!this.#isStarted) return;
+      if (this.#phase !== 'runs') return;
       this.#watch.seekLeader();
       this.#lookAfter();
     });
@@ -100,13 +113,14 @@ export class VolatileGroup {
     const { replica: main, timing, features } = this.#node;
     main.reads.whenFresh({ consistency: 'linearizable', timeoutMs: timing.electionMs }, (error) => {
       if (error === null && main.stateMachine.level < EPOCH.since) {
+        this.#phase = 'refused';
         const message = `volatile caches need ${releaseOf(EPOCH.since)} on all nodes`;
         this.replica.refuseAll(features.explain(new QuorliteError('NOT_SUPPORTED', message)));
       } else if (error === null) {
-        this.#isStarted = true;
+        this.#phase = 'runs';
         this.#enterEpoch();
       }
-      done(error === null && this.#isStarted);
+      done(error === null && this.#phase === 'runs');
     });
   }
 
@@ -123,20 +137,22 @@ export class VolatileGroup {
     this.replica.begin(epoch);
     this.#forwarded.clear();
     this.#watch.reset();
+    this.#committed = this.replica.raft.commit;
     if (main.raft.role === 'leader') this.replica.raft.campaign();
   }
 
   tick(count: number): void {
     const { replica } = this;
-    if (!this.#isStarted) {
-      if (replica.proposals.pending + replica.reads.pending > 0) this.#start();
+    if (this.#phase !== 'runs') {
+      if (this.#phase === 'starts' || replica.pending > 0) this.#start();
       return;
     }
     this.#enterEpoch();
     replica.tick(count);
     this.#watch.tick();
     this.#lookAfter();
-    this.#committed = replica.raft.commit;
+    if (++this.#ticks % this.#node.timing.electionTicks === 0)
+      this.#committed = replica.raft.commit;
   }
 
   #lookAfter(): void {

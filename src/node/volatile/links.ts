@@ -75,11 +75,8 @@ export class Links {
     rest: readonly Uint8Array[] = [],
     hasChecksums: boolean = false,
   ): boolean {
-    return this.#node.options.transport.send(
-      this.#mainOf(to),
-      lane,
-      [this.#head.view(), ...rest],
-      !hasChecksums,
-    );
+    const main = this.#mainOf(to);
+    const { transport } = this.#node.options;
+    return main !== 0 && transport.send(main, lane, [this.#head.view(), ...rest], !hasChecksums);
   }
 }

@@ -31,7 +31,11 @@ export function nextChange(own: Membership, main: Membership, presence: Presence
       return [{ type: 'learner', member }, ...learners.map(removal)];
     }
   }
-  const gone = own.members.find(({ node }) => !main.members.some((one) => one.node === node));
+  const voters = main.members.filter(({ replica }) => main.voters.includes(replica));
+  const gone = own.members.find(({ node, replica }) => {
+    const wanted = own.voters.includes(replica) ? voters : main.members;
+    return !wanted.some((one) => one.node === node);
+  });
   return gone ? [removal(gone)] : [];
 }
 

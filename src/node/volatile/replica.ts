@@ -97,6 +97,11 @@ export class VolatileReplica implements TransferHost {
     });
   }
 
+  /** Calls that are not answered yet. */
+  get pending(): number {
+    return this.proposals.pending + this.reads.pending;
+  }
+
   get applied(): LogIndex {
     return this.#waiters.applied;
   }
