@@ -34,7 +34,7 @@ test('a client that takes long over its proof neither gives up its node nor dial
   nodes.elect();
   const findHashing = () =>
     new Promise<typeof plainHashing>((resolve) =>
-      nodes.world.after(6000, () => resolve(plainHashing)),
+      nodes.world.after(4000, () => resolve(plainHashing)),
     );
   const runtime = { ...clientRuntime(nodes.world.createProcess('slow')), findHashing };
   await drive(
@@ -104,4 +104,14 @@ test('who leads and is cut off is told before another one leads, and stands agai
   onTestFinished(keepDriving(nodes.world));
   await Promise.all([a, b]);
   expect(story).toEqual(['a leads', 'a LOCK_LOST', 'b leads', 'b ABORTED', 'a leads']);
+});
+
+test('a client that closes does not hand its lock to its own waiter', async () => {
+  const { nodes, leader, pass } = founded('close');
+  const client = nodes.connect([leader]);
+  await drive(nodes.world, client.lock('job'));
+  const led = client.lead('job', () => 'led').catch(({ code }) => code);
+  await pass(500);
+  await drive(nodes.world, client.close());
+  expect(await drive(nodes.world, led)).toBe('SHUTTING_DOWN');
 });

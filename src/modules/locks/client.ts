@@ -1,11 +1,12 @@
 /** `db.lock(…)`, `db.semaphore(…)`, `db.lead(…)` and `db.locks()`: what applications call. */
 /// <reference lib="esnext.disposable" preserve="true" />
-import { aborted as abortedCall } from '../../client/abort.ts';
+import { aborted as abortedCall, clientClosed } from '../../client/abort.ts';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { HeldLock } from './held.ts';
+import type { Holding } from './hold.ts';
 
 /** Whoever closes a client waits so long until its locks are free, milliseconds. */
 const CLOSE_MS = 1000;
@@ -70,7 +71,7 @@ export function createLocks(
   const held = new Set<Lock>();
   const lost = (what: string): QuorliteError => new QuorliteError('LOCK_LOST', what);
   const aborted = (signal: AbortSignal): QuorliteError => abortedCall(signal, 'not-applied');
-  const holding = { calls, clock, held, lost, aborted };
+  const holding: Holding = { calls, clock, held, lost, aborted };
   const late = () => import('./late.ts');
   const lock: Locks['lock'] = async (...given) => (await late()).hold(holding, ...given);
   return {
@@ -80,6 +81,7 @@ export function createLocks(
     locks: async (options) => (await late()).listLocks(calls, options),
     async close(client) {
       if (held.size > 0) {
+        holding.closed = clientClosed('not-applied');
         await Promise.all(Array.from(held, (lock) => lock.release({ timeoutMs: CLOSE_MS })));
       }
       return client();

@@ -22,6 +22,8 @@ export interface Holding {
   readonly clock: Pick<Driver, 'pause' | 'monotonicMs'>;
   /** Locks that are neither released nor lost. */
   readonly held: Set<Lock>;
+  /** Set when the client closes: the locks that it frees must not go to its own waiters. */
+  closed?: QuorliteError;
   /** `LOCK_LOST`. */
   lost(what: string): QuorliteError;
   /** `ABORTED`, of whoever has nothing then. */
@@ -54,6 +56,10 @@ export async function hold(
     try {
       const now = (): number => clock.monotonicMs();
       const leasedAt = await takeTurn({ ...calls, now }, place, until - askedAt, signal);
+      if (holding.closed) {
+        await release(holding, key, given);
+        throw holding.closed;
+      }
       return keep(holding, { key, token: given, ttlMs, maxHoldMs, leasedAt });
     } catch (error) {
       if (signal?.aborted) throw holding.aborted(signal);
