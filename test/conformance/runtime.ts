@@ -184,6 +184,26 @@ export function testRuntime(
         await eventually(async () => (await cache.get('é')) === undefined);
       });
 
+      test('listeners, groups and semaphores go on after a kill', {
+        timeout: timeoutMs,
+      }, async () => {
+        const node = await started();
+        const client = connected(node);
+        await client.notify('jobs', 'é');
+        await client.consume('jobs', 'g', { ttlMs: 500, maxHoldMs: 1 }).next();
+        const permit = () => client.semaphore('few', 2, { ttlMs: 600_000, waitMs: 0 });
+        await Promise.all([permit(), permit()]);
+        const heard = Array.from({ length: 30 }, () => client.listen('news', { after: 0 }).next());
+        await client.snapshot();
+        await node.kill();
+        await node.start();
+        const { value: event } = await client.consume('jobs', 'g').next();
+        expect([event.value, event.attempt, await event.ack()]).toEqual(['é', 2, true]);
+        await expect(permit()).rejects.toMatchObject({ code: 'LOCK_HELD' });
+        await client.notify('news', 7);
+        for (const { value } of await Promise.all(heard)) expect(value.value).toBe(7);
+      });
+
       test('the change feed and a webhook go on after a kill', { timeout: timeoutMs }, async () => {
         const node = await started();
         const client = connected(node);
