@@ -143,7 +143,7 @@ function compare(kind) {
 if (flags.one) {
   process.stdout.write(JSON.stringify(await measureHere(flags.one)), () => process.exit(0));
 } else {
-  const results = (positionals.length > 0 ? positionals : Object.keys(BASES)).flatMap(compare);
-  if (flags.json) process.stdout.write(`${JSON.stringify(results)}\n`);
-  else console.table(results);
+  const kinds = positionals.length > 0 ? positionals : Object.keys(BASES);
+  if (flags.json) process.stdout.write(`${JSON.stringify(kinds.flatMap(compare))}\n`);
+  else for (const kind of kinds) console.table(compare(kind));
 }

@@ -5,7 +5,7 @@ import { KEY_HASH_BYTES } from '../wire/command.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import type { OperationResult } from '../wire/result.ts';
-import { requireRoleFor } from './access/roles.ts';
+import { requireRoleFor } from './access/operation-roles.ts';
 import { untilDone } from './answer.ts';
 import type { Call } from './context.ts';
 import { isLongBody } from './json/body.ts';

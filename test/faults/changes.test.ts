@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { requireRoleFor } from '../../src/api/access/roles.ts';
+import { requireRoleFor } from '../../src/api/access/operation-roles.ts';
 import type { Client } from '../../src/client/contract.ts';
 import type { ChangeEvent } from '../../src/modules/changes/client.ts';
 import { WEBHOOK_OPERATIONS } from '../../src/modules/webhooks/operations.ts';

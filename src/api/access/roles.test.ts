@@ -7,7 +7,8 @@ import { ADD, GET } from '../../modules/counters/operations.ts';
 import type { Role } from '../../wire/module-operation.ts';
 import type { Operation } from '../../wire/operation.ts';
 import { ROUTES } from '../app.ts';
-import { ROLES, requireRoleFor } from './roles.ts';
+import { requireRoleFor } from './operation-roles.ts';
+import { ROLES } from './roles.ts';
 
 test.each<[Role, Operation]>([
   ['write', { op: 'execute', sql: 'SELECT 1' }],

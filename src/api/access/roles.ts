@@ -2,16 +2,8 @@
  * What a token of each role (read, write, admin) may do: asked here by every door, the HTTP API and the client
  * protocol.
  */
-import { moduleOperation } from '../../modules/operations.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Role } from '../../wire/module-operation.ts';
-import {
-  type DecodedOperation,
-  decodeOperation,
-  hasCalls,
-  Op,
-  type Operation,
-} from '../../wire/operation.ts';
 
 /** Each may do what those before it may. */
 export const ROLES: readonly Role[] = ['read', 'write', 'admin'];
@@ -20,28 +12,4 @@ export const ROLES: readonly Role[] = ['read', 'write', 'admin'];
 export function requireRole(has: Role, needs: Role): void {
   if (ROLES.indexOf(has) >= ROLES.indexOf(needs)) return;
   throw new QuorliteError('FORBIDDEN', `this needs a token with the role ${needs}, not ${has}`);
-}
-
-/** The same for an operation, encoded or not. */
-export function requireRoleFor(has: Role, operation: Uint8Array | Operation): void {
-  if (has === 'admin') return;
-  if (!(operation instanceof Uint8Array)) requireRole(has, roleOf(operation));
-  // Most are plain writes, which need not be decoded.
-  else if (operation[0] !== Op.settings && !hasCalls(operation, 0)) requireRole(has, 'write');
-  else requireRole(has, roleOf(decodeOperation(operation)));
-}
-
-/** Whatever goes into the log is a write. */
-function roleOf(operation: Operation | DecodedOperation): Role {
-  const isForAdmins =
-    operation.op === 'settings' ||
-    callsIn(operation).some((called) => (moduleOperation(called)?.role ?? 'admin') === 'admin');
-  return isForAdmins ? 'admin' : 'write';
-}
-
-/** Codes or names of the operations of modules. */
-function callsIn(operation: Operation | DecodedOperation): (number | string)[] {
-  if (operation.op === 'call') return [operation.code];
-  if (operation.op !== 'txn') return [];
-  return operation.statements.filter((one) => 'call' in one && one.call).map(({ sql }) => sql);
 }

@@ -95,6 +95,8 @@ export interface StartedRequest extends RunningRequest {
 
 /** Requests that few clients make, whose code browsers load with the first of them. */
 export interface RareRequests {
+  /** Throws `FORBIDDEN` for a setting or an operation of a module that needs another role. */
+  requireRoleFor(has: ConnectedClient['role'], operation: Uint8Array): void;
   /** The file of the database. Throws `BAD_REQUEST`. */
   openExport(
     requests: OpenRequests,

@@ -6,6 +6,7 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { readObserve } from '../../wire/feeding.ts';
 import type { DecodedCall } from '../../wire/stream-service.ts';
+import { requireRoleFor } from '../access/operation-roles.ts';
 import { requireRole } from '../access/roles.ts';
 import { freshnessShape } from '../freshness.ts';
 import type { ConnectedClient, OpenRequests, RareRequests, StartedRequest } from './contract.ts';
@@ -48,4 +49,4 @@ function openFeed(
 }
 
 /** All of them. */
-export const rareRequests: RareRequests = { openExport, openFeed, startCall };
+export const rareRequests: RareRequests = { openExport, openFeed, requireRoleFor, startCall };

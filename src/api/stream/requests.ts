@@ -22,7 +22,7 @@ import {
   writeResult,
   writeResultHead,
 } from '../../wire/stream-service.ts';
-import { requireRole, requireRoleFor } from '../access/roles.ts';
+import { requireRole } from '../access/roles.ts';
 import { answerCall } from './calls.ts';
 import type {
   ConnectedClient,
@@ -103,7 +103,7 @@ export class Requests implements OpenRequests {
     const timeoutMs = this.#timeout(input.uint());
     const operation = restOfFrame(input, end);
     if (operation.length === 0) throw malformed('a write without operation');
-    requireRoleFor(this.#connection.role, operation);
+    requireRole(this.#connection.role, 'write');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
@@ -114,14 +114,17 @@ export class Requests implements OpenRequests {
       );
       this.#replace(request, { bytes, cancel });
     };
-    // A setting may turn the change feed on.
+    // Only these may need another role, or code that comes late: a setting may turn the change feed on.
     if (!hasCalls(operation, 0) && operation[0] !== Op.settings) {
       submit(operation);
       return;
     }
     // The frame's buffer is used again.
     const kept = operation.slice();
-    this.#withRare(request, () => submit(kept));
+    this.#withRare(request, (rare) => {
+      rare.requireRoleFor(this.#connection.role, kept);
+      submit(kept);
+    });
   }
 
   #answerWrite(request: number, outcome: CommandOutcome): void {

@@ -11,6 +11,7 @@ import type { withTexts } from './metric-texts.ts';
 export interface ForPeople {
   readonly explain: typeof explain;
   readonly withTexts: typeof withTexts;
+  callName(code: number): string;
 }
 
 /** Explains errors before they are told: at once when the code for it is here. An error that it does not come for is told as it is. */
@@ -66,6 +67,9 @@ export class Explaining {
     if (!fails) tell(outcome);
     else this.#whenReady(() => tell(mapErrors(outcome, (error) => this.#told(error))));
   }
+
+  /** What people call the operation of a module. */
+  readonly callName = (code: number): string => this.#people?.callName(code) ?? 'write';
 
   /** Numbers with their texts, when these are here. */
   metrics(metrics: readonly Metric[]): readonly Metric[] {

@@ -67,7 +67,11 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       return service.write(request, (outcome) => {
         const ms = now() - begun;
         if (isSaid(ms))
-          say(ms, outcome.ok ? null : outcome.error, statementOf(request, logStatements));
+          say(
+            ms,
+            outcome.ok ? null : outcome.error,
+            statementOf(request, logStatements, explaining.callName),
+          );
         explaining.outcome(outcome, done);
       });
     },

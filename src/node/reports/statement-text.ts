@@ -31,6 +31,7 @@ export function shorten(sql: string): string {
 export function statementOf(
   { operation }: WriteRequest,
   withText: boolean,
+  callName: (code: number) => string,
 ): LoggedStatement | null {
   const bytes =
     operation instanceof Uint8Array ? operation : beginningOf(operation, withText ? MAX_BYTES : 1);
