@@ -1,5 +1,4 @@
 /** How much of a write's SQL the log shows. Only its beginning is looked at: an operation may have megabytes. */
-import { callName } from '../../modules/operations.ts';
 import { ByteReader, ByteWriter, SQL_TEXT } from '../../wire/bytes.ts';
 import { decodeOperation, FIRST_MODULE_CODE, Op, readOperation } from '../../wire/operation.ts';
 import type { WriteRequest } from '../contract.ts';
