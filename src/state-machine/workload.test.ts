@@ -99,11 +99,12 @@ const MAKERS: readonly Maker[] = [
 ];
 
 describe('three replicas under a random workload', () => {
-  it.each([1, 2, 3])('seed %i: equal outcomes and pages after every entry', (seed) => {
+  it.each([1, 2, 3, 4])('seed %i: equal outcomes and pages after every entry', (seed) => {
     const choose = seededChooser(seed);
     const trio = new Trio(seed + 100);
     // One of them as releases did it that know no feature levels.
     if (seed > 1) trio.raise();
+    if (seed === 4) trio.apply({ op: 'settings', patch: { changeMs: 1e9 } });
     trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });
     const codes = new Set<string>();
     for (let entry = 0; entry < 60; entry++) {

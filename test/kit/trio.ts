@@ -330,7 +330,7 @@ export class Trio {
 
 /** The state as it is fed to observers, as a checkpoint. */
 function forObserver(machine: StateMachine): CheckpointContent {
-  const state = machine.freeze!(['settings', 'tables']);
+  const state = machine.freeze!(modules.OBSERVED_SECTIONS);
   const pages = Int32Array.from({ length: state.meta.pageCount }, (_, i) => i + 1);
   const checkpoint = new MemoryCheckpoint().add({
     meta: { ...state.meta, membership: EMPTY_MEMBERSHIP },

@@ -157,12 +157,13 @@ function contentOf(machine: StateMachine): { [table: string]: string[] } {
   );
 }
 
-/** With every other seed changes expire after a few entries. */
+/** With every other seed changes expire after a few entries; with every third a trigger may leave rows behind. */
 function opened(seed: number): StateMachine {
   const machine = openTestMachine();
   raiseLevel(machine);
+  const sql = seed % 3 ? SCHEMA.replace('FAIL', 'ABORT') : SCHEMA;
   resultOf(applyNext(machine, { op: 'settings', patch: { changeMs: seed % 2 ? 1e9 : 3 } })[0]);
-  resultOf(applyNext(machine, { op: 'batch', sql: SCHEMA, atomic: true })[0]);
+  resultOf(applyNext(machine, { op: 'batch', sql, atomic: true })[0]);
   return machine;
 }
 

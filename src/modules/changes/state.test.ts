@@ -93,6 +93,22 @@ describe('rows', () => {
     ]);
   });
 
+  it('of failed statements are not told; others run again only where SQLite may have left some', () => {
+    applyOne(machine, execute('INSERT INTO t VALUES (1, 1), (1, 1)'));
+    expect(machine.stats()['redos']).toBe(0);
+    run(
+      machine,
+      'CREATE TRIGGER x BEFORE INSERT ON u BEGIN INSERT INTO t VALUES (1, 1), (1, 1); END',
+    );
+    applyOne(machine, execute('INSERT OR FAIL INTO u VALUES (1)'));
+    run(
+      machine,
+      'CREATE TRIGGER y BEFORE INSERT ON u BEGIN INSERT OR FAIL INTO t VALUES (1, 1), (1, 1); END',
+    );
+    applyOne(machine, execute('INSERT INTO u VALUES (1)'));
+    expect([eventsBehind(machine, 0), rowsOf(machine, 'SELECT * FROM t')]).toEqual([[], []]);
+  });
+
   it('of virtual tables are left out, those of tables with similar names are not', () => {
     const sql = `CREATE VIRTUAL TABLE f USING fts5(v); CREATE VIRTUAL TABLE r USING rtree(id, a, b); CREATE TABLE f_node (v);
       INSERT INTO f VALUES ('a'); INSERT INTO r VALUES (1, 2, 3), (2, 3, 4); INSERT INTO f_node VALUES (1); ALTER TABLE f RENAME TO g; DROP TABLE r`;
@@ -105,6 +121,7 @@ describe('tables', () => {
     ['"a ""b"";\'c"', 'a "b";\'c'],
     ['main /* . */ . [É x]', 'É x'],
     ["'if'", 'if'],
+    ['\u00a0a', '\u00a0a'],
     ['`\ufeff`', '\ufeff'],
     ['x'.repeat(5000), 'x'.repeat(5000)],
   ])('are known however they are named (%#)', (written, name) => {
@@ -113,6 +130,18 @@ describe('tables', () => {
     expect(opsOf(sql, [name])).toEqual(
       ['create', 'insert', 'update', 'alter', 'drop'].map((op) => `${op} ${name}`),
     );
+  });
+
+  it.each([
+    ['DROP COLUMN a', ['b']],
+    ['RENAME a TO c', ['c', 'b']],
+  ])('have their new columns right behind %s, in results too', (change, names) => {
+    run(machine, 'CREATE TABLE w (a, b)');
+    const insert = execute('INSERT INTO w (b) VALUES (1) RETURNING *');
+    const [, , last] = applyNext(machine, insert, execute(`ALTER TABLE w ${change}`), insert);
+    expect(resultOf(last)).toMatchObject({ result: { columns: names.map((name) => ({ name })) } });
+    const told = eventsBehind(machine, 0).at(-1)!.changes[0]!;
+    expect('after' in told && Object.keys(told.after)).toEqual(names);
   });
 
   it('that are rebuilt are reset for who has not seen their rows', () => {

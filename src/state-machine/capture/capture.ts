@@ -2,7 +2,7 @@
  * What the change feed notes while statements run: each row that SQLite's hook tells, and what the hook is silent about, which is CREATE,
  * ALTER, DROP and VACUUM. On an engine without the hook it notes which tables were written. Every replica notes the same bytes.
  */
-import type { Statement, Writer } from '../../../wasm/engine.ts';
+import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
 import { Item } from '../../modules/changes/format.ts';
 import { writeValue } from '../../wire/value.ts';
@@ -23,6 +23,11 @@ import {
 /** Copying rows counts as no step: a statement that changes more of them moves to a thread, where there is one. */
 const LOOP_ROWS = 3000;
 
+/** SQLite undoes a statement that breaks one of these, unless somebody has asked for FAIL. */
+const UNDONE = /^SQLITE_CONSTRAINT_(?:UNIQUE|PRIMARYKEY|ROWID|NOTNULL|CHECK|FOREIGNKEY|TRIGGER)$/;
+const FAIL = /\bFAIL\b/i;
+const SCHEMA_HAS_FAIL = "SELECT 1 FROM sqlite_schema WHERE lower(sql) GLOB '*fail[^a-z_]*'";
+
 /** What matters here of the running command, as `CommandContext` has it. */
 interface Command {
   readonly schema: number;
@@ -42,6 +47,7 @@ export class Capture extends Items {
   /** The running statement writes rows of users' tables. */
   #isHearing = false;
   #rowsLeft = Infinity;
+  #sql = '';
   /** The running statement, if it is about a table, and what that table was. */
   #defining: TableStatement | null = null;
   #was: Definition | undefined;
@@ -65,6 +71,7 @@ export class Capture extends Items {
       this.#described.clear();
       this.#all = undefined;
     }
+    this.#sql = sql;
     this.#defining = null;
     this.#isHearing = effect !== 'none';
     if (this.#isHearing || readonly) return;
@@ -84,6 +91,18 @@ export class Capture extends Items {
     }
     this.#isHearing = false;
     if (this.#defining !== null) this.#defined(this.#defining, this.#was);
+  }
+
+  /**
+   * A command without a savepoint has failed: forgets its rows. False when SQLite may have left some of them, which its counters do not
+   * always show; the entry then has to run again without the command.
+   */
+  forget(error: unknown): boolean {
+    if (this.count === this.begun) return true;
+    if (!(error instanceof SqlError) || !UNDONE.test(error.codeName)) return false;
+    if (FAIL.test(this.#sql) || this.#hasRows(SCHEMA_HAS_FAIL)) return false;
+    this.undo(this.begun);
+    return true;
   }
 
   override give(keep: KeepBlock): void {
@@ -139,6 +158,8 @@ export class Capture extends Items {
   /** CREATE TABLE … AS SELECT brings rows, numbered from 1 on. */
   #created({ name, sql }: Definition): void {
     this.#note(Item.create, name, sql);
+    // Other tables may have generated columns, which nobody should compile without limits.
+    if (!this.#hasRows(selectAllOf(name).replace('*', '1'))) return;
     let table: FeedTable | undefined;
     let rowid = 0;
     const isWhole = this.#hook.query(selectAllOf(name), (statement) => {
@@ -151,6 +172,11 @@ export class Capture extends Items {
       return true;
     });
     if (!isWhole) this.reset(name);
+  }
+
+  /** Also true when the query fails. */
+  #hasRows(sql: string): boolean {
+    return !this.#hook.query(sql, () => false);
   }
 
   #note(kind: number, table: string, ...texts: string[]): void {

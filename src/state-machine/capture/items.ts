@@ -38,7 +38,7 @@ export class Items {
   #starts: number[] = [];
   /** How many items there were at the end of each transaction that has any, and when the running one began. */
   #ends: number[] = [];
-  #begun = 0;
+  protected begun = 0;
   /** The length of `out` beyond which the running transaction is too large. */
   #limit: number;
   /** Tables for which it has a `reset`. */
@@ -52,11 +52,6 @@ export class Items {
 
   get count(): number {
     return this.#starts.length;
-  }
-
-  /** Whether the running transaction has any. */
-  get hasOwn(): boolean {
-    return this.count > this.#begun;
   }
 
   /** Begins an item. False when there is no room for it, and its table is reset instead. */
@@ -85,11 +80,11 @@ export class Items {
 
   /** The running transaction ends, and the next begins. */
   next(): void {
-    if (!this.hasOwn) return;
+    if (this.count === this.begun) return;
     if (this.#reset.size > 0 || this.#starts[this.count - 1]! > this.#limit) this.#settleResets();
     this.out.bytes[this.#starts[this.count - 1]!]! += LAST_ITEM;
-    this.#begun = this.count;
-    this.#ends.push(this.#begun);
+    this.begun = this.count;
+    this.#ends.push(this.begun);
     this.#limit = Math.min(this.out.length, this.#mostBytes) + this.#mostBytes;
   }
 
@@ -101,7 +96,7 @@ export class Items {
     this.#tables = [];
     this.#starts = [];
     this.#ends = [];
-    this.#begun = 0;
+    this.begun = 0;
     this.#limit = this.#mostBytes;
     if (this.#reset.size > 0) this.#reset.clear();
   }
@@ -128,8 +123,8 @@ export class Items {
   /** A transaction that ran out of room keeps a `reset` for each of its tables, and nothing else. */
   #settleResets(): void {
     if (this.#starts[this.count - 1]! > this.#limit) {
-      const tables = new Set(this.#tables.slice(this.#begun));
-      this.undo(this.#begun);
+      const tables = new Set(this.#tables.slice(this.begun));
+      this.undo(this.begun);
       for (const { name } of tables) this.reset(name);
     }
     this.#reset.clear();

@@ -18,9 +18,11 @@ export function tableStatement(text: string, from: number): TableStatement | nul
   const [verb, subject, third, fourth] = firstTokens(text, from, 4);
   if (verb === undefined || subject !== 'TABLE') return null;
   const sql = text.slice(skipBlank(text, from, true), endOfStatement(text, from));
+  // For SQLite blanks beyond ASCII are letters, but for the byte-order mark.
+  const plain = sql.replace(/[^\S\t-\r \ufeff]/g, '_');
   let at = 0;
   function next(): string {
-    const start = skipBlank(sql, at);
+    const start = skipBlank(plain, at);
     // `endOfToken` cuts long words.
     const word = /^[\w$\u0080-\uffff]+/.exec(sql.slice(start));
     at = word === null ? endOfToken(sql, start) : start + word[0].length;

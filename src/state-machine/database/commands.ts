@@ -118,7 +118,7 @@ export class Commands {
         yield* this.#undo(canonical);
       } else {
         const failure = again < mostAgain ? publicError(error) : tooManyEnds(ended.size);
-        if (isLimit(error) || this.#leftSomething(before)) {
+        if (isLimit(error) || this.#leftSomething(before, error)) {
           yield* this.#undo(canonical);
           transaction.leaveOut();
         } else {
@@ -271,12 +271,12 @@ export class Commands {
   }
 
   /** Whether a failed command ended the transaction or left rows behind. */
-  #leftSomething(before: number): boolean {
+  #leftSomething(before: number, error: unknown): boolean {
     const { writer } = this.#transaction;
     const { undone, capture } = this.#context;
-    // The feed must not have to guess whether SQLite has undone the rows that it heard of.
     return (
-      writer.autocommit() || (!undone && (capture?.hasOwn || writer.totalChanges() !== before))
+      writer.autocommit() ||
+      (!undone && (writer.totalChanges() !== before || capture?.forget(error) === false))
     );
   }
 

@@ -176,6 +176,8 @@ export class CommandContext {
     const lastInsertRowid = all || effect === 'inserts' ? writer.lastInsertRowid() : 0;
     const columns = this.#columns(statement, text);
     if (written.length > 0) this.#wrote(written);
+    // SQLite does not tell that it writes to the schema when it renames, or drops a column.
+    if (!all && effect === 'none' && !statement.readonly) this.schema++;
     if (columns === undefined) return { rowsAffected, lastInsertRowid };
     return { rowsAffected, lastInsertRowid, columns, rows: rows ?? [] };
   }

@@ -223,6 +223,7 @@ export class EntryTransaction {
       } catch (error) {
         if (isCrash(error) || isLimit(error)) throw error;
         assert(!past.ok, () => `command ${past.ordinal} fails when it is done again: ${error}`);
+        this.#context.capture?.forget(error);
       }
       this.writer.endCommand();
       assert(!this.writer.autocommit(), () => `command ${past.ordinal} ended its transaction`);
