@@ -17,19 +17,28 @@ export function* matchRows(before: Rows, after: Rows): Steps<number[]> {
   let end = after.length;
   while (start < oldEnd && start < end && isSame(before[start]!, after[start]!)) {
     from[start] = start++;
+    if (start % STEP_ROWS === 0) yield;
   }
   while (start < oldEnd && start < end && isSame(before[oldEnd - 1]!, after[end - 1]!)) {
     from[--end] = --oldEnd;
+    if (end % STEP_ROWS === 0) yield;
   }
   if (start === oldEnd || start === end) return from;
+  // After a patch most rows are the very same arrays.
+  const left = new Map<Rows[number], number>();
+  for (let at = oldEnd - 1; at >= start; at--) left.set(before[at]!, at);
+  for (let at = start; at < end; at++) {
+    from[at] = left.get(after[at]!) ?? -1;
+    left.delete(after[at]!);
+  }
   const places = new Map<string, number[]>();
-  for (let at = oldEnd - 1; at >= start; at--) {
-    const text = valuesText(before[at]!);
+  for (const [row, at] of left) {
+    const text = valuesText(row);
     if (!places.get(text)?.push(at)) places.set(text, [at]);
     if (at % STEP_ROWS === 0) yield;
   }
   for (let at = start; at < end; at++) {
-    from[at] = places.get(valuesText(after[at]!))?.pop() ?? -1;
+    if (from[at]! < 0) from[at] = places.get(valuesText(after[at]!))?.pop() ?? -1;
     if (at % STEP_ROWS === 0) yield;
   }
   return from;
@@ -61,9 +70,14 @@ function valueText(value: SqlValue): string {
 }
 
 function isSame(one: readonly SqlValue[], other: readonly SqlValue[]): boolean {
-  return one.every(
-    (value, i) =>
-      value === other[i] ||
-      (value instanceof Uint8Array && valueText(value) === valueText(other[i]!)),
+  return (
+    one === other || one.every((value, i) => value === other[i] || isSameBlob(value, other[i]!))
   );
+}
+
+function isSameBlob(one: SqlValue, other: SqlValue): boolean {
+  if (!(one instanceof Uint8Array && other instanceof Uint8Array)) return false;
+  let at = 0;
+  while (at < one.length && one[at] === other[at]) at++;
+  return at === one.length && at === other.length;
 }

@@ -6,4 +6,5 @@ await suitesOn('sqljs', loadSqljsEngine, [
   'test/sim/node.test.ts',
   'test/sim/node-writes.test.ts',
   'test/sim/node-reads.test.ts',
+  'test/sim/live-exact.test.ts',
 ]);

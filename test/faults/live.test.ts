@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import type { LiveQuery } from '../../src/client/live/contract.ts';
-import { nextRows } from '../kit/live.ts';
-import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
+import { nextRows, resultsOf } from '../kit/live.ts';
+import { eventually, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 
 const FOLLOWERS = 1000;
 const CLIENTS = 4;
@@ -88,4 +88,27 @@ test('a thousand followers while leaders are killed and paused', { timeout: 120_
   await writer.execute('DELETE FROM bank');
   expect((await Promise.all(following)).flat()).toEqual([]);
   expect((await reader.queryCache.stats()).hits).toBeGreaterThan(0);
+});
+
+test('writes and queries that take so long that they run in threads', {
+  timeout: 120_000,
+}, async () => {
+  const cluster = await ProcessCluster.create(1);
+  onTestFinished(() => cluster.dispose());
+  await cluster.start();
+  const db = patientClient(cluster.urls);
+  onTestFinished(() => db.close());
+  await db.execute('CREATE TABLE t (n)');
+  const sql = 'SELECT count(DISTINCT n) AS n FROM t WHERE ?';
+  const all = Array.from({ length: 8 }, (_, i) => resultsOf(db.live(sql, [i + 1])));
+  const numbers =
+    'WITH n(i) AS (SELECT ? UNION ALL SELECT i + 1 FROM n LIMIT 50000) SELECT i FROM n';
+  for (const n of [50_000, 100_000]) {
+    const read = () => db.query(sql, [1], { cache: true });
+    await Promise.all([db.execute(`INSERT INTO t ${numbers}`, [n], { slow: true }), read()]);
+    expect(await read()).toEqual([{ n }]);
+  }
+  await eventually(() => all.every((results) => results.at(-1)?.[0]?.['n'] === 100_000));
+  const inThread = (await db.metrics()).find(({ name }) => name.includes('entries_in_thread'));
+  expect(inThread!.value).toBeGreaterThan(0);
 });

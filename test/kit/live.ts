@@ -1,4 +1,5 @@
 /** What tests of live queries share. */
+import { onTestFinished } from 'vitest';
 import type { LiveQuery, LiveRows } from '../../src/client/live/contract.ts';
 
 /** The next result. */
@@ -8,9 +9,10 @@ export async function nextRows<T>(live: LiveQuery<T>): Promise<LiveRows<T>> {
   return value;
 }
 
-/** All results so far, in a list that grows. */
+/** All results so far, in a list that grows until the test is over. */
 export function resultsOf<T>(live: LiveQuery<T>): LiveRows<T>[] {
   const results: LiveRows<T>[] = [];
+  onTestFinished(() => void live.return());
   void (async () => {
     for await (const rows of live) results.push(rows);
   })();

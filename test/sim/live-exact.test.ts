@@ -143,3 +143,20 @@ test('a transaction conflicts with a write to a table that it joined by USING', 
   });
   expect(found).toEqual([{ n: 1 }]);
 });
+
+test('a cascade is seen though its statement first ran without foreign keys, and so is a migration', async () => {
+  const db = runningCluster('cascade').cluster.embedded(1);
+  const read = () => db.query('SELECT id FROM child', [], { cache: true });
+  await db.batch(`${SCHEMA}; INSERT INTO parent VALUES (1, 1); INSERT INTO child VALUES (1, 1)`);
+  await db.migrate([{ id: 1, name: 'one', sql: 'DELETE FROM other' }]);
+  const sql = 'DELETE FROM parent WHERE id = ?';
+  await db.txn([{ sql: 'PRAGMA foreign_keys = OFF' }, { sql, params: [9] }]);
+  expect(await read()).toEqual([{ id: 1 }]);
+  await db.execute(sql, [1]);
+  expect(await read()).toEqual([]);
+  await db.migrate([
+    { id: 1, name: 'one', sql: 'DELETE FROM other' },
+    { id: 2, name: 'two', sql: 'INSERT INTO child (id) VALUES (5)' },
+  ]);
+  expect(await read()).toEqual([{ id: 5 }]);
+});

@@ -153,3 +153,20 @@ test('transactions pass it by; errors and PRAGMAs are those of plain reads', asy
   }
   await expectCode(read({ cache: { ttlMs: 0 } }), 'BAD_REQUEST');
 });
+
+test('a loop of local hits lets timers in', async () => {
+  const { read, pass } = await begin('turns');
+  const within = { consistency: { maxLagMs: 60_000 } };
+  await read(within);
+  let hasPassed = false;
+  void pass(1).then(() => (hasPassed = true));
+  for (let i = 0; i < 10_000; i++) await read(within);
+  expect(hasPassed).toBe(true);
+});
+
+test('a date function in a generated column is kept', async () => {
+  const { db } = await begin('generated');
+  await db.execute('ALTER TABLE t ADD COLUMN day AS (date(n))');
+  for (const _ of [1, 2]) await db.query('SELECT day FROM t');
+  expect((await db.queryCache.stats()).hits).toBe(1);
+});

@@ -82,6 +82,12 @@ describe.each(RELEASES)('from %s', (release) => {
     for (const ask of [() => counter.add(), () => counter.get()]) {
       await expect(ask()).rejects.toMatchObject({ code: 'NOT_SUPPORTED', outcome: 'not-applied' });
     }
+    for (const { url } of [first, third]) {
+      const client = patientClient(url, { followLeader: false });
+      await expect(client.live('SELECT 1').next()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
+      expect(await client.query('SELECT 1 AS n', [], { cache: true })).toEqual([{ n: 1 }]);
+      await client.close();
+    }
     await exchange(first, old);
     await exchange(first, OWN);
     await exchange(third, OWN);

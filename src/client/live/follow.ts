@@ -4,6 +4,7 @@
  */
 import type { QuorliteError } from '../../wire/error.ts';
 import { LIVE } from '../../wire/live.ts';
+import type { Steps } from '../../wire/long-result.ts';
 import type { IntegerMode } from '../contract.ts';
 import type { CallLimits, DriverQuery, DriverResult, Freshness } from '../driver.ts';
 import type { FollowOptions, LiveRows } from './contract.ts';
@@ -15,6 +16,8 @@ import type { Tools } from './tools.ts';
 /** The first pause after a failure, and the longest, milliseconds. */
 const AGAIN_MS = 250;
 const LONGEST_MS = 4000;
+/** Comparing rows gives way to others after so long, milliseconds. */
+const SLICE_MS = 10;
 /** Each takes one of the 1,024 requests of a connection, and other calls need some, too. */
 const CLIENT_QUERIES = 500;
 
@@ -61,11 +64,9 @@ export async function* follow<T>(
     let shown: readonly T[] = [];
     let answer = await ask(tools, followed, '', followed.query);
     for (; ; answer = await news(tools, followed, differences.version, answer.index)) {
-      const steps = differences.take(answer);
-      let step = steps.next();
-      while (!step.done) step = steps.next();
-      if (step.value === null) continue;
-      const rows: LiveRows<T> = present(tools, followed, step.value, shown, answer.index);
+      const difference = await inSlices(tools, differences.take(answer), stop.signal);
+      if (difference === null) continue;
+      const rows: LiveRows<T> = present(tools, followed, difference, shown, answer.index);
       // The caller may sort its own.
       shown = rows.slice();
       yield rows;
@@ -127,6 +128,18 @@ function ask(
       result ? resolve(result) : reject(told(error!, LIVE)),
     );
   });
+}
+
+async function inSlices<T>({ driver }: Tools, steps: Steps<T>, signal: AbortSignal): Promise<T> {
+  let since = driver.monotonicMs();
+  for (;;) {
+    const { done, value } = steps.next();
+    if (driver.monotonicMs() - since >= SLICE_MS) {
+      await driver.pause(0, signal);
+      since = driver.monotonicMs();
+    }
+    if (done) return value;
+  }
 }
 
 /** The rows as the caller gets them. */

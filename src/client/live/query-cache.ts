@@ -19,6 +19,8 @@ const DEFAULTS: Options = {
 };
 /** Nodes that are too old for it get plain reads for so long, milliseconds. */
 const TOO_OLD_MS = 10_000;
+/** After local hits of so many bytes, each at least a thousand, one waits for a later turn: else a loop of them lets no timer or socket in. */
+const TURN_BYTES = 2_000_000;
 
 type Done = Parameters<Driver['query']>[2];
 
@@ -50,6 +52,7 @@ export class CachedReads {
   };
   /** Index of this client's last write. */
   #written = 0;
+  #turnBytes = 0;
   #plainUntil = -Infinity;
 
   constructor(tools: Tools) {
@@ -66,7 +69,7 @@ export class CachedReads {
       this.#counts.hits++;
       this.#counts.localHits++;
       this.#keep(key, kept);
-      done(null, copyOf(kept, Math.ceil(now - kept.freshAt)));
+      this.#inTurn(kept.bytes, () => done(null, copyOf(kept, Math.ceil(now - kept.freshAt))));
     } else if (now < this.#plainUntil) this.#plain(query, limits, done);
     else {
       const params = [query.sql, encoded, kept?.version ?? ''];
@@ -110,6 +113,18 @@ export class CachedReads {
   clear(): void {
     this.#entries.clear();
     this.#counts.bytes = 0;
+  }
+
+  #inTurn(bytes: number, answer: () => void): void {
+    this.#turnBytes += Math.max(bytes, 1000);
+    if (this.#turnBytes < TURN_BYTES) answer();
+    else {
+      const later = (): void => {
+        this.#turnBytes = 0;
+        answer();
+      };
+      this.#tools.driver.pause(0, undefined).then(later, later);
+    }
   }
 
   #ttlOf({ cache }: DriverQuery): number {

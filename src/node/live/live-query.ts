@@ -58,6 +58,7 @@ export class LiveQuery {
   #index: LogIndex = 0;
   /** `busy`: it waits for its turn, runs, or rests. */
   #state: 'still' | 'busy' | 'ended' = 'still';
+  #resting: TimerHandle | null = null;
   #stop = (): void => {};
 
   constructor(host: LiveHost, key: string, query: Query) {
@@ -112,6 +113,7 @@ export class LiveQuery {
   end(error: QuorliteError | null = null): void {
     this.#state = 'ended';
     this.#stop();
+    if (this.#resting !== null) this.#host.platform.timers.cancel(this.#resting);
     for (const follower of this.#followers.keys()) {
       this.remove(follower);
       follower.done(error, null);
@@ -158,10 +160,11 @@ export class LiveQuery {
     const { timers } = this.#host.platform;
     const wake = (): void =>
       this.#attempt(() => {
+        this.#resting = null;
         this.#state = 'still';
         this.step();
       });
-    if (tookMs > QUICK_MS) timers.after(Math.min(tookMs, REST_MS), wake);
+    if (tookMs > QUICK_MS) this.#resting = timers.after(Math.min(tookMs, REST_MS), wake);
     else wake();
   }
 
