@@ -224,6 +224,22 @@ export function testRuntime(
         await sent.return(undefined);
         await eventually(() => requests.at(-1)?.events.at(-1)?.id === inserted!.id);
       });
+
+      test('serves a live query to the client and as events', { timeout: timeoutMs }, async () => {
+        const node = await started();
+        const client = connected(node);
+        await client.execute('CREATE TABLE t (a)');
+        const live = client.live('SELECT a FROM t');
+        const sent = sentEvents(await fetch(`${node.url!()}/v1/live?sql=SELECT+a+FROM+t`));
+        await Promise.all([live.next(), sent.next()]);
+        const [rows, update] = await Promise.all([
+          live.next(),
+          sent.next(),
+          client.execute('INSERT INTO t VALUES (1)'),
+        ]);
+        expect([rows.value, JSON.parse(update.value.data).added]).toEqual([[{ a: 1 }], [[1]]]);
+        await Promise.all([live.return(), sent.return(undefined)]);
+      });
     }
 
     if (stops) {

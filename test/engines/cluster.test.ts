@@ -6,5 +6,6 @@ await suitesOn('sqljs', loadSqljsEngine, [
   'test/sim/node.test.ts',
   'test/sim/node-writes.test.ts',
   'test/sim/node-reads.test.ts',
-  'test/sim/live-exact.test.ts',
+  'test/sim/live.test.ts',
+  'test/sim/query-cache.test.ts',
 ]);
