@@ -117,15 +117,14 @@ export function createCaches(
 
     function setter(previous: boolean): Cache<T>['swap'] {
       return (key, value, options) =>
-        change(SET, options, () => [
-          cache,
-          key,
-          writeContent(value, 'a cache holds bytes and JSON'),
-          options?.ttlMs ?? null,
-          conditionOf(options?.onlyIf),
-          options?.keepTtl ?? false,
-          previous,
-        ]);
+        change(SET, options, () => {
+          const params: SqlInput[] = [cache, key, writeContent(value, 'a cache holds bytes and JSON')];
+          if (options || previous) {
+            const { ttlMs = null, onlyIf, keepTtl = false } = options ?? {};
+            params.push(ttlMs, conditionOf(onlyIf), keepTtl, previous);
+          }
+          return params;
+        });
     }
 
     const own: Cache<T> = {
