@@ -118,7 +118,11 @@ export function createCaches(
     function setter(previous: boolean): Cache<T>['swap'] {
       return (key, value, options) =>
         change(SET, options, () => {
-          const params: SqlInput[] = [cache, key, writeContent(value, 'a cache holds bytes and JSON')];
+          const params: SqlInput[] = [
+            cache,
+            key,
+            writeContent(value, 'a cache holds bytes and JSON'),
+          ];
           if (options || previous) {
             const { ttlMs = null, onlyIf, keepTtl = false } = options ?? {};
             params.push(ttlMs, conditionOf(onlyIf), keepTtl, previous);
