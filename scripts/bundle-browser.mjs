@@ -3,12 +3,13 @@
  * plain script, the script of the node's worker, the second engine, and the engines' files. Everything refers to its
  * neighbours.
  */
-import { copyFileSync, mkdirSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { minifySync } from 'oxc-minify';
 import { buildInFewParts } from './fewer-parts.mjs';
 import { flattenImports } from './flat-imports.mjs';
 import { writeHalves } from './split-sqlite/sqlite.mjs';
@@ -80,6 +81,14 @@ export const BROWSER_OPTIONS = {
   plugins: [NEIGHBOURS],
 };
 
+/** A part of a page's bundle, minified once more: with these names it is 2 % smaller after gzip. */
+export function tightened(text) {
+  const compress = { target: BROWSER_OPTIONS.target };
+  const { code, errors } = minifySync('part.js', text, { module: true, compress });
+  if (errors.length > 0) throw new Error(`a part cannot be minified: ${errors[0].message}`);
+  return code;
+}
+
 /** Builds the bundles into `folder` and puts the engine's files beside them. */
 export async function bundleForBrowsers(folder) {
   mkdirSync(folder, { recursive: true });
@@ -88,6 +97,10 @@ export async function bundleForBrowsers(folder) {
     BROWSER_BUNDLES.map((one) => (one.splitting ? buildInFewParts : build)({ ...options, ...one })),
   );
   for (const { metafile } of builds) flattenImports(metafile, root);
+  for (const path of Object.keys(builds[0].metafile.outputs)) {
+    const file = join(root, path);
+    writeFileSync(file, tightened(readFileSync(file, 'utf8')));
+  }
   writeHalves(folder);
   for (const path of ENGINE_FILES) copyFileSync(path, join(folder, basename(path)));
 }

@@ -6,7 +6,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
-import { BROWSER_BUNDLES, BROWSER_OPTIONS } from './bundle-browser.mjs';
+import { BROWSER_BUNDLES, BROWSER_OPTIONS, tightened } from './bundle-browser.mjs';
 import { buildConsoleFiles } from './bundle-console.mjs';
 import { buildInFewParts } from './fewer-parts.mjs';
 
@@ -81,6 +81,7 @@ async function measure({ name, code, platform, external, budget }) {
 async function measurePage() {
   const options = { ...BROWSER_OPTIONS, ...BROWSER_BUNDLES[0], outdir: 'bundle' };
   const result = await buildInFewParts({ ...options, metafile: true, write: false });
+  for (const file of result.outputFiles) file.contents = Buffer.from(tightened(file.text));
   const entries = new RegExp(
     `exports/browser\\.ts$|browser/tabs/worker\\.ts$|${FIRST_LATE.source}`,
   );
