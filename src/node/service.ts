@@ -158,6 +158,7 @@ class Service implements NodeService {
       watchers,
       platform: options.platform,
       live: options.seldom,
+      whenAwake: (run) => replica.proposals.whenAwake(this.#machine, run),
       stateMachine: () => this.#machine,
     });
     return this.#moduleReads;

@@ -68,11 +68,15 @@ describe('objects that sleep', () => {
       await client.execute('CREATE TABLE t (v TEXT)');
       await client.execute("INSERT INTO t VALUES ('kept')");
       for (let i = 0; i < 120; i++) await client.execute('UPDATE t SET v = v');
+      await client.cache('c').set('short', 1, { ttlMs: 12 * SECONDS });
+      await client.cache('c').set('long', 2, { ttlMs: 3600 * SECONDS });
       const life = await lifeOf(worker, 1);
       await putAway(worker, 1, life);
       // It fell asleep with a checkpoint, so that it need not do all of this again.
       const metrics = await (await fetch(`${worker.url}/metrics`)).text();
       expect(Number(/^quorlite_checkpoint_index (\d+)$/m.exec(metrics)?.[1])).toBeGreaterThan(120);
+      // Time went on while it slept.
+      expect(await client.cache('c').getMany(['short', 'long'])).toEqual([undefined, 2]);
       await client.execute("INSERT INTO t VALUES ('added')");
       expect(await client.query('SELECT v FROM t')).toEqual([{ v: 'kept' }, { v: 'added' }]);
     });

@@ -37,3 +37,20 @@ test('they come with a snapshot, and back from the disk of every node', () => {
   expect(cluster.alive.map((one) => cluster.counter(one.id, 'n'))).toEqual([40, 40, 40]);
   expect(cluster.counter(late, 'early')).toBe(1);
 });
+
+test.each([
+  ['a node on its own counts the time in which it did not run', 1, 0],
+  ['among several voters no calendar is trusted with that', 3, 1],
+])('%s', (_, size, left) => {
+  const cluster = founded(3, { size });
+  cluster.write(1, add('minute', 60_000));
+  cluster.write(1, add('hour', 3_600_000));
+  for (let pause = 0; pause < 2; pause++) {
+    for (const { process } of cluster.members) process.kill();
+    cluster.world.run(1_500_000);
+    for (const { process } of cluster.members) process.restart();
+    cluster.opened(1);
+    // The very first read, before anything is written.
+    expect([cluster.counter(1, 'minute'), cluster.counter(1, 'hour')]).toEqual([left, 1]);
+  }
+});

@@ -23,6 +23,8 @@ interface LiveCode {
 export interface ModuleReadHost extends QueryHost {
   /** That code, or how to load it; absent where nobody asks for such queries. */
   readonly live?: LiveCode | (() => Promise<LiveCode>);
+  /** Calls back when what ended while the node slept is gone; absent where others keep the time. */
+  whenAwake?(run: () => void): void;
 }
 
 interface Look {
@@ -74,6 +76,16 @@ export class ModuleReads {
   run(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let stop = (): void => {};
     let leaveLine: (() => void) | undefined;
+    let isLeft = false;
+    const begin = (): void => {
+      if (isLeft) return;
+      leaveLine = this.#inTurn(request, () => {
+        const look = this.#look(request);
+        if (isPending(look)) stop = this.#wait(request, look, done);
+        else if (look.scan) stop = this.#scan(request, look, done);
+        else done(look.error, look.result);
+      });
+    };
     const leave = this.#host.gate.whenFresh(request, (refused) => {
       if (refused) {
         done(refused, null);
@@ -83,14 +95,11 @@ export class ModuleReads {
         stop = this.#track(request, done);
         return;
       }
-      leaveLine = this.#inTurn(request, () => {
-        const look = this.#look(request);
-        if (isPending(look)) stop = this.#wait(request, look, done);
-        else if (look.scan) stop = this.#scan(request, look, done);
-        else done(look.error, look.result);
-      });
+      if (this.#host.whenAwake) this.#host.whenAwake(begin);
+      else begin();
     });
     return () => {
+      isLeft = true;
       leave();
       leaveLine?.();
       stop();

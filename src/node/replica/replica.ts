@@ -294,7 +294,9 @@ export class Replica {
       this.reads.leaderChanged();
     }
     if (state.role === 'leader') {
-      this.proposals.lead(newStamper(this.#options.platform.clock, this.raft, this.stateMachine));
+      const { raft, stateMachine } = this;
+      const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
+      this.proposals.lead(newStamper(this.#options.platform.clock, raft, stateMachine, isAlone));
     }
     this.#options.hooks.roleChanged(state);
   }

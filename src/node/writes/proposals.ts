@@ -207,9 +207,20 @@ export class Proposals {
     if (!this.#leading || this.#closed || this.pending > 0) return Infinity;
     const early = due - this.#stamper!.elapsed();
     if (early > 0) return early;
-    const operation = operationBytes((out) => writeOperation(out, { op: 'tick' }));
-    this.#take(encodeCommand(NO_SESSION, operation), 0, PLAIN, () => {});
+    this.#tick(() => {});
     return Infinity;
+  }
+
+  /** Calls back when what ended while this node slept is gone from `state`; at once, as a rule. */
+  whenAwake(state: { readonly elapsed: number; nextExpiry(): number }, run: () => void): void {
+    const wokeAt = this.#stamper?.wokeAt ?? 0;
+    if (state.elapsed < wokeAt && state.nextExpiry() <= wokeAt && !this.#closed) this.#tick(run);
+    else run();
+  }
+
+  #tick(done: () => void): void {
+    const operation = operationBytes((out) => writeOperation(out, { op: 'tick' }));
+    this.#take(encodeCommand(NO_SESSION, operation), 0, PLAIN, done);
   }
 
   /** This node leads from now on and stamps entries with `stamper`. */

@@ -1,7 +1,8 @@
 /**
  * Which time SQL sees in a write, and by which time sessions and keys expire: the leader stamps both on each entry.
  * `wall` is what SQL sees: never before the previous entry's. `elapsed` counts replicated milliseconds by each leader's
- * own monotonic clock, so that a leader whose calendar is an hour ahead does not expire the world.
+ * own monotonic clock, so that a leader whose calendar is an hour ahead does not expire the world. The only voter
+ * of a cluster also counts the time in which it did not run, by its calendar: objects and pages sleep for most of their lives.
  */
 import type { Clock } from '../../platform/contract.ts';
 import type { Raft } from '../../raft/contract.ts';
@@ -24,14 +25,17 @@ export function stampOf(entry: Entry): Stamp {
 
 /** Gives out stamps during one leadership. */
 export class Stamper {
+  /** The `elapsed` at which this leader began, if that counts a time in which it did not run; else 0. */
+  readonly wokeAt: number;
   readonly #clock: Clock;
   #last: Stamp;
   #monotonic: number;
 
   /** `last`: the newest stamp in this leader's log, committed or not, else what the state machine has. */
-  constructor(clock: Clock, last: Stamp) {
+  constructor(clock: Clock, last: Stamp, sleptMs: number = 0) {
     this.#clock = clock;
-    this.#last = last;
+    this.#last = { wall: last.wall, elapsed: last.elapsed + sleptMs };
+    this.wokeAt = sleptMs && this.#last.elapsed;
     this.#monotonic = clock.monotonicMs();
   }
 
@@ -54,16 +58,21 @@ export class Stamper {
   }
 }
 
-/** Stamps of a new leader: they continue behind the newest entry of its log, applied or not. */
+/** Stamps of a new leader: they continue behind the newest entry of its log, applied or not. `isAlone`: it is the only voter. */
 export function newStamper(
   clock: Clock,
   raft: Pick<Raft, 'firstIndex' | 'lastIndex' | 'entries'>,
-  stateMachine: Pick<StateMachine, 'applied' | 'wall' | 'elapsed'>,
+  stateMachine: Pick<StateMachine, 'applied' | 'wall' | 'elapsed'> & { readonly level?: number },
+  isAlone: boolean = false,
 ): Stamper {
-  const { applied, wall, elapsed } = stateMachine;
+  const { applied, wall, elapsed, level = 1 } = stateMachine;
   const from = Math.max(raft.firstIndex, applied.index + 1);
   const entries =
     from > raft.lastIndex ? [] : raft.entries(from, raft.lastIndex, Number.POSITIVE_INFINITY);
   const newest = entries.findLast(({ kind }) => kind === EntryKind.commands);
-  return new Stamper(clock, newest ? stampOf(newest) : { wall, elapsed });
+  const last = newest ? stampOf(newest) : { wall, elapsed };
+  // At feature level 1 sessions and keys outlive any pause.
+  const isRaised = level > 1 || entries.some(({ kind }) => kind === EntryKind.level);
+  const sleptMs = isAlone && isRaised && last.wall > 0 ? Math.floor(clock.wallMs()) - last.wall : 0;
+  return new Stamper(clock, last, Math.max(0, sleptMs));
 }
