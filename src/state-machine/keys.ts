@@ -184,8 +184,8 @@ function decodeKey(bytes: Uint8Array): KeyRecord {
   if (version !== KEY_VERSION) {
     throw new QuorliteError('CORRUPT', `a key has the unknown format version ${version}`);
   }
-  const scope = input.text();
-  const key = input.text();
+  const scope = input.wholeText();
+  const key = input.wholeText();
   const hash = input.raw(KEY_HASH_BYTES).slice();
   return { scope, key, hash, at: input.f64(), outcome: readOutcome(input) };
 }

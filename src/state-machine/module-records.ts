@@ -260,7 +260,7 @@ export class ModuleRecords<V> implements StateModule {
     this.#isBare = false;
     const order = this.#order;
     const records = Array.from(pairs, ([key, value]): [string, V] => [
-      new ByteReader(key).text(),
+      new ByteReader(key).wholeText(),
       this.#shape.read(new ByteReader(value)),
     ]);
     if (order !== undefined) records.sort(([, a], [, b]) => order.rank(a) - order.rank(b));

@@ -47,3 +47,28 @@ it('a batch in which too many end the transaction fails as a whole', () => {
   expect(rowsOf(machine, 'SELECT * FROM t')).toEqual([]);
   run(machine, 'INSERT INTO t (a) VALUES (2)');
 });
+
+it.each([
+  ['INSTEAD OF INSERT ON v BEGIN INSERT', 'INSERT OR FAIL INTO v VALUES (1)'],
+  ['INSTEAD OF INSERT ON v BEGIN INSERT OR FAIL', 'INSERT INTO v VALUES (1)'],
+  [
+    'BEFORE INSERT ON strict BEGIN INSERT',
+    'WITH x AS (SELECT 1) INSERT OR FAIL INTO strict VALUES (1)',
+  ],
+])('FAIL leaves no row of a trigger %s', (trigger, sql) => {
+  run(machine, 'CREATE VIEW v AS SELECT id FROM t');
+  run(machine, `CREATE TRIGGER twice ${trigger} INTO t (id) VALUES (1), (1); END`);
+  function rowsLeft(): unknown {
+    const outcomes = applyNext(
+      machine,
+      { op: 'execute', sql: 'DELETE FROM t' },
+      { op: 'execute', sql },
+    );
+    expect(outcomes).toMatchObject([{ ok: true }, { error: { code: 'SQL_CONSTRAINT' } }]);
+    return rowsOf(machine, 'SELECT id FROM t');
+  }
+  // Beside nodes of 0.1 it does as they do.
+  expect(rowsLeft()).toEqual([[1]]);
+  raiseLevel(machine);
+  expect(rowsLeft()).toEqual([]);
+});

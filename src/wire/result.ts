@@ -119,7 +119,7 @@ export function writeColumns(out: ByteWriter, columns: readonly Column[]): void 
 /** The opposite of `writeColumns`. */
 export function readColumns(input: ByteReader): Column[] {
   return readCounted(input, () => {
-    const name = input.text();
+    const name = input.wholeText();
     return { name, decltype: input.u8() === 1 ? input.text() : null };
   });
 }

@@ -387,3 +387,11 @@ describe('members', () => {
     expect(valuesAt(cluster, 1, ['a'])).toEqual(['new']);
   });
 });
+
+test('a client may be as far ahead of its answers as with SQL, and no further', () => {
+  const cluster = founded(40);
+  const ahead = (sequence: number) => () =>
+    change(cluster, 1, { key: 'a', set: 1 }, { session: { id: 9, sequence, acknowledged: 1 } });
+  expect(ahead(4096)).not.toThrow();
+  expect(ahead(4097)).toThrow('too many writes');
+});

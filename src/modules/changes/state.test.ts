@@ -110,7 +110,7 @@ describe('rows', () => {
   });
 
   it('of virtual tables are left out, those of tables with similar names are not', () => {
-    const sql = `CREATE VIRTUAL TABLE f USING fts5(v); CREATE VIRTUAL TABLE r USING rtree(id, a, b); CREATE TABLE f_node (v);
+    const sql = `CREATE VIRTUAL TABLE f USING/*x*/fts5(v); CREATE VIRTUAL TABLE r USING rtree(id, a, b); CREATE TABLE f_node (v);
       INSERT INTO f VALUES ('a'); INSERT INTO r VALUES (1, 2, 3), (2, 3, 4); INSERT INTO f_node VALUES (1); ALTER TABLE f RENAME TO g; DROP TABLE r`;
     expect(opsOf(sql)).toEqual(['create f_node', 'insert f_node']);
   });

@@ -276,3 +276,14 @@ describe('below feature level 2', () => {
     old.close();
   });
 });
+
+it('names that begin with a byte-order mark are the same after a restart', () => {
+  applyOne(machine, call(ADD, '\ufeffa', 5));
+  run(machine, 'CREATE TABLE "\ufeffb" (a)');
+  run(machine, 'INSERT INTO "\ufeffb" VALUES (1)');
+  const again = restarted();
+  expect([read('\ufeffa', again), read('a', again)]).toEqual([5, 0]);
+  expect(again.tableChangedAt('\ufeffb')).toBe(machine.applied.index);
+  expect(again.databaseHash()).toBe(machine.databaseHash());
+  again.close();
+});

@@ -318,7 +318,7 @@ function readRecord(input: ByteReader): LockRecord {
     ttlMs: input.uint(),
     endsAt: input.f64(),
     since: input.f64(),
-    owner: input.text(),
+    owner: input.wholeText(),
     permits: input.uint(),
   }));
 }

@@ -2,9 +2,11 @@
  * What a node answers for volatile caches, and when. It says how many writes of one sender may be unanswered, which reads need a majority, and how
  * long a node that starts holds `/readyz` back for its copy. Answers carry the index 0, since callers know the main log alone.
  */
+
 import { GET, KEYS, ofKind } from '../../modules/cache/operations.ts';
 import { type CacheMoment, get, keysAnswer, keysIn } from '../../modules/cache/rules.ts';
 import { andThen } from '../../state-machine/first-keys.ts';
+import { SETTINGS } from '../../state-machine/settings.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -61,7 +63,9 @@ export class VolatileCaches implements VolatilePart {
     const isOwn = !request.session && !request.key;
     const header = this.#headerOf(request);
     const open = header.sequence - header.acknowledged;
-    if (open >= WINDOW && open >= this.#node.replica.stateMachine.settings()['sessionWindow']!) {
+    // Every node keeps a slot for each sequence in between.
+    const least = isOwn ? WINDOW : SETTINGS.sessionWindow.default;
+    if (open >= least && open >= this.#node.replica.stateMachine.settings()['sessionWindow']!) {
       throw new QuorliteError('OVERLOADED', 'too many writes to volatile caches are unanswered');
     }
     const write = proposals.submit(request, header, isOwn, (outcome) => {

@@ -2,10 +2,12 @@
  * Which tables and columns are in the change feed, and what the key of a row is. Left out are tables of SQLite and of Quorlite, virtual
  * tables with those that they keep for themselves, and generated columns that are not stored.
  */
+
 import type { RowHook, StoredColumn } from '../../../wasm/sqlite/row-hook.ts';
 import { foldedName, type TableLayout } from '../../modules/changes/format.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { firstTokens } from '../sql-text.ts';
 
 /** Every block repeats the names of columns: rows of a table that has more characters of them are not told. */
 const MAX_LAYOUT_LENGTH = 64 * 1024;
@@ -90,8 +92,10 @@ function isInternal(hook: RowHook, name: string): boolean {
   if (/^(sqlite|quorlite)_/i.test(name)) return true;
   const [, owner, ofRtree] = SHADOW.exec(name) ?? [];
   if (owner === undefined) return false;
-  const module = ofRtree ? /\bUSING\W+rtree\b/i : /\bUSING\W+fts5\b/i;
-  return schemaRows(hook, `rootpage = 0 AND ${named(owner)}`).some(({ sql }) => module.test(sql));
+  const using = ofRtree ? ' USING RTREE ' : ' USING FTS5 ';
+  return schemaRows(hook, `rootpage = 0 AND ${named(owner)}`).some(({ sql }) =>
+    firstTokens(sql, 0, Infinity).join(' ').includes(using),
+  );
 }
 
 function schemaRows(hook: RowHook, condition: string): Definition[] {

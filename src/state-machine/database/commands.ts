@@ -17,6 +17,7 @@ import type { EntryTransaction, Past } from './entry-transaction.ts';
 import { isCrash, isLimit, PartFailed, publicError, TakesLong } from './errors.ts';
 import { runExecute, runLongExecute } from './execute.ts';
 import { runMigrate } from './migrations.ts';
+import { PartialFailures } from './partial-failure.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runTxn } from './txn.ts';
 
@@ -44,6 +45,7 @@ export class Commands {
   readonly #context: CommandContext;
   readonly #transaction: EntryTransaction;
   readonly #budget = { steps: 0, memoryBytes: 0, prepareBytes: 0, statementSteps: 0 };
+  readonly #partial = new PartialFailures();
   #admission: AdmittedEntry | null = null;
 
   constructor(context: CommandContext, transaction: EntryTransaction) {
@@ -118,7 +120,11 @@ export class Commands {
         yield* this.#undo(canonical);
       } else {
         const failure = again < mostAgain ? publicError(error) : tooManyEnds(ended.size);
-        if (isLimit(error) || this.#leftSomething(before, error)) {
+        if (
+          isLimit(error) ||
+          this.#leftSomething(before, error) ||
+          this.#leftUncounted(ordinal, failure)
+        ) {
           yield* this.#undo(canonical);
           transaction.leaveOut();
         } else {
@@ -278,6 +284,14 @@ export class Commands {
       writer.autocommit() ||
       (!undone && (writer.totalChanges() !== before || capture?.forget(error) === false))
     );
+  }
+
+  /** The same for rows of triggers, which stay below feature level 2. All but single statements have a savepoint. */
+  #leftUncounted(ordinal: number, { code }: QuorliteError): boolean {
+    const { starts, input } = this.#admission!;
+    const context = this.#context;
+    if (context.level === 1 || code !== 'SQL_CONSTRAINT') return false;
+    return input.bytes[starts[ordinal]!] === Op.execute && this.#partial.mayHaveLeftRows(context);
   }
 
   /** A canonical run that failed may have left its instance short of memory. */

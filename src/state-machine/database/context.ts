@@ -113,6 +113,11 @@ export class CommandContext {
     return this.#text;
   }
 
+  /** Of the last `execute`. */
+  get lastSql(): string {
+    return this.#text?.sql ?? '';
+  }
+
   /** From here on `isWholeReal` is asked: references take values with their types. */
   rememberReals(): void {
     this.#wholeReals = new Map();

@@ -82,7 +82,7 @@ export class TableMarks implements StateModule {
           `a table mark has the unknown format version ${version}`,
         );
       }
-      this.#map.set(new ByteReader(key).text(), input.uint());
+      this.#map.set(new ByteReader(key).wholeText(), input.uint());
     }
   }
 

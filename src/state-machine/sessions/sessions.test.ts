@@ -269,3 +269,11 @@ describe('idempotency keys', () => {
     trio.close();
   });
 });
+
+it('the greatest sequence goes through checkpoints, and takes effect once', () => {
+  const trio = start();
+  const last = command(Number.MAX_SAFE_INTEGER, INSERT, Number.MAX_SAFE_INTEGER);
+  for (let i = 0; i < 5; i++) expect(trio.apply(last)).toMatchObject([{ ok: true }]);
+  expect(count(trio)).toBe(1);
+  trio.close();
+});
