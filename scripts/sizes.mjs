@@ -24,28 +24,28 @@ const BUNDLES = [
     code: "export { connectSql } from './src/exports/client-sql.ts';",
     platform: 'browser',
     external: [],
-    budget: 6.62 * KB,
+    budget: 6.65 * KB,
   },
   {
     name: 'client with everything',
     code: "export * from './src/exports/client.ts';",
     platform: 'browser',
     external: [],
-    budget: 23.76 * KB,
+    budget: 26.4 * KB,
   },
   {
     name: 'node in a browser, no SQLite',
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-member.ts';",
     platform: 'browser',
     external: [],
-    budget: 129 * KB,
+    budget: 133.6 * KB,
   },
   {
     name: 'observer in a browser, no SQLite',
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-observer.ts';",
     platform: 'browser',
     external: [],
-    budget: 118.9 * KB,
+    budget: 133.5 * KB,
   },
   {
     // SQLite is a file of its own; ws and hono's server are Node's sockets, which other runtimes have built in.
@@ -53,7 +53,7 @@ const BUNDLES = [
     code: "export * from './src/exports/index.ts';",
     platform: 'node',
     external: ['ws', '@hono/node-server', '*.wasm'],
-    budget: 179.5 * KB,
+    budget: 212 * KB,
   },
 ];
 

@@ -1,5 +1,5 @@
 /** Volatile caches in clusters of whole nodes: what is kept, what is lost, and that they always come back. */
-import { describe, expect, test, vi } from 'vitest';
+import { afterAll, describe, expect, test, vi } from 'vitest';
 import { GET, ofKind } from '../../src/modules/cache/operations.ts';
 import * as seldom from '../../src/node/operators-late.ts';
 import { administer, founded, others, restartAll } from '../kit/founded.ts';
@@ -8,6 +8,12 @@ import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
 import { change, changeRequest, gauges, getRequest, rowOf, valuesAt } from '../kit/volatile.ts';
 
+// Files share a process: those before and behind this one have modules with the real number.
+vi.hoisted(() => vi.resetModules());
+afterAll(() => {
+  vi.doUnmock('../../src/modules/volatile/operations.ts');
+  vi.resetModules();
+});
 // So few that a test can use them up.
 vi.mock('../../src/modules/volatile/operations.ts', async (original) => ({
   ...(await original<object>()),
