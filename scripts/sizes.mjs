@@ -38,7 +38,7 @@ const BUNDLES = [
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-member.ts';",
     platform: 'browser',
     external: [],
-    budget: 133.6 * KB,
+    budget: 133.9 * KB,
   },
   {
     name: 'observer in a browser, no SQLite',
@@ -53,7 +53,7 @@ const BUNDLES = [
     code: "export * from './src/exports/index.ts';",
     platform: 'node',
     external: ['ws', '@hono/node-server', '*.wasm'],
-    budget: 212 * KB,
+    budget: 212.2 * KB,
   },
 ];
 

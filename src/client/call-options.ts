@@ -90,3 +90,11 @@ export function checkAddress(url: string): void {
   if (typeof url === 'string' && /^https?:\/\/[^/\s]+/.test(url)) return;
   throw badRequest('a member needs a URL such as http://10.0.0.4:4001');
 }
+
+/** Refuses options that `what` does not take, for calls that would do something else without a word: `BAD_REQUEST`. */
+export function checkOptions(what: string, options: unknown, names: readonly string[]): void {
+  if (options === undefined) return;
+  const isKnown = (name: string): boolean => names.includes(name);
+  if (typeof options === 'object' && Object.keys(options ?? {}).every(isKnown)) return;
+  throw badRequest(`${what} takes the options { ${names.join(', ')} }`);
+}

@@ -1,7 +1,8 @@
 /** What the API and clients call on a node, and what is refused while it stops or after it was removed. */
+
 import { isVolatile, VOLATILE_CODES } from '../modules/cache/operations.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
-import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { ModuleOperation } from '../wire/module-operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlInput } from '../wire/value.ts';
@@ -32,6 +33,7 @@ import { idText } from './reports/id-text.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
 import { operationBytes } from './writes/encode-command.ts';
+import { isPremature } from './writes/premature.ts';
 
 /** Opens the storage, recovers and starts. Throws `CORRUPT`, `STORAGE_FAILED`, `CONFIG_INVALID`. */
 export function openNode(options: NodeOptions): NodeService {
@@ -84,7 +86,11 @@ class Service implements NodeService {
     return this.#node.replica.clock.now();
   }
 
-  write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
+  write(
+    request: WriteRequest,
+    done: (outcome: CommandOutcome) => void,
+    isFirstTry: boolean = true,
+  ): () => void {
     try {
       this.#refuseWhenClosing();
       const { operation, code = typeof operation === 'function' ? 0 : operation[0]! } = request;
@@ -94,9 +100,32 @@ class Service implements NodeService {
       return this.#submit(request, done);
     } catch (thrown) {
       const error = this.#node.features.explain(asQuorliteError(thrown, 'not-applied'));
+      if (isFirstTry && isPremature(this.#node, error)) return this.#writeWhenFresh(request, done);
       done({ ok: false, index: 0, error });
       return () => {};
     }
+  }
+
+  #writeWhenFresh(given: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
+    const { timeoutMs } = given;
+    const deadline = this.now() + timeoutMs;
+    // The bytes of a frame are used again.
+    const operation = operationBytes(given.operation).slice();
+    let giveUp: (() => void) | undefined;
+    const refuse = (error: QuorliteError): void => {
+      giveUp = () => {};
+      done({ ok: false, index: 0, error: amendError(error, { outcome: 'not-applied' }) });
+    };
+    const leave = this.whenFresh({ consistency: 'linearizable', timeoutMs }, (error) => {
+      if (error) refuse(error);
+      else
+        giveUp = this.write({ ...given, operation, timeoutMs: deadline - this.now() }, done, false);
+    });
+    return () => {
+      leave();
+      if (giveUp) giveUp();
+      else refuse(gaveUp('not-applied'));
+    };
   }
 
   #refuseWhenClosing(): void {
@@ -138,9 +167,11 @@ class Service implements NodeService {
       done(asQuorliteError(error, 'not-applied'), null);
       return () => {};
     }
-    return moduleReads.run(request, (error, result) =>
-      done(error && this.#node.features.explain(error), result),
-    );
+    return moduleReads.run(request, (error, result) => {
+      if (error?.code === 'NOT_SUPPORTED' && isPremature(this.#node, error)) {
+        done(new QuorliteError('NOT_READY', 'this node has not caught up yet'), null);
+      } else done(error && this.#node.features.explain(error), result);
+    });
   }
 
   peek(operation: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined {

@@ -106,6 +106,24 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a file, in Chromium ${NO_CHROMIUM
     }, 90_000);
   }
 
+  test('no write overtakes a listener whose code is still on its way', async () => {
+    files.withheld.clear();
+    await open();
+    const config = "{ storage: { kind: 'opfs', name: 'feed' } }";
+    await start(config);
+    await call('execute', 'CREATE TABLE t (n)');
+    await page.evaluate('node.client.settings.set({ changeMs: 600_000 })');
+    await page.reload();
+    await start(config);
+    await call('execute', 'INSERT INTO t VALUES (0)');
+    const heard = await page.evaluate(`(async () => {
+      const feed = node.client.changes({ signal: AbortSignal.timeout(20_000) });
+      await node.client.execute('INSERT INTO t VALUES (1)');
+      return (await feed.next()).value.changes[0].after;
+    })()`);
+    expect(heard).toEqual({ n: 1 });
+  }, 90_000);
+
   test('a node whose log needs it waits for it', async () => {
     files.withheld.clear();
     await open();

@@ -1,8 +1,8 @@
 /** Counters in a cluster of whole nodes: the same ones everywhere, after restarts, snapshots and the end of their time. */
 import { expect, test } from 'vitest';
 import { ADD } from '../../src/modules/counters/operations.ts';
-import type { Operation } from '../../src/wire/operation.ts';
-import { founded, others, restartAll, returnBySnapshot } from '../kit/founded.ts';
+import { type Operation, writeOperation } from '../../src/wire/operation.ts';
+import { founded, others, restartAll, returnBySnapshot, startWrite } from '../kit/founded.ts';
 
 function add(name: string, ttlMs: number | null = null): Operation {
   return { op: 'call', code: ADD.code, params: [name, 1, ttlMs] };
@@ -54,3 +54,28 @@ test.each([
     expect([cluster.counter(1, 'minute'), cluster.counter(1, 'hour')]).toEqual([left, 1]);
   }
 });
+
+test.each([1, 3])(
+  'a write is not judged by the feature level before the log is applied, %i nodes',
+  (size) => {
+    const cluster = founded(4, { size });
+    cluster.write(1, { op: 'openSession', session: 5 });
+    for (const { process } of cluster.members) process.kill();
+    for (const { process } of cluster.members) process.restart();
+    const { service } = cluster.opened(1);
+    const [taken, givenUp] = [1, 2].map((sequence) =>
+      startWrite(cluster, service, '', {
+        operation: (out) => writeOperation(out, add('n')),
+        session: { id: 5, sequence, acknowledged: 1 },
+      }),
+    );
+    givenUp!.giveUp();
+    cluster.until(() => taken!.answers > 0, 10_000, 'not answered');
+    expect(taken).toMatchObject({ answers: 1, outcome: { ok: true } });
+    expect(givenUp).toMatchObject({
+      answers: 1,
+      outcome: { error: { code: 'ABORTED', outcome: 'not-applied' } },
+    });
+    expect(cluster.counter(1, 'n')).toBe(1);
+  },
+);

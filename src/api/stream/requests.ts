@@ -52,8 +52,13 @@ export class Requests implements OpenRequests {
   readonly #running: Map<number, RunningRequest> = new Map();
   #bytes = 0;
   #streams = 0;
+  /** What serves rare requests, or how to load it. */
+  #rareCode: RareRequests | (() => Promise<RareRequests>);
+  /** Settles when the requests that wait for it have begun; null when none waits. */
+  #waiting: Promise<void> | null = null;
 
   constructor(connection: ConnectedClient) {
+    this.#rareCode = connection.context.rare;
     this.context = connection.context;
     this.frames = connection.frames;
     this.#connection = connection;
@@ -115,12 +120,18 @@ export class Requests implements OpenRequests {
       this.#replace(request, { bytes, cancel });
     };
     // Only these may need another role, or code that comes late: a setting may turn the change feed on.
-    if (!hasCalls(operation, 0) && operation[0] !== Op.settings) {
+    const isPlain = !hasCalls(operation, 0) && operation[0] !== Op.settings;
+    if (isPlain && this.#waiting === null) {
       submit(operation);
       return;
     }
     // The frame's buffer is used again.
     const kept = operation.slice();
+    if (isPlain) {
+      // A listener that was asked for before it must not miss it.
+      this.#inOrder(request, Promise.resolve(kept), submit);
+      return;
+    }
     this.#withRare(request, (rare) => {
       rare.requireRoleFor(this.#connection.role, kept);
       submit(kept);
@@ -245,19 +256,31 @@ export class Requests implements OpenRequests {
 
   /** Runs `start` at once where the code of such requests is there, else when it has come. */
   #withRare(request: number, start: (rare: RareRequests) => void): void {
-    const { rare } = this.context;
-    if (typeof rare !== 'function') {
-      start(rare);
-      return;
-    }
-    rare()
-      .then((loaded) => {
+    const rare = this.#rareCode;
+    if (typeof rare === 'function') {
+      this.#inOrder(
+        request,
+        rare().then((loaded) => (this.#rareCode = loaded)),
+        start,
+      );
+    } else if (this.#waiting === null) start(rare);
+    else this.#inOrder(request, Promise.resolve(rare), start);
+  }
+
+  /** Starts a request when what it needs has come, behind those that wait already. */
+  #inOrder<T>(request: number, needed: Promise<T>, start: (it: T) => void): void {
+    const waiting: Promise<void> = Promise.all([needed, this.#waiting])
+      .then(([loaded]) => {
         if (this.#connection.isDraining) throw new QuorliteError('SHUTTING_DOWN', 'the node stops');
         if (this.isRunning(request)) start(loaded);
       })
       .catch((error) => {
         if (this.isRunning(request)) this.fail(request, asQuorliteError(error, 'not-applied'));
+      })
+      .then(() => {
+        if (this.#waiting === waiting) this.#waiting = null;
       });
+    this.#waiting = waiting;
   }
 
   #stream(request: number, stream: StartedRequest): void {

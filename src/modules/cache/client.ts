@@ -1,4 +1,5 @@
 /** `db.cache(…)`: what applications call. */
+import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
@@ -92,7 +93,9 @@ export function createCaches(
   lock: Locks['lock'],
   { peek }: Pick<Driver, 'peek'>,
 ): <T>(name: string, options?: CacheOptions) => Cache<T> {
-  return function open<T>(cache: string, { volatile }: CacheOptions = {}): Cache<T> {
+  return function open<T>(cache: string, kind: CacheOptions = {}): Cache<T> {
+    checkOptions('cache', kind, ['volatile']);
+    const { volatile } = kind;
     const get = ofKind(GET, volatile);
 
     /** `params` may throw. */
@@ -124,6 +127,7 @@ export function createCaches(
             writeContent(value, 'a cache holds bytes and JSON'),
           ];
           if (options || previous) {
+            checkOptions('set', options, ['ttlMs', 'keepTtl', 'onlyIf', 'timeoutMs', 'signal']);
             const { ttlMs = null, onlyIf, keepTtl = false } = options ?? {};
             params.push(ttlMs, conditionOf(onlyIf), keepTtl, previous);
           }

@@ -1,4 +1,5 @@
 /** `db.changes(…)`: what applications call, and what they get. */
+import { checkOptions } from '../../client/call-options.ts';
 import type { IntegerMode, ReadOptions, Row } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
@@ -92,6 +93,7 @@ export function createChanges(
   integers: IntegerMode,
 ): ChangeFeed['changes'] {
   return (options = {}) => {
+    checkOptions('changes', options, ['tables', 'after', 'progress', 'signal']);
     const { tables, after, signal } = options;
     const page: ReadPage = (position, waitMs, consistency = { maxLagMs: LAG_MS }) =>
       read(

@@ -76,7 +76,8 @@ export function createLocks(
   const lock: Locks['lock'] = async (...given) => (await late()).hold(holding, ...given);
   return {
     lock,
-    semaphore: (key, permits, options) => lock(key, { ...options, permits }),
+    // What is no number is refused as 0 is.
+    semaphore: (key, permits, options) => lock(key, { ...options, permits: Number(permits) || 0 }),
     lead: async (...given) => (await late()).lead(holding, ...given),
     locks: async (options) => (await late()).listLocks(calls, options),
     async close(client) {

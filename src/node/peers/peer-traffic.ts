@@ -1,4 +1,5 @@
 /** Sends to other nodes and answers them: consensus messages with their clock stamps, forwarded writes, requests. */
+
 import { Lane, type Peer } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -10,6 +11,8 @@ import type { NodeParts } from '../parts.ts';
 import { JOIN_MS } from '../replica/timing.ts';
 import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
+import { isPremature } from '../writes/premature.ts';
+import { notDone } from '../writes/write-errors.ts';
 import { Answers } from './answers.ts';
 import {
   isLongOutcomes,
@@ -176,7 +179,13 @@ export class PeerTraffic {
 
   #forwarded(peer: Peer, id: number, command: Uint8Array): void {
     this.#node.replica.proposals.submitForwarded(command, (outcome) => {
-      if (this.#waits(peer)) this.#answersOf(peer).give(id, outcome);
+      if (!this.#waits(peer)) return;
+      const isEarly = !outcome.ok && outcome.index === 0 && isPremature(this.#node, outcome.error);
+      // The asker then sends it again.
+      const answer = isEarly
+        ? notDone('NOT_LEADER', 'this leader has not caught up yet', 'not-applied')
+        : outcome;
+      this.#answersOf(peer).give(id, answer);
     });
   }
 

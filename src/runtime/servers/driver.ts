@@ -51,4 +51,6 @@ export interface Mount {
 }
 
 /** The handlers of `Bun.serve({ websocket })`, typed as loosely as they are handed on. */
-export type BunWebSockets = object;
+export interface BunWebSockets {
+  message(socket: unknown, data: unknown): void;
+}

@@ -281,7 +281,7 @@ function runningNode(parts: {
     onApplied: onAppliedOf(service),
     observing,
     fetch: (request, server) => mount.upgrade?.(request, server) ?? entrance.fetch(request),
-    websocket: mount.websocket,
+    websocket: mount.websocket!,
     handleUpgrade(request, socket, head) {
       if (mount.handle !== undefined) return mount.handle(request, socket, head);
       throw new QuorliteError('NOT_SUPPORTED', 'upgrades of node:http are taken on Node alone', {

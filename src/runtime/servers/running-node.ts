@@ -40,8 +40,8 @@ export interface RunningNode {
    * Bun.serve({ fetch: (request, server) => node.fetch(request, server), websocket: node.websocket });
    */
   fetch(request: Request, server?: unknown): Response | Promise<Response>;
-  /** On Bun, what `Bun.serve` is given to serve WebSockets. */
-  readonly websocket?: BunWebSockets | undefined;
+  /** On Bun, what `Bun.serve` is given to serve WebSockets. Undefined elsewhere, which the type leaves out for the sake of Bun's. */
+  readonly websocket: BunWebSockets;
   /**
    * On Node, WebSocket upgrades for an existing `http.Server`: of clients and, unless `listenRaft` has a port of its own, of peers,
    * below the path of the node's own URL. False, with the socket untouched, when the path is none of the node's.

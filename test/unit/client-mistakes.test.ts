@@ -1,0 +1,20 @@
+/** Calls as people know them from other systems: refused, not taken for something else. */
+import { expect, test } from 'vitest';
+import { startNode } from '../../src/runtime/node/start-node.ts';
+
+test('options that mean nothing here are named', async ({ onTestFinished }) => {
+  const node = await startNode({ storage: 'memory', log: 'silent' });
+  onTestFinished(() => node.shutdown());
+  const db = node.client;
+  for (const options of [5, { ttl: 5 }, { volatile: true }]) {
+    await expect(db.cache('c').set('a', 1, options as never)).rejects.toThrow('ttlMs');
+  }
+  expect(await db.cache('c').get('a')).toBeUndefined();
+  expect(() => db.cache('c', { volatil: true } as never)).toThrow('{ volatile }');
+  for (const options of ['t', ['t'], { table: 't' }]) {
+    expect(() => db.changes(options as never)).toThrow('tables');
+  }
+  for (const permits of [undefined, { permits: 2 }]) {
+    await expect(db.semaphore('s', permits as never)).rejects.toThrow('permits');
+  }
+});
