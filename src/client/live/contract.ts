@@ -8,7 +8,7 @@ export interface FollowOptions {
   readonly key?: string | readonly string[] | undefined;
   /** Rows as objects (default) or as arrays. */
   readonly format?: 'objects' | 'arrays' | undefined;
-  /** Called with the reason when the rows cannot be kept up to date for now, and with null when they are again. */
+  /** Called with the reason when the rows cannot be kept up to date, and with null when they are again. */
   readonly onStale?: ((reason: QuorliteError | null) => void) | undefined;
 }
 

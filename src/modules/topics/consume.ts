@@ -107,7 +107,7 @@ async function take(
     const askedAt = clock.monotonicMs();
     try {
       const { rows, index: minIndex } = await calls.write(taking, { signal });
-      const row = rows[0] as Row | undefined;
+      const row = rows[0] as readonly unknown[] as Row | undefined;
       if (row?.[0] === null) throw new QuorliteError('INDEX_GONE', row[1] as string);
       if (row !== undefined) return [row, askedAt];
       await calls.read(waiting, {
