@@ -47,8 +47,8 @@ function start(engine: Engine | 'sqlite', from: string = dataDir()): Promise<Run
   return startNode({ dataDir: from, engine, log: 'silent', listen: false });
 }
 
-function lacking(): Engine {
-  return createSqliteEngine(ofHalves(hot, trampolines, new ColdHalf(url)));
+function lacking(cold = new ColdHalf(url)): Engine {
+  return createSqliteEngine(ofHalves(hot, trampolines, cold));
 }
 
 const refused = (): object =>
@@ -61,13 +61,17 @@ const refused = (): object =>
 
 describe('without the cold half', () => {
   test('the change feed waits for it, and misses nothing', async () => {
-    node = await start(lacking());
+    const cold = new ColdHalf(url);
+    node = await start(lacking(cold));
     const { client } = node;
     await client.execute('CREATE TABLE t (a)');
     await client.settings.set({ changeMs: 60_000 });
     const writing = client.execute('INSERT INTO t VALUES (1)');
     await expect.poll(() => node.service.readiness().reasons.join(), later).toContain(url);
+    // The first request fails; a page then asks again by itself.
+    await cold.load();
     withheld = false;
+    await cold.loadLater();
     await writing;
     const { value } = await client.changes({ after: 0 }).next();
     expect(value.changes).toMatchObject([{ op: 'insert', after: { a: 1 } }]);
