@@ -16,6 +16,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/client/': 'client',
   'src/client/embedded': 'embedded',
   'src/client/remote/': 'remote',
+  'src/import/': 'import',
   'src/api/': 'api',
   'src/cli/': 'cli',
   'src/config/': 'config',
@@ -94,6 +95,7 @@ const SHARED = [
   'embedded',
   'remote',
   'observer',
+  'import',
   'api',
 ];
 
@@ -113,6 +115,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   'state-machine': ['wire', 'engine', 'page-stores', 'row-hook', 'storage', 'config'],
   node: [...BASE, 'config', 'telemetry'],
   client: ['wire'],
+  import: ['wire', 'client', 'state-machine'],
   // The parts of the client's room see `wire` alone too.
   remote: ['wire', 'client'],
   embedded: [...BASE, 'config', 'telemetry', 'node', 'client'],
@@ -131,9 +134,10 @@ const SEES: { readonly [room: string]: readonly string[] } = {
   telemetry: ['node', 'config'],
   storage: ['telemetry'],
   'state-machine': ['telemetry', 'platform'],
-  client: ['node'],
+  client: ['node', 'import'],
+  api: ['import'],
   remote: ['node', 'platform', 'telemetry'],
-  'client-entry': ['node'],
+  'client-entry': ['node', 'import'],
 };
 
 function roomOf(path: string): string {
