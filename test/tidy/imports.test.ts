@@ -17,6 +17,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/client/embedded': 'embedded',
   'src/client/remote/': 'remote',
   'src/import/': 'import',
+  'src/backup/': 'backup',
   'src/api/': 'api',
   'src/cli/': 'cli',
   'src/config/': 'config',
@@ -96,6 +97,7 @@ const SHARED = [
   'remote',
   'observer',
   'import',
+  'backup',
   'api',
 ];
 
@@ -121,6 +123,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   embedded: [...BASE, 'config', 'telemetry', 'node', 'client'],
   observer: [...BASE, 'config', 'telemetry', 'node', 'client', 'remote'],
   api: [...BASE, 'config', 'telemetry', 'node', 'client', 'embedded'],
+  backup: [...BASE, 'config', 'telemetry', 'node'],
   virtual: [...SHARED, 'engines'],
   runtime: [...SHARED, 'engines'],
   'client-entry': ['wire', 'client', 'remote'],

@@ -1,0 +1,39 @@
+/** Joins and hashes the bytes of a backup. */
+import { hexOf } from '../wire/hex.ts';
+import type { Bytes } from './stores/contract.ts';
+
+/** No object of a backup is larger, stored or unpacked: above the largest entry that settings allow. */
+export const MAX_OBJECT_BYTES: number = 512 * 1024 * 1024;
+
+/** The chunks as one. */
+export function join(chunks: readonly Uint8Array[]): Bytes {
+  const whole = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const chunk of chunks) {
+    whole.set(chunk, at);
+    at += chunk.length;
+  }
+  return whole;
+}
+
+/** SHA-256 in hexadecimal digits. */
+export async function sha256(bytes: Bytes): Promise<string> {
+  return hexOf(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)));
+}
+
+/** Hands each chunk of a stream to `take`, up to `MAX_OBJECT_BYTES`. */
+export async function drain(
+  stream: ReadableStream<Uint8Array>,
+  take: (chunk: Uint8Array) => void,
+): Promise<void> {
+  const reader = stream.getReader();
+  let bytes = 0;
+  for (let next = await reader.read(); !next.done; next = await reader.read()) {
+    bytes += next.value.length;
+    if (bytes > MAX_OBJECT_BYTES) {
+      await reader.cancel();
+      throw new RangeError(`more than ${MAX_OBJECT_BYTES} bytes`);
+    }
+    take(next.value);
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * How a whole copy stands in a backup: the files of a checkpoint in parts of 8 MiB, each an object, and a manifest that is
+ * written last. Its body is the hash of the state (text) and the checkpoint's own manifest (blob).
+ */
+import type { SnapshotReader } from '../../storage/contract.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { BackupStore, Bytes } from '../stores/contract.ts';
+import { readAhead } from '../waiting.ts';
+import type { Codec } from './codec.ts';
+import { baseKey, newBaseName, partKey } from './names.ts';
+import { type BaseHeader, damaged, getObject, putObject, type StoredObject } from './object.ts';
+
+const PART_BYTES = 8 * 1024 * 1024;
+/** Bytes that are read from the disk in one turn of the loop. */
+const READ_BYTES = 256 * 1024;
+/** Parts that are fetched and unpacked at a time. */
+const PARTS_AHEAD = 3;
+
+/** A complete base in a store. */
+export interface Base extends BaseHeader {
+  readonly chain: string;
+  readonly name: string;
+}
+
+/** Where a part belongs, as `SnapshotReceiver.write` takes it. */
+export interface PartHeader {
+  readonly file: number;
+  readonly offset: number;
+}
+
+/** What a base is written from. */
+export interface BaseSource extends Pick<BaseHeader, 'takenAt' | 'crc' | 'piece'> {
+  readonly snapshot: SnapshotReader;
+  /** `databaseHash()` at its index. */
+  readonly hash: string;
+  /** Awaited between two reads: gives way to the node, and throws to end the writing. */
+  rest?(): Promise<void>;
+}
+
+/** A base that is being read. */
+export interface OpenBase {
+  readonly hash: string;
+  /** For `SnapshotStore.receive`. */
+  readonly manifest: Uint8Array;
+  /** In order. Throws `CORRUPT`, which names the part. */
+  parts(): AsyncIterable<PartHeader & { readonly bytes: Bytes }>;
+}
+
+/** Stores a base under `name`, one part at a time. The caller closes the snapshot. */
+export async function writeBase(
+  store: BackupStore,
+  codec: Codec,
+  chain: string,
+  source: BaseSource,
+  name: string = newBaseName(source.snapshot.meta.index),
+): Promise<Base> {
+  const { meta, files, manifest } = source.snapshot;
+  const sizes = { parts: 0, bytes: 0, storedBytes: 0 };
+  const buffer = new Uint8Array(Math.min(PART_BYTES, Math.max(...files.map(({ bytes }) => bytes))));
+  for (const [file, { bytes }] of files.entries()) {
+    for (let offset = 0; offset < bytes; offset += PART_BYTES) {
+      const part = buffer.subarray(0, bytes - offset);
+      await readPart(source, { file, offset }, part);
+      const body = await codec.seal(part);
+      await putObject(store, partKey(chain, name, sizes.parts++), { file, offset }, body);
+      sizes.bytes += part.length;
+      sizes.storedBytes += body.length;
+    }
+  }
+  const { index, wall, engine } = meta;
+  const { takenAt, crc, piece } = source;
+  const header = { index, wall, crc, takenAt, piece, ...sizes, engine, keys: codec.sealsFor };
+  const out = new ByteWriter();
+  out.text(source.hash);
+  out.blob(manifest);
+  await putObject(store, baseKey(chain, name), header, await codec.seal(out.take() as Bytes));
+  return { ...header, chain, name };
+}
+
+async function readPart(
+  source: BaseSource,
+  { file, offset }: PartHeader,
+  into: Bytes,
+): Promise<void> {
+  for (let at = 0; at < into.length; at += READ_BYTES) {
+    await source.rest?.();
+    into.set(source.snapshot.read(file, offset + at, Math.min(READ_BYTES, into.length - at)), at);
+  }
+}
+
+/** Throws `FORBIDDEN` when the codec lacks the private key, `CORRUPT`. */
+export async function openBase(store: BackupStore, codec: Codec, base: Base): Promise<OpenBase> {
+  requireKey(codec, base);
+  const { key, body } = await required(store, baseKey(base.chain, base.name));
+  const input = new ByteReader(await codec.open(key, body));
+  return {
+    hash: input.text(),
+    manifest: input.blob(),
+    parts: () =>
+      readAhead(partKeys(base), PARTS_AHEAD, async (name) => {
+        const part = await required<PartHeader>(store, name);
+        return { ...part.header, bytes: await codec.open(name, part.body) };
+      }),
+  };
+}
+
+/** The parts and then the manifest as they are stored, which needs no key. Throws `CORRUPT`. */
+export async function* storedBase(
+  store: BackupStore,
+  base: Base,
+): AsyncGenerator<StoredObject<object>> {
+  for (const key of partKeys(base)) yield await required(store, key);
+  yield await required(store, baseKey(base.chain, base.name));
+}
+
+/** The keys of its parts. */
+export function* partKeys({ chain, name, parts }: Base): Generator<string> {
+  for (let part = 0; part < parts; part++) yield partKey(chain, name, part);
+}
+
+async function required<H>(store: BackupStore, key: string): Promise<StoredObject<H>> {
+  const found = await getObject<H>(store, key);
+  if (found === null) throw damaged(key, 'is missing');
+  return found;
+}
+
+function requireKey({ opensFor }: Codec, { keys }: Base): void {
+  if (keys.length === 0 || keys.some((key) => opensFor.includes(key))) return;
+  const given =
+    opensFor.length === 0 ? 'no private key was given' : `not to ${opensFor.join(', ')}`;
+  throw new QuorliteError(
+    'FORBIDDEN',
+    `the backup is encrypted to the key ${keys.join(', ')}, ${given}`,
+    {
+      hint: 'give the file that quorlite backup keygen wrote: it names its fingerprint',
+    },
+  );
+}

@@ -1,0 +1,114 @@
+/** How the body of an object is packed: gzip, then age where there are public keys; in steps that leave a node's loop its turn. */
+import { QuorliteError } from '../../wire/error.ts';
+import { drain, join } from '../bytes.ts';
+import type { Bytes } from '../stores/contract.ts';
+import { pause } from '../waiting.ts';
+import type { Decrypter, Encrypter } from './age.ts';
+import { fingerprintOf, loadAge, recipientOf } from './keys.ts';
+import { damaged } from './object.ts';
+
+/** Bytes of one step, which is one chunk of age. */
+const STEP_BYTES = 64 * 1024;
+const GZIP_MAGIC = 0x1f;
+
+/** What a runtime may do better than the web's own functions. */
+export interface CodecRuntime {
+  gzip(bytes: Bytes): Promise<Bytes>;
+  gunzip(bytes: Bytes): Promise<Bytes>;
+  /** Lets the loop turn. */
+  turn(): Promise<void>;
+}
+
+/** The keys of a codec. */
+export interface CodecKeys {
+  /** Public keys that `seal` encrypts to. */
+  readonly recipients?: readonly string[] | undefined;
+  /** Private keys that `open` tries. */
+  readonly identities?: readonly string[] | undefined;
+}
+
+/** Packs and unpacks bodies. */
+export interface Codec {
+  /** Fingerprints of the public keys, sorted, and of the private ones. */
+  readonly sealsFor: readonly string[];
+  readonly opensFor: readonly string[];
+  seal(bytes: Bytes): Promise<Bytes>;
+  /** Throws `CORRUPT`, which names `key`. */
+  open(key: string, body: Bytes): Promise<Bytes>;
+}
+
+const WEB: CodecRuntime = {
+  gzip: (bytes) => whole(inSteps(bytes, WEB).pipeThrough(new CompressionStream('gzip'))),
+  gunzip: (bytes) => whole(inSteps(bytes, WEB).pipeThrough(new DecompressionStream('gzip'))),
+  turn: () => pause(0),
+};
+
+/** Throws `CONFIG_INVALID` for what is no key. */
+export async function createCodec(
+  { recipients = [], identities = [] }: CodecKeys,
+  runtime: CodecRuntime = WEB,
+): Promise<Codec> {
+  const own = await Promise.all(identities.map(recipientOf));
+  const encrypter = await encrypterTo(recipients);
+  const decrypter = await decrypterWith(identities);
+  return {
+    sealsFor: (await Promise.all(recipients.map(fingerprintOf))).sort(),
+    opensFor: await Promise.all(own.map(fingerprintOf)),
+    async seal(bytes) {
+      const packed = await runtime.gzip(bytes);
+      return encrypter === null ? packed : whole(await encrypter.encrypt(inSteps(packed, runtime)));
+    },
+    async open(key, body) {
+      try {
+        if (body[0] === GZIP_MAGIC) return await runtime.gunzip(body);
+        if (decrypter === null) throw new Error('it is encrypted');
+        return await runtime.gunzip(await whole(await decrypter.decrypt(inSteps(body, runtime))));
+      } catch (error) {
+        throw damaged(key, `cannot be unpacked: ${(error as Error).message}`);
+      }
+    },
+  };
+}
+
+async function encrypterTo(recipients: readonly string[]): Promise<Encrypter | null> {
+  if (recipients.length === 0) return null;
+  const encrypter = new (await loadAge()).Encrypter();
+  try {
+    for (const recipient of recipients) encrypter.addRecipient(recipient);
+    return encrypter;
+  } catch {
+    // It is not repeated: it may be the private key.
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      'backup.publicKey is cut off, mistyped or no public key',
+      {
+        hint: 'quorlite backup keygen FILE prints one: age1…',
+      },
+    );
+  }
+}
+
+async function decrypterWith(identities: readonly string[]): Promise<Decrypter | null> {
+  if (identities.length === 0) return null;
+  const decrypter = new (await loadAge()).Decrypter();
+  for (const identity of identities) decrypter.addIdentity(identity);
+  return decrypter;
+}
+
+function inSteps(bytes: Bytes, { turn }: CodecRuntime): ReadableStream<Bytes> {
+  let at = 0;
+  return new ReadableStream({
+    async pull(controller) {
+      if (at > 0) await turn();
+      controller.enqueue(bytes.subarray(at, at + STEP_BYTES));
+      at += STEP_BYTES;
+      if (at >= bytes.length) controller.close();
+    },
+  });
+}
+
+async function whole(stream: ReadableStream<Uint8Array>): Promise<Bytes> {
+  const chunks: Uint8Array[] = [];
+  await drain(stream, (chunk) => chunks.push(chunk));
+  return join(chunks);
+}

@@ -1,0 +1,143 @@
+/**
+ * How the log stands in a backup, and how it is followed from piece to piece. A piece is a row of records: the entry as Raft has
+ * it (blob), the log's clock behind it (f64), the hash of the state behind it (text). A listing only says what to fetch ahead.
+ */
+import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
+import { type Entry, type LogIndex, readEntry } from '../../wire/entry.ts';
+import type { BackupStore, Bytes } from '../stores/contract.ts';
+import { readAhead } from '../waiting.ts';
+import type { Base } from './base.ts';
+import type { Codec } from './codec.ts';
+import { headKey, pieceKey } from './names.ts';
+import {
+  damaged,
+  encodeObject,
+  getHeader,
+  getObject,
+  type HeadHeader,
+  type PieceHeader,
+  type StoredObject,
+  unlessDamaged,
+} from './object.ts';
+
+/** Pieces that are fetched at a time. */
+const PIECES_AHEAD = 8;
+
+/** An applied entry. */
+export interface LogRecord {
+  readonly entry: Entry;
+  /** `StateMachine.wall` behind it. */
+  readonly wall: number;
+  /** `StateMachine.databaseHash()` behind it; '' when the writer had applied it before its last start. */
+  readonly hash: string;
+}
+
+/** Records in their bytes. */
+export interface Piece {
+  readonly header: PieceHeader;
+  readonly bytes: Bytes;
+}
+
+/** Appends a record. */
+export function writeRecord(out: ByteWriter, { entry, wall, hash }: LogRecord): void {
+  out.blob(entry.bytes);
+  out.f64(wall);
+  out.text(hash);
+}
+
+/** Goes past a record, and tells its position without checking it. */
+export function skipRecord(input: ByteReader): { readonly crc: number; readonly wall: number } {
+  const crc = new ByteReader(input.blob(), 4).u32();
+  const wall = input.f64();
+  input.skip(input.uint());
+  return { crc, wall };
+}
+
+/** Stores a piece; false when there is one that begins at its index. */
+export async function writePiece(
+  store: BackupStore,
+  codec: Codec,
+  chain: string,
+  { header, bytes }: Piece,
+): Promise<boolean> {
+  const key = pieceKey(chain, header.first);
+  return store.create(key, await encodeObject(key, header, await codec.seal(bytes)));
+}
+
+/**
+ * The records behind a base, piece by piece, to the end of its chain. Throws `CORRUPT`, which names the piece, when it comes to
+ * one that is damaged or missing: all before it has been given.
+ */
+export async function* readLog(
+  store: BackupStore,
+  codec: Codec,
+  base: Base,
+): AsyncGenerator<{ readonly key: string; readonly records: readonly LogRecord[] }> {
+  let next = base.index + 1;
+  for await (const { key, header, body } of storedPieces(store, base)) {
+    if (header.index < next) continue;
+    const records = readRecords(key, header, await codec.open(key, body));
+    yield { key, records: records.slice(next - header.first) };
+    next = header.index + 1;
+  }
+}
+
+function readRecords(key: string, { first, index }: PieceHeader, bytes: Bytes): LogRecord[] {
+  const records: LogRecord[] = [];
+  try {
+    for (const input = new ByteReader(bytes); input.remaining > 0; ) {
+      records.push({ entry: readEntry(input.blob()), wall: input.f64(), hash: input.text() });
+    }
+  } catch (error) {
+    if ((error as { code?: string }).code === 'NOT_SUPPORTED') throw error;
+    throw damaged(key, `cannot be read: ${(error as Error).message}`);
+  }
+  const inOrder = records.every(({ entry }, i) => entry.index === first + i);
+  if (inOrder && records.length === index - first + 1) return records;
+  throw damaged(key, `does not hold the entries ${first} to ${index}`);
+}
+
+/** The same pieces as they are stored, which needs no key. */
+export async function* storedPieces(
+  store: BackupStore,
+  { chain, piece: from }: Base,
+): AsyncGenerator<StoredObject<PieceHeader>> {
+  const head = await unlessDamaged(getHeader<HeadHeader>(store, headKey(chain)));
+  const load = (first: LogIndex) => getObject<PieceHeader>(store, pieceKey(chain, first));
+  let next = from;
+  /** What no listing has shown, before `until`; up to `known` it has to be there. */
+  async function* unlisted(until: LogIndex, known: LogIndex) {
+    while (next < until) {
+      const piece = await load(next);
+      if (piece === null && next > known) return;
+      if (!(piece && piece.header.index >= next))
+        throw damaged(pieceKey(chain, next), 'is missing');
+      next = piece.header.index + 1;
+      yield piece;
+    }
+  }
+  // What cannot be had ahead is asked for again in its turn, and fails then.
+  const listed = readAhead(listedPieces(store, chain, from), PIECES_AHEAD, async (first) => ({
+    first,
+    piece: await unlessDamaged(load(first)),
+  }));
+  for await (const { first, piece } of listed) {
+    yield* unlisted(piece === null ? first + 1 : first, first);
+    if (piece === null || piece.header.index < next) continue;
+    next = piece.header.index + 1;
+    yield piece;
+  }
+  yield* unlisted(Number.POSITIVE_INFINITY, head?.piece ?? 0);
+}
+
+/** First indexes of the pieces that a listing shows, from `from` on. */
+export async function* listedPieces(
+  store: BackupStore,
+  chain: string,
+  from: LogIndex,
+): AsyncGenerator<LogIndex> {
+  for await (const key of store.list(`${chain}/log`, pieceKey(chain, from - 1))) {
+    const first = Number(key.slice(-16));
+    if (key === pieceKey(chain, first)) yield first;
+  }
+}

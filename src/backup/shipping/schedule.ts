@@ -1,0 +1,21 @@
+/** When `backup.cron` makes a base due. Schedules are in UTC, so that all nodes agree; a time that was missed is made up for once. */
+import { Cron } from 'croner';
+import { configError } from '../../config/problem.ts';
+
+/** The first time that is due behind `wallMs`; Infinity when none is. */
+export type Schedule = (wallMs: number) => number;
+
+/** Reads a cron expression, or `off`. Throws `CONFIG_INVALID`. */
+export function parseSchedule(text: string): Schedule {
+  if (text === 'off') return () => Number.POSITIVE_INFINITY;
+  try {
+    const cron = new Cron(text, { utcOffset: 0 });
+    if (cron.getPattern() === undefined || cron.nextRun() === null)
+      throw new Error('it never recurs');
+    return (wallMs) => cron.nextRun(new Date(wallMs))?.getTime() ?? Number.POSITIVE_INFINITY;
+  } catch (error) {
+    throw configError('backup', `.cron is no schedule: ${(error as Error).message}`, {
+      hint: '"0 3 * * *" is every day at 03:00 UTC, "off" is never',
+    });
+  }
+}

@@ -1,0 +1,33 @@
+/** Which store an address stands for. */
+import { QuorliteError } from '../../wire/error.ts';
+import type { BackupStore } from './contract.ts';
+import { findCredentials, S3Store } from './s3.ts';
+import { parseS3Address, type Variables } from './s3-address.ts';
+
+/** What a store is opened with, beside its address. */
+export interface StoreOptions {
+  readonly accessKeyId?: string | undefined;
+  readonly secretAccessKey?: string | undefined;
+  /** Ends what is under way. */
+  readonly signal?: AbortSignal | undefined;
+  /** How long a request that fails is tried again. */
+  readonly patienceMs?: number | undefined;
+}
+
+/** The store behind `s3://…`; null for what is no URL. Asks nothing of it yet. Throws `CONFIG_INVALID`. */
+export function openByUrl(
+  to: string,
+  options: StoreOptions,
+  variables: Variables,
+): BackupStore | null {
+  // One letter is a drive.
+  const scheme = /^([a-z][a-z\d+]+):/i.exec(to)?.[1];
+  if (scheme === undefined) return null;
+  if (scheme !== 's3') {
+    throw new QuorliteError('CONFIG_INVALID', `backups cannot be kept at ${scheme}:…`, {
+      hint: 'name a folder, or s3://BUCKET/PATH?endpoint=URL for any service that speaks S3',
+    });
+  }
+  const address = parseS3Address(to, variables);
+  return new S3Store({ ...options, address, credentials: findCredentials(options, variables) });
+}

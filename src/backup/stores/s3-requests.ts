@@ -1,0 +1,234 @@
+/**
+ * How a request to S3 is signed, how long it may take, which failures are tried again and for how long, and what a refusal
+ * says: a wrong key, a wrong region, a clock that is off. A download that breaks goes on by range.
+ */
+import { AwsV4Signer } from 'aws4fetch';
+import { QuorliteError } from '../../wire/error.ts';
+import { drain, join, sha256 } from '../bytes.ts';
+import { pause } from '../waiting.ts';
+import type { Bytes } from './contract.ts';
+import type { S3Address } from './s3-address.ts';
+
+/** A request is tried again for so long, milliseconds. */
+const PATIENCE_MS = 60_000;
+/** An attempt ends after so much silence, plus what its body takes at the slowest rate. */
+const SILENCE_MS = 20_000;
+const SLOWEST_BYTES_PER_MS = 32;
+/** The pause between attempts doubles from the first to the second, with jitter. */
+const FIRST_PAUSE_MS = 100;
+const LAST_PAUSE_MS = 5000;
+/** A refusal whose `Date` is so far from ours is blamed on the clock. */
+const SKEW_MS = 240_000;
+const PASSING_CODES =
+  /^(SlowDown|RequestTimeout|RequestTimeTooSkewed|IncompleteBody|XAmzContentSHA256Mismatch|ConditionalRequestConflict|OperationAborted)$/;
+
+/** Who asks. */
+export interface S3Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
+
+/** Where, as whom, and how patiently. */
+export interface S3Options {
+  readonly address: S3Address;
+  readonly credentials: S3Credentials;
+  /** Ends all requests. */
+  readonly signal?: AbortSignal | undefined;
+  readonly patienceMs?: number | undefined;
+  readonly silenceMs?: number | undefined;
+}
+
+/** One request. */
+export interface S3Request {
+  readonly method: 'GET' | 'PUT' | 'DELETE';
+  /** Absent: the bucket is asked. */
+  readonly key?: string;
+  readonly query?: { readonly [name: string]: string };
+  /** They are not signed. */
+  readonly headers?: { readonly [name: string]: string };
+  readonly body?: Bytes;
+  /** Statuses beside success that are answers. */
+  readonly expects?: readonly number[];
+}
+
+/** Its answer. */
+export interface S3Answer {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly body: Bytes;
+}
+
+/** What has come of an object, over all attempts. */
+interface Download {
+  chunks: Uint8Array[];
+  etag: string | null;
+}
+
+/** Sends requests to one bucket. */
+export class S3Requests {
+  readonly #options: S3Options;
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  /** The service's clock less ours. */
+  #skewMs = 0;
+
+  constructor(options: S3Options) {
+    this.#options = options;
+  }
+
+  /** Throws `STORAGE_FAILED`, or the signal's reason. */
+  async send(request: S3Request): Promise<S3Answer> {
+    const { signal, patienceMs = PATIENCE_MS } = this.#options;
+    const hash = await sha256(request.body ?? new Uint8Array(0));
+    const download: Download = { chunks: [], etag: null };
+    let deadline: number | undefined;
+    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)) {
+      const skewMs = this.#skewMs;
+      let failure: QuorliteError;
+      try {
+        const answer = await this.#attempt(request, hash, download);
+        if (isAnswer(request, answer)) return answer;
+        failure = this.#refusal(request, answer, skewMs);
+      } catch (error) {
+        signal?.throwIfAborted();
+        const { message, cause } = error as Error & { cause?: Error };
+        failure = this.failure(request, cause?.message || message, true);
+      }
+      deadline ??= performance.now() + patienceMs;
+      if (!failure.retryable || performance.now() + pauseMs > deadline) throw failure;
+      await pause(pauseMs * (0.5 + Math.random() / 2), signal);
+    }
+  }
+
+  async #attempt(request: S3Request, hash: string, download: Download): Promise<S3Answer> {
+    const { method, body = null } = request;
+    const { url, headers } = await this.#sign(request, hash);
+    const have = download.chunks.reduce((sum, { length }) => sum + length, 0);
+    const resumes = have > 0 && download.etag !== null && method === 'GET' && !headers.has('range');
+    if (resumes) headers.set('range', `bytes=${have}-`);
+    const watchdog = this.#watchdog((body?.length ?? 0) / SLOWEST_BYTES_PER_MS);
+    try {
+      const { signal } = watchdog;
+      const response = await fetch(url, { method, headers, body, signal, redirect: 'manual' });
+      const chunks = chunksBefore(response, download, resumes);
+      if (response.body !== null) {
+        await drain(response.body, (chunk) => {
+          chunks.push(chunk);
+          watchdog.feed();
+        });
+      }
+      return { status: response.status, headers: response.headers, body: join(chunks) };
+    } finally {
+      watchdog.end();
+    }
+  }
+
+  #watchdog(extraMs: number): { signal: AbortSignal; feed(): void; end(): void } {
+    const { signal, silenceMs = SILENCE_MS } = this.#options;
+    signal?.throwIfAborted();
+    const controller = new AbortController();
+    const abort = (): void => controller.abort(new Error('no answer in time'));
+    let timer = setTimeout(abort, silenceMs + extraMs);
+    signal?.addEventListener('abort', abort);
+    return {
+      signal: controller.signal,
+      feed() {
+        clearTimeout(timer);
+        timer = setTimeout(abort, silenceMs);
+      },
+      end() {
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', abort);
+      },
+    };
+  }
+
+  /** Only `host` and `x-amz-…` are signed: services and proxies rewrite other headers. */
+  async #sign(request: S3Request, hash: string): Promise<{ url: string; headers: Headers }> {
+    const { address, credentials } = this.#options;
+    const { method, key, query = {} } = request;
+    const path = key === undefined ? '' : (address.prefix + key).split('/').map(encode).join('/');
+    const search = Object.entries(query).map(([name, value]) => `${name}=${encode(value)}`);
+    const url = `${address.url}/${path}${search.length > 0 ? '?' : ''}${search.join('&')}`;
+    const storageClass = method === 'PUT' && address.storageClass;
+    const { headers } = await new AwsV4Signer({
+      ...credentials,
+      method,
+      url,
+      headers: {
+        'x-amz-content-sha256': hash,
+        ...(storageClass && { 'x-amz-storage-class': storageClass }),
+      },
+      service: 's3',
+      region: address.region,
+      cache: this.#signingKeys,
+      datetime: new Date(Date.now() + this.#skewMs).toISOString().replace(/[:-]|\.\d+/g, ''),
+    }).sign();
+    headers.set('accept-encoding', 'identity');
+    for (const [name, value] of Object.entries(request.headers ?? {})) headers.set(name, value);
+    return { url, headers };
+  }
+
+  #refusal(request: S3Request, answer: S3Answer, signedSkewMs: number): QuorliteError {
+    const { status, headers } = answer;
+    const code = wordIn(answer, 'Code');
+    const skewMs = Date.parse(headers.get('date') ?? '') - Date.now();
+    const isSkewed =
+      Math.abs(skewMs - signedSkewMs) > SKEW_MS && (status === 400 || status === 403);
+    if (isSkewed) this.#skewMs = skewMs;
+    const isBusy = (status >= 500 && status !== 501) || status === 429 || status === 408;
+    const passes = isSkewed || isBusy || PASSING_CODES.test(code);
+    const advice = passes ? '' : adviceFor(answer, this.#options.address.region);
+    return this.failure(request, `${status} ${code}`.trim() + (advice && `: ${advice}`), passes);
+  }
+
+  /** The error of a request that failed for `reason`. */
+  failure({ method, key }: S3Request, reason: string, retryable: boolean): QuorliteError {
+    const what = key === undefined ? 'listing' : `${method} ${key}`;
+    const message = `${this.#options.address.label}: ${what} failed: ${reason}`;
+    return new QuorliteError('STORAGE_FAILED', message, { retryable });
+  }
+}
+
+/** What the body of `response` is appended to. */
+function chunksBefore(response: Response, download: Download, resumes: boolean): Uint8Array[] {
+  const { status, ok, headers } = response;
+  const etag = headers.get('etag');
+  if (resumes && status === 206 && etag === download.etag) return download.chunks;
+  if (!ok && status !== 416) return [];
+  download.chunks = [];
+  download.etag = etag;
+  if (!resumes || status === 200) return download.chunks;
+  response.body?.cancel().catch(() => {});
+  throw new Error('the object changed while it was read');
+}
+
+function isAnswer({ expects = [] }: S3Request, answer: S3Answer): boolean {
+  if (answer.status >= 200 && answer.status < 300) return true;
+  return expects.includes(answer.status) && wordIn(answer, 'Code') !== 'NoSuchBucket';
+}
+
+function adviceFor(answer: S3Answer, signed: string): string {
+  const code = wordIn(answer, 'Code');
+  const region = answer.headers.get('x-amz-bucket-region') ?? wordIn(answer, 'Region');
+  if (/^[\w-]+$/.test(region) && region !== signed) return `put region=${region} into the address`;
+  if (code === 'NoSuchBucket') return 'create the bucket';
+  if (code === 'InvalidAccessKeyId') return 'the service does not know this access key id';
+  if (code === 'SignatureDoesNotMatch') return `the secret key is wrong, or the region ${signed}`;
+  if (code === 'AccessDenied') return 'the key needs the rights to get, put, delete and list';
+  return answer.status < 400 ? 'redirects are not followed: check endpoint and region' : '';
+}
+
+/** Nothing but words is taken from a refusal: the rest may repeat the signed request. */
+function wordIn({ body }: S3Answer, element: string): string {
+  const text = new TextDecoder().decode(body.subarray(0, 4096));
+  return new RegExp(`<${element}>([\\w.-]{1,64})</`).exec(text)?.[1] ?? '';
+}
+
+/** As RFC 3986 has it, and the signature. */
+function encode(text: string): string {
+  return encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+}

@@ -1,0 +1,55 @@
+/** How backups wait: pauses that end with a signal, a few things at a time, and reading ahead. */
+
+/** Resolves after `ms`; rejects with the signal's reason. */
+export function pause(ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const timer = setTimeout(() => {
+      signal?.removeEventListener('abort', abort);
+      resolve();
+    }, ms);
+    function abort(): void {
+      clearTimeout(timer);
+      reject(signal?.reason);
+    }
+    signal?.addEventListener('abort', abort, { once: true });
+  });
+}
+
+/** Runs at most `count` pieces of work at a time, in the order in which they came. */
+export function semaphore(count: number): <T>(work: () => Promise<T>) => Promise<T> {
+  const waiting: (() => void)[] = [];
+  let free = count;
+  return async (work) => {
+    if (free > 0) free--;
+    else await new Promise<void>((resolve) => waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      if (waiting.length > 0) waiting.shift()!();
+      else free++;
+    }
+  };
+}
+
+/** What `load` gives for each item, in order, with `width` under way. A failure is thrown when its turn has come. */
+export async function* readAhead<T, R>(
+  items: Iterable<T> | AsyncIterable<T>,
+  width: number,
+  load: (item: T) => Promise<R>,
+): AsyncGenerator<R> {
+  const loading: Promise<R>[] = [];
+  for await (const item of items) {
+    const result = load(item);
+    result.catch(() => {});
+    if (loading.push(result) >= width) yield await loading.shift()!;
+  }
+  while (loading.length > 0) yield await loading.shift()!;
+}
+
+/** Everything that `items` gives. */
+export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}

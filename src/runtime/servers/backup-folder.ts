@@ -1,0 +1,136 @@
+/** How backups are kept in a folder: each object is written beside its place, synced, then given its name. Only its owner may read it. */
+import { randomBytes } from 'node:crypto';
+import type { Dirent } from 'node:fs';
+import { link, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
+import { QuorliteError } from '../../wire/error.ts';
+
+/** A folder, made with the first object. */
+export class FolderStore implements BackupStore {
+  readonly label: string;
+  readonly #signal: AbortSignal | undefined;
+
+  constructor(path: string, signal?: AbortSignal) {
+    this.label = resolve(path);
+    this.#signal = signal;
+  }
+
+  async put(key: string, bytes: Bytes): Promise<void> {
+    await this.#write(key, bytes, rename);
+  }
+
+  create(key: string, bytes: Bytes): Promise<boolean> {
+    return this.#write(key, bytes, async (temporary, path) => {
+      try {
+        await link(temporary, path);
+      } catch {
+        if ((await this.get(key, 1)) !== null) return false;
+        // A file system without hard links.
+        await rename(temporary, path);
+      }
+      return true;
+    });
+  }
+
+  #write<T>(key: string, bytes: Bytes, name: (from: string, to: string) => Promise<T>): Promise<T> {
+    return this.#at(key, 'writing', async (path) => {
+      const made = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      const temporary = `${path}.${randomBytes(4).toString('hex')}.tmp`;
+      try {
+        const file = await open(temporary, 'wx', 0o600);
+        try {
+          await file.writeFile(bytes);
+          await file.sync();
+        } finally {
+          await file.close();
+        }
+        const result = await name(temporary, path);
+        await syncFolders(dirname(path), dirname(made ?? path));
+        return result;
+      } finally {
+        await rm(temporary, { force: true });
+      }
+    });
+  }
+
+  get(key: string, maxBytes?: number): Promise<Bytes | null> {
+    return this.#at(key, 'reading', async (path) => {
+      const file = await open(path).catch(unlessMissing);
+      if (file === null) return null;
+      try {
+        if (maxBytes === undefined) return plain(await file.readFile());
+        const { buffer, bytesRead } = await file.read(new Uint8Array(maxBytes), 0, maxBytes, 0);
+        return buffer.subarray(0, bytesRead);
+      } finally {
+        await file.close();
+      }
+    });
+  }
+
+  async *list(folder: string, after: string = ''): AsyncGenerator<string> {
+    for (const entry of await this.#entries(folder)) {
+      const key = `${folder}/${entry.name}`;
+      if (key <= after && !after.startsWith(`${key}/`)) continue;
+      if (entry.isDirectory()) yield* this.list(key, after);
+      else yield key;
+    }
+  }
+
+  async folders(): Promise<string[]> {
+    return (await this.#entries('.'))
+      .filter((entry) => entry.isDirectory())
+      .map(({ name }) => name);
+  }
+
+  #entries(folder: string): Promise<Dirent[]> {
+    return this.#at(folder, 'listing', async (path) => {
+      const entries = await readdir(path, { withFileTypes: true }).catch(unlessMissing);
+      return (entries ?? []).sort((a, b) => (a.name < b.name ? -1 : 1));
+    });
+  }
+
+  delete(key: string): Promise<void> {
+    return this.#at(key, 'deleting', async (path) => {
+      await rm(path, { force: true });
+      try {
+        for (let at = dirname(path); at !== this.label; at = dirname(at)) await rmdir(at);
+      } catch {
+        // The first folder that is not empty stays.
+      }
+    });
+  }
+
+  async #at<T>(key: string, doing: string, work: (path: string) => Promise<T>): Promise<T> {
+    this.#signal?.throwIfAborted();
+    try {
+      if (key.split(/[\\/]/).includes('..')) throw new Error('it is outside of the folder');
+      return await work(join(this.label, key));
+    } catch (cause) {
+      const message = `${this.label}: ${doing} ${key} failed: ${(cause as Error).message}`;
+      throw new QuorliteError('STORAGE_FAILED', message, { cause });
+    }
+  }
+}
+
+/** The same memory without the habits of a `Buffer`, whose `slice` does not copy. */
+export function plain({ buffer, byteOffset, length }: Uint8Array): Bytes {
+  return new Uint8Array(buffer as ArrayBuffer, byteOffset, length);
+}
+
+/** Makes names durable, in `folder` and above it up to `top`. */
+async function syncFolders(folder: string, top: string): Promise<void> {
+  try {
+    const handle = await open(folder);
+    await handle.sync().finally(() => handle.close());
+  } catch (error) {
+    // Windows and some network file systems sync no folders, and one above ours may be closed to us.
+    if (/^(EIO|ENOSPC|EDQUOT)$/.test((error as NodeJS.ErrnoException).code ?? '')) throw error;
+  }
+  if (folder.length > top.length) await syncFolders(dirname(folder), top);
+}
+
+function unlessMissing(error: NodeJS.ErrnoException): null {
+  if (error.code === 'ENOENT') return null;
+  throw error;
+}
