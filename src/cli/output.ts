@@ -16,7 +16,7 @@ export interface Output {
   /** A result line. */
   line(text?: string): void;
   /** Result text without a line end; resolves when the stream takes more. */
-  write(text: string): Promise<void>;
+  write(text: string | Uint8Array): Promise<void>;
   /** A message line on stderr. */
   note(text: string): void;
   /** `value` as JSON when that is wanted, else what `human` prints. */
@@ -41,7 +41,7 @@ export interface TextStream {
   readonly isTTY?: boolean | undefined;
   readonly columns?: number | undefined;
   /** Whether it takes more at once. */
-  write(text: string): boolean;
+  write(text: string | Uint8Array): boolean;
   once(event: 'drain', listener: () => void): unknown;
 }
 

@@ -23,6 +23,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./sql.ts')).sqlCommand,
     },
     {
+      name: 'export',
+      summary: 'save the database or some tables: SQLite file, SQL, CSV, JSON lines',
+      load: async () => (await import('./export.ts')).exportCommand,
+    },
+    {
       name: 'cluster',
       summary: 'show and change the members of a cluster',
       load: async () => (await import('./cluster.ts')).clusterCommand,

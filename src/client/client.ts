@@ -85,7 +85,12 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
       const { index } = await driver.snapshot(callLimits(options));
       return { index };
     },
-    export: (options) => driver.export(freshness(options), callLimits(options)),
+    export(options = {}) {
+      const { consistency, minIndex, signal, timeoutMs, ...form } = options;
+      // The node checks the rest. Nodes of 0.1 know the default alone, and not by its name.
+      if (form.format === 'sqlite') delete form.format;
+      return driver.export(freshness(options), callLimits(options), form);
+    },
     status: async (options) => driver.status(callLimits(options)),
     metrics: async (options) => driver.metrics(callLimits(options)),
     ready: async (options) => driver.ready(callLimits(options)),

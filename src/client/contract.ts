@@ -9,6 +9,7 @@ import type { ModulePart } from '../modules/parts.ts';
 import type { Topics } from '../modules/topics/client.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
 import type { ClusterStatus, Consistency, Metric } from '../node/contract.ts';
+import type { ExportForm } from '../wire/export-form.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
@@ -17,6 +18,9 @@ import type { CacheChoice, FollowOptions, LiveQuery, QueryCache } from './live/c
 
 /** How integers come out: `auto` gives a bigint only when a number would lose digits. */
 export type IntegerMode = 'number' | 'bigint' | 'auto';
+
+/** What an export holds, how it is written, and how fresh it is. */
+export interface ExportOptions extends ExportForm, FreshnessOptions {}
 
 /** Options of every call. */
 export interface CallOptions {
@@ -249,10 +253,10 @@ export interface Client extends ChangeFeed, Topics {
   /** Takes a checkpoint on the node that answers. */
   snapshot(options?: CallOptions): Promise<{ index: number }>;
   /**
-   * The database as a plain SQLite file, consistent at one index. `consistency: 'stale'` takes what the node that
-   * answers has, also without a quorum.
+   * The database or some tables, consistent at one index: a plain SQLite file, unless `format` says otherwise.
+   * `consistency: 'stale'` takes what the node that answers has, also without a quorum.
    */
-  export(options?: FreshnessOptions): AsyncIterable<Uint8Array>;
+  export(options?: ExportOptions): AsyncIterable<Uint8Array>;
   status(options?: CallOptions): Promise<ClusterStatus>;
   metrics(options?: CallOptions): Promise<readonly Metric[]>;
   /** Resolves when the cluster can serve. */

@@ -2,9 +2,11 @@
  * What an embedded and a remote client differ in. Everything above it, from row objects to transactions, is shared
  * (`client.ts`).
  */
+
 import type { ClusterStatus, Consistency, Metric, NodeService } from '../node/contract.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { QuorliteError } from '../wire/error.ts';
+import type { ExportForm } from '../wire/export-form.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import type { CacheChoice } from './live/contract.ts';
@@ -76,7 +78,7 @@ export interface Driver extends Pick<NodeService, 'peek'> {
     done: (error: QuorliteError | null, result: DriverResult | null) => void,
   ): void;
   stream(query: DriverQuery, limits: CallLimits): Promise<DriverStream>;
-  export(freshness: Freshness, limits: CallLimits): AsyncIterable<Uint8Array>;
+  export(freshness: Freshness, limits: CallLimits, form: ExportForm): AsyncIterable<Uint8Array>;
   ready(limits: CallLimits): Promise<void>;
   status(limits: CallLimits): Promise<ClusterStatus>;
   settings(limits: CallLimits): Promise<{ readonly [name: string]: number }>;

@@ -1,8 +1,11 @@
 /** The client inside a node: no frames, no copies; a write is encoded straight into the log entry. */
+
+import type { Export } from '../export/export.ts';
 import type { NodeService, QueryRequest, QueryStream } from '../node/contract.ts';
-import { type OpenExport, openFreshExport } from '../node/reads/fresh-export.ts';
+import { openFreshExport } from '../node/reads/fresh-export.ts';
 import type { Platform } from '../platform/contract.ts';
 import { asQuorliteError, type Outcome, type QuorliteError } from '../wire/error.ts';
+import type { ExportForm } from '../wire/export-form.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { aborted, clientClosed, onAbort } from './abort.ts';
 import { DEFAULT_TIMEOUT_MS } from './call-options.ts';
@@ -95,10 +98,14 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
   async function* exportChunks(
     freshness: Freshness,
     limits: CallLimits,
+    form: ExportForm,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const request = { ...freshness, timeoutMs: limits.timeoutMs };
-    const source = await call<OpenExport>(limits, 'not-applied', (finish) =>
-      openFreshExport(service, request, finish),
+    const formats = Object.keys(form).length > 0 ? await import('../export/export.ts') : null;
+    const source = await call<Export>(limits, 'not-applied', (finish) =>
+      formats
+        ? formats.openExport(service, request, formats.readForm(form), finish)
+        : openFreshExport(service, request, finish),
     );
     try {
       for (;;) {
@@ -106,7 +113,7 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
         if (refused) throw refused;
         const chunk = source.read(CHUNK_BYTES);
         if (chunk === null) return;
-        yield chunk;
+        if (chunk.length > 0) yield chunk;
         await new Promise<void>((resolve) => timers.soon(resolve));
       }
     } finally {

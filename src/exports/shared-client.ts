@@ -7,6 +7,7 @@ export type {
   Client,
   ExecuteOptions,
   ExecuteResult,
+  ExportOptions,
   IntegerMode,
   LiveOptions,
   QueryOptions,

@@ -2,7 +2,9 @@
  * What a running node offers to the API and to clients, embedded or remote. Everything completes by callback; promises
  * begin at the client.
  */
+
 import type { SchemaSource } from '../state-machine/contract.ts';
+import type { DatabaseExport } from '../state-machine/export.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { IdempotencyKey } from '../wire/command.ts';
 import type { DateForm } from '../wire/date-text.ts';
@@ -268,12 +270,7 @@ export interface NodeService {
    */
   checkpoint(done: Callback<{ index: LogIndex; bytes: number }>, timeoutMs?: number): void;
   /** The database as a plain SQLite file, chunk by chunk; null at the end. */
-  openExport(): {
-    readonly index: LogIndex;
-    readonly bytes: number;
-    read(maxBytes: number): Uint8Array | null;
-    close(): void;
-  };
+  openExport(): DatabaseExport;
   /** What is asked of the schema about failed statements; absent: their errors alone tell. */
   schema?(): SchemaSource | undefined;
   /** Tables that a read touches, lower-case, for guarded transactions. */

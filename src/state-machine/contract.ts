@@ -2,6 +2,7 @@
  * The contract of the replicated state machine: deterministic, total, and without a clock, randomness or I/O of its own.
  * Applying is reached through a callback, so that it can move to a thread of its own; readers see whole entries only.
  */
+
 import type { Engine, EngineHost, EngineLimits } from '../../wasm/engine.ts';
 import type { HashHalves, PageBacking, Pin } from '../../wasm/page-store.ts';
 import type {
@@ -18,6 +19,7 @@ import type { Membership } from '../wire/membership.ts';
 import type { Column, CommandOutcome, StatementResult } from '../wire/result.ts';
 import type { BoundValue, Params, SqlValue } from '../wire/value.ts';
 import type { EntryThread } from './database/entry-work.ts';
+import type { DatabaseExport } from './export.ts';
 import type * as modules from './modules.ts';
 import type { ApplyTurns } from './pace.ts';
 import type { PendingRead } from './pending-read.ts';
@@ -229,12 +231,7 @@ export interface StateMachine {
   /** Tells that the checkpoint at `index` is durable: deltas since then are what the next cut holds. */
   checkpointed(index: LogIndex): void;
   /** The database as a plain SQLite file, as of one index, in slices of pages; `close` releases it. */
-  openExport(): {
-    index: LogIndex;
-    bytes: number;
-    read(maxBytes: number): Uint8Array | null;
-    close(): void;
-  };
+  openExport(): DatabaseExport;
   /** Bytes dirty since the last checkpoint, estimates. */
   dirtyBytes(): number;
   /** Numbers for metrics. */

@@ -1,6 +1,8 @@
 /** The database as a plain SQLite file: the pages of one moment, in order. */
-import type { PageStore } from '../../wasm/page-store.ts';
+import type { Engine } from '../../wasm/engine.ts';
+import type { PageStore, Pin } from '../../wasm/page-store.ts';
 import type { LogIndex } from '../wire/entry.ts';
+import type { ReaderPool } from './reads/pool.ts';
 
 /** An open export; see `StateMachine.openExport`. */
 export interface DatabaseExport {
@@ -8,16 +10,28 @@ export interface DatabaseExport {
   bytes: number;
   read(maxBytes: number): Uint8Array | null;
   close(): void;
+  /** What other formats are made with: the pages, readers that see the same in this turn of the loop, their engine. */
+  pin: Pin;
+  readers: Pick<ReaderPool, 'take'>;
+  engine: Engine;
 }
 
 /** Pins the database as it is at `index`. */
-export function exportDatabase(store: PageStore, index: LogIndex): DatabaseExport {
+export function exportDatabase(
+  store: PageStore,
+  index: LogIndex,
+  readers: ReaderPool,
+  engine: Engine,
+): DatabaseExport {
   const pin = store.pin();
   const { pageSize } = store;
   let next = 1;
   let open = true;
   return {
     index,
+    pin,
+    readers,
+    engine,
     bytes: pin.pageCount * pageSize,
     read(maxBytes: number): Uint8Array | null {
       const pages = Math.min(

@@ -394,7 +394,7 @@ class Replica implements StateMachine {
   }
 
   openExport(): DatabaseExport {
-    return exportDatabase(this.#store, this.#index);
+    return exportDatabase(this.#store, this.#index, this.#reads.pool, this.#engine);
   }
 
   dirtyBytes(): number {

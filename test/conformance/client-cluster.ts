@@ -56,6 +56,18 @@ export function testClientCluster(fixture: ClientFixture): void {
       expect(file.length).toBeGreaterThan(1_500_000);
     });
 
+    test('export has other formats, and refuses what it does not know', async () => {
+      const { client } = fixture;
+      const table = await fixture.table('a, b');
+      await client.execute(`INSERT INTO ${table} VALUES (NULL, ''), (1.0, '1')`);
+      const tables = [table];
+      const csv = join(await collect(client.export({ format: 'csv', tables })));
+      expect(new TextDecoder().decode(csv)).toBe('a,b\n,""\n1.0,"1"\n');
+      expect(join(await collect(client.export({ tables }))).length).toBe(2 * 4096);
+      await expectCode(collect(client.export({ tables: ['no such'] })), 'NOT_FOUND');
+      await expectCode(collect(client.export({ table } as object)), 'BAD_REQUEST');
+    });
+
     test('export can be left early', async () => {
       const { client } = fixture;
       for await (const chunk of client.export()) {

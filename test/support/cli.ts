@@ -52,7 +52,7 @@ export async function runHere(args: readonly string[]): Promise<CommandResult> {
   const written = { stdout: '', stderr: '' };
   const stream = (name: keyof typeof written): TextStream => ({
     write(text) {
-      written[name] += text;
+      written[name] += Buffer.from(text).toString();
       return true;
     },
     once: () => {},

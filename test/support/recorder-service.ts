@@ -93,6 +93,7 @@ export function createRecorder(): Recorder {
     checkpoint: (done) => done(null, { index: 40, bytes: 8192 }),
     onApplied: () => () => {},
     openExport: () => ({
+      ...({} as ReturnType<NodeService['openExport']>),
       index: 40,
       bytes: recorder.chunks.reduce(
         (sum, chunk) => sum + (chunk instanceof Error ? 0 : chunk.length),

@@ -19,6 +19,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/import/': 'import',
   'src/backup/': 'backup',
   'src/api/': 'api',
+  'src/export/': 'export',
   'src/cli/': 'cli',
   'src/config/': 'config',
   'src/telemetry/': 'telemetry',
@@ -99,6 +100,7 @@ const SHARED = [
   'import',
   'backup',
   'api',
+  'export',
 ];
 
 /** Rooms whose code a room may use. */
@@ -120,9 +122,11 @@ const USES: { readonly [room: string]: readonly string[] } = {
   import: ['wire', 'client', 'state-machine'],
   // The parts of the client's room see `wire` alone too.
   remote: ['wire', 'client'],
-  embedded: [...BASE, 'config', 'telemetry', 'node', 'client'],
+  // Of the API it takes how options are checked, and how values stand in JSON.
+  export: [...BASE, 'page-stores', 'node', 'api'],
+  embedded: [...BASE, 'export', 'config', 'telemetry', 'node', 'client'],
   observer: [...BASE, 'config', 'telemetry', 'node', 'client', 'remote'],
-  api: [...BASE, 'config', 'telemetry', 'node', 'client', 'embedded'],
+  api: [...BASE, 'export', 'config', 'telemetry', 'node', 'client', 'embedded'],
   backup: [...BASE, 'config', 'telemetry', 'node'],
   virtual: [...SHARED, 'engines'],
   runtime: [...SHARED, 'engines'],

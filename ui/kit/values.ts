@@ -1,4 +1,5 @@
 /** How console and demo show SQL values, how much of a long one stands in a cell, and how rows are written as CSV. */
+import { csvField, withoutFormulas } from '../../src/wire/csv.ts';
 
 /** A value as it came: JSON, with objects of one tag for what JSON does not have. */
 export type JsonValue =
@@ -64,7 +65,7 @@ function hex(bytes: Uint8Array): string {
  * apostrophe.
  */
 export function toCsv(columns: readonly string[], rows: readonly (readonly JsonValue[])[]): string {
-  const lines = [columns.map(csvField), ...rows.map((row) => row.map(csvValue))];
+  const lines = [columns.map(csvValue), ...rows.map((row) => row.map(csvValue))];
   return lines
     .map((line) => line.join(','))
     .join('\r\n')
@@ -74,9 +75,5 @@ export function toCsv(columns: readonly string[], rows: readonly (readonly JsonV
 function csvValue(value: JsonValue): string {
   if (value === null) return '';
   const text = fullText(value);
-  return csvField(typeof value === 'string' && /^[=+\-@\t\r]/.test(text) ? `'${text}` : text);
-}
-
-function csvField(text: string): string {
-  return text === '' || /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  return csvField(typeof value === 'string' ? withoutFormulas(text) : text);
 }

@@ -1,10 +1,8 @@
 /** The database as a file, chunk by chunk, as fast as the client takes it and without holding the node up. */
-import {
-  type ExportRequest,
-  type OpenExport,
-  openFreshExport,
-} from '../../node/reads/fresh-export.ts';
+import { type Export, openExport } from '../../export/export.ts';
+import type { ExportRequest } from '../../node/reads/fresh-export.ts';
 import { asQuorliteError } from '../../wire/error.ts';
+import type { ExportForm } from '../../wire/export-form.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { OpenRequests, StartedRequest } from './contract.ts';
 
@@ -14,22 +12,30 @@ export class ExportStream implements StartedRequest {
   readonly #requests: OpenRequests;
   readonly #request: number;
   readonly #asked: ExportRequest;
+  readonly #form: ExportForm;
   #credit: number;
   /** Gives up waiting for it to begin. */
   #leave: () => void = () => {};
-  #source: OpenExport | null = null;
+  #source: Export | null = null;
   #scheduled = false;
 
-  constructor(requests: OpenRequests, request: number, asked: ExportRequest, credit: number) {
+  constructor(
+    requests: OpenRequests,
+    request: number,
+    asked: ExportRequest,
+    form: ExportForm,
+    credit: number,
+  ) {
     this.#requests = requests;
     this.#request = request;
     this.#asked = asked;
+    this.#form = form;
     this.#credit = Math.min(credit, requests.context.limits.streamCreditBytes);
   }
 
   start(): void {
     const { service } = this.#requests.context;
-    this.#leave = openFreshExport(service, this.#asked, (error, source) => {
+    this.#leave = openExport(service, this.#asked, this.#form, (error, source) => {
       if (!this.#requests.isRunning(this.#request)) source?.close();
       else if (error) this.#requests.fail(this.#request, error);
       else {
@@ -68,6 +74,11 @@ export class ExportStream implements StartedRequest {
     } catch (error) {
       this.cancel();
       this.#requests.fail(this.#request, asQuorliteError(error, 'not-applied'));
+      return;
+    }
+    // An empty frame would say that this is the end.
+    if (chunk?.length === 0) {
+      this.#sendSoon();
       return;
     }
     frames.begin(StreamFrame.chunk, this.#request);

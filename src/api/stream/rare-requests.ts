@@ -2,6 +2,7 @@
  * Requests of connected clients that few make: an export of the database, the feed of an observer. Browsers load their
  * code with the first of them; servers have it from the beginning, since an upgrade in place takes the files away.
  */
+import { readForm } from '../../export/form.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { readObserve } from '../../wire/feeding.ts';
@@ -20,7 +21,16 @@ function openExport(
   { argument, timeoutMs, credit }: DecodedCall,
   client: ConnectedClient,
 ): StartedRequest {
-  const { history, ...fresh } = freshnessShape.read(parseArgument(argument), []);
+  const {
+    consistency = 'linearizable',
+    minIndex = 0,
+    history: cluster = '',
+    ...form
+  } = parseArgument(argument);
+  const { history, ...fresh } = freshnessShape.read(
+    { consistency, minIndex, history: cluster },
+    [],
+  );
   const asked = {
     consistency: 'linearizable' as const,
     ...fresh,
@@ -28,7 +38,7 @@ function openExport(
     timeoutMs,
     client,
   };
-  return new ExportStream(requests, request, asked, credit);
+  return new ExportStream(requests, request, asked, readForm(form), credit);
 }
 
 function openFeed(

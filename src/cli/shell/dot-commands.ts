@@ -8,6 +8,7 @@ import { didYouMean } from '../../wire/nearest.ts';
 import { UsageError } from '../usage.ts';
 import { CONSISTENCY_SHAPE, formatConsistency, parseConsistency } from './consistency.ts';
 import type { AfterDot, DotCommand } from './dot-command.ts';
+import { FILE_COMMANDS } from './file-commands.ts';
 import { formatRows, ROW_FORMATS, type RowFormat } from './format.ts';
 import { liveCommand } from './live-command.ts';
 import { readRows, type Shell } from './runner.ts';
@@ -28,6 +29,7 @@ const COMMANDS: { readonly [name: string]: DotCommand } = {
   '.cluster': { usage: '.cluster', help: 'who leads', run: cluster },
   '.live': liveCommand,
   ...MODULE_COMMANDS,
+  ...FILE_COMMANDS,
   '.read': { usage: '.read FILE', help: 'run the statements of a file', run: read },
   '.help': { usage: '.help', help: 'this list', run: help },
   '.quit': { usage: '.quit', help: 'leave (also .exit, Ctrl-D)', run: async () => 'quit' },

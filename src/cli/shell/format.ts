@@ -2,7 +2,9 @@
  * How the SQL shell writes rows as table, JSON, CSV or lines: quotes, NULL, control characters, and how much of a blob
  * a table shows.
  */
+
 import { jsonObjects } from '../../api/json/rows.ts';
+import { csvField } from '../../wire/csv.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { renderTable } from '../table.ts';
@@ -97,11 +99,6 @@ function csvValue(value: SqlValue): string {
   if (value === null) return '';
   if (value instanceof Uint8Array) return csvField(Buffer.from(value).toString('hex'));
   return csvField(Object.is(value, -0) ? '-0.0' : String(value));
-}
-
-/** RFC 4180. */
-function csvField(text: string): string {
-  return text === '' || /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
 function lines({ columns, rows }: ResultRows): string[] {

@@ -1,7 +1,9 @@
 /** The driver of a remote client: calls into bytes, answers into promises and callbacks. */
+
 import type { ClusterStatus, Metric } from '../../node/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
+import type { ExportForm } from '../../wire/export-form.ts';
 import { type StreamMethod, writeQueryStatement } from '../../wire/stream-requests.ts';
 import { aborted, onAbort } from '../abort.ts';
 import type { CallLimits, Driver, DriverQuery, DriverStream, Freshness } from '../driver.ts';
@@ -52,8 +54,9 @@ export function createRemoteDriver(
   async function* exportChunks(
     freshness: Freshness,
     limits: CallLimits,
+    form: ExportForm,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    const call = new ExportCall(freshness, streamCreditBytes);
+    const call = new ExportCall({ ...form, ...freshness }, streamCreditBytes);
     dispatcher.submit(call, limits);
     try {
       for (;;) {

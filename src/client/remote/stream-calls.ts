@@ -1,6 +1,8 @@
 /** How much of a stream of rows or of an export a node may send before its reader has taken it. */
+
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
+import type { ExportForm } from '../../wire/export-form.ts';
 import { type Column, readColumns, readRows } from '../../wire/result.ts';
 import type { FrameType, FrameWriter } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -172,11 +174,11 @@ export class RowsCall extends PartsCall<SqlValue[][]> {
 /** An export. */
 export class ExportCall extends PartsCall<Uint8Array> {
   readonly frame: FrameType = StreamFrame.call;
-  readonly #freshness: Freshness;
+  readonly #asked: Freshness & ExportForm;
 
-  constructor(freshness: Freshness, credit: number) {
+  constructor(asked: Freshness & ExportForm, credit: number) {
     super(credit);
-    this.#freshness = freshness;
+    this.#asked = asked;
   }
 
   get bytes(): number {
@@ -184,9 +186,9 @@ export class ExportCall extends PartsCall<Uint8Array> {
   }
 
   send(frames: FrameWriter, { timeoutMs, history, index }: SendContext): void {
-    const { consistency, minIndex = 0 } = this.#freshness;
+    const { consistency, minIndex = 0, ...form } = this.#asked;
     const floor = consistency === 'session' ? Math.max(minIndex, index) : minIndex;
-    const asked = { consistency, ...(floor > 0 && { minIndex: floor, history }) };
+    const asked = { ...form, consistency, ...(floor > 0 && { minIndex: floor, history }) };
     writeCall(frames.out, 'export', timeoutMs, this.credit, JSON.stringify(asked));
   }
 

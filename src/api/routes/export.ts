@@ -1,0 +1,134 @@
+/** `GET /v1/export`: the database or some tables as a download, its name and type, and to how many at a time. */
+import { type Export, openExport, readForm } from '../../export/export.ts';
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import type { ExportForm, ExportFormat } from '../../wire/export-form.ts';
+import { summaryOf, timeoutOf, timeoutQuery, untilDone } from '../answer.ts';
+import type { Call } from '../context.ts';
+import { FRESHNESS_QUERY, freshnessQuery } from '../freshness.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { nextTurn } from '../turns.ts';
+
+const MEDIA_TYPES: { readonly [F in ExportFormat]: string } = {
+  sqlite: 'application/vnd.sqlite3',
+  sql: 'application/sql; charset=utf-8',
+  csv: 'text/csv; charset=utf-8',
+  tsv: 'text/tab-separated-values; charset=utf-8',
+  jsonl: 'application/x-ndjson',
+};
+
+async function exportDatabase(call: Call): Promise<Response> {
+  const { api } = call;
+  if (api.openExports >= api.limits.maxOpenStreams) {
+    throw new QuorliteError('OVERLOADED', `${api.openExports} exports are open already`, {
+      hint: 'wait for one to end, or raise limits.maxOpenStreams of the node',
+    });
+  }
+  const timeoutMs = timeoutOf(call, timeoutQuery(call));
+  const request = { ...freshnessQuery(call), timeoutMs, client: call.client };
+  const form = formQuery(call);
+  api.openExports++;
+  try {
+    const source = await untilDone<Export>(call, (resolve, reject) =>
+      openExport(api.service, request, form, (error, value) => {
+        if (value === null) reject(error!);
+        else resolve(value);
+      }),
+    );
+    return exportOf(call, source, form);
+  } catch (error) {
+    api.openExports--;
+    throw error;
+  }
+}
+
+/** Answers with what is open, which counts among the open ones. */
+function exportOf(call: Call, source: Export, form: ExportForm): Response {
+  const { api } = call;
+  let open = true;
+  function close(): void {
+    if (!open) return;
+    open = false;
+    api.openExports--;
+    source.close();
+  }
+
+  // Pulled by the socket: a slow reader holds a snapshot, never memory.
+  const stream = new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        try {
+          let chunk: Uint8Array | null;
+          do {
+            // What has no length yet is made while it is read.
+            if (source.bytes === undefined) await nextTurn();
+            if (!open) return;
+            chunk = source.read(api.limits.snapshotChunkBytes);
+          } while (chunk?.length === 0);
+          if (chunk !== null) {
+            controller.enqueue(chunk);
+            return;
+          }
+          close();
+          controller.close();
+        } catch (error) {
+          close();
+          const { code, message } = asQuorliteError(error, 'not-applied');
+          api.logger.warn('export failed', { code, message });
+          controller.error(error);
+        }
+      },
+      cancel: close,
+    },
+    { highWaterMark: 0 },
+  );
+  const { clusterId, leader } = summaryOf(api);
+  const headers: Record<string, string> = {
+    'content-type': MEDIA_TYPES[form.format ?? 'sqlite'],
+    'content-disposition': disposition(form, source.index),
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    'quorlite-index': String(source.index),
+    'quorlite-history': clusterId,
+    'quorlite-served-by': String(api.service.id),
+  };
+  if (source.bytes !== undefined) headers['content-length'] = String(source.bytes);
+  if (leader !== null) headers['quorlite-leader'] = String(leader);
+  if (call.request.method === 'HEAD') {
+    close();
+    return new Response(null, { headers });
+  }
+  return new Response(stream, { headers });
+}
+
+function formQuery({ query }: Call): ExportForm {
+  const word = query?.get('spreadsheet') ?? undefined;
+  return readForm({
+    format: query?.get('format') ?? undefined,
+    tables: query?.has('table') ? query.getAll('table') : undefined,
+    spreadsheet: word === 'true' || word === 'false' ? word === 'true' : word,
+  });
+}
+
+function disposition({ format = 'sqlite', tables }: ExportForm, index: number): string {
+  const ending = `-${index}.${format === 'sqlite' ? 'db' : format}`;
+  const stem = tables?.length === 1 ? tables[0]!.replace(/\W/g, '_').slice(0, 100) : 'quorlite';
+  return `attachment; filename="${stem}${ending}"`;
+}
+
+/** The route. */
+export const exportRoute: AnyRoute = route({
+  method: 'GET',
+  path: '/v1/export',
+  summary:
+    'The database or some tables as a SQLite file, SQL, CSV or JSON lines, consistent at the index in Quorlite-Index',
+  access: 'read',
+  query: {
+    format: 'sqlite (default), sql, csv, tsv or jsonl',
+    table: 'only this table; once for csv, tsv and jsonl, else any number of times',
+    spreadsheet: 'true: csv or tsv in which no text becomes a formula',
+    ...FRESHNESS_QUERY,
+    timeoutMs: 'how long to wait for it to begin, milliseconds',
+  },
+  answer: 'application/vnd.sqlite3',
+  handle: exportDatabase,
+});

@@ -1,0 +1,153 @@
+/**
+ * How an export reaches the disk or the terminal. It is written under another name, synced and then renamed, so what has
+ * the name is whole; only its owner may read it.
+ */
+import { randomBytes } from 'node:crypto';
+import { lstatSync, readdirSync, rmSync } from 'node:fs';
+import { type FileHandle, mkdir, open, rename } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { amendError, QuorliteError } from '../wire/error.ts';
+import { FILE_MARK } from '../wire/export-form.ts';
+import type { Output } from './output.ts';
+import { UsageError } from './usage.ts';
+
+type Chunks = AsyncIterable<Uint8Array>;
+
+/** Where an export goes. */
+export interface Destination {
+  readonly path: string;
+  readonly folder?: boolean | undefined;
+  /** Whether a file that is there may be replaced; a folder never is. */
+  readonly replace: boolean;
+}
+
+const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+
+/** Writes an export to standard output; for a terminal without the characters that would control it. */
+export async function printExport(chunks: Chunks, output: Output): Promise<void> {
+  const decoder = new TextDecoder();
+  for await (const chunk of chunks) {
+    if (!output.terminal) await output.write(chunk);
+    else {
+      const text = decoder.decode(chunk, { stream: true });
+      await output.write(text.replace(/\r(?=\n)/g, '').replace(/(?![\t\n])\p{Cc}/gu, '\ufffd'));
+    }
+  }
+}
+
+/** Writes an export whole or not at all, and says so. */
+export async function saveExport(chunks: Chunks, to: Destination, output: Output): Promise<void> {
+  const path = resolve(to.path);
+  const partial = `${path}.${randomBytes(4).toString('hex')}.partial`;
+  const files = new Files();
+  const discard = (): void => rmSync(partial, { recursive: true, force: true });
+  function interrupted(signal: NodeJS.Signals): void {
+    discard();
+    process.kill(process.pid, signal);
+  }
+  checkFree(to);
+  for (const signal of SIGNALS) process.once(signal, interrupted);
+  try {
+    await (to.folder ? writeFolder : writeFile)(chunks, partial, files);
+    checkFree(to);
+    await rename(partial, path);
+    await syncFolder(dirname(path));
+  } catch (error) {
+    await files.end().catch(() => {});
+    discard();
+    throw notWritten(to.path, error);
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, interrupted);
+  }
+  const { count, bytes } = files;
+  const size = `${to.folder ? `${count} files, ` : ''}${bytes.toLocaleString('en')} bytes`;
+  output.result({ path, files: count, bytes }, () => output.line(`wrote ${to.path}: ${size}`));
+}
+
+function checkFree({ path, folder, replace }: Destination): void {
+  const stat = (name: string) => lstatSync(resolve(name), { throwIfNoEntry: false });
+  const journal = [`${path}-wal`, `${path}-journal`].find((name) => !folder && stat(name));
+  if (journal !== undefined) {
+    const hint = 'choose another name, or close the program that has this database open';
+    throw new UsageError(`SQLite would apply ${journal} to the new file`, hint);
+  }
+  const found = stat(path);
+  if (found === undefined) return;
+  if (folder) {
+    if (found.isDirectory() && readdirSync(path).length === 0) return;
+    throw new UsageError(`${path} is there and is no empty folder`, 'choose another name');
+  }
+  if (!found.isFile()) {
+    const hint = 'the name of a folder ends in /, and - is standard output';
+    throw new UsageError(`${path} is there and is no plain file`, hint);
+  }
+  if (!replace) throw new UsageError(`${path} is there already`, '--force replaces it');
+}
+
+async function writeFile(chunks: Chunks, path: string, files: Files): Promise<void> {
+  await files.begin(path);
+  for await (const chunk of chunks) await files.write(chunk);
+  await files.end();
+}
+
+async function writeFolder(chunks: Chunks, path: string, files: Files): Promise<void> {
+  await mkdir(path, { mode: 0o700 });
+  /** Between two marks. */
+  let name: Uint8Array[] | null = null;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const mark = chunk.indexOf(FILE_MARK, at);
+      const piece = chunk.subarray(at, mark < 0 ? undefined : mark);
+      at += piece.length + 1;
+      if (name === null) await files.write(piece);
+      else name.push(piece);
+      if (mark < 0) break;
+      if (name !== null) await files.begin(join(path, basename(Buffer.concat(name).toString())));
+      name = name === null ? [] : null;
+    }
+  }
+  await files.end();
+  await syncFolder(path);
+}
+
+/** New files, one after the other. */
+class Files {
+  count = 0;
+  bytes = 0;
+  #open: FileHandle | null = null;
+
+  async begin(path: string): Promise<void> {
+    await this.end();
+    this.#open = await open(path, 'wx', 0o600);
+    this.count++;
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length; ) {
+      at += (await this.#open!.write(bytes, at, bytes.length - at)).bytesWritten;
+    }
+    this.bytes += bytes.length;
+  }
+
+  async end(): Promise<void> {
+    const file = this.#open;
+    this.#open = null;
+    await file?.sync().finally(() => file.close());
+  }
+}
+
+/** As far as the system can: Windows syncs no folder. */
+async function syncFolder(path: string): Promise<void> {
+  await open(path, 'r')
+    .then((folder) => folder.sync().finally(() => folder.close()))
+    .catch(() => {});
+}
+
+function notWritten(path: string, error: unknown): unknown {
+  if (error instanceof UsageError) return error;
+  const message = `${path} was not written: ${(error as Error).message}`;
+  const outcome = 'not-applied';
+  if (error instanceof QuorliteError) return amendError(error, { message, outcome });
+  const hint = 'its folder has to exist, be writable and have room';
+  return new QuorliteError('STORAGE_FAILED', message, { outcome, hint, cause: error });
+}

@@ -1,0 +1,115 @@
+/** `quorlite export`: its flags, and which format the name of a file stands for. */
+import { extname } from 'node:path';
+import { readForm } from '../export/form.ts';
+import {
+  EXPORT_FORMATS,
+  type ExportForm,
+  type ExportFormat,
+  holdsOneTable,
+} from '../wire/export-form.ts';
+import type { Command, Flags, Invocation } from './command.ts';
+import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
+import { printExport, saveExport } from './export-files.ts';
+import { CONSISTENCY_SHAPE, parseConsistency } from './shell/consistency.ts';
+import { UsageError } from './usage.ts';
+
+const ENDINGS: { readonly [ending: string]: ExportFormat } = {
+  '.db': 'sqlite',
+  '.sqlite': 'sqlite',
+  '.sqlite3': 'sqlite',
+  '.sql': 'sql',
+  '.dump': 'sql',
+  '.csv': 'csv',
+  '.tsv': 'tsv',
+  '.jsonl': 'jsonl',
+  '.ndjson': 'jsonl',
+};
+
+/** `quorlite export`. */
+export const exportCommand: Command = {
+  name: 'export',
+  summary: 'save the database or some tables: SQLite file, SQL, CSV, JSON lines',
+  words: 'FILE|FOLDER/|- [URL…]',
+  maxWords: 101,
+  flags: {
+    format: {
+      type: 'text',
+      choices: EXPORT_FORMATS,
+      help: 'how it is written',
+      fallback: "by the file's ending, csv in a folder, sql for -",
+    },
+    table: { type: 'text', shape: 'NAME,…', help: 'only these, with their indexes and triggers' },
+    spreadsheet: { type: 'boolean', help: 'CSV in which no text becomes a formula' },
+    force: { type: 'boolean', help: 'replace a file that is there' },
+    consistency: {
+      type: 'text',
+      shape: CONSISTENCY_SHAPE,
+      help: 'how fresh it is; stale needs no majority',
+      fallback: 'linearizable',
+    },
+    ...CONNECTION_FLAGS,
+  },
+  details: `All of it is of one moment, while writes go on. It gets its name only when it is whole.
+A folder gets schema.sql and a file for each table; - is standard output.
+${URL_DETAILS}`,
+  examples: [
+    'quorlite export app.db',
+    'quorlite export orders.sql --table orders,items',
+    'quorlite export users.csv --table users --spreadsheet',
+    'quorlite export tables/',
+    'quorlite export - | gzip > app.sql.gz',
+  ],
+  run: runExport,
+};
+
+async function runExport(invocation: Invocation): Promise<undefined> {
+  const { flags, output } = invocation;
+  const [path, ...urls] = invocation.words;
+  if (!path || /^https?:\/\//i.test(path)) {
+    throw new UsageError('name the file to write first', 'quorlite export app.db');
+  }
+  const form = formOf(path, flags);
+  if (path === '-' && form.format === 'sqlite' && output.terminal) {
+    throw new UsageError('a terminal cannot show a SQLite file', 'quorlite export app.db');
+  }
+  const consistency = parseConsistency(flags.text('consistency') ?? 'linearizable');
+  const target = targetOf(invocation, urls);
+  await withClient(target, (client) => {
+    const chunks = client.export({ ...form, consistency, timeoutMs: target.timeoutMs });
+    if (path === '-') return printExport(chunks, output);
+    return saveExport(chunks, { path, folder: form.folder, replace: flags.on('force') }, output);
+  });
+}
+
+function formOf(path: string, flags: Flags): ExportForm {
+  const folder = /[\\/]$/.test(path);
+  const byName = folder ? 'csv' : path === '-' ? 'sql' : ENDINGS[extname(path).toLowerCase()];
+  const format = (flags.text('format') as ExportFormat | undefined) ?? byName;
+  if (format === undefined) {
+    throw new UsageError(
+      `the name ${path} does not tell the format`,
+      'end it in .db, .sql, .csv, .tsv or .jsonl, in / for a folder, or give --format',
+    );
+  }
+  const names = flags.text('table');
+  const tables = names === undefined ? undefined : splitNames(names);
+  if (!folder && holdsOneTable(format) && tables?.length !== 1) {
+    throw new UsageError(
+      `a file of ${format} holds one table`,
+      `name it with --table, or write a file for each: quorlite export tables/ --format ${format}`,
+    );
+  }
+  const spreadsheet = flags.on('spreadsheet') || undefined;
+  try {
+    return readForm({ format, tables, spreadsheet, folder: folder || undefined });
+  } catch (error) {
+    throw new UsageError((error as Error).message);
+  }
+}
+
+/** Quotes keep a comma. */
+function splitNames(names: string): string[] {
+  return Array.from(names.matchAll(/\s*"((?:[^"]|"")*)"\s*(?=,|$)|[^,]+/g), ([plain, quoted]) =>
+    quoted === undefined ? plain.trim() : quoted.replaceAll('""', '"'),
+  );
+}

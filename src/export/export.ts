@@ -1,0 +1,115 @@
+/** Opens an export in any format, all of one moment, and says why one ends before it is whole. */
+import type { Callback, NodeService } from '../node/contract.ts';
+import { type ExportRequest, openFreshExport } from '../node/reads/fresh-export.ts';
+import { isCrash, missingFile } from '../state-machine/database/errors.ts';
+import type { DatabaseExport } from '../state-machine/export.ts';
+import { lost, readError } from '../state-machine/reads/read-errors.ts';
+import type { LogIndex } from '../wire/entry.ts';
+import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
+import type { ExportForm } from '../wire/export-form.ts';
+import { readSchema } from './schema.ts';
+import { Snapshot } from './snapshot.ts';
+import { fileChunks } from './sqlite-file/tables.ts';
+import { textChunks } from './text/files.ts';
+
+export { readForm } from './form.ts';
+
+/** An export that is open; whoever has it closes it. */
+export interface Export {
+  readonly index: LogIndex;
+  /** Its length, where that is known beforehand. */
+  readonly bytes?: number;
+  /** Works for a few milliseconds, which may give no byte yet. Null at the end. */
+  read(maxBytes: number): Uint8Array | null;
+  close(): void;
+}
+
+/** Opens an export of a form that `readForm` has passed. Returns how to give up; nothing is open then. */
+export function openExport(
+  service: Pick<NodeService, 'whenFresh' | 'openExport'>,
+  request: ExportRequest,
+  form: ExportForm,
+  done: Callback<Export>,
+): () => void {
+  let wanted = true;
+  const leave = openFreshExport(service, request, (error, pages) => {
+    if (pages === null || (isFile(form) && form.tables === undefined)) return done(error, pages);
+    const { late } = pages.engine;
+    if (late === undefined || late.isHere) return convert(() => pages, form, done);
+    // In a page, half of SQLite may be on its way still.
+    pages.close();
+    void late.load().then(() => wanted && convert(() => service.openExport(), form, done));
+  });
+  return () => {
+    wanted = false;
+    leave();
+  };
+}
+
+function isFile({ format = 'sqlite' }: ExportForm): boolean {
+  return format === 'sqlite';
+}
+
+function convert(open: () => DatabaseExport, form: ExportForm, done: Callback<Export>): void {
+  let conversion: Export;
+  try {
+    conversion = new Conversion(open(), form);
+  } catch (error) {
+    done(exportError(error), null);
+    return;
+  }
+  done(null, conversion);
+}
+
+/** An export that is made while it is read. */
+class Conversion implements Export {
+  readonly index: LogIndex;
+  readonly #pages: DatabaseExport;
+  #snapshot: Snapshot | undefined;
+  readonly #chunks: Generator<Uint8Array> | undefined;
+  #rest: Uint8Array = new Uint8Array(0);
+
+  /** In the turn in which `pages` were pinned: so the reader sees the same. */
+  constructor(pages: DatabaseExport, form: ExportForm) {
+    this.index = pages.index;
+    this.#pages = pages;
+    try {
+      this.#snapshot = new Snapshot(pages.readers.take());
+      this.#snapshot.begin();
+      const objects = readSchema(this.#snapshot, form.tables);
+      this.#chunks = isFile(form)
+        ? fileChunks(pages, this.#snapshot, objects)
+        : textChunks(this.#snapshot, objects, form);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  read(maxBytes: number): Uint8Array | null {
+    if (this.#rest.length === 0) {
+      try {
+        const { done, value } = this.#chunks!.next();
+        if (done) return null;
+        this.#rest = value;
+      } catch (error) {
+        throw exportError(error);
+      }
+    }
+    const chunk = this.#rest.slice(0, maxBytes);
+    this.#rest = this.#rest.subarray(chunk.length);
+    return chunk;
+  }
+
+  close(): void {
+    this.#chunks?.return(undefined);
+    this.#snapshot?.close();
+    this.#snapshot = undefined;
+    this.#pages.close();
+  }
+}
+
+function exportError(error: unknown): QuorliteError {
+  if (isCrash(error)) return missingFile(error) ?? lost(error);
+  return asQuorliteError(readError(error), 'not-applied');
+}

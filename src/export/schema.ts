@@ -1,0 +1,106 @@
+/** What belongs to an export of some tables: their indexes, triggers, shadow tables and counters. */
+import { QuorliteError } from '../wire/error.ts';
+import { didYouMean } from '../wire/nearest.ts';
+import type { Snapshot } from './snapshot.ts';
+import { quotedName, quotedText } from './text/literals.ts';
+
+/** A row of `sqlite_schema`. A virtual table keeps its data in shadow tables. */
+export interface SchemaObject {
+  readonly kind: 'table' | 'virtual' | 'shadow' | 'view' | 'index' | 'trigger';
+  readonly name: string;
+  /** The table or view that it goes with; these go with themselves. */
+  readonly owner: string;
+  /** 0 for what has no pages. */
+  readonly root: number;
+  /** Null for the index of a constraint. */
+  readonly sql: string | null;
+}
+
+type SchemaRow = [SchemaObject['kind'], string, string, number, string | null];
+
+/** The objects of `tables`, or all, as they were created; without SQLite's own and an unfinished import's. Throws `NOT_FOUND`. */
+export function readSchema(snapshot: Snapshot, tables?: readonly string[]): SchemaObject[] {
+  const rows = snapshot.all<SchemaRow>(
+    `SELECT type, name, tbl_name, rootpage, sql FROM sqlite_schema
+     WHERE tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_name NOT GLOB 'quorlite_import*'
+     ORDER BY rowid`,
+  );
+  const special = rows.some(([type, , , root]) => type === 'table' && root === 0)
+    ? snapshot.all<[string, SchemaObject['kind']]>('SELECT name, type FROM pragma_table_list')
+    : [];
+  const kinds = new Map(special);
+  const objects = rows.map(([type, name, table, root, sql]): SchemaObject => {
+    const owner = kinds.get(table) === 'shadow' ? table.slice(0, table.lastIndexOf('_')) : table;
+    return { kind: type === 'table' ? (kinds.get(name) ?? type) : type, name, owner, root, sql };
+  });
+  return tables === undefined ? objects : chosen(objects, tables);
+}
+
+function chosen(objects: readonly SchemaObject[], tables: readonly string[]): SchemaObject[] {
+  const owners = objects.map(({ owner }) => owner);
+  const known = new Set(owners.map(folded));
+  const missing = tables.find((table) => !known.has(folded(table)));
+  if (missing !== undefined) {
+    const message = `there is no table ${JSON.stringify(missing)}${didYouMean(missing, owners)}`;
+    throw new QuorliteError('NOT_FOUND', message, { hint: '.tables in the shell lists them' });
+  }
+  const wanted = new Set(tables.map(folded));
+  return objects.filter(({ owner }) => wanted.has(folded(owner)));
+}
+
+/** SQLite ignores the case of ASCII letters alone. */
+function folded(name: string): string {
+  return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
+/** The columns of a table. */
+export interface Columns {
+  /** What `SELECT *` gives. */
+  readonly shown: readonly string[];
+  /** Without generated ones. */
+  readonly stored: readonly string[];
+  /** `['rowid']` where a full-text index among the objects refers to rows by a number that is no column. */
+  readonly rowid: readonly string[];
+}
+
+/** The columns of `table`, which is exported with `objects`. */
+export function columnsOf(
+  snapshot: Snapshot,
+  table: string,
+  objects: readonly SchemaObject[],
+): Columns {
+  const columns = snapshot.all<[name: string, hidden: number]>(
+    `SELECT name, hidden FROM pragma_table_xinfo(${quotedText(table)}) WHERE hidden != 1`,
+  );
+  const shown = columns.map(([name]) => name);
+  const stored = columns.filter(([, hidden]) => hidden === 0).map(([name]) => name);
+  const isContent = objects.some(({ kind, sql }) => kind === 'virtual' && indexes(sql!, table));
+  if (!isContent) return { shown, stored, rowid: [] };
+  // SQLite names the rowid after the column that stands for it.
+  for (const row of snapshot.scan(`SELECT rowid FROM ${quotedName(table)} LIMIT 1`)) {
+    return { shown, stored, rowid: row.columnNames().filter((name) => !shown.includes(name)) };
+  }
+  return { shown, stored, rowid: [] };
+}
+
+/** Whether a virtual table has `table` as its content, by rowid. */
+function indexes(sql: string, table: string): boolean {
+  if (/\bcontent_rowid\s*=(?!\s*['"]?rowid\b)/i.test(sql)) return false;
+  const found = /\bcontent\s*=\s*(?:['"`[](.*?)['"`\]]\s*[,)]|([^\s,)]+))/i.exec(sql);
+  return found !== null && folded(found[1] ?? found[2]!) === folded(table);
+}
+
+/** Statements that set what is neither schema nor rows: counters of AUTOINCREMENT, and the numbers in the file's header. */
+export function counterStatements(snapshot: Snapshot, objects: readonly SchemaObject[]): string[] {
+  const tables = new Set(objects.filter(({ kind }) => kind === 'table').map(({ name }) => name));
+  const counts = snapshot.all("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").length;
+  const statements = (counts ? snapshot.all<[string, number]>('SELECT * FROM sqlite_sequence') : [])
+    .filter(([name]) => tables.has(name))
+    .map(([name, value]) => `INSERT INTO sqlite_sequence VALUES(${quotedText(name)},${value})`);
+  if (statements.length > 0) statements.unshift('DELETE FROM sqlite_sequence');
+  for (const pragma of ['user_version', 'application_id']) {
+    const value = snapshot.all<[number]>(`PRAGMA ${pragma}`)[0]![0];
+    if (value !== 0) statements.push(`PRAGMA ${pragma}=${value}`);
+  }
+  return statements;
+}

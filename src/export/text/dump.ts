@@ -1,0 +1,86 @@
+/**
+ * An export as SQL, in the order and with the frame of `.dump` in `sqlite3`. It is one transaction: a dump that was cut
+ * has no COMMIT, and loads nothing.
+ */
+import type { SqlValue } from '../../wire/value.ts';
+import { type Columns, columnsOf, counterStatements, type SchemaObject } from '../schema.ts';
+import type { Snapshot } from '../snapshot.ts';
+import { quotedName, quotedText, rawTextLiteral, sqlLiteral } from './literals.ts';
+import { type LineFormat, lineOf, selectFrom } from './rows.ts';
+
+/** The lines of a dump. `elsewhere`: tables whose rows are left out. */
+export function* dumpLines(
+  snapshot: Snapshot,
+  objects: readonly SchemaObject[],
+  elsewhere: ReadonlySet<SchemaObject> = new Set(),
+): Generator<string> {
+  const hasVirtual = objects.some(({ kind }) => kind === 'virtual');
+  yield 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n';
+  if (hasVirtual) yield 'PRAGMA writable_schema=ON;\n';
+  for (const object of objects) {
+    const { kind, name, sql } = object;
+    if (kind === 'virtual') yield virtualTable(object);
+    if (kind !== 'table' && kind !== 'shadow') continue;
+    yield terminated(sql!);
+    if (!elsewhere.has(object)) yield* inserts(snapshot, name, columnsOf(snapshot, name, objects));
+  }
+  for (const statement of counterStatements(snapshot, objects)) yield `${statement};\n`;
+  for (const { kind, sql } of objects) {
+    if (sql !== null && (kind === 'index' || kind === 'view' || kind === 'trigger')) {
+      yield terminated(sql);
+    }
+  }
+  if (hasVirtual) yield 'PRAGMA writable_schema=OFF;\n';
+  yield 'COMMIT;\n';
+}
+
+/** Not by CREATE, which would make shadow tables of its own: those of the dump follow. */
+function virtualTable({ name, sql }: SchemaObject): string {
+  const values = `'table',${quotedText(name)},${quotedText(name)},0,${quotedText(sql!)}`;
+  return `INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES(${values});\n`;
+}
+
+/** The text of a view or an index can end within a comment, which would swallow the semicolon. */
+function terminated(sql: string): string {
+  const tokens = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*\n|\/\*.*?\*\/|(--|\/\*)/gs;
+  for (const [, open] of sql.matchAll(tokens)) {
+    if (open !== undefined) return `${sql}${open === '--' ? '\n' : '*/'};\n`;
+  }
+  return `${sql};\n`;
+}
+
+function* inserts(snapshot: Snapshot, table: string, columns: Columns): Generator<string> {
+  const names = [...columns.rowid, ...columns.stored].map(quotedName);
+  const list = columns.rowid.length > 0 ? `(${names.join(',')})` : '';
+  const head = `INSERT INTO ${quotedName(table)}${list} VALUES(`;
+  const before = names.map((_, i) => (i === 0 ? head : ','));
+  const format: LineFormat = { before, end: ');\n', value: sqlLiteral };
+  // Text that is no UTF-8 is rare: a second scan for its bytes catches up only when there is some.
+  const casts = names.map((name) => `CAST(${name} AS BLOB)`);
+  const raw = snapshot.scan(selectFrom(table, casts));
+  let behind = 0;
+  try {
+    for (const statement of snapshot.scan(selectFrom(table, names))) {
+      const row = statement.row();
+      if (!row.some(mayBeMangled)) {
+        behind++;
+        yield lineOf(row, statement, format);
+        continue;
+      }
+      for (; behind > 0; behind--) {
+        raw.next();
+        yield '';
+      }
+      const bytes = raw.next().value!.row() as Uint8Array[];
+      const value: LineFormat['value'] = (found, isWholeReal, i) =>
+        mayBeMangled(found) ? rawTextLiteral(bytes[i]!) : sqlLiteral(found, isWholeReal);
+      yield lineOf(row, statement, { ...format, value });
+    }
+  } finally {
+    raw.return();
+  }
+}
+
+function mayBeMangled(value: SqlValue): boolean {
+  return typeof value === 'string' && value.includes('\ufffd');
+}

@@ -1,0 +1,61 @@
+/** Which files an export as text consists of, and how much of it is made in one turn of the loop. */
+import { QuorliteError } from '../../wire/error.ts';
+import { type ExportForm, FILE_MARK, fileNameOf, SCHEMA_FILE } from '../../wire/export-form.ts';
+import { columnsOf, type SchemaObject } from '../schema.ts';
+import type { Snapshot } from '../snapshot.ts';
+import { dumpLines } from './dump.ts';
+import { tableLines } from './rows.ts';
+
+/** A chunk ends at whichever comes first. Not by time: a Worker's clock stands still while it computes. */
+const CHUNK = { characters: 128 * 1024, lines: 1000 } as const;
+
+const encoder = new TextEncoder();
+
+/** The chunks of a dump, a table or a folder. Throws `BAD_REQUEST` for the rows of a view. */
+export function textChunks(
+  snapshot: Snapshot,
+  objects: readonly SchemaObject[],
+  form: ExportForm,
+): Generator<Uint8Array> {
+  if (form.format === 'sql') return inChunks(dumpLines(snapshot, objects));
+  if (form.folder) return folderChunks(snapshot, objects, form);
+  const table = objects.find(({ kind }) => kind === 'table' || kind === 'virtual');
+  if (table === undefined) {
+    throw new QuorliteError('BAD_REQUEST', `${JSON.stringify(form.tables?.[0])} is a view`, {
+      hint: "a query gives its rows: quorlite sql --format csv -c 'SELECT …'",
+    });
+  }
+  return inChunks(tableLines(snapshot, table, columnsOf(snapshot, table.name, []).shown, form));
+}
+
+function* folderChunks(
+  snapshot: Snapshot,
+  objects: readonly SchemaObject[],
+  form: ExportForm,
+): Generator<Uint8Array> {
+  const tables = objects.filter(({ kind, name }) => kind === 'table' && !/^quorlite_/i.test(name));
+  yield marked(SCHEMA_FILE);
+  yield* inChunks(dumpLines(snapshot, objects, new Set(tables)));
+  for (const table of tables) {
+    const { rowid, shown } = columnsOf(snapshot, table.name, objects);
+    yield marked(`${fileNameOf(table.name)}.${form.format}`);
+    yield* inChunks(tableLines(snapshot, table, [...rowid, ...shown], form));
+  }
+}
+
+function marked(name: string): Uint8Array {
+  return Uint8Array.of(FILE_MARK, ...encoder.encode(name), FILE_MARK);
+}
+
+function* inChunks(lines: Iterable<string>): Generator<Uint8Array> {
+  let chunk = '';
+  let count = 0;
+  for (const line of lines) {
+    chunk += line;
+    if (++count < CHUNK.lines && chunk.length < CHUNK.characters) continue;
+    yield encoder.encode(chunk);
+    chunk = '';
+    count = 0;
+  }
+  yield encoder.encode(chunk);
+}

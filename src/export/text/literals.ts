@@ -1,0 +1,54 @@
+/** How names and values stand in exported SQL, so that each is read back with its type and all its bits. */
+import type { SqlValue } from '../../wire/value.ts';
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+const DIGITS = encoder.encode('0123456789abcdef');
+
+/** The name of a table or a column. */
+export function quotedName(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+/** A text as it is, between apostrophes. */
+export function quotedText(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
+}
+
+/** A value. `isWholeReal`: a number that looks like an integer is none. */
+export function sqlLiteral(value: SqlValue, isWholeReal: boolean): string {
+  if (typeof value === 'string') return textLiteral(value);
+  if (typeof value === 'object') return value === null ? 'NULL' : blobLiteral(value);
+  if (typeof value === 'bigint' || (Number.isSafeInteger(value) && !isWholeReal)) return `${value}`;
+  return realLiteral(value);
+}
+
+/** A text given by its bytes, which need not be UTF-8. */
+export function rawTextLiteral(bytes: Uint8Array): string {
+  return `CAST(${blobLiteral(bytes)} AS TEXT)`;
+}
+
+function textLiteral(text: string): string {
+  if (!/['\0\r]/.test(text)) return `'${text}'`;
+  if (!/[\0\r]/.test(text)) return quotedText(text);
+  // SQL ends at a NUL, and shells drop a carriage return at the end of a line.
+  if (/\0|\\r/.test(text)) return rawTextLiteral(encoder.encode(text));
+  return `replace(${quotedText(text.replaceAll('\r', '\\r'))},'\\r',char(13))`;
+}
+
+function realLiteral(value: number): string {
+  if (!Number.isFinite(value)) return value > 0 ? '9e999' : '-9e999';
+  if (Object.is(value, -0)) return '-0.0';
+  const text = String(value);
+  return /[.e]/.test(text) ? text : `${text}.0`;
+}
+
+/** Over bytes: adding to a text would hold the loop for a blob of megabytes. */
+function blobLiteral(bytes: Uint8Array): string {
+  const digits = new Uint8Array(2 * bytes.length);
+  for (let i = 0; i < bytes.length; i++) {
+    digits[2 * i] = DIGITS[bytes[i]! >> 4]!;
+    digits[2 * i + 1] = DIGITS[bytes[i]! & 15]!;
+  }
+  return `X'${decoder.decode(digits)}'`;
+}

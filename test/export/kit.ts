@@ -1,0 +1,89 @@
+/** What tests of exports share: a node, a scratch folder, and the `sqlite3` of this machine as the judge. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { type Client, startNode } from '../../src/exports/index.ts';
+import { type CommandResult, runHere } from '../support/cli.ts';
+
+/** Whether tests that need the judge are left out. */
+export const NO_SQLITE: boolean = spawnSync('sqlite3', ['--version']).status !== 0;
+
+/** What `sqlite3` prints for a script. */
+export function sqlite3(file: string, input: string | Uint8Array): string {
+  const options = { input, encoding: 'utf8', stdio: 'pipe', maxBuffer: 2 ** 28 } as const;
+  return execFileSync('sqlite3', ['-bail', '-cmd', 'PRAGMA synchronous=OFF', file], options).trim();
+}
+
+/** Schema, counters, and for each table a hash of all values with their types. Fails for a file that is not sound. */
+export function contentOf(file: string): string[] {
+  expect(sqlite3(file, 'PRAGMA integrity_check')).toBe('ok');
+  const counts = sqlite3(file, "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'");
+  const script = `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name NOT GLOB 'sqlite_*' ORDER BY 2, 1;
+    ${counts && 'SELECT * FROM sqlite_sequence ORDER BY name;'} PRAGMA user_version;\n.sha3sum %`;
+  return sqlite3(file, script).split(/\r?\n/);
+}
+
+/** Gives paths in a folder that lasts as long as the test. */
+export function scratch(): (name?: string) => string {
+  const folder = mkdtempSync(join(tmpdir(), 'quorlite-export-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return (name = '') => join(folder, name);
+}
+
+/** A node that lasts as long as the test. */
+export interface TestNode {
+  readonly db: Client;
+  readonly url: string;
+  /** Runs a command against it. */
+  cli(...args: string[]): Promise<CommandResult>;
+  /** The same for one that has to succeed; gives all that it printed. */
+  ok(...args: string[]): Promise<string>;
+}
+
+/** Starts one with `sql` applied. */
+export async function nodeWith(sql: string = ''): Promise<TestNode> {
+  const node = await startNode({ dataDir: scratch()(), log: 'silent', listen: '127.0.0.1:0' });
+  onTestFinished(() => node.shutdown());
+  if (sql !== '') await node.client.migrate([{ id: 1, name: 'first', sql }]);
+  const cli: TestNode['cli'] = (...args) => runHere([...args, node.url!]);
+  async function ok(...args: string[]): Promise<string> {
+    const { code, stdout, stderr } = await cli(...args);
+    expect(code, stderr).toBe(0);
+    return stdout + stderr;
+  }
+  return { db: node.client, url: node.url!, cli, ok };
+}
+
+/** The numbers from 1 as the table `n (i)`. */
+export function numbers(count: number): string {
+  return `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${count})`;
+}
+
+/** What is hard to get out and in again. */
+export const AWKWARD: string = `
+CREATE TABLE child (id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES parent, twice AS (id * 2), seen TEXT);
+CREATE TABLE parent (name TEXT PRIMARY KEY, favourite REFERENCES child) WITHOUT ROWID;
+INSERT INTO parent VALUES ('a', NULL);
+INSERT INTO child (id, parent) VALUES (1, 'a'), (70, 'a');
+DELETE FROM child WHERE id = 70;
+UPDATE parent SET favourite = 1;
+CREATE TRIGGER stamp AFTER INSERT ON CHILD BEGIN UPDATE child SET seen = 'again'; END;
+CREATE TABLE "../odd ""name"", 1" ("a,b", "2" TEXT, "=c" REAL, d NUMERIC);
+INSERT INTO "../odd ""name"", 1" SELECT column1, column1, column1, column1 FROM (VALUES (NULL), (''), (' '), (1), (1.0), ('1'),
+  ('007'), (-0.0), (0.1), (1e300), (9e999), (-9e999), (9223372036854775807), (-9223372036854775808), (9007199254740992.0), (x''),
+  (x'00ff'), ('X''00'''), ('NULL'), ('=1+1'), ('it''s "so"; 😀'), ('a' || char(13, 10) || 'b'), ('\\r' || char(13)), ('a' || char(0) || 'b'));
+CREATE TABLE single (only);
+INSERT INTO single VALUES (NULL), ('a;b'), (''), (NULL);
+CREATE TABLE empty (a UNIQUE, b);
+CREATE TABLE notes (text);
+INSERT INTO notes (rowid, text) VALUES (5, 'five apples'), (9, 'nine pears');
+CREATE INDEX by_text ON notes (text DESC);
+CREATE VIRTUAL TABLE search USING fts5(text, content='notes');
+INSERT INTO search (search) VALUES ('rebuild');
+CREATE VIRTUAL TABLE boxes USING rtree(id, low, high);
+INSERT INTO boxes VALUES (1, 0.5, 2);
+CREATE VIEW names AS SELECT name FROM parent -- of all
+;
+PRAGMA user_version = 7;`;
