@@ -7,6 +7,7 @@ import type { ClusterSummary } from '../node/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { ApiContext, Call } from './context.ts';
 import { bodyOf, type JsonText, joined } from './json/pieces.ts';
+import { type Answer, onHangUp, WholeAnswer } from './messages.ts';
 import { integer, type JsonSchema, type Shape } from './shape.ts';
 
 /** Cluster id and leader as this node knows them now. */
@@ -16,20 +17,34 @@ export function summaryOf({ service }: ApiContext): ClusterSummary {
 
 /** A response of JSON text, with `quorlite-served-by` and `quorlite-leader`. */
 export function jsonResponse(api: ApiContext, json: string, status: number = 200): Response {
-  return respond(api, summaryOf(api).leader, json, status);
+  return new Response(json, { status, headers: answerHeaders(api) });
 }
 
 /**
  * An answer about the database: the fields in `json` (`"rows":[],…`), then `index` and `history`, the cluster that the
  * index belongs to.
  */
-export function answerAt({ api }: Call<unknown>, json: JsonText, index: number): Response {
+export function answerAt(
+  { api }: Call<unknown>,
+  json: JsonText,
+  index: number,
+  etag?: string,
+): Answer {
   const { clusterId, leader } = summaryOf(api);
-  const position = `,"index":${index},"history":"${clusterId}"}`;
-  return respond(api, leader, joined('{', json, position), 200);
+  const text = joined('{', json, `,"index":${index},"history":"${clusterId}"}`);
+  const headers = answerHeaders(api, leader);
+  if (etag !== undefined) headers['etag'] = etag;
+  if (typeof text === 'string') return new WholeAnswer(text, headers);
+  const response = new Response(bodyOf(text, api), { headers });
+  inPieces.add(response);
+  return response;
 }
 
-function respond(api: ApiContext, leader: number | null, json: JsonText, status: number): Response {
+/** The headers of an answer in JSON. */
+export function answerHeaders(
+  api: ApiContext,
+  leader: number | null = summaryOf(api).leader,
+): Record<string, string> {
   const headers: Record<string, string> = {
     'content-type': 'application/json',
     'cache-control': 'no-store',
@@ -37,9 +52,7 @@ function respond(api: ApiContext, leader: number | null, json: JsonText, status:
     'quorlite-served-by': String(api.service.id),
   };
   if (leader !== null) headers['quorlite-leader'] = String(leader);
-  const response = new Response(bodyOf(json, api), { status, headers });
-  if (typeof json !== 'string') inPieces.add(response);
-  return response;
+  return headers;
 }
 
 /** Answers that are made while they are sent. */
@@ -109,11 +122,11 @@ export function untilDone<T>(
 ): Promise<T> {
   return new Promise((resolve, reject) => {
     let settled = false;
-    let signal: AbortSignal | undefined;
+    let stopListening: (() => void) | undefined;
     function settle(): boolean {
       if (settled) return false;
       settled = true;
-      signal?.removeEventListener('abort', aborted);
+      stopListening?.();
       return true;
     }
     function aborted(): void {
@@ -129,9 +142,6 @@ export function untilDone<T>(
         if (settle()) reject(error);
       },
     );
-    if (settled) return;
-    signal = call.request.signal;
-    if (signal.aborted) aborted();
-    else signal.addEventListener('abort', aborted, { once: true });
+    if (!settled) stopListening = onHangUp(call.request, aborted);
   });
 }

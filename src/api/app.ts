@@ -15,6 +15,7 @@ import { createOriginPolicy } from './access/origins.ts';
 import { sayWhoServed } from './answer.ts';
 import type { About, ApiContext, ConsoleSource, RequestEnvironment } from './context.ts';
 import { createBodyReader } from './json/body.ts';
+import { type Answer, type ApiRequest, toResponse } from './messages.ts';
 import { consoleRoutes } from './pages/console.ts';
 import { problemResponse } from './problem.ts';
 import { createRequestCounter } from './request-counter.ts';
@@ -60,6 +61,8 @@ export interface ApiOptions {
 export interface Api {
   /** Answers a request; never rejects. */
   fetch(request: Request, environment?: RequestEnvironment): Promise<Response>;
+  /** The same for a server that needs neither `Request` nor `Response`; not for `HEAD`. */
+  answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer>;
 }
 
 /** All routes. */
@@ -93,13 +96,16 @@ export function createApi(options: ApiOptions): Api {
   const router = new RouteTable<Serve>();
   for (const route of ROUTES) router.add(route.method, route.path, serveRoute(api, route));
 
-  async function answer(request: Request, environment?: RequestEnvironment): Promise<Response> {
-    const path = pathOf(request);
-    const isHead = request.method === 'HEAD';
-    const found = router.match(isHead ? 'GET' : request.method, path);
-    if (found === null) return unmatched(request, path);
-    const { handler, parameters } = found;
-    return handler({ request, parameters, environment });
+  function answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer> {
+    try {
+      const path = pathOf(request);
+      const found = router.match(request.method === 'HEAD' ? 'GET' : request.method, path);
+      if (found === null) return Promise.resolve(unmatched(request, path));
+      const { handler, parameters } = found;
+      return handler({ request, parameters, environment }).catch(failed);
+    } catch (error) {
+      return Promise.resolve(failed(error));
+    }
   }
 
   function methodsOf(path: string): string[] {
@@ -124,7 +130,7 @@ export function createApi(options: ApiOptions): Api {
     return '';
   }
 
-  function unmatched(request: Request, path: string): Response {
+  function unmatched(request: ApiRequest, path: string): Response {
     let origin: string | null = null;
     let response: Response;
     try {
@@ -144,23 +150,24 @@ export function createApi(options: ApiOptions): Api {
   }
 
   return {
-    fetch: async (request, environment) => {
-      try {
-        const response = await answer(request, environment);
-        return request.method === 'HEAD' ? new Response(null, response) : response;
-      } catch (error) {
-        return problemResponse(asQuorliteError(error));
-      }
+    answer,
+    async fetch(request, environment) {
+      const response = toResponse(await answer(request, environment));
+      return request.method === 'HEAD' ? new Response(null, response) : response;
     },
   };
 }
 
+function failed(error: unknown): Response {
+  return problemResponse(asQuorliteError(error));
+}
+
 /** The path of a request without the base path, which a server in front may have stripped already. */
-function pathBelow(basePath: string): (request: Request) => string {
-  if (basePath === '') return getPath;
+function pathBelow(basePath: string): (request: ApiRequest) => string {
   return (request) => {
-    const path = getPath(request);
-    if (!path.startsWith(basePath)) return path;
+    // It reads the URL alone.
+    const path = getPath(request as Request);
+    if (basePath === '' || !path.startsWith(basePath)) return path;
     const rest = path.slice(basePath.length);
     if (rest === '') return '/';
     return rest.startsWith('/') ? rest : path;

@@ -7,6 +7,7 @@ import type { Outcome } from '../wire/error.ts';
 import type { Authenticator, Identity } from './access/auth.ts';
 import type { OriginPolicy } from './access/origins.ts';
 import type { BodyReader } from './json/body.ts';
+import type { ApiRequest } from './messages.ts';
 import type { RequestCounter } from './request-counter.ts';
 import type { RouteDescription } from './route-description.ts';
 import type { StreamServer } from './stream/contract.ts';
@@ -54,7 +55,7 @@ export interface ApiContext {
 /** One request on its way through a route. */
 export interface Call<B = undefined> {
   readonly api: ApiContext;
-  readonly request: Request;
+  readonly request: ApiRequest;
   readonly identity: Identity;
   readonly body: B;
   /** The parameters of the path by name. */

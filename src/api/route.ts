@@ -1,10 +1,11 @@
 /** The table of routes: one entry per method and path drives mounting, checking and OpenAPI. */
 import type { Call } from './context.ts';
+import type { Answer } from './messages.ts';
 import type { RouteDescription } from './route-description.ts';
 
 /** One route. */
 export interface Route<B = undefined> extends RouteDescription<B> {
-  handle(call: Call<B>): Response | Promise<Response>;
+  handle(call: Call<B>): Answer | Promise<Answer>;
 }
 
 /** A route whose body's type no longer matters. */

@@ -8,6 +8,7 @@ import { requireRole } from './access/roles.ts';
 import { sayWhoServed } from './answer.ts';
 import type { ApiContext, Call, RequestEnvironment } from './context.ts';
 import { isLongBody, refuseForms } from './json/body.ts';
+import { type Answer, type ApiRequest, toResponse } from './messages.ts';
 import { problemResponse } from './problem.ts';
 import type { AnyRoute } from './route.ts';
 import { roleFor } from './route-description.ts';
@@ -18,14 +19,14 @@ const NOBODY: Identity = { name: 'nobody', role: 'read' };
 
 /** A request that a route serves. */
 export interface Served {
-  readonly request: Request;
+  readonly request: ApiRequest;
   /** The parameters of the path as they stand there. */
   readonly parameters: { readonly [name: string]: string };
   readonly environment: RequestEnvironment | undefined;
 }
 
 /** Serves the requests of a route. */
-export type Serve = (served: Served) => Promise<Response>;
+export type Serve = (served: Served) => Promise<Answer>;
 
 /** What serves a route. */
 export function serveRoute(api: ApiContext, route: AnyRoute): Serve {
@@ -34,17 +35,24 @@ export function serveRoute(api: ApiContext, route: AnyRoute): Serve {
     const started = api.monotonicMs();
     let call: Mutable | undefined;
     let origin: string | null = null;
-    let response: Response;
+    let response: Answer;
     try {
       if (route.access !== 'open') origin = admitOrigin(api, request);
       call = openCall(api, route, served);
-      if (route.body !== undefined) call.body = await readBody(api, route, request);
+      if (route.body !== undefined) {
+        const body = api.bodies.jsonNow(request);
+        call.body =
+          body === undefined ? await readBody(api, route, request) : route.body.read(body, []);
+      }
       response = await route.handle(call);
     } catch (error) {
       response = problemResponse(explain(api, route, error, call));
       sayWhoServed(api, response.headers);
     }
-    if (origin !== null) corsHeaders(response.headers, origin);
+    if (origin !== null) {
+      response = toResponse(response);
+      corsHeaders(response.headers, origin);
+    }
     finish(api, route, response.status, api.monotonicMs() - started);
     return response;
   };
@@ -53,7 +61,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute): Serve {
 type Mutable = { -readonly [K in keyof Call<unknown>]: Call<unknown>[K] };
 
 /** Throws `FORBIDDEN`; returns an origin that needs CORS headers. */
-export function admitOrigin(api: ApiContext, request: Request): string | null {
+export function admitOrigin(api: ApiContext, request: ApiRequest): string | null {
   const { headers } = request;
   const { open } = api.origins;
   const origin = headers.get('origin');
@@ -103,7 +111,7 @@ function readQuery(route: AnyRoute, url: string): URLSearchParams {
   return query;
 }
 
-async function readBody(api: ApiContext, route: AnyRoute, request: Request): Promise<unknown> {
+async function readBody(api: ApiContext, route: AnyRoute, request: ApiRequest): Promise<unknown> {
   const body = await api.bodies.json(request);
   if (body === undefined && !route.bodyOptional) {
     throw new QuorliteError('BAD_REQUEST', 'a JSON body is needed');

@@ -2,7 +2,7 @@
 import type { Engine } from '../../wasm/engine.ts';
 import { createSecretAuth } from '../api/access/auth.ts';
 import type { OriginPolicy } from '../api/access/origins.ts';
-import { createApi } from '../api/app.ts';
+import { type Api, createApi } from '../api/app.ts';
 import type { ConsoleSource } from '../api/context.ts';
 import type { StreamServer } from '../api/stream/contract.ts';
 import { streamLimits } from '../api/stream/limits.ts';
@@ -19,7 +19,7 @@ import { VERSION } from './version.ts';
 
 /** The API of a node and the server of its clients. */
 export interface Faces {
-  readonly app: { fetch(request: Request, env?: unknown): Response | Promise<Response> };
+  readonly app: Api;
   readonly stream: StreamServer;
 }
 

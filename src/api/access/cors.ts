@@ -2,6 +2,7 @@
  * Which headers pages of other origins may send and see, and how long browsers remember that (CORS). No cookies are in
  * use, so credentials are never allowed.
  */
+import type { ApiRequest } from '../messages.ts';
 
 const ALLOWED_HEADERS = 'Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID';
 const EXPOSED_HEADERS =
@@ -20,7 +21,7 @@ export function corsHeaders(headers: Headers, origin: string): void {
 export function preflight(
   origin: string | null,
   methods: readonly string[],
-  request: Request,
+  request: ApiRequest,
 ): Response {
   const allow = methods.join(', ');
   const headers = new Headers({ allow, 'cache-control': 'no-store' });

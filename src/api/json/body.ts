@@ -3,6 +3,7 @@
  */
 import type { NodeLimits } from '../../config/limits.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import type { ApiRequest, RequestHeaders } from '../messages.ts';
 import type { Clock } from '../turns.ts';
 import { parseLongJson } from './long-bodies.ts';
 import { jsonText, parseJson } from './parse.ts';
@@ -26,11 +27,13 @@ export interface BodyReader {
    * The parsed body; undefined when it is empty. Throws `BAD_REQUEST` (media type, UTF-8, JSON, depth),
    * `ENTRY_TOO_LARGE` (one body) and `OVERLOADED` (all bodies being read).
    */
-  json(request: Request): Promise<unknown>;
+  json(request: ApiRequest): Promise<unknown>;
+  /** The same of a short body that has arrived and is within the limits; of any other undefined, which leaves it to `json`. */
+  jsonNow(request: ApiRequest): unknown;
   /** A body of JSON as its text, any other as bytes; so is one of more than `most` bytes, which is too long for its purpose. */
-  textOrBytes(request: Request, most: number): Promise<string | Uint8Array>;
+  textOrBytes(request: ApiRequest, most: number): Promise<string | Uint8Array>;
   /** The bytes of a body of at most `most`. Throws as `json` does about sizes. */
-  bytes(request: Request, most: number): Promise<Uint8Array>;
+  bytes(request: ApiRequest, most: number): Promise<Uint8Array>;
 }
 
 /** Refuses the three form types, whatever the route. */
@@ -49,7 +52,7 @@ function mediaType(contentType: string): string {
 }
 
 /** Whether a body is long enough to be worked through in several turns; true when it does not say. */
-export function isLongBody(headers: Headers): boolean {
+export function isLongBody(headers: RequestHeaders): boolean {
   return !(declaredLength(headers.get('content-length')) < LONG_BYTES);
 }
 
@@ -69,7 +72,7 @@ export function createBodyReader(limits: BodyLimits, clock: Clock): BodyReader {
 
   /** Reads a body, and holds its bytes until `use` has returned. */
   async function read<T>(
-    request: Request,
+    request: ApiRequest,
     most: number,
     use: (bytes: Uint8Array) => T | Promise<T>,
   ): Promise<T> {
@@ -93,15 +96,21 @@ export function createBodyReader(limits: BodyLimits, clock: Clock): BodyReader {
     }
   }
 
+  function parse({ headers }: ApiRequest, bytes: Uint8Array): unknown {
+    if (bytes.length === 0) return undefined;
+    requireJson(headers);
+    return bytes.length < LONG_BYTES
+      ? parseJson(bytes, limits.maxNesting)
+      : parseLongJson(bytes, limits.maxNesting, clock);
+  }
+
   return {
-    json: (request) =>
-      read(request, limits.maxBodyBytes, (bytes) => {
-        if (bytes.length === 0) return undefined;
-        requireJson(request.headers);
-        return bytes.length < LONG_BYTES
-          ? parseJson(bytes, limits.maxNesting)
-          : parseLongJson(bytes, limits.maxNesting, clock);
-      }),
+    json: (request) => read(request, limits.maxBodyBytes, (bytes) => parse(request, bytes)),
+    jsonNow(request) {
+      const { arrived } = request;
+      const room = Math.min(LONG_BYTES - 1, limits.maxBodyBytes, together - held);
+      return arrived !== undefined && arrived.length <= room ? parse(request, arrived) : undefined;
+    },
     textOrBytes: (request, most) =>
       read(request, limits.maxBodyBytes, (bytes) => {
         refuseEncoded(request.headers);
@@ -121,7 +130,7 @@ function declaredLength(header: string | null): number {
 
 /** The fast way: the server has checked that the body is as long as it says. */
 async function readDeclared(
-  request: Request,
+  request: ApiRequest,
   declared: number,
   grow: (bytes: number) => void,
 ): Promise<Uint8Array> {
@@ -133,7 +142,7 @@ async function readDeclared(
 
 /** Each chunk is copied when it comes, so that no turn of the loop copies all of a long body. */
 async function readChunks(
-  request: Request,
+  request: ApiRequest,
   declared: number,
   grow: (bytes: number) => void,
 ): Promise<Uint8Array> {
@@ -174,7 +183,7 @@ function tooLarge(limit: number): QuorliteError {
   });
 }
 
-function refuseEncoded(headers: Headers): void {
+function refuseEncoded(headers: RequestHeaders): void {
   const encoding = headers.get('content-encoding');
   if (encoding !== null && encoding !== 'identity') {
     throw new QuorliteError(
@@ -184,7 +193,7 @@ function refuseEncoded(headers: Headers): void {
   }
 }
 
-function requireJson(headers: Headers): void {
+function requireJson(headers: RequestHeaders): void {
   refuseEncoded(headers);
   const type = headers.get('content-type');
   if (type === 'application/json') return;

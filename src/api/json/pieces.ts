@@ -11,7 +11,12 @@ const encoder = new TextEncoder();
 
 /** Texts behind each other. */
 export function joined(...texts: readonly JsonText[]): JsonText {
-  return texts.every((text) => typeof text === 'string') ? texts.join('') : inPieces(texts);
+  let whole = '';
+  for (const text of texts) {
+    if (typeof text !== 'string') return inPieces(texts);
+    whole += text;
+  }
+  return whole;
 }
 
 /** The same, however short: `texts` are made when they are asked for. */

@@ -4,6 +4,7 @@ import { answerAt, digits, POSITION_SCHEMA } from '../answer.ts';
 import type { Call } from '../context.ts';
 import { inputShape } from '../json/values.ts';
 import { entriesJson } from '../log-json.ts';
+import type { Answer } from '../messages.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, type JsonSchema, oneOf } from '../shape.ts';
 
@@ -92,7 +93,7 @@ const logAnswer = described('LogAnswer', {
   },
 });
 
-function readLog(call: Call): Response {
+function readLog(call: Call): Answer {
   const { service } = call.api;
   if (service.log === undefined) {
     throw new QuorliteError('NOT_SUPPORTED', 'the log of this node cannot be looked into');

@@ -2,6 +2,7 @@
 import type { Migration } from '../../wire/operation.ts';
 import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutShape } from '../answer.ts';
 import type { Call } from '../context.ts';
+import type { Answer } from '../messages.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, list, object, type Shape, text } from '../shape.ts';
 import { write } from '../write.ts';
@@ -47,7 +48,7 @@ const migrateAnswer = described('MigrateAnswer', {
 /** Migrations may rebuild tables: they wait longer than other writes. */
 const TIMEOUT_FACTOR = 6;
 
-async function migrate(call: Call<MigrateBody>): Promise<Response> {
+async function migrate(call: Call<MigrateBody>): Promise<Answer> {
   const { migrations } = call.body;
   const timeoutMs = timeoutOf(call, call.body.timeoutMs, TIMEOUT_FACTOR);
   const { index, result } = await write(call, { op: 'migrate', migrations }, timeoutMs, 'migrated');

@@ -2,6 +2,7 @@
 import { SETTINGS, type SettingName } from '../../state-machine/settings.ts';
 import { answerAt, POSITION_SCHEMA, timeoutOf } from '../answer.ts';
 import type { Call } from '../context.ts';
+import type { Answer } from '../messages.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, integer, type JsonSchema, object, refuse, type Shape } from '../shape.ts';
 import { write } from '../write.ts';
@@ -35,13 +36,13 @@ const settingsAnswer = described('SettingsAnswer', {
   properties: { settings: { type: 'object', properties }, ...POSITION_SCHEMA },
 });
 
-async function patchSettings(call: Call<Patch>): Promise<Response> {
+async function patchSettings(call: Call<Patch>): Promise<Answer> {
   const operation = { op: 'settings', patch: call.body as { [name: string]: number } } as const;
   const { index, result } = await write(call, operation, timeoutOf(call, undefined), 'settings');
   return answerAt(call, `"settings":${JSON.stringify(result.settings)}`, index);
 }
 
-function getSettings(call: Call): Response {
+function getSettings(call: Call): Answer {
   const { service } = call.api;
   const settings = JSON.stringify(service.settings());
   return answerAt(call, `"settings":${settings}`, service.status().index);

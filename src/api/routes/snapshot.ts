@@ -2,6 +2,7 @@
 
 import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutQuery, untilDone } from '../answer.ts';
 import type { Call } from '../context.ts';
+import type { Answer } from '../messages.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, object, type Shape } from '../shape.ts';
 import { exportRoute } from './export.ts';
@@ -18,7 +19,7 @@ const snapshotAnswer = described('SnapshotAnswer', {
 /** A large database takes its time: a checkpoint may take longer than other requests. */
 const TIMEOUT_FACTOR = 6;
 
-async function snapshot(call: Call<Nothing>): Promise<Response> {
+async function snapshot(call: Call<Nothing>): Promise<Answer> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call), TIMEOUT_FACTOR);
   const { index, bytes } = await untilDone<{ index: number; bytes: number }>(
     call,

@@ -13,6 +13,7 @@ import { consistencyShape } from '../freshness.ts';
 import { inPieces, type JsonText, joined } from '../json/pieces.ts';
 import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
 import { jsonOf, paramsShape, sqlShape, txnParamsShape } from '../json/values.ts';
+import type { Answer } from '../messages.ts';
 import { batchAnswer, executeAnswer, queryAnswer, txnAnswer } from '../openapi/schemas.ts';
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
@@ -58,7 +59,7 @@ function refuseLong({ api }: Call<unknown>, sql: string, statement?: number): vo
   refuseLongStatement(sql, 0, api.service.settings()['sqlBytes']!, statement);
 }
 
-async function execute(call: Call<ExecuteBody>): Promise<Response> {
+async function execute(call: Call<ExecuteBody>): Promise<Answer> {
   const { sql, params, slow, format } = call.body;
   refuseLong(call, sql);
   const timeoutMs = timeoutOf(call, call.body.timeoutMs);
@@ -102,7 +103,7 @@ const queryBody: Shape<QueryBody> = object<QueryBody>(
   ['sql'],
 );
 
-async function query(call: Call<QueryBody>): Promise<Response> {
+async function query(call: Call<QueryBody>): Promise<Answer> {
   const { sql, params, minIndex, history, format, consistency = 'linearizable' } = call.body;
   refuseLong(call, sql);
   const timeoutMs = timeoutOf(call, call.body.timeoutMs);
@@ -185,7 +186,7 @@ const txnBody: Shape<TxnBody> = object<TxnBody>(
   ['statements'],
 );
 
-async function txn(call: Call<TxnBody>): Promise<Response> {
+async function txn(call: Call<TxnBody>): Promise<Answer> {
   const { statements, guard, slow, format } = call.body;
   const conditions = Object.keys(MODULE_CONDITIONS).flatMap(
     (field) => (call.body as unknown as Conditions)[field] ?? [],
@@ -224,7 +225,7 @@ const batchBody: Shape<BatchBody> = object<BatchBody>(
   ['sql'],
 );
 
-async function batch(call: Call<BatchBody>): Promise<Response> {
+async function batch(call: Call<BatchBody>): Promise<Answer> {
   const { sql, atomic = true, slow, format } = call.body;
   const timeoutMs = timeoutOf(call, call.body.timeoutMs);
   const distinct = format === 'objects';

@@ -1,9 +1,9 @@
 /** `/v1/cache/{cache}` and `/v1/cache/{cache}/{key}`, and entries among the statements of `POST /v1/txn`. */
 import {
   answerAt,
+  answerHeaders,
   digits,
   POSITION_SCHEMA,
-  sayWhoServed,
   timeoutOf,
   timeoutQuery,
 } from '../../api/answer.ts';
@@ -11,6 +11,7 @@ import type { Call } from '../../api/context.ts';
 import { FRESHNESS_QUERY, freshnessQuery } from '../../api/freshness.ts';
 import { encodeBase64 } from '../../api/json/base64.ts';
 import { WholeReal } from '../../api/json/exact-numbers.ts';
+import { type Answer, WholeAnswer } from '../../api/messages.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, flag, integer, object, type Shape, text } from '../../api/shape.ts';
@@ -131,19 +132,19 @@ function read(
   });
 }
 
-async function get(call: Call): Promise<Response> {
+async function get(call: Call): Promise<Answer> {
   const { rows, index } = await read(call, [call.path['key']!]);
   const [value, version] = rows[0]!;
   return valueResponse(call, value!, Number(version), index);
 }
 
-async function names(call: Call): Promise<Response> {
+async function names(call: Call): Promise<Answer> {
   const { rows, index } = await read(call, listQuery(call), KEYS);
   return answerAt(call, `"caches":${JSON.stringify(rows.map(([cache]) => ({ cache })))}`, index);
 }
 
 /** The values below some keys, or without any a list of keys. */
-async function getMany(call: Call): Promise<Response> {
+async function getMany(call: Call): Promise<Answer> {
   const keys = call.query?.getAll('key') ?? [];
   if (keys.length === 0) {
     const { rows, index } = await read(call, listQuery(call), KEYS);
@@ -170,17 +171,13 @@ function valueResponse(
   value: SqlValue,
   version: number,
   index: number,
-): Response {
+): Answer {
   if (value === null) throw new QuorliteError('NOT_FOUND', 'the cache has no entry with this key');
-  const headers = new Headers({
-    'content-type': typeof value === 'string' ? 'application/json' : BYTES,
-    'cache-control': 'no-store',
-    'x-content-type-options': 'nosniff',
-    'quorlite-index': String(index),
-  });
-  if (version > 0) headers.set('etag', `"${version}"`);
-  sayWhoServed(call.api, headers);
-  return new Response(value as string | Uint8Array<ArrayBuffer>, { headers });
+  const headers = answerHeaders(call.api);
+  if (typeof value !== 'string') headers['content-type'] = BYTES;
+  headers['quorlite-index'] = String(index);
+  if (version > 0) headers['etag'] = `"${version}"`;
+  return new WholeAnswer(value as WholeAnswer['body'], headers);
 }
 
 interface Changed {
@@ -199,10 +196,9 @@ async function change(call: Call<unknown>, { operation, params }: ModuleCall): P
   return { previous, version, changed: rowsAffected > 0, index };
 }
 
-function changeResponse(call: Call<unknown>, { version, changed, index }: Changed): Response {
-  const response = answerAt(call, `"version":${version},"changed":${changed}`, index);
-  if (version > 0) response.headers.set('etag', `"${version}"`);
-  return response;
+function changeResponse(call: Call<unknown>, { version, changed, index }: Changed): Answer {
+  const etag = version > 0 ? `"${version}"` : undefined;
+  return answerAt(call, `"version":${version},"changed":${changed}`, index, etag);
 }
 
 /** Throws what an unmet condition comes to. */
@@ -212,7 +208,7 @@ function requireMet(condition: SqlInput, { changed, version }: Changed): void {
   throw new QuorliteError('VERSION_MISMATCH', `nothing was changed: ${is}`);
 }
 
-async function put(call: Call): Promise<Response> {
+async function put(call: Call): Promise<Answer> {
   const ttlMs = call.query?.get('ttlMs') ?? null;
   const swaps = flagIn(call, 'swap');
   const params: SqlInput[] = [
@@ -234,12 +230,12 @@ async function put(call: Call): Promise<Response> {
   if (changed.previous !== null) {
     return valueResponse(call, changed.previous, changed.version, changed.index);
   }
-  const { headers } = changeResponse(call, changed);
+  const headers = new Headers(changeResponse(call, changed).headers);
   headers.delete('content-type');
   return new Response(null, { status: 204, headers });
 }
 
-async function remove(call: Call): Promise<Response> {
+async function remove(call: Call): Promise<Answer> {
   const takes = flagIn(call, 'take');
   const [cache, key, condition] = [call.path['cache']!, call.path['key']!, conditionIn(call)];
   const { operation } = cacheCall({ cache, key, delete: true });
@@ -249,7 +245,7 @@ async function remove(call: Call): Promise<Response> {
   return valueResponse(call, changed.previous, 0, changed.index);
 }
 
-async function clear(call: Call): Promise<Response> {
+async function clear(call: Call): Promise<Answer> {
   const cleared = cacheCall({ cache: call.path['cache']!, clear: true });
   return changeResponse(call, await change(call, cleared));
 }

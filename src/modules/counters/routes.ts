@@ -9,6 +9,7 @@ import {
 import type { Call } from '../../api/context.ts';
 import { FRESHNESS_QUERY, freshnessQuery } from '../../api/freshness.ts';
 import { int64Shape, jsonOf, valueShape } from '../../api/json/values.ts';
+import type { Answer } from '../../api/messages.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, flag, integer, object, type Shape, text } from '../../api/shape.ts';
@@ -55,7 +56,7 @@ const changeAnswer = described('CounterChangeAnswer', {
   },
 });
 
-async function get(call: Call): Promise<Response> {
+async function get(call: Call): Promise<Answer> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   const { rows, index, lagMs } = await readOnce(call, {
     ...freshnessQuery(call),
@@ -67,7 +68,7 @@ async function get(call: Call): Promise<Response> {
   return answerAt(call, `"value":${jsonOf(rows[0]![0]!)},"lagMs":${lagMs}`, index);
 }
 
-async function list(call: Call): Promise<Response> {
+async function list(call: Call): Promise<Answer> {
   const { rows, index } = await readList(call, LIST);
   const found = rows.map(
     ([name, value]) => `{"name":${JSON.stringify(name)},"value":${jsonOf(value!)}}`,
@@ -81,7 +82,7 @@ async function change(
     timeoutMs,
     ...how
   }: Omit<CounterChange, 'counter'> & { readonly timeoutMs?: number | undefined },
-): Promise<Response> {
+): Promise<Answer> {
   const { operation, params } = counterCall({ ...how, counter: call.path['name']! });
   const asked = { op: 'call', code: operation.code, params } as const;
   const { index, result } = await write(call, asked, timeoutOf(call, timeoutMs), 'statement');

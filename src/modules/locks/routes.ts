@@ -9,6 +9,7 @@ import {
 } from '../../api/answer.ts';
 import type { Call } from '../../api/context.ts';
 import { FRESHNESS_QUERY } from '../../api/freshness.ts';
+import type { Answer } from '../../api/messages.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, object, type Shape, text } from '../../api/shape.ts';
@@ -90,7 +91,7 @@ const ENTRY = {
   },
 } as const;
 
-async function acquire(call: Call<AcquireBody>): Promise<Response> {
+async function acquire(call: Call<AcquireBody>): Promise<Answer> {
   const { ttlMs = DEFAULT_TTL_MS, owner = null, permits = null } = call.body;
   // A wait is no longer than any other request.
   const waitMs = timeoutOf(call, call.body.waitMs);
@@ -104,14 +105,14 @@ async function acquire(call: Call<AcquireBody>): Promise<Response> {
   return answerLock(call, rows, index);
 }
 
-async function renew(call: Call<RenewBody>): Promise<Response> {
+async function renew(call: Call<RenewBody>): Promise<Answer> {
   const { token, ttlMs = null, timeoutMs } = call.body;
   const asked = { operation: RENEW, params: [call.path['key']!, token, ttlMs] };
   const { rows, index } = await change(call, asked, timeoutMs);
   return answerLock(call, rows, index);
 }
 
-async function release(call: Call): Promise<Response> {
+async function release(call: Call): Promise<Answer> {
   const named = call.query?.get('token') ?? undefined;
   const asked = {
     operation: RELEASE,
@@ -121,7 +122,7 @@ async function release(call: Call): Promise<Response> {
   return answerLock(call, rows, index);
 }
 
-async function list(call: Call): Promise<Response> {
+async function list(call: Call): Promise<Answer> {
   const { rows, index } = await readList(call, LIST);
   const locks = rows.map(([key, token, owner, heldMs, leftMs, waiting, waiters, since]) => ({
     ...{ key, token, owner, since, heldMs, leftMs, waiting },
@@ -133,7 +134,7 @@ async function list(call: Call): Promise<Response> {
 type StatementOutcome = OperationResult & { readonly type: 'statement' };
 type Rows = Awaited<ReturnType<TurnCalls['read']>>;
 
-function answerLock(call: Call<unknown>, rows: Rows, index: number): Response {
+function answerLock(call: Call<unknown>, rows: Rows, index: number): Answer {
   const [token, , ttlMs] = rows[0]!;
   return answerAt(call, `"token":${token},"fence":${token},"ttlMs":${ttlMs}`, index);
 }

@@ -2,6 +2,7 @@
 import { answerAt, POSITION_SCHEMA, timeoutOf } from '../../api/answer.ts';
 import type { Call } from '../../api/context.ts';
 import { FRESHNESS_QUERY } from '../../api/freshness.ts';
+import type { Answer } from '../../api/messages.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, object, type Shape, text } from '../../api/shape.ts';
@@ -53,7 +54,7 @@ const changedAnswer = described('GroupAnswer', {
 /** What the routes that change a group have in common. */
 const CHANGE = { method: 'POST', access: 'write', keyed: true, answer: changedAnswer } as const;
 
-async function take(call: Call<TakeBody>): Promise<Response> {
+async function take(call: Call<TakeBody>): Promise<Answer> {
   const { ttlMs = DEFAULT_TTL_MS, waitMs, limit = null, after = null } = call.body;
   if (waitMs !== 0 && call.request.headers.has('idempotency-key')) {
     throw badRequest('a take with an Idempotency-Key cannot wait: send waitMs 0, or no key');
@@ -79,7 +80,7 @@ async function take(call: Call<TakeBody>): Promise<Response> {
 }
 
 /** Throws `INDEX_GONE`. */
-function answerEvents(call: Call<unknown>, { rows, index }: Changed): Response {
+function answerEvents(call: Call<unknown>, { rows, index }: Changed): Answer {
   const events = rows.map(([id, value = null, attempt, receipt]) => {
     if (id === null) throw new QuorliteError('INDEX_GONE', value as string);
     return `{"id":"${id}","value":${eventJson(value)},"attempt":${attempt},"receipt":"${receipt}"}`;
@@ -91,12 +92,12 @@ async function settle(
   call: Call<unknown>,
   operation: ModuleOperation,
   ...rest: SqlInput[]
-): Promise<Response> {
+): Promise<Answer> {
   const { rowsAffected, index } = await changeGroup(call, operation, rest);
   return answerAt(call, `"changed":${rowsAffected > 0}`, index);
 }
 
-async function list(call: Call): Promise<Response> {
+async function list(call: Call): Promise<Answer> {
   const { rows, index } = await readList(call, GROUPS);
   const groups = rows.map(([topic, group, waiting, taken, gaps]) => ({
     topic,

@@ -9,6 +9,7 @@ import {
 } from '../../api/answer.ts';
 import type { Call } from '../../api/context.ts';
 import { FRESHNESS_QUERY } from '../../api/freshness.ts';
+import type { Answer } from '../../api/messages.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { EVENT_STREAM } from '../../api/server-events.ts';
 import { described, object, type Shape, text } from '../../api/shape.ts';
@@ -39,7 +40,7 @@ const ENTRY = {
   newest: { type: 'integer', description: 'index of the newest one' },
 } as const;
 
-async function publish(call: Call): Promise<Response> {
+async function publish(call: Call): Promise<Answer> {
   const { bodies, service } = call.api;
   const event = await bodies.textOrBytes(call.request, service.settings()['valueBytes']!);
   const operation = {
@@ -53,7 +54,7 @@ async function publish(call: Call): Promise<Response> {
   return jsonResponse(call.api, JSON.stringify({ index, history }));
 }
 
-async function list(call: Call): Promise<Response> {
+async function list(call: Call): Promise<Answer> {
   const { rows, index } = await readList(call, LIST);
   const topics = rows.map(([topic, events, oldest, newest]) => ({ topic, events, oldest, newest }));
   return answerAt(call, `"topics":${JSON.stringify(topics)}`, index);

@@ -1,6 +1,7 @@
 /** `/v1/webhooks` and `/v1/webhooks/{name}`, for admins. */
 import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../../api/answer.ts';
 import type { Call } from '../../api/context.ts';
+import type { Answer } from '../../api/messages.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
 import { described, integer, list, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
@@ -50,7 +51,7 @@ async function run(
   call: Call<unknown>,
   { code }: ModuleOperation,
   params: SqlInput[],
-): Promise<Response> {
+): Promise<Answer> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   const done = await write(call, { op: 'call', code, params }, timeoutMs, 'statement');
   return answerAt(call, fieldOf(done.result.result), done.index);

@@ -173,7 +173,8 @@ describe('HTTP', () => {
   test('clients that never read are cut when their answers use up the memory', async () => {
     const limits = { ...DEFAULT_LIMITS, maxClientBufferBytes: 1024 * 1024 };
     const body = 'x'.repeat(6 * limits.maxClientBufferBytes);
-    const server = await listen({ limits, app: { fetch: () => new Response(body) } });
+    const answer = async (): Promise<Response> => new Response(body);
+    const server = await listen({ limits, app: { fetch: answer, answer } });
     const sockets = [1, 2, 3].map(() => connect(server.port, server.host).pause());
     for (const socket of sockets) socket.write('GET / HTTP/1.1\r\nhost: localhost\r\n\r\n');
     // Who does not read hears that it was cut only when it sends something.

@@ -5,9 +5,7 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { getRequestListener } from '@hono/node-server';
-import type { RequestEnvironment } from '../../api/context.ts';
-import { problemResponse } from '../../api/problem.ts';
+import type { Api } from '../../api/app.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -21,8 +19,9 @@ import {
   requireSecrets,
 } from '../servers/listening.ts';
 import { offersWebSocket } from '../servers/upgrade-rules.ts';
-import { watchConnections } from './connections.ts';
+import { type Connections, watchConnections } from './connections.ts';
 import { ignoreUpgrade } from './ignore-upgrade.ts';
+import { serveRequests } from './requests.ts';
 import { createUpgradeHandler, refuseSocket } from './upgrade.ts';
 
 /** Receiving a whole request, body included, milliseconds. */
@@ -33,6 +32,8 @@ const MAX_HEADER_BYTES = 16 * 1024;
 /** So many clients may leave as much untaken as one may, before some of them are cut. */
 const SLOW_CLIENTS = 8;
 
+const NO_API: Api = { fetch: async () => nothingHere(), answer: async () => nothingHere() };
+
 /**
  * Binds the port. Rejects with `CONFIG_INVALID` when it is taken or not allowed, with the fix in the message.
  *
@@ -40,7 +41,7 @@ const SLOW_CLIENTS = 8;
  * const server = await listenNode({ host: '127.0.0.1', port: 4001, app, origins, secrets, onRaft, onStream });
  */
 export async function listenNode(options: ListenOptions): Promise<NodeServer> {
-  const { host, port, app, secrets, limits = DEFAULT_LIMITS } = options;
+  const { host, port, app = NO_API, secrets, limits = DEFAULT_LIMITS } = options;
   requireSecrets(host, secrets);
   const upgrades = createUpgradeHandler(options);
   const server = createServer(
@@ -51,20 +52,9 @@ export async function listenNode(options: ListenOptions): Promise<NodeServer> {
       keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES,
     },
-    getRequestListener(
-      (request, env) => (app ? app.fetch(request, tellClient(env)) : nothingHere()),
-      {
-        hostname: host,
-        errorHandler: explain,
-        // The program around this node keeps its own.
-        overrideGlobalObjects: false,
-      },
-    ),
+    serveRequests(app, host, (incoming) => ({ client: connections.clientOf(incoming) })),
   );
-  function tellClient(env: { readonly incoming: unknown }): RequestEnvironment {
-    return { client: connections.clientOf(env.incoming as IncomingMessage) };
-  }
-  const connections = watchConnections(server, {
+  const connections: Connections = watchConnections(server, {
     headersMs: limits.headersMs,
     requestMs: Math.max(REQUEST_MS, limits.headersMs),
     maxUntakenBytes: SLOW_CLIENTS * limits.maxClientBufferBytes,
@@ -120,12 +110,6 @@ function bind(server: Server, host: string, port: number): Promise<void> {
       resolve();
     });
   });
-}
-
-/** A request whose line or Host header is no URL never reaches the API. */
-function explain(error: unknown): Response {
-  const message = error instanceof Error ? error.message : String(error);
-  return problemResponse(new QuorliteError('BAD_REQUEST', `the request is malformed: ${message}`));
 }
 
 /** Headers or a body that do not come. */

@@ -1,4 +1,8 @@
 /** What a bound port answers before the node behind it is there, and after. */
+
+import type { Api } from '../../api/app.ts';
+import type { RequestEnvironment } from '../../api/context.ts';
+import type { Answer, ApiRequest } from '../../api/messages.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { Late } from '../../platform/late.ts';
 import { acceptLate } from '../../platform/late-link.ts';
@@ -13,7 +17,7 @@ const STARTING = 'the node is starting';
  * Serves from the moment that the port is bound; says so until the node is there. Its faces are loaded when somebody comes: a
  * node that is embedded alone never needs them.
  */
-export class Entrance {
+export class Entrance implements Api {
   #faces: Late<Faces> | null = null;
   #transport: Transport | null = null;
   #isClosed = false;
@@ -31,12 +35,20 @@ export class Entrance {
     await this.#faces?.get();
   }
 
-  fetch(request: Request, env?: unknown): Response | Promise<Response> {
-    if (this.#faces === null) return starting(request);
+  fetch(request: Request, environment?: RequestEnvironment): Promise<Response> {
+    return this.#ask(request, (app) => app.fetch(request, environment));
+  }
+
+  answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer> {
+    return this.#ask(request, (app) => app.answer(request, environment));
+  }
+
+  #ask<T>(request: ApiRequest, ask: (app: Api) => Promise<T>): Promise<T | Response> {
+    if (this.#faces === null) return Promise.resolve(starting(request));
     const { here } = this.#faces;
-    if (here !== null) return here.app.fetch(request, env);
+    if (here !== null) return ask(here.app);
     return this.#faces.get().then(
-      ({ app }) => app.fetch(request, env),
+      ({ app }) => ask(app),
       (error) => problemResponse(asQuorliteError(error, 'not-applied')),
     );
   }
@@ -64,7 +76,7 @@ export class Entrance {
   }
 }
 
-function starting(request: Request): Response {
+function starting(request: ApiRequest): Response {
   const { pathname } = new URL(request.url);
   // Whoever restarts what is not alive must let it start.
   if (pathname.endsWith('/livez')) return Response.json({ ok: true, reasons: [] });

@@ -1,4 +1,6 @@
 /** Why a port cannot be bound, and which addresses need secrets: what listening means on every server runtime. */
+
+import type { Api } from '../../api/app.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort, isLoopback } from '../../config/address.ts';
 import { DEFAULT_LIMITS, type NodeLimits } from '../../config/limits.ts';
@@ -12,9 +14,7 @@ export interface ListenOptions extends UpgradeOptions {
   /** 0 takes a free one. */
   readonly port: number;
   /** The API, such as `createApi(…)`; absent on a listener for Raft alone. */
-  readonly app?:
-    | { fetch(request: Request, env: unknown): Response | Promise<Response> }
-    | undefined;
+  readonly app?: Api | undefined;
   /** Which secrets are set: beyond loopback both are needed. */
   readonly secrets: { readonly raft: boolean; readonly api: boolean };
   readonly limits?: NodeLimits | undefined;

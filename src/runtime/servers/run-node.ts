@@ -232,10 +232,9 @@ async function bindAll(
     raft: resolved.secretRaft !== null || resolved.observe !== null,
     api: resolved.secretApi !== null,
   };
-  const app = { fetch: (request: Request, env: unknown) => entrance.fetch(request, env) };
   if (listen) {
     const onRaft = listenRaft ? undefined : upgrade.onRaft;
-    const options = { ...listen, ...upgrade, onRaft, app, secrets, limits };
+    const options = { ...listen, ...upgrade, onRaft, app: entrance, secrets, limits };
     servers.push(await driver.listen(options));
   }
   if (listenRaft) {

@@ -1,0 +1,100 @@
+/**
+ * Which HTTP requests on Node reach the API without a `Request`: those that have arrived whole and have nothing to normalize.
+ * Nothing is refused here: all others go through Hono's adapter.
+ */
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
+import type { ApiRequest, RequestHeaders } from '../../api/messages.ts';
+
+const METHODS: ReadonlySet<string> = new Set(['POST', 'GET', 'PUT', 'DELETE']);
+const NO_BYTES = new Uint8Array(0);
+
+/** The URL that was last found normal: most requests have the one of the request before. */
+let last = { host: 'localhost', target: '/', url: 'http://localhost/' };
+
+/** Takes the body of `incoming`; null, with nothing taken, for a request that needs the adapter. */
+export function arrivedRequest(
+  incoming: IncomingMessage,
+  outgoing: ServerResponse,
+): ApiRequest | null {
+  const { headers, method = '' } = incoming;
+  if (!incoming.complete || incoming.destroyed || !METHODS.has(method)) return null;
+  if (method === 'GET' && incoming.readableLength > 0) return null;
+  // Of some headers that come twice Node keeps the first, where `Headers` joins them.
+  if (2 * Object.keys(headers).length !== incoming.rawHeaders.length) return null;
+  const url = normalUrl(headers.host ?? '', incoming.url ?? '');
+  return url === null ? null : new ArrivedRequest(url, incoming, outgoing);
+}
+
+/** Null unless the parser of URLs leaves both parts as they are. */
+function normalUrl(host: string, target: string): string | null {
+  if (host === last.host && target === last.target) return last.url;
+  const url = `http://${host}${target}`;
+  if (!URL.canParse(url)) return null;
+  const parsed = new URL(url);
+  if (parsed.host !== host || parsed.pathname + parsed.search !== target) return null;
+  last = { host, target, url: parsed.href };
+  return last.url;
+}
+
+class ArrivedHeaders implements RequestHeaders {
+  readonly #headers: IncomingHttpHeaders;
+
+  constructor(headers: IncomingHttpHeaders) {
+    this.#headers = headers;
+  }
+
+  get(name: string): string | null {
+    const value = this.#headers[name];
+    return typeof value === 'string' ? value : null;
+  }
+
+  has(name: string): boolean {
+    return this.get(name) !== null;
+  }
+}
+
+class ArrivedRequest implements ApiRequest {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: RequestHeaders;
+  readonly arrived: Uint8Array<ArrayBuffer>;
+  readonly #outgoing: ServerResponse;
+  #web: Response | undefined;
+  #signal: AbortSignal | undefined;
+
+  constructor(url: string, incoming: IncomingMessage, outgoing: ServerResponse) {
+    this.method = incoming.method!;
+    this.url = url;
+    this.headers = new ArrivedHeaders(incoming.headers);
+    this.arrived = incoming.read(incoming.readableLength) ?? NO_BYTES;
+    this.#outgoing = outgoing;
+  }
+
+  get body(): Request['body'] {
+    this.#web ??= new Response(this.method === 'GET' ? null : this.arrived);
+    return this.#web.body;
+  }
+
+  async arrayBuffer(): Promise<ArrayBuffer> {
+    return new Uint8Array(this.arrived).buffer;
+  }
+
+  get signal(): AbortSignal {
+    if (this.#signal === undefined) {
+      const controller = new AbortController();
+      this.#signal = controller.signal;
+      this.onHangUp(() => controller.abort());
+    }
+    return this.#signal;
+  }
+
+  onHangUp(listener: () => void): () => void {
+    const outgoing = this.#outgoing;
+    function closed(): void {
+      if (!outgoing.writableFinished) listener();
+    }
+    if (outgoing.destroyed) closed();
+    else outgoing.on('close', closed);
+    return () => outgoing.off('close', closed);
+  }
+}
