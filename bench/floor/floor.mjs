@@ -62,6 +62,7 @@ function follow(directory, name) {
   const append = openLog(directory, name);
   const apply = openDatabase();
   const pending = [];
+  process.on('disconnect', () => process.exit(0));
   const server = new WebSocketServer({ port: 0, host: '127.0.0.1', perMessageDeflate: false });
   server.on('listening', () => process.send(server.address().port));
   server.on('connection', (socket) => {
@@ -105,16 +106,18 @@ async function lead(directory, ports) {
     scheduled = true;
     setImmediate(() => {
       scheduled = false;
-      propose();
+      const batch = queue;
+      queue = [];
+      propose(
+        batch.map(([row]) => row),
+        batch.map(([, answer]) => answer),
+      );
     });
   }
 
-  function propose() {
-    const batch = queue;
-    queue = [];
-    const rows = batch.map(([row]) => row);
+  function propose(rows, answers) {
     const bytes = encode(++last, commit, rows);
-    inFlight.set(last, { rows, answers: batch.map(([, answer]) => answer) });
+    inFlight.set(last, { rows, answers });
     for (const { socket } of peers) socket.send(bytes);
     append(bytes);
     synced = last;
@@ -127,23 +130,34 @@ async function lead(directory, ports) {
       advance();
     });
   }
-  return (row) =>
-    new Promise((resolve) => {
-      queue.push([row, resolve]);
-      schedule();
-    });
+  return {
+    insert: (row) =>
+      new Promise((resolve) => {
+        queue.push([row, resolve]);
+        schedule();
+      }),
+    insertAll: (rows) => new Promise((resolve) => propose(rows, [resolve])),
+  };
+}
+
+/** Starts the two other processes, and leads them: `insert(row)`, `insertAll(rows)` as one batch, `end()`. */
+export async function startFloor(directory) {
+  const children = ['one', 'two'].map((name) =>
+    fork(import.meta.filename, ['--follow', directory, name, ...process.argv.slice(2)]),
+  );
+  const ports = await Promise.all(
+    children.map((child) => new Promise((resolve) => child.once('message', resolve))),
+  );
+  function end() {
+    for (const child of children) child.kill('SIGKILL');
+  }
+  return { ...(await lead(directory, ports)), end };
 }
 
 async function main() {
   const directory = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-floor-'));
-  const children = ['one', 'two'].map((name) =>
-    fork(import.meta.filename, ['--follow', directory, name, ...process.argv.slice(2)]),
-  );
+  const { insert, end } = await startFloor(directory);
   try {
-    const ports = await Promise.all(
-      children.map((child) => new Promise((resolve) => child.once('message', resolve))),
-    );
-    const insert = await lead(directory, ports);
     let id = 0;
     const results = [];
     for (const [concurrency, calls] of [...WARM_UP, ...MEASURED]) {
@@ -162,13 +176,13 @@ async function main() {
     if (process.argv.includes('--json')) process.stdout.write(`${JSON.stringify(results)}\n`);
     else console.table(results);
   } finally {
-    for (const child of children) child.kill('SIGKILL');
+    end();
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
 if (process.argv[2] === '--follow') follow(process.argv[3], process.argv[4]);
-else {
+else if (process.argv[1] === import.meta.filename) {
   await main();
   process.exit(0);
 }

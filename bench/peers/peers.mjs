@@ -1,0 +1,73 @@
+/** Starts what Quorlite is compared with, on loopback. Each returns `measure(load, outstanding, ms)`, or throws `Missing`. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { giveOrders } from './orders.mjs';
+import { freePorts, launch, newFolder, requireProgram, untilOk } from './processes.mjs';
+import { CREATE, HTTP_INSERT, HTTP_SELECT } from './workload.mjs';
+import { post, requireWrk, wrk } from './wrk.mjs';
+
+const HERE = import.meta.dirname;
+
+export function prototype() {
+  return giveOrders(process.execPath, [join(HERE, 'prototype-client.mjs'), newFolder()]);
+}
+
+/** `sync`: 'synced' before each answer, or 'unsynced', which is every 200 ms. */
+export async function hiqlite(sync) {
+  const program = process.env.HIQLITE_NODE ?? buildHiqlite();
+  const ports = await freePorts(6);
+  const argsOf = (id) => [id, newFolder(), sync, ...ports];
+  for (const id of [2, 3]) launch(program, argsOf(id));
+  return giveOrders(program, argsOf(1));
+}
+
+function buildHiqlite() {
+  requireProgram('cargo', 'install Rust 1.95 or later and a C compiler');
+  const cwd = join(HERE, 'hiqlite');
+  execFileSync('cargo', ['build', '--release', '--target-dir', 'target'], {
+    cwd,
+    stdio: 'inherit',
+  });
+  return join(cwd, 'target/release/hiqlite-node');
+}
+
+/** Node 1 founds the cluster and leads it. */
+export async function rqlite() {
+  requireWrk();
+  requireProgram('rqlited', "put rqlite's server on the PATH");
+  const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
+  for (const id of [1, 2, 3]) {
+    const [http, raft] = addresses.slice(2 * id - 2);
+    const args = ['-node-id', id, '-http-addr', http, '-raft-addr', raft];
+    if (id > 1) args.push('-join', addresses[1]);
+    launch('rqlited', [...args, newFolder()], { stdio: 'ignore' });
+    await untilOk(`http://${http}/readyz`);
+  }
+  const to = (route, { sql, params = [] }) => ({
+    url: `http://${addresses[0]}/db/${route}`,
+    body: [[sql, ...params]],
+  });
+  const insert = to('execute', HTTP_INSERT);
+  await post(to('execute', { sql: CREATE }));
+  await post(insert);
+  return wrk({
+    insert,
+    stale: to('query?level=none', HTTP_SELECT),
+    linearizable: to('query?level=linearizable', HTTP_SELECT),
+  });
+}
+
+/** Gets the `requests` of another server, and answers what that one did. */
+export async function bareServer({ requests }) {
+  const [port] = await freePorts(1);
+  const [answers, own] = [{}, {}];
+  for (const [load, request] of Object.entries(requests)) {
+    const answer = await post(request);
+    for (const nodeAdds of ['date', 'connection', 'keep-alive']) delete answer.headers[nodeAdds];
+    answers[`/${load}`] = answer;
+    own[load] = { ...request, url: `http://127.0.0.1:${port}/${load}` };
+  }
+  launch(process.execPath, [join(HERE, 'bare-server.mjs'), JSON.stringify({ port, answers })]);
+  await untilOk(`http://127.0.0.1:${port}/`);
+  return wrk(own);
+}

@@ -1,0 +1,60 @@
+/** The processes, ports and folders of a comparison; none of them outlives it. */
+import { spawn, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { freePort } from '../free-port.mjs';
+
+const START_MS = 30_000;
+const children = [];
+const folders = [];
+
+/** A side that this machine has no tools for: the table says so. */
+export class Missing extends Error {}
+
+/** Throws `Missing` unless `program` can be started. */
+export function requireProgram(program, remedy) {
+  if (spawnSync(program, ['--version']).error) throw new Missing(`no ${program}: ${remedy}`);
+}
+
+/** In a process group of its own, so that its children end with it. */
+export function launch(program, args, options) {
+  const stdio = ['pipe', 'pipe', 'inherit'];
+  const child = spawn(program, args.map(String), { stdio, detached: true, ...options });
+  children.push(child);
+  return child;
+}
+
+export function newFolder() {
+  folders.push(mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-peers-')));
+  return folders.at(-1);
+}
+
+export async function freePorts(count) {
+  const ports = new Set();
+  while (ports.size < count) ports.add(await freePort());
+  return [...ports];
+}
+
+export async function untilOk(url) {
+  const until = performance.now() + START_MS;
+  while (!(await fetch(url).catch(() => null))?.ok) {
+    if (performance.now() > until) throw new Error(`${url} is not ok after ${START_MS} ms`);
+    await sleep(50);
+  }
+}
+
+/** Ends all that was launched, and deletes the folders. */
+export function endAll() {
+  for (const { pid } of children.splice(0)) {
+    try {
+      process.kill(-pid, 'SIGKILL');
+    } catch {
+      // It has ended by itself.
+    }
+  }
+  for (const folder of folders.splice(0)) {
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  }
+}

@@ -1,0 +1,11 @@
+/** Takes orders as the first process of the prototype (`../floor/floor.mjs`), in the folder that it is given. */
+import { startFloor } from '../floor/floor.mjs';
+import { takeOrders } from './orders.mjs';
+import { nextRow, nextTransaction } from './workload.mjs';
+
+const { insert, insertAll, end } = await startFloor(process.argv[2]);
+await takeOrders({
+  insert: () => insert(nextRow()),
+  transaction: () => insertAll(nextTransaction()),
+});
+end();

@@ -1,0 +1,20 @@
+/** Takes orders with the client of a checkout: embedded in the node of `config`, or over a WebSocket to `url`. */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { takeOrders } from './orders.mjs';
+import { CACHE_KEYS, CREATE, INSERT, nextRow, nextTransaction } from './workload.mjs';
+
+const { root, config, url, token } = JSON.parse(process.argv[2]);
+const { connect, startNode } = await import(pathToFileURL(join(root, 'dist/node/index.js')));
+const db = config ? (await startNode(config)).client : connect(url, { token, followLeader: false });
+await db.execute(CREATE);
+const cache = db.cache('bench', { volatile: true });
+await takeOrders({
+  insert: () => db.execute(INSERT, nextRow()),
+  transaction: () => db.txn([{ sql: INSERT, many: nextTransaction() }], { slow: true }),
+  put() {
+    const row = nextRow();
+    return cache.set(`${row[0] % CACHE_KEYS}`, row);
+  },
+});
+process.exit(0);

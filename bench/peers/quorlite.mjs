@@ -1,0 +1,81 @@
+/** Three Quorlite processes of the checkout at `root`, durable and with secrets, of which node 1 leads; and ways to them. */
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { connect } from '../../dist/node/client.js';
+import { giveOrders } from './orders.mjs';
+import { freePorts, launch, newFolder, untilOk } from './processes.mjs';
+import { CREATE, HTTP_INSERT, HTTP_SELECT } from './workload.mjs';
+import { post, requireWrk, wrk } from './wrk.mjs';
+
+const token = randomUUID();
+
+/** The client inside the leader. */
+export async function embedded(root) {
+  const { nodes, configOf } = await serve(root, [2, 3]);
+  const measure = await client({ root, config: configOf(1) });
+  await letFirstLead(nodes);
+  return measure;
+}
+
+/** The client in a process of its own, which stays with node `id`. */
+export async function overWebSocket(root, id) {
+  const { nodes } = await serve(root, [1, 2, 3]);
+  await letFirstLead(nodes);
+  return client({ root, url: nodes[id], token });
+}
+
+/** Plain HTTP to node `id`. The function that measures has the `requests` that it sends. */
+export async function overHttp(root, id) {
+  requireWrk();
+  const { nodes } = await serve(root, [1, 2, 3]);
+  await letFirstLead(nodes);
+  const to = (route, body) => ({ url: `${nodes[id]}/v1/${route}`, body, token });
+  const requests = {
+    insert: to('execute', HTTP_INSERT),
+    stale: to('query', { ...HTTP_SELECT, consistency: 'stale' }),
+    linearizable: to('query', HTTP_SELECT),
+  };
+  await post(to('execute', { sql: CREATE }));
+  await post(requests.insert);
+  return Object.assign(wrk(requests), { requests });
+}
+
+async function serve(root, ids) {
+  const folder = newFolder();
+  const ports = await freePorts(3);
+  const nodes = Object.fromEntries(ports.map((port, i) => [i + 1, `http://127.0.0.1:${port}`]));
+  const shared = { nodes, secretApi: token, secretRaft: randomUUID(), log: 'error' };
+  const configOf = (id) => ({ ...shared, id, dataDir: join(folder, `node-${id}`) });
+  const env = {
+    ...process.env,
+    QUORLITE_SECRET_API: token,
+    QUORLITE_SECRET_RAFT: shared.secretRaft,
+  };
+  const list = Object.entries(nodes).map(([id, url]) => `${id}=${url}`);
+  for (const id of ids) {
+    const flags = [
+      '--id',
+      id,
+      '--nodes',
+      list,
+      '--data-dir',
+      configOf(id).dataDir,
+      '--log',
+      'error',
+    ];
+    launch(process.execPath, [join(root, 'dist/node/quorlite.js'), 'serve', ...flags], { env });
+  }
+  return { nodes, configOf };
+}
+
+async function letFirstLead(nodes) {
+  for (const url of Object.values(nodes)) await untilOk(`${url}/readyz`);
+  const db = connect(nodes[1], { token });
+  if ((await db.cluster.status()).leader !== 1) await db.cluster.transfer(1);
+  await db.close();
+}
+
+function client(options) {
+  const program = join(import.meta.dirname, 'quorlite-client.mjs');
+  return giveOrders(process.execPath, [program, JSON.stringify(options)]);
+}

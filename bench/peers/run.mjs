@@ -1,0 +1,123 @@
+/**
+ * Quorlite beside its prototype, hiqlite, rqlite and a bare HTTP server, in alternating rounds: one table of medians.
+ *
+ *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 700] [--against OTHER]…
+ *
+ * Sections: inserts, transactions, cache, http, websocket, follower. `--ms`: how long one side runs in a round. `--against`: another
+ * checkout, built, is one more side. `README.md` beside this file says what is needed and what is measured.
+ */
+import { resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { median } from '../closed-loop.mjs';
+import { endAll, Missing } from './processes.mjs';
+import { SECTIONS } from './sections.mjs';
+
+const ROOT = resolve(import.meta.dirname, '../..');
+/** Unmeasured, for each line and side: compilers are done by then. */
+const WARM_UP_MS = 1000;
+/** Between two sides: followers apply what is left. */
+const SETTLE_MS = 100;
+const COLUMNS = [
+  'load',
+  'outstanding',
+  'Quorlite, per s',
+  'p50 / p99, ms',
+  'against',
+  'per s',
+  'p50 / p99, ms',
+  'ratio (range)',
+];
+
+const { values: flags, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    rounds: { type: 'string', default: '3' },
+    ms: { type: 'string', default: '700' },
+    against: { type: 'string', multiple: true, default: [] },
+  },
+});
+const missing = new Set();
+
+async function main() {
+  const known = Object.keys(SECTIONS);
+  const unknown = positionals.find((name) => !known.includes(name));
+  if (unknown) throw new Error(`there is no section ${unknown}; known: ${known.join(', ')}`);
+  for (const name of ['rounds', 'ms']) {
+    if (!/^[1-9]\d*$/.test(flags[name])) throw new Error(`--${name} takes a whole number from 1`);
+  }
+  printRow(COLUMNS);
+  printRow(COLUMNS.map(() => '---'));
+  for (const name of positionals.length > 0 ? positionals : known) {
+    await compare(name, SECTIONS[name]);
+    endAll();
+  }
+  for (const sentence of missing) process.stdout.write(`\n${sentence}\n`);
+}
+
+async function compare(name, { ours, others, lines }) {
+  const first = await start(name, () => ours(ROOT));
+  if (first === null) return;
+  const rest = await Promise.all([
+    ...Object.entries(others).map(([other, begin]) =>
+      start(other, () => begin(ROOT, first.measure)),
+    ),
+    ...flags.against.map((root) => start(root, () => ours(resolve(root)))),
+  ]);
+  const sides = [first, ...rest.filter(Boolean)];
+  for (const { load, outstanding, ms = WARM_UP_MS } of lines.toReversed()) {
+    for (const { measure } of sides) await measure(load, outstanding, ms);
+  }
+  for (const line of lines) printLine(line, await measureInTurns(line, sides));
+}
+
+async function start(name, begin) {
+  try {
+    return { name, measure: await begin() };
+  } catch (error) {
+    if (!(error instanceof Missing)) throw error;
+    missing.add(`Not measured: ${name} (${error.message}).`);
+    return null;
+  }
+}
+
+/** Each round begins with another side. */
+async function measureInTurns({ load, outstanding, ms = Number(flags.ms) }, sides) {
+  const measured = sides.map((side) => ({ ...side, rounds: [] }));
+  for (let round = 0; round < Number(flags.rounds); round++) {
+    for (let turn = 0; turn < sides.length; turn++) {
+      const { measure, rounds } = measured[(round + turn) % sides.length];
+      await sleep(SETTLE_MS);
+      rounds.push(await measure(load, outstanding, ms));
+    }
+  }
+  return measured;
+}
+
+function printLine({ what, outstanding, perCall = 1 }, [ours, ...others]) {
+  function cells({ rounds }) {
+    const [rate, p50, p99] = ['rate', 'p50', 'p99'].map((key) =>
+      median(rounds.map((round) => round[key])),
+    );
+    return [short(rate * perCall, 3), `${short(p50, 2)} / ${short(p99, 2)}`];
+  }
+  const own = [what, outstanding, ...cells(ours)];
+  if (others.length === 0) printRow([...own, '', '', '', '']);
+  for (const other of others) {
+    const ratios = ours.rounds.map(({ rate }, round) => rate / other.rounds[round].rate);
+    const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
+    printRow([...own, other.name, ...cells(other), `${median(ratios).toFixed(2)} (${range})`]);
+  }
+}
+
+function short(number, maximumSignificantDigits) {
+  return number.toLocaleString('en', { maximumSignificantDigits });
+}
+
+function printRow(cells) {
+  process.stdout.write(`| ${cells.join(' | ')} |\n`);
+}
+
+process.on('exit', endAll);
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
+await main();

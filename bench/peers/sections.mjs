@@ -1,0 +1,53 @@
+/** What is compared with what. Writes are synced on a majority of three processes, unless a name says otherwise. */
+import { bareServer, hiqlite, prototype, rqlite } from './peers.mjs';
+import { embedded, overHttp, overWebSocket } from './quorlite.mjs';
+import { TRANSACTION_ROWS } from './workload.mjs';
+
+function lines(what, load, counts, rest) {
+  return counts.map((outstanding) => ({ what, load, outstanding, ...rest }));
+}
+
+/** `ours(root)` starts our side, each of `others(root, ours)` another. A line with `ms: 0` has one call for each caller. */
+export const SECTIONS = {
+  inserts: {
+    ours: embedded,
+    others: { prototype, hiqlite: () => hiqlite('synced') },
+    lines: lines('INSERT, embedded', 'insert', [1, 4, 16, 64, 256]),
+  },
+  transactions: {
+    ours: embedded,
+    others: {
+      prototype,
+      hiqlite: () => hiqlite('synced'),
+      'hiqlite, unsynced': () => hiqlite('unsynced'),
+    },
+    lines: lines('rows in transactions of 25,000', 'transaction', [4], {
+      ms: 0,
+      perCall: TRANSACTION_ROWS,
+    }),
+  },
+  cache: {
+    ours: embedded,
+    others: { 'hiqlite, in memory': () => hiqlite('unsynced') },
+    lines: lines('put, volatile cache', 'put', [4, 16, 64, 256]),
+  },
+  http: {
+    ours: (root) => overHttp(root, 1),
+    others: { 'bare node:http': (_, ours) => bareServer(ours), rqlite },
+    lines: [
+      ...lines('stale read, HTTP', 'stale', [64]),
+      ...lines('linearizable read, HTTP', 'linearizable', [64]),
+      ...lines('INSERT, HTTP', 'insert', [64]),
+    ],
+  },
+  websocket: {
+    ours: (root) => overWebSocket(root, 1),
+    others: { 'Quorlite, embedded': embedded },
+    lines: lines('INSERT, WebSocket', 'insert', [1, 64, 256]),
+  },
+  follower: {
+    ours: (root) => overWebSocket(root, 2),
+    others: { 'Quorlite, to the leader': (root) => overWebSocket(root, 1) },
+    lines: lines('INSERT, WebSocket to a follower', 'insert', [1, 64, 256]),
+  },
+};

@@ -1,0 +1,24 @@
+/** What every system is asked; `hiqlite/src/main.rs` says the same in Rust. */
+export const CREATE =
+  'CREATE TABLE _bench (id INTEGER PRIMARY KEY, ts INTEGER NOT NULL, name TEXT NOT NULL)';
+export const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
+export const TRANSACTION_ROWS = 25_000;
+/** Puts go round so many keys: a faster cache does not get a larger map for it. */
+export const CACHE_KEYS = 100_000;
+
+/** Over HTTP each request has the same bytes. */
+export const HTTP_INSERT = {
+  sql: 'INSERT INTO _bench (ts, name) VALUES (?, ?)',
+  params: [1_700_000_000, 'Name 1'],
+};
+export const HTTP_SELECT = { sql: 'SELECT id, ts, name FROM _bench WHERE id = ?', params: [1] };
+
+let id = 0;
+
+export function nextRow() {
+  return [id, 1_700_000_000, `Name ${id++}`];
+}
+
+export function nextTransaction() {
+  return Array.from({ length: TRANSACTION_ROWS }, nextRow);
+}

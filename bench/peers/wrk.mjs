@@ -1,0 +1,34 @@
+/** HTTP load from wrk, the same for every server: one thread, a connection for each outstanding request, no pipelining. */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { requireProgram } from './processes.mjs';
+
+export function requireWrk() {
+  requireProgram('wrk', 'install it, as with apt-get install wrk');
+}
+
+/** Sends a request once. Throws unless it is answered well; rqlite tells of errors with status 200. */
+export async function post({ url, body, token }) {
+  const headers = { 'content-type': 'application/json' };
+  if (token) headers.authorization = `Bearer ${token}`;
+  const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
+  const text = await response.text();
+  if (!response.ok || text.includes('"error"')) throw new Error(`${url} answered ${text}`);
+  return { headers: Object.fromEntries(response.headers), text };
+}
+
+/** `measure(load, outstanding, ms)` for `requests` by load. wrk runs for whole seconds. */
+export function wrk(requests) {
+  return async (load, outstanding, ms) => {
+    const { url, body, token } = requests[load];
+    const script = join(import.meta.dirname, 'wrk.lua');
+    const args = ['-t1', `-c${outstanding}`, `-d${Math.ceil(ms / 1000)}`, '-s', script];
+    if (token) args.push('-H', `authorization: Bearer ${token}`);
+    const { stdout } = await promisify(execFile)('wrk', [...args, url, '--', JSON.stringify(body)]);
+    const { failed, ...result } = JSON.parse(stdout.trim().split('\n').at(-1));
+    if (failed > 0) throw new Error(`${failed} requests to ${url} failed`);
+    await post(requests[load]);
+    return result;
+  };
+}
