@@ -122,7 +122,7 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
   }
 
   return {
-    peek: (operation, params) => (closed ? undefined : service.peek?.(operation, params)),
+    peek: (cache, key, isVolatile) => (closed ? undefined : service.peek?.(cache, key, isVolatile)),
     write(operation, limits, done, code) {
       const { timeoutMs, signal } = limits;
       if (signal === undefined && !closed) {

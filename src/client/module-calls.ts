@@ -2,6 +2,7 @@
 import { QuorliteError } from '../wire/error.ts';
 import type { ListOptions, ModuleCall, ModuleOperation } from '../wire/module-operation.ts';
 import { writeOperation } from '../wire/operation.ts';
+import type { StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { type FillLimits, freshness } from './call-options.ts';
 import type { CallOptions, ExecuteResult, IntegerMode, ReadOptions } from './contract.ts';
@@ -13,6 +14,13 @@ import { toArrays } from './rows.ts';
 export interface ModuleCalls {
   /** Runs an operation exactly once. */
   write(call: ModuleCall, options?: CallOptions): Promise<ExecuteResult<SqlValue[]>>;
+  /** The same with one promise for all: `params` may throw, and `answer` makes the result. */
+  change<R>(
+    operation: ModuleOperation,
+    params: () => ModuleCall['params'],
+    options: CallOptions | undefined,
+    answer: (result: StatementResult, index: number) => R,
+  ): Promise<R>;
   /** Runs one that only reads, as fresh as a query. */
   read(call: ModuleCall, options?: ReadOptions): Promise<SqlValue[][]>;
   /** Reads a part of a list. */
@@ -40,22 +48,28 @@ export function createModuleCalls(
   callLimits: FillLimits,
 ): ModuleCalls {
   const calls: ModuleCalls = {
-    write: (call, options) =>
+    write: ({ operation, params }, options) =>
+      calls.change(
+        operation,
+        () => params,
+        options,
+        (result, index) => toExecuteResult(result, index, integers, true),
+      ),
+    change: ({ code, name }, makeParams, options, answer) =>
       new Promise((resolve, reject) => {
+        const params = makeParams();
         driver.write(
-          (out) => {
-            const { operation, params } = call;
-            writeOperation(out, { op: 'call', code: operation.code, params });
-          },
+          (out) => writeOperation(out, { op: 'call', code, params }),
           callLimits(options),
           (outcome) => {
-            if (!outcome.ok) reject(told(outcome.error, call.operation.name));
-            else {
-              const { result, index } = outcome;
-              resolve(toExecuteResult(statementOf(result), index, integers, true));
+            try {
+              if (!outcome.ok) throw told(outcome.error, name);
+              resolve(answer(statementOf(outcome.result), outcome.index));
+            } catch (error) {
+              reject(error);
             }
           },
-          call.operation.code,
+          code,
         );
       }),
     read: (call, options) =>

@@ -56,7 +56,7 @@ export function ttlIn(given: BoundValue | undefined): number {
 
 /** Throws `ENTRY_TOO_LARGE` for a value of more than `most` bytes; `taker` does not take it, and `setting` bounds all of them. */
 export function refuseLarge(
-  value: string | Uint8Array,
+  value: string | { readonly length: number },
   most: number,
   taker: string,
   setting: string,

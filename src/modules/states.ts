@@ -1,6 +1,6 @@
 /** Which modules the state machine runs beside SQL. */
 
-import type { ActingModule } from '../state-machine/module.ts';
+import type { AnyModule } from '../state-machine/module.ts';
 import { cache } from './cache/state.ts';
 import { changes } from './changes/state.ts';
 import { counters } from './counters/state.ts';
@@ -10,7 +10,7 @@ import { epochs } from './volatile/state.ts';
 import { webhooks } from './webhooks/state.ts';
 
 /** All of them. Each knows the type of its own records. */
-export const ACTING_MODULES: readonly ActingModule<unknown>[] = [
+export const ACTING_MODULES: readonly AnyModule[] = [
   counters,
   cache,
   epochs,
@@ -18,4 +18,4 @@ export const ACTING_MODULES: readonly ActingModule<unknown>[] = [
   topics,
   changes,
   webhooks,
-] as unknown as ActingModule<unknown>[];
+] as unknown as AnyModule[];

@@ -11,7 +11,6 @@ import type { DateForm } from '../wire/date-text.ts';
 import type { LogIndex, ReplicaId, Term } from '../wire/entry.ts';
 import type { QuorliteError } from '../wire/error.ts';
 import type { MembershipEntry } from '../wire/membership.ts';
-import type { ModuleOperation } from '../wire/module-operation.ts';
 import type { DecodedOperation } from '../wire/operation.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
@@ -241,10 +240,10 @@ export interface NodeService {
    */
   whenFresh(request: FreshRequest, done: (error: QuorliteError | null) => void): () => void;
   /**
-   * The rows of a `stale` read of a module that never waits, at once; undefined when `query` has to be asked. Throws what that would
-   * answer.
+   * What a `stale` read finds below a key of a cache, at once; null for nothing, undefined when `query` has to be asked. Throws
+   * `BAD_REQUEST`.
    */
-  peek?(operation: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined;
+  peek?(cache: string, key: string, isVolatile: boolean): string | Uint8Array | null | undefined;
   /** Opens a stream of rows. */
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void;
   /** Waits until a leader is known and this node can serve. */

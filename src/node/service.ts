@@ -1,11 +1,9 @@
 /** What the API and clients call on a node, and what is refused while it stops or after it was removed. */
 
-import { isVolatile, VOLATILE_CODES } from '../modules/cache/operations.ts';
+import { GET, isVolatile, VOLATILE_CODES } from '../modules/cache/operations.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
-import type { ModuleOperation } from '../wire/module-operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
-import type { SqlInput } from '../wire/value.ts';
 import type {
   AdminRequest,
   AppliedChange,
@@ -174,11 +172,10 @@ class Service implements NodeService {
     });
   }
 
-  peek(operation: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined {
+  peek(cache: string, key: string, inMemory: boolean): string | Uint8Array | null | undefined {
     const { replica, volatile } = this.#node;
-    if (replica.stopped || this.#machine.level < operation.since) return undefined;
-    if (operation.code >= VOLATILE_CODES) return volatile?.peek(operation, params);
-    return this.#machine.readModule(operation.name, params).rows;
+    if (replica.stopped || this.#machine.level < GET.since) return undefined;
+    return inMemory ? volatile?.peek(cache, key, true) : this.#machine.acting?.peek(cache, key);
   }
 
   /** Throws `NOT_READY` where that code has not come yet. */

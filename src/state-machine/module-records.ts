@@ -1,5 +1,5 @@
 /**
- * When records of modules, such as counters and cache entries, expire, and how many go in one log entry. They are the
+ * When records of modules, such as counters and locks, expire, and how many go in one log entry. They are the
  * state of a module, by their keys. What an entry changes is staged until the whole entry has taken effect, as SQL's
  * changes are, so that readers see whole entries only, and a command that fails leaves nothing. Records may end at a
  * moment of replicated time, which is the same one on all replicas.
@@ -8,13 +8,12 @@ import { VersionedMap } from '../storage/versioned-map.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { crc32c } from '../wire/crc32c.ts';
 import type { Steps } from '../wire/long-result.ts';
-import type { StatementResult } from '../wire/result.ts';
 import { DueHeap, type Place } from './due-heap.ts';
 import { firstKeys, type Page } from './first-keys.ts';
 import { atOnce } from './pace.ts';
 import type { ClusterSettings } from './settings.ts';
 import { Staged } from './staged.ts';
-import type { FrozenModule, ModuleMark, SectionPair, StateModule } from './state-module.ts';
+import type { FrozenModule, ModuleMark, ModuleState, SectionPair } from './state-module.ts';
 
 /** Most records that go because their time is over, and most that go for want of room, in one entry: the next ones go on. */
 const MOST_GONE = 1000;
@@ -49,8 +48,6 @@ export interface RecordOrder<V> {
   surplus(settings: ClusterSettings): string | undefined;
   /** It goes; what is returned takes its place, below a key of its own. */
   evicted(key: string): readonly [key: string, value: V] | undefined;
-  /** A reader of this node was answered so. */
-  answered(result: StatementResult): void;
   /** What metrics say, by their names. */
   stats(): { readonly [name: string]: number };
 }
@@ -65,7 +62,7 @@ interface Held<V> {
 }
 
 /** See the file's comment. */
-export class ModuleRecords<V> implements StateModule {
+export class ModuleRecords<V> implements ModuleState {
   readonly section: string;
   /** Sum of the checksums of all records: equal on replicas whose records are. */
   digest = 0;
@@ -213,6 +210,10 @@ export class ModuleRecords<V> implements StateModule {
     return this.#shape.endsAt(value) > now ? value : this.#shape.successor?.(value, now, key);
   }
 
+  get isEmpty(): boolean {
+    return this.#map.size === 0;
+  }
+
   get committedSize(): number {
     return this.#map.size;
   }
@@ -240,11 +241,6 @@ export class ModuleRecords<V> implements StateModule {
       seen = look();
       return seen !== before;
     };
-  }
-
-  /** A reader was answered so. */
-  answered(result: StatementResult): void {
-    this.#order?.answered(result);
   }
 
   /** What metrics say, by their names. */

@@ -1,9 +1,13 @@
 /** What a module with operations in the log is made of: the shape of its records, and what each operation does. */
+import type { ByteReader } from '../wire/bytes.ts';
 import type { LogIndex } from '../wire/entry.ts';
+import type { Steps } from '../wire/long-result.ts';
+import type { ModuleOperation } from '../wire/module-operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import type { BoundValue } from '../wire/value.ts';
 import type { ModuleRecords, RecordShape } from './module-records.ts';
 import type { ClusterSettings } from './settings.ts';
+import type { ModuleState } from './state-module.ts';
 
 /** When and how an operation of a module runs. */
 export interface Moment {
@@ -29,6 +33,8 @@ export interface ModuleAnswer extends StatementResult {
   readonly waitsFor?: string | undefined;
   /** Whether such a change is worth another run; absent: any is. */
   readonly isOver?: (() => boolean) | undefined;
+  /** Of a long list: the steps that lead to its real answer. */
+  readonly scan?: Steps<StatementResult>;
 }
 
 /**
@@ -46,3 +52,21 @@ export interface ActingModule<V> extends RecordShape<V> {
   /** By their names. */
   readonly operations: { readonly [name: string]: Operate<V> };
 }
+
+/** A module that holds so much that records, which are objects in a map, would be too slow. */
+export interface StoreModule<S extends ModuleState> {
+  readonly section: string;
+  readonly isSecret?: false;
+  open(): S;
+  /** Reads what stands behind the code of an operation; undefined leaves that to `readParams`. */
+  readArguments(input: ByteReader, operation: ModuleOperation): BoundValue[] | undefined;
+  /** By their names; like `Operate`. */
+  readonly operations: {
+    readonly [name: string]: (
+      args: readonly BoundValue[],
+    ) => (state: S, at: Moment) => ModuleAnswer;
+  };
+}
+
+/** A module of either kind, whatever it holds. */
+export type AnyModule = ActingModule<unknown> | StoreModule<ModuleState>;

@@ -3,28 +3,37 @@
  * are made when an operation or a checkpoint needs them, so that clusters that do not use it have neither its state nor
  * its section.
  */
+import { cache } from '../modules/cache/state.ts';
 import { FeedKeeper } from '../modules/changes/keeper.ts';
 import { changes } from '../modules/changes/state.ts';
 import { HOLD } from '../modules/locks/held.ts';
 import { moduleOperation } from '../modules/operations.ts';
 import { ACTING_MODULES } from '../modules/states.ts';
 import { must } from '../wire/assert.ts';
-import { malformed } from '../wire/bytes.ts';
+import { ByteReader, malformed } from '../wire/bytes.ts';
+import { crc32c } from '../wire/crc32c.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import type { Steps } from '../wire/long-result.ts';
-import { decodeOperation, Op } from '../wire/operation.ts';
+import { Op } from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
-import type { BoundValue } from '../wire/value.ts';
+import { type BoundValue, readParams } from '../wire/value.ts';
 import type { Capture } from './capture/capture.ts';
 import { publicError } from './database/errors.ts';
 import { andThen, KEYS_PER_STEP } from './first-keys.ts';
-import type { ActingModule, Operate } from './module.ts';
+import type {
+  ActingModule,
+  AnyModule,
+  ModuleAnswer,
+  Moment,
+  Operate,
+  StoreModule,
+} from './module.ts';
 import { ModuleRecords } from './module-records.ts';
 import type { PendingRead } from './pending-read.ts';
 import type { Settings } from './settings-module.ts';
-import type { StateModule } from './state-module.ts';
+import type { ModuleState, StateModule } from './state-module.ts';
 import { callsOf } from './well-formed.ts';
 
 const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.flatMap(({ section, isSecret }) =>
@@ -40,17 +49,19 @@ const OWNERS = new Map(
   ),
 );
 
+type Records = Parameters<ReturnType<Operate<unknown>>>[0];
+
 /** An operation whose arguments make sense, and whose it is. */
 interface Asked {
-  readonly module: ActingModule<unknown>;
-  readonly run: ReturnType<Operate<unknown>>;
+  readonly module: AnyModule;
+  readonly run: (state: ModuleState | Records, at: Moment) => ModuleAnswer;
 }
 
 /**
- * Finds an operation by its code or its name. Throws `BAD_REQUEST` when there is none or its arguments make no sense,
+ * Finds an operation by its code or its name; `given` is its arguments, or their bytes. Throws `BAD_REQUEST` when there is none or its arguments make no sense,
  * `NOT_SUPPORTED` below the feature level that it needs.
  */
-function asked(called: number | string, args: unknown, level: number): Asked {
+function asked(called: number | string, given: unknown, level: number): Asked {
   const operation = moduleOperation(called);
   if (operation === undefined) throw malformed(`operation ${called}`);
   const { name, since } = operation;
@@ -58,18 +69,22 @@ function asked(called: number | string, args: unknown, level: number): Asked {
     const release = releaseOf(since);
     throw new QuorliteError('NOT_SUPPORTED', `${name} needs ${release} on all nodes`);
   }
-  if (!Array.isArray(args)) throw badRequest(`${name} takes a list of values`);
   const module = must(OWNERS.get(name));
+  let args = given;
+  if (given instanceof ByteReader) {
+    args = ('open' in module && module.readArguments(given, operation)) || readParams(given);
+    given.finish();
+  }
+  if (!Array.isArray(args)) throw badRequest(`${name} takes a list of values`);
   // Parts of a transaction are called by their names.
   if (module.isSecret && called === name) throw badRequest(`${name} cannot stand in a transaction`);
-  return { module, run: module.operations[name]!(args as readonly BoundValue[]) };
+  return { module, run: module.operations[name]!(args as readonly BoundValue[]) as Asked['run'] };
 }
 
 /** Throws what would come of the operations of modules in `body`, where that is known before they run. */
 export function refuseCalls(body: Uint8Array, level: number): void {
   if (body[0] !== Op.txn) {
-    const operation = decodeOperation(body);
-    if (operation.op === 'call') asked(operation.code, operation.params, level);
+    asked(body[0]!, new ByteReader(body, 1), level);
     return;
   }
   callsOf(body).forEach(({ call, sql, params }, position) => {
@@ -91,10 +106,11 @@ export class Modules {
   readonly #settings: Pick<Settings, 'current' | 'level'>;
   /** All modules of the state machine: those that get records join. */
   readonly #all: StateModule[];
-  readonly #records = new Map<string, ModuleRecords<unknown>>();
+  readonly #records = new Map<string, ModuleState>();
   /** Absent until the change feed is turned on. */
   #feed: FeedKeeper | undefined;
   #elapsed = 0;
+  #seed = 0;
   #index: LogIndex = 0;
   /** The moment of what readers see. */
   seen = 0;
@@ -117,11 +133,15 @@ export class Modules {
     return this.#records.get(module.section) as ModuleRecords<V> | undefined;
   }
 
-  #recordsOf<V>(module: ActingModule<V>): ModuleRecords<V> {
-    const known = this.recordsIfAny(module);
+  #recordsOf<V>(module: ActingModule<V>): ModuleRecords<V>;
+  #recordsOf<S extends ModuleState>(module: StoreModule<S>): S;
+  #recordsOf(module: AnyModule): ModuleState;
+  #recordsOf(module: AnyModule): ModuleState {
+    const known = this.#records.get(module.section);
     if (known !== undefined) return known;
-    const made = new ModuleRecords(module);
-    this.#records.set(module.section, made as ModuleRecords<unknown>);
+    const made = 'open' in module ? module.open() : new ModuleRecords(module);
+    made.begin(this.#elapsed, this.#seed);
+    this.#records.set(module.section, made);
     this.#all.push(made);
     return made;
   }
@@ -138,10 +158,11 @@ export class Modules {
   // The way of an entry.
 
   /** The entry `index` begins at this moment of replicated time. */
-  begin(elapsed: number, index: LogIndex): void {
+  begin(elapsed: number, index: LogIndex, seed: Uint8Array): void {
+    this.#seed = crc32c(seed) | 0;
     this.#elapsed = elapsed;
     this.#index = index;
-    for (const records of this.#records.values()) records.begin(elapsed);
+    for (const records of this.#records.values()) records.begin(elapsed, this.#seed);
   }
 
   /** Its commands run (again). */
@@ -151,10 +172,8 @@ export class Modules {
   }
 
   /** Runs a command that is one operation. Throws its error, after which `settle` takes back what it did. */
-  run(body: Uint8Array): StatementResult {
-    const operation = decodeOperation(body);
-    if (operation.op !== 'call') throw malformed(`operation ${operation.op}`);
-    const result = this.#perform(operation.code, operation.params, false);
+  run(body: ByteReader): StatementResult {
+    const result = this.#perform(body.u8(), body, false);
     this.settle(true);
     return result;
   }
@@ -222,9 +241,11 @@ export class Modules {
     const { current: settings, level } = this.#settings;
     if (moduleOperation(name)?.role !== 'read') throw malformed(`read ${name}`);
     const { module, run } = asked(name, args, level);
+    const moment = { index, elapsed: this.seen, wall, settings, strict: false };
+    if ('open' in module) return run(this.#recordsOf(module), moment);
     const records = this.#recordsOf(module);
     let long: Steps<[string, unknown][]> | undefined;
-    const seen: Parameters<typeof run>[0] = {
+    const seen: Records = {
       size: records.committedSize,
       get: (key: string) => records.committed(key, this.seen),
       set: () => {},
@@ -234,7 +255,6 @@ export class Modules {
         return [];
       },
     };
-    const moment = { index, elapsed: this.seen, wall, settings, strict: false };
     const result = run(seen, moment);
     // An operation lists once at most; it runs again when a long list is there.
     if (long)
@@ -242,7 +262,6 @@ export class Modules {
         ...result,
         scan: andThen(long, (found) => run({ ...seen, list: () => found }, moment)),
       };
-    records.answered(result);
     const { waitMs, waitsFor, isOver } = result;
     if (waitMs === undefined) return result;
     const changed = records.watch(waitsFor);
@@ -255,12 +274,18 @@ export class Modules {
     return { ...result, pending };
   }
 
+  /** The value below a key of a durable cache, without the detour of rows; null when there is none. */
+  peek(name: string, key: string): string | Uint8Array | null {
+    const caches = this.#recordsOf(cache);
+    return caches.lookups.peek(caches.seenAt(this.seen), name, key);
+  }
+
   /** Checksum of all records, '' when there are none. */
   digest(): string {
     let digest = '';
     for (const section of ACTING_SECTIONS) {
       const records = this.#records.get(section);
-      if (records?.committedSize) digest += `+${section}:${records.digest.toString(16)}`;
+      if (records?.isEmpty === false) digest += `+${section}:${records.digest.toString(16)}`;
     }
     return digest;
   }

@@ -246,7 +246,7 @@ class Replica implements StateMachine {
     this.#keys.expire(this.#elapsed);
     admission.admitAll(this.#elapsed);
     if (this.acting !== null || admission.calls > 0) {
-      this.#modules.begin(this.#elapsed, entry.index);
+      this.#modules.begin(this.#elapsed, entry.index, admission.header.seed);
     }
     if (admission.skips > 0) {
       this.skipped.note(entry.index, admission.verdicts, admission.count, Verdict.refused);

@@ -1,4 +1,5 @@
 /** What a module of the state machine is: the owner of one section of the checkpoint. */
+import type { ClusterSettings } from './settings.ts';
 
 /** A pair of a checkpoint section. */
 export type SectionPair = readonly [key: Uint8Array, value: Uint8Array];
@@ -30,4 +31,23 @@ export interface StateModule {
   dirtySince(mark: ModuleMark | null): number;
   /** Promises that changes since marks before `mark` are not asked for any more. */
   forget(mark: ModuleMark): void;
+}
+
+/** What a module holds, as the way of an entry sees it: `ModuleRecords`, unless the module has a store of its own. */
+export interface ModuleState extends StateModule {
+  /** Equal on replicas that hold the same. */
+  readonly digest: number;
+  readonly isEmpty: boolean;
+  /** An entry begins at this moment of replicated time; `seed` is 32 bits of its randomness. */
+  begin(now: number, seed: number): void;
+  /** Its commands run (again): none has done anything. */
+  restart(): void;
+  /** A command ended; what it did stays only if it succeeded. */
+  settle(ok: boolean): void;
+  /** The entry has taken effect: readers see it from now on. */
+  commit(settings: ClusterSettings): void;
+  /** When it needs the next entry to let something go. */
+  nextExpiry(settings: ClusterSettings): number;
+  /** What metrics say, by their names. */
+  stats(): { readonly [name: string]: number };
 }

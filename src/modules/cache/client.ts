@@ -4,6 +4,7 @@ import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { ListOptions, ModuleOperation } from '../../wire/module-operation.ts';
+import type { StatementResult } from '../../wire/result.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
 import { readContent, writeContent } from '../content.ts';
 import type { Locks } from '../locks/client.ts';
@@ -89,7 +90,7 @@ export interface CacheOptions {
 
 /** Caches by their names. */
 export function createCaches(
-  { write, read, list }: ModuleCalls,
+  { change: write, read, list }: ModuleCalls,
   lock: Locks['lock'],
   { peek }: Pick<Driver, 'peek'>,
 ): <T>(name: string, options?: CacheOptions) => Cache<T> {
@@ -99,16 +100,12 @@ export function createCaches(
     const get = ofKind(GET, volatile);
 
     /** `params` may throw. */
-    async function change(
+    function change(
       what: ModuleOperation,
       options: CallOptions | undefined,
       params: () => SqlInput[],
     ): ReturnType<Cache<T>['swap']> {
-      const call = { operation: ofKind(what, volatile), params: params() };
-      const { rows, rowsAffected, index } = await write(call, options);
-      const row = rows[0]!;
-      const result = { version: Number(row[1]), changed: rowsAffected > 0, index };
-      return row[0] === null ? result : { ...result, previous: readContent<T>(row[0]!) };
+      return write(ofKind(what, volatile), params, options, resultIn<T>);
     }
 
     async function entries(
@@ -138,8 +135,9 @@ export function createCaches(
     const own: Cache<T> = {
       async get(key, options) {
         const mayPeek = options?.consistency === 'stale' && !options.signal;
-        const rows = mayPeek && peek?.(get, [cache, key]);
-        return (rows ? entryIn<T>(rows[0]!) : await own.getEntry(key, options))?.value;
+        const value = mayPeek ? peek?.(cache, key, get !== GET) : undefined;
+        if (value === undefined) return (await own.getEntry(key, options))?.value;
+        return value === null ? undefined : readContent<T>(value);
       },
       getEntry: async (key, options) => (await entries([key], options))[0],
       getMany: async (keys, options) => {
@@ -167,4 +165,13 @@ export function createCaches(
 
 function entryIn<T>(row: readonly SqlValue[]): CacheEntry<T> | undefined {
   return row[0] === null ? undefined : { value: readContent<T>(row[0]!), version: Number(row[1]) };
+}
+
+function resultIn<T>(
+  { rows, rowsAffected }: StatementResult,
+  index: number,
+): CacheResult & { previous?: T } {
+  const row = rows![0]!;
+  const result = { version: Number(row[1]), changed: rowsAffected > 0, index };
+  return row[0] === null ? result : { ...result, previous: readContent<T>(row[0]!) };
 }

@@ -8,6 +8,7 @@ import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { listIn, refuseLarge, textIn, ttlIn } from '../arguments.ts';
+import { EncodedContent } from './encoded.ts';
 
 /** Longest name and longest key, UTF-16 units. */
 const MAX_NAME_LENGTH = 1024;
@@ -16,7 +17,7 @@ const MAX_KEYS = 1000;
 
 /** What stands below a key. */
 export interface Stored {
-  /** A text of JSON, or bytes. */
+  /** A text of JSON, or a copy of bytes. */
   readonly value: string | Uint8Array;
   readonly version: number;
   /** Replicated milliseconds; `Infinity` for never. */
@@ -27,7 +28,7 @@ export interface Stored {
 export interface CacheStore {
   get(cache: string, key: string): Stored | undefined;
   /** Returns the new version. */
-  put(cache: string, key: string, value: Stored['value'], endsAt: number): number;
+  put(cache: string, key: string, value: EncodedContent, endsAt: number): number;
   /** Of an entry that is there. */
   remove(cache: string, key: string): void;
   /** False when there was nothing. */
@@ -63,24 +64,31 @@ function answer(entry: Stored | undefined, version: number, changed: boolean): S
     rowsAffected: changed ? 1 : 0,
     lastInsertRowid: 0,
     columns: COLUMNS,
-    rows: [[contentOf(entry), version]],
+    rows: [[entry?.value ?? null, version]],
   };
 }
 
-/** Bytes are copied: who gets them may write into them. */
-function contentOf(entry: Stored | undefined): SqlValue {
-  const value = entry?.value ?? null;
-  return value instanceof Uint8Array ? value.slice() : value;
+/** The name of a cache. Throws `BAD_REQUEST`. */
+export function nameIn(given: BoundValue | undefined): string {
+  return textIn(given, 'the name of a cache', MAX_NAME_LENGTH);
+}
+
+/** A key. Throws `BAD_REQUEST`. */
+export function keyIn(given: BoundValue | undefined): string {
+  return textIn(given, 'a key', MAX_NAME_LENGTH);
+}
+
+function valueIn(given: unknown): EncodedContent {
+  if (given instanceof EncodedContent) return given;
+  if (typeof given === 'string' || given instanceof Uint8Array) return EncodedContent.of(given);
+  throw badRequest('the value in a cache is bytes or a text of JSON');
 }
 
 /** See `SET`. */
 export const set: CacheRule = (args) => {
-  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
-  const key = textIn(args[1], 'a key', MAX_NAME_LENGTH);
-  const value = args[2];
-  if (typeof value !== 'string' && !(value instanceof Uint8Array)) {
-    throw badRequest('the value in a cache is bytes or a text of JSON');
-  }
+  const cache = nameIn(args[0]);
+  const key = keyIn(args[1]);
+  const value = valueIn(args[2]);
   const ttlMs = ttlIn(args[3]);
   const condition = conditionIn(args[4]);
   const keepsTtl = args[5] === 1;
@@ -99,8 +107,8 @@ export const set: CacheRule = (args) => {
 
 /** See `DELETE`. */
 export const remove: CacheRule = (args) => {
-  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
-  const key = textIn(args[1], 'a key', MAX_NAME_LENGTH);
+  const cache = nameIn(args[0]);
+  const key = keyIn(args[1]);
   const condition = conditionIn(args[2]);
   const previous = args[3] === 1;
   return (store, at) => {
@@ -113,23 +121,23 @@ export const remove: CacheRule = (args) => {
 
 /** See `CLEAR`. */
 export const clear: CacheRule = (args) => {
-  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
+  const cache = nameIn(args[0]);
   return (store) => answer(undefined, 0, store.clear(cache));
 };
 
 /** See `GET`. */
 export const get: CacheRule = (args) => {
-  const cache = textIn(args[0], 'the name of a cache', MAX_NAME_LENGTH);
+  const cache = nameIn(args[0]);
   const count = args.length - 1;
   if (count > MAX_KEYS) throw badRequest(`up to ${MAX_KEYS} keys are read at once`);
-  for (let i = 1; i <= count; i++) textIn(args[i], 'a key', MAX_NAME_LENGTH);
+  for (let i = 1; i <= count; i++) keyIn(args[i]);
   return (store, { settings: { resultBytes } }) => {
     const rows: SqlValue[][] = Array(count);
     for (let i = 0, length = 0; i < count; i++) {
       const entry = store.get(cache, args[i + 1] as string);
       length += entry?.value.length ?? 0;
       if (length > resultBytes) throw tooMuch(resultBytes);
-      rows[i] = [contentOf(entry), entry?.version ?? 0];
+      rows[i] = [entry?.value ?? null, entry?.version ?? 0];
     }
     return { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
   };
@@ -137,10 +145,7 @@ export const get: CacheRule = (args) => {
 
 /** The arguments of `KEYS`: a cache and a page of its keys, or null and a page of the names of caches. Throws `BAD_REQUEST`. */
 export function keysIn([name, ...given]: readonly BoundValue[]): [string | null, Page] {
-  return [
-    name === null ? null : textIn(name, 'the name of a cache', MAX_NAME_LENGTH),
-    listIn(given),
-  ];
+  return [name === null ? null : nameIn(name), listIn(given)];
 }
 
 /** What `KEYS` answers. */

@@ -1,127 +1,131 @@
-/** How durable caches stand among the records of the state machine, and in checkpoints. */
-import type { Page } from '../../state-machine/first-keys.ts';
-import type { ActingModule, Operate } from '../../state-machine/module.ts';
-import type { ByteReader } from '../../wire/bytes.ts';
-import { QuorliteError } from '../../wire/error.ts';
-import { readValue, writeValue } from '../../wire/value.ts';
+/** Durable caches in the state machine: their store, which changes when a whole entry has taken effect, and what metrics say of it. */
+import { andThen } from '../../state-machine/first-keys.ts';
+import type { StoreModule } from '../../state-machine/module.ts';
+import { atOnce } from '../../state-machine/pace.ts';
+import type { ClusterSettings } from '../../state-machine/settings.ts';
+import type {
+  FrozenModule,
+  ModuleMark,
+  ModuleState,
+  SectionPair,
+} from '../../state-machine/state-module.ts';
+import { readArguments } from './encoded.ts';
+import { Lookups } from './lookups.ts';
 import { CLEAR, DELETE, GET, KEYS, SET } from './operations.ts';
-import { CacheEntry, CacheOrder, type CacheRecord, entryKey, nameKey } from './order.ts';
-import {
-  type CacheRule,
-  type CacheStore,
-  clear,
-  get,
-  keysAnswer,
-  keysIn,
-  remove,
-  type Stored,
-  set,
-} from './rules.ts';
+import { type CacheRule, clear, keysAnswer, keysIn, remove, set } from './rules.ts';
+import { freezeSection, restoreSection } from './section.ts';
+import { StagedCaches } from './staged.ts';
+import { Store } from './store/store.ts';
 
-/** Version of the encoding. */
-const CACHE_VERSION = 1;
+/** See the file's comment. */
+export class DurableCaches implements ModuleState {
+  readonly section = 'cache';
+  readonly lookups: Lookups = new Lookups();
+  #changed = new Map<number, number>();
+  store: Store = new Store(0, this.#changed);
+  staged: StagedCaches = new StagedCaches(this.store);
+  #evictions = 0;
 
-type Records = Parameters<ReturnType<Operate<CacheRecord>>>[0];
-
-/** Caches in records. */
-class DurableStore implements CacheStore {
-  readonly #records: Records;
-
-  constructor(records: Records) {
-    this.#records = records;
+  get digest(): number {
+    return (this.store.digest + this.store.version) >>> 0;
   }
 
-  /** 0 for a cache that has no entries. */
-  #lifeOf(cache: string): number {
-    return (this.#records.get(nameKey(cache)) as number | undefined) ?? 0;
+  get isEmpty(): boolean {
+    return this.store.version === 0;
   }
 
-  get(cache: string, key: string): Stored | undefined {
-    return this.#records.get(entryKey(this.#lifeOf(cache), key)) as CacheEntry | undefined;
+  begin(now: number, seed: number): void {
+    this.staged.now = now;
+    this.store.seed = seed;
   }
 
-  put(cache: string, key: string, value: Stored['value'], endsAt: number): number {
-    const records = this.#records;
-    const life = this.#lifeOf(cache);
-    const version = ((records.get('') as number | undefined) ?? 0) + 1;
-    records.set('', version);
-    if (life === 0) records.set(nameKey(cache), version);
-    records.set(entryKey(life || version, key), new CacheEntry(value, version, endsAt));
-    return version;
+  restart(): void {
+    this.staged.drop();
   }
 
-  remove(cache: string, key: string): void {
-    this.#records.set(entryKey(this.#lifeOf(cache), key), null);
+  settle(ok: boolean): void {
+    this.staged.settle(ok);
   }
 
-  clear(cache: string): boolean {
-    const known = this.#lifeOf(cache) > 0;
-    if (known) this.#records.set(nameKey(cache), null);
-    return known;
+  commit(settings: ClusterSettings): void {
+    this.store.now = this.staged.now;
+    this.#evictions += this.store.tidy(this.staged.commit(), settings);
   }
 
-  names([prefix, after, limit]: Page, now: number): [string, number][] {
-    const found = this.#records.list(nameKey(prefix), nameKey(after), limit, now);
-    return found.map(([key]) => [key.slice(nameKey('').length), 0]);
+  /** The store for a reader at this moment of replicated time. */
+  seenAt(now: number): Store {
+    this.store.now = now;
+    return this.store;
   }
 
-  list(cache: string, [prefix, after, limit]: Page, now: number): [string, number][] {
-    const life = this.#lifeOf(cache);
-    if (life === 0) return [];
-    return this.#records
-      .list(entryKey(life, prefix), entryKey(life, after), limit, now)
-      .map(([key, entry]) => [key.slice(key.indexOf(':') + 1), (entry as CacheEntry).version]);
+  nextExpiry(settings: ClusterSettings): number {
+    const { store } = this;
+    return store.exceeds(settings) || !store.isSwept ? 0 : store.nextEnd;
+  }
+
+  stats(): { readonly [name: string]: number } {
+    return {
+      cache_entries: this.store.entries,
+      cache_bytes: this.store.bytes,
+      cache_evictions_total: this.#evictions,
+      cache_hits_total: this.lookups.hits,
+      cache_misses_total: this.lookups.misses,
+    };
+  }
+
+  restore(pairs: Iterable<SectionPair>): void {
+    restoreSection(this.store, pairs);
+    this.#changed.clear();
+  }
+
+  freeze(): FrozenModule {
+    return { ...freezeSection(this.store, this.#changed), isBare: this.isEmpty, release() {} };
+  }
+
+  /** What was written counts as bytes of the log. */
+  dirtySince(): number {
+    return this.#changed.size;
+  }
+
+  forget(mark: ModuleMark): void {
+    for (const [id, epoch] of this.#changed) if (epoch <= mark) this.#changed.delete(id);
   }
 }
 
-const keys: Operate<CacheRecord> = (args) => {
+type Operate = StoreModule<DurableCaches>['operations'][string];
+
+function staging(rule: CacheRule): Operate {
+  return (args) => {
+    const run = rule(args);
+    return ({ staged }, at) => run(staged, at);
+  };
+}
+
+/** In a transaction it sees what the commands before have done. */
+const get: Operate = (args) => (caches, at) =>
+  caches.lookups.get(at.wall === undefined ? caches.staged : caches.seenAt(at.elapsed), args, at);
+
+const keys: Operate = (args) => {
   const [name, page] = keysIn(args);
-  return (records, { elapsed }) => {
-    const store = new DurableStore(records);
-    return keysAnswer(name === null ? store.names(page, elapsed) : store.list(name, page, elapsed));
+  return (caches, at) => {
+    const scan = andThen(caches.seenAt(at.elapsed).scan(name, page), keysAnswer);
+    if (at.wall === undefined) return atOnce(scan);
+    const first = scan.next();
+    return first.done ? first.value : { ...keysAnswer([]), scan };
   };
 };
 
-function overRecords(rule: CacheRule): Operate<CacheRecord> {
-  return (args) => {
-    const run = rule(args);
-    return (records, at) => run(new DurableStore(records), at);
-  };
-}
-
 /** See the file's comment. */
-export const cache: ActingModule<CacheRecord> = {
+export const cache: StoreModule<DurableCaches> = {
   section: 'cache',
-  order: () => new CacheOrder(),
-  write(out, record) {
-    out.u8(CACHE_VERSION);
-    if (typeof record === 'number') {
-      out.uint(record);
-      return;
-    }
-    out.uint(0);
-    out.uint(record.version);
-    out.f64(record.endsAt);
-    writeValue(out, record.value);
-  },
-  read: readRecord,
-  endsAt: (record) => (typeof record === 'number' ? Number.POSITIVE_INFINITY : record.endsAt),
+  open: () => new DurableCaches(),
+  readArguments: (input, { code, role }) =>
+    role === 'write' ? readArguments(input, code === SET.code) : undefined,
   operations: {
-    [SET.name]: overRecords(set),
-    [DELETE.name]: overRecords(remove),
-    [CLEAR.name]: overRecords(clear),
-    [GET.name]: overRecords(get),
+    [SET.name]: staging(set),
+    [DELETE.name]: staging(remove),
+    [CLEAR.name]: staging(clear),
+    [GET.name]: get,
     [KEYS.name]: keys,
   },
 };
-
-function readRecord(input: ByteReader): CacheRecord {
-  const format = input.u8();
-  if (format !== CACHE_VERSION) {
-    throw new QuorliteError('CORRUPT', `a cache has the unknown format version ${format}`);
-  }
-  const number = input.uint();
-  if (number > 0) return number;
-  const [version, endsAt] = [input.uint(), input.f64()];
-  return new CacheEntry(readValue(input) as string | Uint8Array, version, endsAt);
-}

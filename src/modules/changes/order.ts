@@ -38,8 +38,6 @@ export class FeedOrder implements RecordOrder<Segment> {
     if (this.#first >= this.#floor) this.#evictions++;
   }
 
-  answered(): void {}
-
   stats(): { readonly [name: string]: number } {
     return { change_bytes: this.#bytes, change_evictions_total: this.#evictions };
   }

@@ -178,8 +178,6 @@ export class TopicOrder implements RecordOrder<TopicRecord> {
     return ['', Math.max(index, this.#gone)];
   }
 
-  answered(): void {}
-
   stats(): { readonly [name: string]: number } {
     return {
       topics: this.#topics.size,

@@ -3,16 +3,16 @@
  * long a node that starts holds `/readyz` back for its copy. Answers carry the index 0, since callers know the main log alone.
  */
 
+import { Lookups } from '../../modules/cache/lookups.ts';
 import { GET, KEYS, ofKind } from '../../modules/cache/operations.ts';
-import { type CacheMoment, get, keysAnswer, keysIn } from '../../modules/cache/rules.ts';
+import { type CacheMoment, keysAnswer, keysIn } from '../../modules/cache/rules.ts';
 import { andThen } from '../../state-machine/first-keys.ts';
 import { SETTINGS } from '../../state-machine/settings.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
-import type { BoundValue, SqlInput } from '../../wire/value.ts';
+import type { BoundValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult, WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { lateRead } from '../reads/read-gate.ts';
@@ -40,8 +40,7 @@ export class VolatileCaches implements VolatilePart {
   readonly #answered = new Set<number>();
   /** 0 when it has arrived. */
   #arrivesBy: number;
-  #hits = 0;
-  #misses = 0;
+  readonly #lookups = new Lookups();
 
   constructor(node: VolatileHost) {
     this.#node = node;
@@ -116,8 +115,9 @@ export class VolatileCaches implements VolatilePart {
     return () => stop?.();
   }
 
-  peek(_: ModuleOperation, params: readonly SqlInput[]): QueryResult['rows'] | undefined {
-    return this.group.isMember ? this.#get(params as BoundValue[]).rows : undefined;
+  peek(cache: string, key: string): string | Uint8Array | null | undefined {
+    const { isMember, replica } = this.group;
+    return isMember ? this.#lookups.peek(replica.machine.store, cache, key) : undefined;
   }
 
   /** Returns how to give up, unless it is done. */
@@ -145,12 +145,7 @@ export class VolatileCaches implements VolatilePart {
   #get(params: readonly BoundValue[]): StatementResult {
     const { store } = this.group.replica.machine;
     const settings = this.#node.replica.stateMachine.settings() as CacheMoment['settings'];
-    const result = get(params)(store, { elapsed: store.now, settings, strict: false });
-    for (const row of result.rows!) {
-      if (row[0] === null) this.#misses++;
-      else this.#hits++;
-    }
-    return result;
+    return this.#lookups.get(store, params, { elapsed: store.now, settings, strict: false });
   }
 
   tick(count: number): void {
@@ -177,8 +172,8 @@ export class VolatileCaches implements VolatilePart {
       volatile_entries: machine.store.entries,
       volatile_bytes: machine.store.bytes,
       volatile_evictions_total: evictions,
-      volatile_hits_total: this.#hits,
-      volatile_misses_total: this.#misses,
+      volatile_hits_total: this.#lookups.hits,
+      volatile_misses_total: this.#lookups.misses,
     };
   }
 

@@ -3,7 +3,7 @@ import type { Peer } from '../../transport/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { NodeService } from '../contract.ts';
 
-/** See the file's comment. `write` and `query` throw what they refuse at once; `peek` is for `get`. */
+/** See the file's comment. `write` and `query` throw what they refuse at once. */
 export interface VolatilePart extends Required<Pick<NodeService, 'write' | 'query' | 'peek'>> {
   /** Calls that are not answered yet. */
   readonly pending: number;

@@ -91,8 +91,8 @@ test('a large cache is empty at once when it is cleared, and freed in steps', ()
       [2, 2, { key: '5000', set: 'new' }],
     ]),
   );
-  expect([store.entries, store.sweep(), store.nextEnd]).toEqual([1, true, 9]);
-  while (store.sweep());
+  expect([store.entries, store.isSwept, store.nextEnd]).toEqual([1, false, Infinity]);
+  while (!store.isSwept) store.sweep();
   expect([store.get('c', '5000')?.value, store.nextEnd]).toEqual(['"new"', Infinity]);
 });
 

@@ -2,24 +2,18 @@
  * What an entry of the volatile log does, alike on all replicas, and the bytes of a snapshot. The two logs run side by side, so a
  * replica must not look at the cluster's settings itself: the leader writes them into each entry, where those of SQL have their seed.
  */
+
+import { readArguments } from '../../modules/cache/encoded.ts';
 import { CLEAR, DELETE, SET, VOLATILE_CODES } from '../../modules/cache/operations.ts';
-import {
-  type CacheMoment,
-  type CacheRule,
-  clear,
-  remove,
-  type Stored,
-  set,
-} from '../../modules/cache/rules.ts';
+import { type CacheMoment, type CacheRule, clear, remove, set } from '../../modules/cache/rules.ts';
+import { readEntries } from '../../modules/cache/store/frozen.ts';
+import { Store } from '../../modules/cache/store/store.ts';
 import { ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
 import { CommandReader } from '../../wire/command.ts';
 import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import { type BoundValue, PARAMS_POSITIONAL, readValue, writeValue } from '../../wire/value.ts';
 import { Senders, writeSender } from './senders.ts';
-import type { Item } from './store/slots.ts';
-import { VolatileStore } from './store/store.ts';
 
 const RULES: ReadonlyMap<number, CacheRule> = new Map([
   [VOLATILE_CODES + SET.code, set],
@@ -28,7 +22,7 @@ const RULES: ReadonlyMap<number, CacheRule> = new Map([
 ]);
 
 /** What a snapshot consists of, in this order. */
-const Part = { sender: 1, item: 2, nothing: 3, end: 4 } as const;
+const Part = { sender: 1, entries: 2, end: 3 } as const;
 
 /** What an entry is applied under. */
 export interface Bounds {
@@ -57,30 +51,20 @@ function readBounds(input: ByteReader): Bounds & CacheMoment['settings'] {
   };
 }
 
-/** As many as `SET` takes, which has most. */
-function readArguments(input: ByteReader): BoundValue[] {
-  const args: BoundValue[] = [null, null, null, null, null, null, null];
-  const count = Math.min(input.uint(), args.length);
-  for (let i = 0; i < count; i++) args[i] = readValue(input);
-  input.finish();
-  return args;
-}
-
 /** A state as it was at one moment. */
 export interface FrozenMachine {
   /** Appends its next parts until `out` has so many bytes, or the last one. */
   write(out: ByteWriter, bytes: number): void;
-  release(): void;
 }
 
 /** See the file's comment. */
 export class VolatileMachine {
-  readonly store: VolatileStore;
+  readonly store: Store;
   readonly #senders = new Senders();
 
   /** `seed`: of the hashes of keys. */
   constructor(seed: number) {
-    this.store = new VolatileStore(seed);
+    this.store = new Store(seed);
   }
 
   /** Applies an entry of commands, and tells what became of each; returns how many entries of caches were evicted. */
@@ -89,7 +73,7 @@ export class VolatileMachine {
     // Behind the time of day, which nothing here depends on.
     const input = new ByteReader(bytes, ENTRY_HEADER_BYTES + 8);
     const at = { elapsed: input.f64(), settings: readBounds(input), strict: false };
-    const { cacheEntries, cacheBytes, ceiling } = at.settings;
+    const { ceiling } = at.settings;
     const count = input.u32();
     const command = new CommandReader();
     const run = (): CommandOutcome =>
@@ -106,18 +90,15 @@ export class VolatileMachine {
           : this.#senders.once(command, index, run),
       );
     }
-    store.expire(count);
-    return store.evict(count, cacheEntries, cacheBytes);
+    return store.tidy(count, at.settings);
   }
 
   #run(input: ByteReader, index: LogIndex, at: CacheMoment, ceiling: number): CommandOutcome {
     const { store } = this;
     try {
-      store.nextBytes = input.remaining;
       const rule = RULES.get(input.u8());
-      if (rule === undefined || input.u8() !== PARAMS_POSITIONAL)
-        throw malformed('no write to a volatile cache');
-      const args = readArguments(input);
+      if (rule === undefined) throw malformed('no write to a volatile cache');
+      const args = readArguments(input, rule === set);
       if (rule === set && store.version >= ceiling) {
         throw new QuorliteError(
           'OVERLOADED',
@@ -135,7 +116,8 @@ export class VolatileMachine {
   freeze(): FrozenMachine {
     const { now, version } = this.store;
     const senders = this.#senders.freeze().reverse();
-    const items = this.store.freeze();
+    const entries = this.store.freeze();
+    let written = 0;
 
     /** False for the last one. */
     function writePart(out: ByteWriter): boolean {
@@ -145,10 +127,10 @@ export class VolatileMachine {
         writeSender(out, sender);
         return true;
       }
-      const item = items.next();
-      if (item) writeItem(out, item);
-      else out.u8(item === null ? Part.nothing : Part.end);
-      return item !== undefined;
+      const segment = entries.segments[written++];
+      out.u8(segment ? Part.entries : Part.end);
+      if (segment) entries.write(out, segment);
+      return segment !== undefined;
     }
 
     return {
@@ -157,7 +139,6 @@ export class VolatileMachine {
         out.uint(version);
         while (writePart(out) && out.length < bytes);
       },
-      release: items.release,
     };
   }
 
@@ -167,29 +148,13 @@ export class VolatileMachine {
     store.now = input.f64();
     this.#senders.begin(store.now);
     const version = input.uint();
-    let part: number = Part.nothing;
+    let part = 0;
     while (input.remaining > 0) {
       part = input.u8();
       if (part === Part.sender) this.#senders.restore(input);
-      else if (part === Part.item) readItem(input, store);
+      else if (part === Part.entries) store.restore([...readEntries(input)]);
     }
     store.version = version;
     return part === Part.end;
   }
-}
-
-function writeItem(out: ByteWriter, item: Item): void {
-  out.u8(Part.item);
-  out.uint(item.version);
-  out.uint(item.bytes);
-  out.text(item.shelf.name);
-  out.text(item.key);
-  writeValue(out, item.value);
-  out.f64(item.endsAt);
-}
-
-function readItem(input: ByteReader, store: VolatileStore): void {
-  store.version = input.uint() - 1;
-  store.nextBytes = input.uint();
-  store.put(input.wholeText(), input.wholeText(), readValue(input) as Stored['value'], input.f64());
 }

@@ -181,7 +181,9 @@ export class VolatileReplica implements TransferHost {
     } catch (error) {
       this.#node.replica.fail(error as Error);
     }
-    const goesOn = this.machine.store.sweep() || raft.hasEffects() || this.#notices.pending;
+    const { store } = this.machine;
+    store.sweep();
+    const goesOn = !store.isSwept || raft.hasEffects() || this.#notices.pending;
     if (goesOn || (serves && proposals.canPropose)) this.wake();
     if (!this.#scheduled) this.clock.end();
   }
@@ -189,9 +191,8 @@ export class VolatileReplica implements TransferHost {
   /** Leader: proposes a tick when something is due to go and no write comes. */
   #passTime(): void {
     if (this.raft.role !== 'leader' || this.proposals.pending > 0) return;
-    const { nextEnd, now, entries, bytes } = this.machine.store;
-    const { cacheEntries, cacheBytes } = this.#hooks.bounds();
-    const isFull = entries > cacheEntries || bytes > cacheBytes;
+    const { nextEnd, now } = this.machine.store;
+    const isFull = this.machine.store.exceeds(this.#hooks.bounds());
     if (!isFull && nextEnd === Infinity) return;
     const dueIn = this.proposals.tickWhenDue(isFull ? 0 : Math.min(nextEnd, now + CLOCK_MS));
     if (dueIn < this.#node.timing.tickMs) {

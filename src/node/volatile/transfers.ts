@@ -70,7 +70,6 @@ export class Transfers {
       ordinal: 0,
       silentTicks: 0,
     };
-    this.#outgoing.get(to)?.frozen.release();
     this.#outgoing.set(to, transfer);
     this.#sendNext(to, transfer);
   }
@@ -143,8 +142,7 @@ export class Transfers {
     this.#incoming = null;
   }
 
-  #end(to: ReplicaId, { frozen, index }: Outgoing, ok: boolean): void {
-    frozen.release();
+  #end(to: ReplicaId, { index }: Outgoing, ok: boolean): void {
     this.#outgoing.delete(to);
     this.#host.raft.snapshotReport(to, index, ok);
   }

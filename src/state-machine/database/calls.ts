@@ -1,4 +1,5 @@
 /** Runs the operations of modules in one command. They come before its SQL, which may take more than one attempt. */
+import { ByteReader } from '../../wire/bytes.ts';
 import { Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { AdmittedEntry } from '../admission.ts';
@@ -13,12 +14,12 @@ export function startCalls(
 ): CommandOutcome | null {
   const { index } = context;
   const modules = context.modules();
-  const body = input.bytes.subarray(starts[ordinal], ends[ordinal]);
+  const body = new ByteReader(input.bytes, starts[ordinal], ends[ordinal]);
   try {
-    if (body[0] !== Op.txn) {
+    if (input.bytes[body.at] !== Op.txn) {
       return { ok: true, index, result: { type: 'statement', result: modules.run(body) } };
     }
-    modules.prepare(ordinal, body);
+    modules.prepare(ordinal, body.raw(body.remaining));
     return null;
   } catch (error) {
     modules.settle(false);

@@ -1,0 +1,102 @@
+/**
+ * How durable caches stand in checkpoints. A segment is two pairs: its entries, written when it has grown, and the versions of those
+ * that are still there. So an entry that goes costs the next checkpoint a short list, not a segment.
+ */
+import type { ModuleMark, SectionChange, SectionPair } from '../../state-machine/state-module.ts';
+import { must } from '../../wire/assert.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { type FrozenEntries, readEntries } from './store/frozen.ts';
+import type { Segment } from './store/segment.ts';
+import type { Store } from './store/store.ts';
+
+/** Version of the encoding: the first byte of every value. */
+const FORMAT = 2;
+
+/** The first byte of a key; the id of a segment follows. The head has the version that was given last, and the seed. */
+const Pair = { head: 0, entries: 1, versions: 2 } as const;
+
+/** What makes the pairs of a store as it is now. `changed` is what the store notes. */
+export function freezeSection(
+  store: Store,
+  changed: ReadonlyMap<number, number>,
+): { mark: ModuleMark; changes(since: ModuleMark | null): Iterable<SectionChange> } {
+  const { seed } = store;
+  const frozen = store.freeze();
+  const changedThen = [...changed];
+  const out = new ByteWriter();
+
+  function pair(kind: number, id: number, write?: () => void): SectionChange {
+    out.u8(kind);
+    out.uint(id);
+    const key = out.take();
+    if (write === undefined) return [key, null];
+    out.u8(FORMAT);
+    write();
+    return [key, out.take()];
+  }
+
+  return {
+    mark: frozen.epoch,
+    *changes(since) {
+      yield pair(Pair.head, 0, () => {
+        out.uint(frozen.version);
+        out.u32(seed);
+      });
+      const ids = new Set(
+        since === null ? [] : changedThen.filter(([, epoch]) => epoch > since).map(([id]) => id),
+      );
+      for (const segment of frozen.segments) {
+        const { id, grownIn } = segment;
+        if (since !== null && !ids.delete(id)) continue;
+        if (since === null || grownIn > since)
+          yield pair(Pair.entries, id, () => frozen.write(out, segment));
+        yield pair(Pair.versions, id, () => writeVersions(out, frozen, segment));
+      }
+      for (const id of ids) yield* [pair(Pair.entries, id), pair(Pair.versions, id)];
+    },
+  };
+}
+
+function writeVersions(out: ByteWriter, frozen: FrozenEntries, segment: Segment): void {
+  let last = 0;
+  for (const at of frozen.within(segment)) {
+    out.uint(segment.version(at) - last);
+    last = segment.version(at);
+  }
+}
+
+function readVersions(input: ByteReader): Set<number> {
+  const versions = new Set<number>();
+  for (let version = 0; input.remaining > 0; versions.add(version)) version += input.uint();
+  return versions;
+}
+
+/** Fills an empty store. Throws `CORRUPT`. */
+export function restoreSection(store: Store, pairs: Iterable<SectionPair>): void {
+  const kinds = Object.values(Pair).map(() => new Map<number, ByteReader>());
+  for (const [key, value] of pairs) {
+    if (value[0] !== FORMAT)
+      throw new QuorliteError('CORRUPT', `a cache has the unknown format version ${value[0]}`);
+    must(kinds[key[0]!]).set(
+      new ByteReader(key, 1).uint(),
+      new ByteReader(new Uint8Array(value), 1),
+    );
+  }
+  function take(kind: number, id: number): ByteReader {
+    const input = must(kinds[kind]!.get(id));
+    kinds[kind]!.delete(id);
+    return input;
+  }
+  const head = take(Pair.head, 0);
+  const lastVersion = head.uint();
+  store.seed = head.u32();
+  for (const id of Float64Array.from(kinds[Pair.entries]!.keys()).sort()) {
+    const left = readVersions(take(Pair.versions, id));
+    store.restore(
+      [...readEntries(take(Pair.entries, id))].filter(({ version }) => left.has(version)),
+      id,
+    );
+  }
+  store.version = lastVersion;
+}

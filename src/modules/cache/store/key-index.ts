@@ -1,0 +1,114 @@
+/**
+ * How the entry of a key is found: in hash tables with linear probing, of which there are many, so that none is slow to grow. Hashes
+ * have a seed that no result depends on, so nobody can choose keys that collide.
+ */
+import { BODY, SEGMENT_BYTES, type Segment, type Shelf } from './segment.ts';
+
+/** The lowest bits of a hash choose the table, those from `HOME_SHIFT` on the cell. */
+const TABLES = 256;
+const HOME_SHIFT = 11;
+/** In a cell the bits below those are the offset of the entry, in eights. */
+const OFFSET = SEGMENT_BYTES / 8 - 1;
+
+/** 32 bits of `bytes[start, end)`. */
+export function hashOf(seed: number, bytes: Uint8Array, start: number, end: number): number {
+  let hash = seed;
+  for (let i = start; i < end; i++) {
+    hash = Math.imul(hash ^ bytes[i]!, 0x9e3779b1);
+    hash ^= hash >>> 15;
+  }
+  return hash;
+}
+
+/** See the file's comment. */
+export class KeyIndex {
+  /** Where in its segment the entry begins that was found last. */
+  foundAt = 0;
+  /** By their slots; 0 is none. */
+  readonly #segments: (Segment | null)[] = [null];
+  readonly #freeSlots: number[] = [];
+  /** Cells of two integers, slot and hash with offset; at most half of them are used. */
+  readonly #tables: Int32Array[] = Array.from({ length: TABLES }, () => new Int32Array(16));
+  readonly #counts = new Int32Array(TABLES);
+
+  join(segment: Segment): void {
+    segment.slot = this.#freeSlots.pop() ?? this.#segments.length;
+    this.#segments[segment.slot] = segment;
+  }
+
+  /** None of its entries is in here any more. */
+  leave({ slot }: Segment): void {
+    this.#segments[slot] = null;
+    this.#freeSlots.push(slot);
+  }
+
+  /** The segment of the entry whose body begins with the first `length` bytes of `key`. */
+  find(shelf: Shelf, key: Uint8Array, length: number, hash: number): Segment | null {
+    const table = this.#tables[hash & (TABLES - 1)]!;
+    const mask = table.length - 2;
+    for (let cell = homeOf(hash, mask); table[cell] !== 0; cell = (cell + 2) & mask) {
+      if ((table[cell + 1]! ^ hash) >>> HOME_SHIFT !== 0) continue;
+      const segment = this.#segments[table[cell]!]!;
+      const at = (table[cell + 1]! & OFFSET) * 8;
+      const { bytes } = segment;
+      let same = 0;
+      while (same < length && bytes[at + BODY + same] === key[same]) same++;
+      if (same < length || segment.shelf(at) !== shelf) continue;
+      this.foundAt = at;
+      return segment;
+    }
+    return null;
+  }
+
+  add({ slot }: Segment, at: number, hash: number): void {
+    const which = hash & (TABLES - 1);
+    const table = this.#tables[which]!;
+    enter(table, slot, markOf(hash, at));
+    if (++this.#counts[which]! * 4 > table.length) this.#tables[which] = doubled(table);
+  }
+
+  /** Returns the hash of the entry's key. */
+  remove(segment: Segment, at: number): number {
+    const body = segment.body(at);
+    body.skip(body.uint());
+    const hash = hashOf(segment.shelf(at).seed, segment.bytes, at + BODY, body.at);
+    const table = this.#tables[hash & (TABLES - 1)]!;
+    const mask = table.length - 2;
+    const mark = markOf(hash, at);
+    let hole = homeOf(hash, mask);
+    while (table[hole] !== segment.slot || table[hole + 1] !== mark) hole = (hole + 2) & mask;
+    // Those that had to pass it move up.
+    for (let cell = (hole + 2) & mask; table[cell] !== 0; cell = (cell + 2) & mask) {
+      if (((cell - homeOf(table[cell + 1]!, mask)) & mask) < ((cell - hole) & mask)) continue;
+      table[hole] = table[cell]!;
+      table[hole + 1] = table[cell + 1]!;
+      hole = cell;
+    }
+    table[hole] = 0;
+    this.#counts[hash & (TABLES - 1)]!--;
+    return hash;
+  }
+}
+
+function markOf(hash: number, at: number): number {
+  return (hash & ~OFFSET) | (at >> 3);
+}
+
+function homeOf(hash: number, mask: number): number {
+  return ((hash >>> HOME_SHIFT) << 1) & mask;
+}
+
+function enter(table: Int32Array, slot: number, mark: number): void {
+  const mask = table.length - 2;
+  let cell = homeOf(mark, mask);
+  while (table[cell] !== 0) cell = (cell + 2) & mask;
+  table[cell] = slot;
+  table[cell + 1] = mark;
+}
+
+function doubled(table: Int32Array): Int32Array {
+  const larger = new Int32Array(2 * table.length);
+  for (let cell = 0; cell < table.length; cell += 2)
+    if (table[cell] !== 0) enter(larger, table[cell]!, table[cell + 1]!);
+  return larger;
+}

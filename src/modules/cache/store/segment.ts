@@ -1,0 +1,155 @@
+/**
+ * How entries of caches lie in memory: as bytes in segments, in the order of their writing, where the garbage collector does not look
+ * at them. An entry is never changed or moved within its segment. It is marked with the epoch in which it went, so a segment can be
+ * read as it was in any earlier one.
+ */
+import type { Place } from '../../../state-machine/due-heap.ts';
+import { ByteReader } from '../../../wire/bytes.ts';
+import { crc32c } from '../../../wire/crc32c.ts';
+
+/** Room of a segment; a larger entry has one to itself. What one held in a checkpoint must fit into one again. */
+export const SEGMENT_BYTES = 16_384;
+
+// Where the fields of an entry begin. Its body is a text, the key, and a value, both as `src/wire` writes them.
+const VERSION = 0;
+const ENDS_AT = 8;
+const GONE_IN = 16;
+const BODY_BYTES = 24;
+const SHELF = 28;
+/** Where the body begins. */
+export const BODY = 32;
+
+/** A cache, until it is cleared or empty. */
+export interface Shelf {
+  readonly name: string;
+  /** What the hashes of its keys begin with, on this node. */
+  readonly seed: number;
+  /** What the checksums of its entries begin with, on all nodes. */
+  readonly checksum: number;
+  readonly segments: Set<Segment>;
+  entries: number;
+  bytes: number;
+  digest: number;
+  /** The epoch in which it was cleared; `Infinity` while it is not. */
+  clearedIn: number;
+}
+
+/** What an entry with a body of so many bytes takes: a multiple of 8. */
+export function roomFor(bodyBytes: number): number {
+  return (BODY + bodyBytes + 7) & ~7;
+}
+
+/** Copies `from[start, end)`; a view costs more than a few dozen bytes one by one. */
+export function copyBytes(
+  from: Uint8Array,
+  start: number,
+  end: number,
+  to: Uint8Array,
+  at: number,
+): void {
+  if (end - start > 64) to.set(from.subarray(start, end), at);
+  else for (let i = start, shift = at - start; i < end; i++) to[i + shift] = from[i]!;
+}
+
+/** Entries are named by the offset `at` which they begin. */
+export class Segment {
+  /** At most the version of its first entry, and above those of all older segments. */
+  readonly id: number;
+  bytes: Uint8Array;
+  length = 0;
+  /** Bytes of the entries that are not marked as gone. */
+  used = 0;
+  /** No entry before this one is there any more. */
+  first = 0;
+  readonly shelves: Shelf[] = [];
+  older: Segment | null = null;
+  newer: Segment | null = null;
+  /** What the index of keys calls it. */
+  slot = 0;
+  /** Where it waits for the first end of an entry, and whether that entry may have gone meanwhile. */
+  end: Place<number> | null = null;
+  isEndStale = false;
+  /** The last epochs in which an entry came, and in which one came or went. */
+  grownIn = 0;
+  changedIn = 0;
+  #view: DataView;
+
+  constructor(id: number, room: number) {
+    this.id = id;
+    this.bytes = new Uint8Array(room);
+    this.#view = new DataView(this.bytes.buffer);
+  }
+
+  /** Appends an entry whose body is left to the caller. */
+  add(shelf: Shelf, version: number, endsAt: number, bodyBytes: number): number {
+    const { length: at, shelves } = this;
+    if (at === 0 || shelves[shelves.length - 1] !== shelf) {
+      shelves.push(shelf);
+      shelf.segments.add(this);
+    }
+    const view = this.#view;
+    view.setFloat64(at + VERSION, version, true);
+    view.setFloat64(at + ENDS_AT, endsAt, true);
+    view.setFloat64(at + GONE_IN, Infinity, true);
+    view.setInt32(at + BODY_BYTES, bodyBytes, true);
+    view.setInt32(at + SHELF, shelves.length - 1, true);
+    this.length += roomFor(bodyBytes);
+    this.used += roomFor(bodyBytes);
+    return at;
+  }
+
+  /** Nothing more is added. */
+  seal(): void {
+    if (2 * this.length > this.bytes.length) return;
+    this.bytes = this.bytes.slice(0, this.length);
+    this.#view = new DataView(this.bytes.buffer);
+  }
+
+  markGone(at: number, epoch: number): void {
+    this.#view.setFloat64(at + GONE_IN, epoch, true);
+    this.used -= roomFor(this.bodyBytes(at));
+  }
+
+  isMarked(at: number): boolean {
+    return this.#view.getFloat64(at + GONE_IN, true) !== Infinity;
+  }
+
+  /** Whether the entry had neither gone nor been cleared by the end of `epoch`; without one, by now. */
+  holds(at: number, epoch: number = Number.MAX_VALUE): boolean {
+    return this.#view.getFloat64(at + GONE_IN, true) > epoch && this.shelf(at).clearedIn > epoch;
+  }
+
+  next(at: number): number {
+    return at + roomFor(this.bodyBytes(at));
+  }
+
+  version(at: number): number {
+    return this.#view.getFloat64(at + VERSION, true);
+  }
+
+  endsAt(at: number): number {
+    return this.#view.getFloat64(at + ENDS_AT, true);
+  }
+
+  shelf(at: number): Shelf {
+    return this.shelves[this.#view.getInt32(at + SHELF, true)]!;
+  }
+
+  bodyBytes(at: number): number {
+    return this.#view.getInt32(at + BODY_BYTES, true);
+  }
+
+  body(at: number): ByteReader {
+    return new ByteReader(this.bytes, at + BODY, at + BODY + this.bodyBytes(at));
+  }
+
+  copyBody(at: number, to: Uint8Array, target: number): void {
+    copyBytes(this.bytes, at + BODY, at + BODY + this.bodyBytes(at), to, target);
+  }
+
+  /** Of all that replicas agree on. */
+  checksum(at: number): number {
+    const head = crc32c(this.bytes, at, at + GONE_IN, this.shelf(at).checksum);
+    return crc32c(this.bytes, at + BODY, at + BODY + this.bodyBytes(at), head) | 0;
+  }
+}

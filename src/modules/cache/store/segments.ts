@@ -1,0 +1,179 @@
+/**
+ * When the memory of entries that have gone is used again: a segment that is half empty is written anew, together with the one before
+ * it if both fit into one. Entries keep their order, so no result depends on when that happens, and replicas need not agree on it.
+ */
+import { DueHeap } from '../../../state-machine/due-heap.ts';
+import { KeyIndex } from './key-index.ts';
+import { BODY, roomFor, SEGMENT_BYTES, Segment, type Shelf } from './segment.ts';
+
+/** All segments of a store, in the order of their writing and of their first ends. */
+export class Segments {
+  readonly index: KeyIndex = new KeyIndex();
+  /** Oldest first. */
+  readonly byId: Map<number, Segment> = new Map();
+  oldest: Segment | null = null;
+  /** Ends whenever somebody wants the entries as they are. */
+  epoch = 1;
+  /** For checkpoints: the last epoch in which the segment with an id changed or went. */
+  readonly #changed: Map<number, number> | undefined;
+  readonly #ends = new DueHeap<number>();
+  readonly #sparse = new Set<Segment>();
+  #newest: Segment | null = null;
+
+  constructor(changed: Map<number, number> | undefined) {
+    this.#changed = changed;
+  }
+
+  /** The segment that takes the next entry. */
+  withRoom(bodyBytes: number, version: number): Segment {
+    const newest = this.#newest;
+    const room = roomFor(bodyBytes);
+    if (newest !== null && newest.length + room <= newest.bytes.length) return newest;
+    return this.open(version, bodyBytes);
+  }
+
+  /** Begins a segment, for an entry of so many bytes. */
+  open(id: number, bodyBytes: number): Segment {
+    const full = this.#newest;
+    const segment = this.#insert(id, Math.max(SEGMENT_BYTES, roomFor(bodyBytes)), full, null);
+    if (full !== null) {
+      full.seal();
+      this.#noteIfSparse(full);
+    }
+    return segment;
+  }
+
+  /** An entry was added to a segment. */
+  came(segment: Segment, at: number, hash: number): void {
+    this.index.add(segment, at, hash);
+    segment.grownIn = this.epoch;
+    this.#touch(segment);
+    const endsAt = segment.endsAt(at);
+    if (endsAt < (segment.end?.at ?? Infinity)) this.#setEnd(segment, endsAt);
+  }
+
+  remove(segment: Segment, at: number): void {
+    this.index.remove(segment, at);
+    segment.markGone(at, this.epoch);
+    if (segment.endsAt(at) === segment.end?.at) segment.isEndStale = true;
+    this.#touch(segment);
+    this.#noteIfSparse(segment);
+  }
+
+  /** Its entries are not there from now on, and leave their memory bit by bit. */
+  clear(shelf: Shelf): void {
+    shelf.clearedIn = this.epoch;
+    for (const segment of shelf.segments) {
+      segment.isEndStale = true;
+      this.#touch(segment);
+      this.#sparse.add(segment);
+    }
+  }
+
+  /** The oldest one among those that hold an entry with the next end; null when none ends. */
+  endingFirst(): Segment | null {
+    for (let place = this.#ends.first; place !== undefined; place = this.#ends.first) {
+      const segment = this.byId.get(place.key)!;
+      if (!segment.isEndStale) return segment;
+      let first = Infinity;
+      for (let at = segment.first; at < segment.length; at = segment.next(at))
+        if (segment.endsAt(at) < first && segment.holds(at)) first = segment.endsAt(at);
+      this.#setEnd(segment, first);
+    }
+    return null;
+  }
+
+  get isSwept(): boolean {
+    return this.#sparse.size === 0;
+  }
+
+  /** Writes up to `most` sparse segments anew; empty ones cost nothing. */
+  sweep(most: number): void {
+    if (this.isSwept) return;
+    let left = most;
+    for (const segment of this.#sparse) {
+      if (segment.used > 0 && left-- <= 0) return;
+      this.#rewrite(segment);
+    }
+  }
+
+  #rewrite(segment: Segment): void {
+    this.#dropCleared(segment);
+    const { older, newer, used } = segment;
+    if (used === 0) {
+      this.#link(older, newer);
+      this.#retire(segment);
+      return;
+    }
+    const joins = older !== null && older.used + used <= SEGMENT_BYTES;
+    if (joins) this.#dropCleared(older);
+    const first = joins ? older : segment;
+    const dense = this.#insert(first.id, joins ? first.used + used : used, first.older, newer);
+    if (joins) this.#move(older, dense);
+    this.#move(segment, dense);
+  }
+
+  #dropCleared(segment: Segment): void {
+    for (let at = 0; at < segment.length && segment.used > 0; at = segment.next(at)) {
+      if (segment.holds(at) || segment.isMarked(at)) continue;
+      this.index.remove(segment, at);
+      segment.markGone(at, this.epoch);
+    }
+  }
+
+  #move(from: Segment, to: Segment): void {
+    for (let at = from.first; at < from.length; at = from.next(at)) {
+      if (from.isMarked(at)) continue;
+      const target = to.add(from.shelf(at), from.version(at), from.endsAt(at), from.bodyBytes(at));
+      from.copyBody(at, to.bytes, target + BODY);
+      this.came(to, target, this.index.remove(from, at));
+    }
+    this.#retire(from);
+  }
+
+  #insert(id: number, room: number, older: Segment | null, newer: Segment | null): Segment {
+    const segment = new Segment(id, room);
+    this.byId.set(id, segment);
+    this.index.join(segment);
+    this.#link(older, segment);
+    this.#link(segment, newer);
+    return segment;
+  }
+
+  #retire(segment: Segment): void {
+    if (this.byId.get(segment.id) === segment) this.byId.delete(segment.id);
+    for (const shelf of segment.shelves) shelf.segments.delete(segment);
+    this.index.leave(segment);
+    this.#sparse.delete(segment);
+    this.#setEnd(segment, Infinity);
+    this.#touch(segment);
+    // Who still reads it must not keep all later ones in memory.
+    segment.older = null;
+    segment.newer = null;
+  }
+
+  #link(older: Segment | null, newer: Segment | null): void {
+    if (older === null) this.oldest = newer;
+    else older.newer = newer;
+    if (newer === null) this.#newest = older;
+    else newer.older = older;
+  }
+
+  #noteIfSparse(segment: Segment): void {
+    // The oldest one mostly runs empty by itself.
+    const least = segment === this.oldest ? 0 : segment.length / 2;
+    if (segment !== this.#newest && segment.used <= least) this.#sparse.add(segment);
+  }
+
+  #setEnd(segment: Segment, endsAt: number): void {
+    if (segment.end !== null) this.#ends.remove(segment.end);
+    segment.end = endsAt === Infinity ? null : this.#ends.add(segment.id, endsAt);
+    segment.isEndStale = false;
+  }
+
+  #touch(segment: Segment): void {
+    if (segment.changedIn === this.epoch) return;
+    segment.changedIn = this.epoch;
+    this.#changed?.set(segment.id, this.epoch);
+  }
+}

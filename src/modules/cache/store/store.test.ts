@@ -1,0 +1,128 @@
+import { expect, test } from 'vitest';
+import { createVirtualWorld } from '../../../runtime/virtual/world.ts';
+import { atOnce } from '../../../state-machine/pace.ts';
+import type { SectionPair } from '../../../state-machine/state-module.ts';
+import { EncodedContent } from '../encoded.ts';
+import type { Stored } from '../rules.ts';
+import { DurableCaches } from '../state.ts';
+import { Store } from './store.ts';
+
+const ROOMY = { cacheEntries: Infinity, cacheBytes: Infinity };
+
+/** Durable caches with checkpoints that build on each other. */
+class Checkpointed {
+  caches = new DurableCaches();
+  readonly pairs = new Map<string, SectionPair>();
+  #mark: number | null = null;
+
+  /** Returns what writes the checkpoint, and tells how many bytes that were. */
+  cut() {
+    const frozen = this.caches.freeze();
+    return () => {
+      let bytes = 0;
+      for (const [key, value] of frozen.changes(this.#mark)) {
+        if (value) this.pairs.set(key.join(), [key, value]);
+        else this.pairs.delete(key.join());
+        bytes += value?.length ?? 0;
+      }
+      this.#mark = frozen.mark;
+      this.caches.forget(frozen.mark);
+      return bytes;
+    };
+  }
+
+  restored() {
+    const caches = new DurableCaches();
+    caches.restore([...this.pairs.values()].reverse());
+    return caches;
+  }
+
+  restart() {
+    this.cut()();
+    this.caches = this.restored();
+    this.#mark = this.caches.freeze().mark;
+  }
+}
+
+const sums = ({ entries, bytes, digest, version, nextEnd }: Store) => [
+  entries,
+  bytes,
+  digest,
+  version,
+  nextEnd,
+];
+const memoryOf = (store: Store) =>
+  store.freeze().segments.reduce((sum, { bytes }) => sum + bytes.length, 0);
+
+test.each([5, 30, 300, 3000])(
+  'with room for %i it holds what a map in the order of writes holds, and so do its checkpoints',
+  (room) => {
+    const { random } = createVirtualWorld(room);
+    const node = new Checkpointed();
+    const model = new Map<string, Stored>();
+
+    function write(store: Store): void {
+      const [cache, key] = [random.pick(['a', 'é']), `${random.below(room)}`];
+      if (model.delete(cache + key) && random.chance(0.3)) store.remove(cache, key);
+      else {
+        const endsAt = random.pick([Infinity, store.now + 1 + random.below(30)]);
+        const value = key.padEnd(random.chance(2 / room) ? random.below(12_000) : 0, 'ü');
+        model.set(cache + key, {
+          value,
+          endsAt,
+          version: store.put(cache, key, EncodedContent.of(value), endsAt),
+        });
+      }
+    }
+
+    for (let now = 0; now < 60; now++) {
+      if (random.chance(0.2)) node.restart();
+      const store = node.caches.seenAt(now);
+      const [then, finish] = [sums(store), node.cut()];
+      for (let i = 0; i < 2 + room / 4; i++) write(store);
+      const clears = now % 17 === 16 && store.clear('é');
+      store.tidy(0, { ...ROOMY, cacheEntries: room });
+      if (random.chance(0.6)) {
+        finish();
+        expect(sums(node.restored().store)).toEqual(then);
+      }
+      for (const [name, { endsAt }] of model)
+        if (endsAt <= now || (clears && name[0] === 'é')) model.delete(name);
+      for (const name of model.keys()) if (model.size > room) model.delete(name);
+      expect(store.entries).toBe(model.size);
+      const wrong = [...model].filter(([name, { version, value }]) => {
+        const found = store.get(name[0]!, name.slice(1));
+        return found?.version !== version || found.value !== value;
+      });
+      expect(wrong).toEqual([]);
+      const page = [...model.keys()]
+        .filter((name) => name.startsWith('a1') && name > 'a12')
+        .sort()
+        .slice(0, 20);
+      expect(atOnce(store.scan('a', ['1', '12', 20])).map(([key]) => `a${key}`)).toEqual(page);
+    }
+  },
+);
+
+test('entries that stay between many that go keep no memory of those', () => {
+  const store = new Store(1);
+  const value = EncodedContent.of('x'.repeat(100));
+  for (let i = 0; i < 100_000; i++) {
+    store.put('c', i % 100 === 0 ? `stays ${i}` : 'hot', value, Infinity);
+    store.tidy(1, ROOMY);
+  }
+  expect(store.entries).toBe(1001);
+  expect(memoryOf(store)).toBeLessThan(3 * store.bytes);
+  store.clear('c');
+  while (!store.isSwept) store.sweep();
+  expect(memoryOf(store)).toBe(0);
+});
+
+test('a few writes all over a cache make a small checkpoint', () => {
+  const node = new Checkpointed();
+  const value = EncodedContent.of('x'.repeat(100));
+  for (let i = 0; i < 20_000; i++) node.caches.store.put('c', `${i}`, value, Infinity);
+  const whole = node.cut()();
+  for (let i = 0; i < 20_000; i += 100) node.caches.store.put('c', `${i}`, value, Infinity);
+  expect(node.cut()()).toBeLessThan(whole / 25);
+});

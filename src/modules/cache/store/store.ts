@@ -1,0 +1,236 @@
+/**
+ * Which entries of caches, durable or volatile, go when their time is over or there is no room, and how many in one log entry. First
+ * go those that end first, then the least recently written.
+ */
+import { firstKeys, type Page } from '../../../state-machine/first-keys.ts';
+import { ByteWriter } from '../../../wire/bytes.ts';
+import { crc32c } from '../../../wire/crc32c.ts';
+import type { Steps } from '../../../wire/long-result.ts';
+import { readValue } from '../../../wire/value.ts';
+import type { EncodedContent } from '../encoded.ts';
+import type { CacheStore, Stored } from '../rules.ts';
+import { FrozenEntries, type WrittenEntry } from './frozen.ts';
+import { hashOf } from './key-index.ts';
+import { BODY, copyBytes, type Segment, type Shelf } from './segment.ts';
+import { Segments } from './segments.ts';
+
+/** Most entries that go in one step for each reason, beyond one for each write: the next steps go on. */
+const MOST_GONE = 1000;
+/** Most segments that are written anew in one step, beyond one for sixteen writes. */
+const MOST_SWEPT = 16;
+
+/** How much room all caches of a kind have. */
+export interface Room {
+  readonly cacheEntries: number;
+  readonly cacheBytes: number;
+}
+
+/** See the file's comment. */
+export class Store implements CacheStore {
+  /** Replicated milliseconds. */
+  now = 0;
+  /** The version that was given last. */
+  version = 0;
+  /** Any number that clients cannot guess. */
+  seed: number;
+  entries = 0;
+  bytes = 0;
+  /** Sum of the checksums of all entries, in a durable store. */
+  digest = 0;
+  readonly #segments: Segments;
+  readonly #shelves = new Map<string, Shelf>();
+  readonly #isDurable: boolean;
+  /** The key that was hashed last. */
+  readonly #key = new ByteWriter();
+
+  /** A durable one notes in `changed`, by their ids, the last epoch in which segments did. */
+  constructor(seed: number, changed?: Map<number, number>) {
+    this.seed = seed;
+    this.#segments = new Segments(changed);
+    this.#isDurable = changed !== undefined;
+  }
+
+  has(cache: string): boolean {
+    return this.#shelves.has(cache);
+  }
+
+  get(cache: string, key: string): Stored | undefined {
+    const shelf = this.#shelves.get(cache);
+    const segment = shelf && this.#find(shelf, this.#hash(shelf.seed, key));
+    const at = this.#segments.index.foundAt;
+    if (!segment || segment.endsAt(at) <= this.now) return undefined;
+    const body = segment.body(at);
+    body.skip(this.#key.length);
+    const value = readValue(body) as Stored['value'];
+    return { value, version: segment.version(at), endsAt: segment.endsAt(at) };
+  }
+
+  put(cache: string, key: string, value: EncodedContent, endsAt: number): number {
+    const segments = this.#segments;
+    const shelf = this.#shelves.get(cache) ?? this.#open(cache);
+    const hash = this.#hash(shelf.seed, key);
+    const old = this.#find(shelf, hash);
+    const { bytes, length } = this.#key;
+    const bodyBytes = length + value.end - value.start;
+    const version = ++this.version;
+    const segment = segments.withRoom(bodyBytes, version);
+    const at = segment.add(shelf, version, endsAt, bodyBytes);
+    copyBytes(bytes, 0, length, segment.bytes, at + BODY);
+    copyBytes(value.bytes, value.start, value.end, segment.bytes, at + BODY + length);
+    segments.came(segment, at, hash);
+    this.#countEntry(segment, at, 1);
+    if (old !== null) this.#drop(old, segments.index.foundAt);
+    return version;
+  }
+
+  remove(cache: string, key: string): void {
+    const shelf = this.#shelves.get(cache)!;
+    this.#drop(this.#find(shelf, this.#hash(shelf.seed, key))!, this.#segments.index.foundAt);
+  }
+
+  clear(cache: string): boolean {
+    const shelf = this.#shelves.get(cache);
+    if (shelf === undefined) return false;
+    this.#count(shelf, -shelf.entries, -shelf.bytes, -shelf.digest);
+    this.#segments.clear(shelf);
+    return true;
+  }
+
+  /** Keys with their versions; without a cache, names of caches. */
+  scan(cache: string | null, page: Page): Steps<[string, number][]> {
+    if (cache === null) return firstKeys(this.#shelves, page, () => 0);
+    return firstKeys(this.#keysOf(cache), page, (version) => version);
+  }
+
+  *#keysOf(cache: string): Iterable<[string, number]> {
+    const { now } = this;
+    const shelf = this.#shelves.get(cache);
+    const frozen = this.freeze(shelf?.segments ?? []);
+    for (const segment of frozen.segments) {
+      for (const at of frozen.within(segment)) {
+        const counts = segment.shelf(at) === shelf && segment.endsAt(at) > now;
+        // What is passed over counts towards a step, too. No page has the empty key.
+        yield [counts ? segment.body(at).wholeText() : '', segment.version(at)];
+      }
+    }
+  }
+
+  /** When the next entry ends; `Infinity` when none does. */
+  get nextEnd(): number {
+    return this.#segments.endingFirst()?.end?.at ?? Infinity;
+  }
+
+  exceeds({ cacheEntries, cacheBytes }: Room): boolean {
+    return this.entries > cacheEntries || this.bytes > cacheBytes;
+  }
+
+  /** Removes what has ended by now, and what has no room, after so many writes; returns how many were evicted. */
+  tidy(writes: number, room: Room): number {
+    this.#expire(MOST_GONE + writes);
+    const evicted = this.#evict(MOST_GONE + writes, room);
+    this.sweep(writes);
+    return evicted;
+  }
+
+  #expire(most: number): void {
+    for (let left = most; left > 0 && this.nextEnd <= this.now; ) {
+      const segment = this.#segments.endingFirst()!;
+      const endsAt = segment.end!.at;
+      for (let at = segment.first; at < segment.length && left > 0; at = segment.next(at)) {
+        if (segment.endsAt(at) !== endsAt || !segment.holds(at)) continue;
+        this.#drop(segment, at);
+        left--;
+      }
+    }
+  }
+
+  #evict(most: number, room: Room): number {
+    let gone = 0;
+    let segment = this.#segments.oldest!;
+    while (gone < most && this.exceeds(room)) {
+      while (segment.first === segment.length) segment = segment.newer!;
+      const at = segment.first;
+      segment.first = segment.next(at);
+      if (!segment.holds(at)) continue;
+      this.#drop(segment, at);
+      gone++;
+    }
+    return gone;
+  }
+
+  /** Frees some memory of entries that have gone, which no result depends on. */
+  sweep(writes: number = 0): void {
+    this.#segments.sweep(MOST_SWEPT + writes / 16);
+  }
+
+  get isSwept(): boolean {
+    return this.#segments.isSwept;
+  }
+
+  /** The entries as they are now. */
+  freeze(segments: Iterable<Segment> = this.#segments.byId.values()): FrozenEntries {
+    return new FrozenEntries([...segments], this.#segments.epoch++, this.version);
+  }
+
+  /** Takes in entries that are newer than all it has; with an `id`, as the segment that a checkpoint knows by it. */
+  restore(entries: readonly WrittenEntry[], id?: number): void {
+    if (id !== undefined) this.#segments.open(id, entries[0]?.bodyBytes ?? 0);
+    for (const { cache, key, value, version, endsAt } of entries) {
+      this.version = version - 1;
+      this.put(cache, key, value, endsAt);
+    }
+  }
+
+  #hash(seed: number, text: string): number {
+    const key = this.#key;
+    key.length = 0;
+    key.text(text, 'a key');
+    return hashOf(seed, key.bytes, 0, key.length);
+  }
+
+  #find(shelf: Shelf, hash: number): Segment | null {
+    return this.#segments.index.find(shelf, this.#key.bytes, this.#key.length, hash);
+  }
+
+  #open(name: string): Shelf {
+    this.seed = this.#hash(this.seed, name);
+    const shelf: Shelf = {
+      name,
+      seed: this.seed,
+      checksum: crc32c(this.#key.bytes, 0, this.#key.length) | 0,
+      segments: new Set(),
+      entries: 0,
+      bytes: 0,
+      digest: 0,
+      clearedIn: Infinity,
+    };
+    this.#shelves.set(name, shelf);
+    return shelf;
+  }
+
+  #drop(segment: Segment, at: number): void {
+    this.#countEntry(segment, at, -1);
+    this.#segments.remove(segment, at);
+  }
+
+  #countEntry(segment: Segment, at: number, sign: 1 | -1): void {
+    const shelf = segment.shelf(at);
+    const bytes = shelf.name.length + segment.bodyBytes(at);
+    this.#count(
+      shelf,
+      sign,
+      sign * bytes,
+      this.#isDurable ? Math.imul(sign, segment.checksum(at)) : 0,
+    );
+  }
+
+  #count(shelf: Shelf, entries: number, bytes: number, digest: number): void {
+    shelf.entries += entries;
+    shelf.bytes += bytes;
+    shelf.digest = (shelf.digest + digest) | 0;
+    this.entries += entries;
+    this.bytes += bytes;
+    this.digest = (this.digest + digest) | 0;
+    if (shelf.entries === 0) this.#shelves.delete(shelf.name);
+  }
+}
