@@ -1,8 +1,10 @@
 /** What belongs to an export of some tables: their indexes, triggers, shadow tables and counters. */
+
 import { QuorliteError } from '../wire/error.ts';
 import { didYouMean } from '../wire/nearest.ts';
+import { folded, quotedName } from '../wire/sql-names.ts';
 import type { Snapshot } from './snapshot.ts';
-import { quotedName, quotedText } from './text/literals.ts';
+import { quotedText } from './text/literals.ts';
 
 /** A row of `sqlite_schema`. A virtual table keeps its data in shadow tables. */
 export interface SchemaObject {
@@ -46,11 +48,6 @@ function chosen(objects: readonly SchemaObject[], tables: readonly string[]): Sc
   }
   const wanted = new Set(tables.map(folded));
   return objects.filter(({ owner }) => wanted.has(folded(owner)));
-}
-
-/** SQLite ignores the case of ASCII letters alone. */
-function folded(name: string): string {
-  return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
 /** The columns of a table. */

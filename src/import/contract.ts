@@ -25,6 +25,22 @@ export type ImportFormat = 'sqlite' | 'sql' | 'csv' | 'tsv';
 export interface CsvOptions {
   /** The table that gets the rows; by default the file's name without its ending. */
   readonly table?: string | undefined;
+  /** Whether the first row names the columns. Unless given it does, and one that looks like data or a title is refused. */
+  readonly header?: boolean | undefined;
+  /** One character. Unless given, comma, semicolon, tab and `|` are told by the first rows. */
+  readonly delimiter?: string | undefined;
+  /** What stands for NULL, without quotes. Default: an empty field. */
+  readonly null?: string | undefined;
+  /** Types of a new table's columns, in place of the guessed ones: `{ zip: 'TEXT' }` or `'zip=TEXT,age=INTEGER'`. */
+  readonly types?: string | { readonly [column: string]: string } | undefined;
+  /** The decimal mark. With it, marks between thousands are understood. */
+  readonly decimal?: '.' | ',' | undefined;
+  /** Of a file without a byte-order mark, such as `windows-1252`. Default UTF-8. */
+  readonly encoding?: string | undefined;
+  /** Lines above the header, such as a title. */
+  readonly skipLines?: number | undefined;
+  /** False: a quote is a character like any other. */
+  readonly quotes?: boolean | undefined;
 }
 
 /** Options of `import`. */

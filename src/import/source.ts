@@ -38,6 +38,8 @@ export interface Source<Part = SourcePart> {
 export interface Target {
   /** The columns that can be written, null when there is no such table. */
   columnsOf(table: string): Promise<ImportPreview['columns'] | null>;
+  /** Names of its generated columns. */
+  generatedOf?(table: string): Promise<readonly string[]>;
 }
 
 /** Opens a file in one format; `options.format` is filled in. */

@@ -170,6 +170,27 @@ export function testRuntime(
     });
 
     if (runtime.serves) {
+      test('an export that fails on its way does not end like a whole one', {
+        timeout: timeoutMs,
+      }, async () => {
+        const node = await started();
+        const client = connected(node);
+        await client.batch(`CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 9000) SELECT i FROM n;
+          ALTER TABLE t ADD fails AS (json(iif(i = 9000, '{', '1')))`);
+        async function download(query: string): Promise<string> {
+          const response = await fetch(`${node.url!()}/v1/export?table=t&${query}`);
+          if (!response.ok) throw new Error(await response.text());
+          return response.text();
+        }
+        expect(await download('format=sql')).toMatch(/\(9000\);\nCOMMIT;\n$/);
+        expect(await download('format=sqlite')).toContain('CREATE TABLE t');
+        // Late, in the second chunk, and in the first.
+        for (const gone of [0, 7500, 8990]) {
+          await client.execute('DELETE FROM t WHERE i < ?', [gone]);
+          await expect(download('format=csv').then((text) => text.slice(-50))).rejects.toThrow();
+        }
+      });
+
       test('a volatile cache is empty after a kill, and goes on', {
         timeout: timeoutMs,
       }, async () => {

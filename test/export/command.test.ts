@@ -29,7 +29,7 @@ test('an export that fails leaves no file, and the one that was there as it was'
   for (const [args, code, message] of [
     [[path('t.csv'), '--table', 't'], 2, '--force'],
     [[path('t.csv'), '--table', 't', '--force'], 1, 'was not written: malformed JSON'],
-    [[path('all/')], 1, 'malformed JSON'],
+    [[path('all/'), '--format', 'jsonl'], 1, 'malformed JSON'],
     [[path('/'), '--force'], 2, 'no empty folder'],
     [[path('no/such.db')], 1, 'has to exist'],
     [[path('open.db')], 2, 'open.db-wal'],

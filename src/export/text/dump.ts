@@ -2,10 +2,11 @@
  * An export as SQL, in the order and with the frame of `.dump` in `sqlite3`. It is one transaction: a dump that was cut
  * has no COMMIT, and loads nothing.
  */
+import { quotedName } from '../../wire/sql-names.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { type Columns, columnsOf, counterStatements, type SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
-import { quotedName, quotedText, rawTextLiteral, sqlLiteral } from './literals.ts';
+import { quotedText, rawTextLiteral, sqlLiteral } from './literals.ts';
 import { type LineFormat, lineOf, selectFrom } from './rows.ts';
 
 /** The lines of a dump. `elsewhere`: tables whose rows are left out. */

@@ -34,12 +34,13 @@ function* folderChunks(
   form: ExportForm,
 ): Generator<Uint8Array> {
   const tables = objects.filter(({ kind, name }) => kind === 'table' && !/^quorlite_/i.test(name));
+  const comesBack = form.format !== 'jsonl' && !form.spreadsheet;
   yield marked(SCHEMA_FILE);
   yield* inChunks(dumpLines(snapshot, objects, new Set(tables)));
   for (const table of tables) {
-    const { rowid, shown } = columnsOf(snapshot, table.name, objects);
+    const { rowid, shown, stored } = columnsOf(snapshot, table.name, objects);
     yield marked(`${fileNameOf(table.name)}.${form.format}`);
-    yield* inChunks(tableLines(snapshot, table, [...rowid, ...shown], form));
+    yield* inChunks(tableLines(snapshot, table, [...rowid, ...(comesBack ? stored : shown)], form));
   }
 }
 

@@ -1,14 +1,9 @@
-/** How names and values stand in exported SQL, so that each is read back with its type and all its bits. */
+/** How values stand in exported SQL, so that each is read back with its type and all its bits. */
 import type { SqlValue } from '../../wire/value.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const DIGITS = encoder.encode('0123456789abcdef');
-
-/** The name of a table or a column. */
-export function quotedName(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`;
-}
 
 /** A text as it is, between apostrophes. */
 export function quotedText(text: string): string {

@@ -1,11 +1,13 @@
 /** How the rows of a table are exported as CSV, TSV and JSON lines: NULL, empty texts, numbers in texts, blobs. */
+
 import type { SqlValue, Statement } from '../../../wasm/engine.ts';
 import { jsonOf } from '../../api/json/values.ts';
 import { quotedField, withoutFormulas } from '../../wire/csv.ts';
 import type { ExportForm } from '../../wire/export-form.ts';
+import { quotedName } from '../../wire/sql-names.ts';
 import type { SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
-import { quotedName, sqlLiteral } from './literals.ts';
+import { sqlLiteral } from './literals.ts';
 
 /** How a row becomes a line. */
 export interface LineFormat {

@@ -1,0 +1,131 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { quotedField } from '../../wire/csv.ts';
+import type { ImportOptions, ImportPreview } from '../contract.ts';
+import { type CsvRecord, type Field, RecordReader } from './records.ts';
+import { openCsv } from './source.ts';
+
+type Input = string | Uint8Array;
+
+async function read(
+  input: Input,
+  options: ImportOptions = {},
+  table: ImportPreview['columns'] | null = null,
+) {
+  const bytes = Buffer.from(input);
+  const source = await openCsv(
+    { name: 't.csv', size: bytes.length, read: async (at, n) => bytes.subarray(at, at + n) },
+    options,
+    { columnsOf: async () => table, generatedOf: async () => ['twice'] },
+  );
+  const rows: unknown[] = [];
+  for await (const part of source.parts()) if (part.kind === 'rows') rows.push(...part.rows);
+  const columns = source.preview!.columns.map(({ name, type }) => `${name} ${type}`).join();
+  return { columns, rows, notes: source.notes };
+}
+
+function records(text: string, size: number): CsvRecord[] | string {
+  const reader = new RecordReader('t', { delimiter: ',', quotes: true, skipLines: 0 });
+  const pieces = text.match(new RegExp(`.{1,${size}}`, 'gs')) ?? [];
+  try {
+    return [...pieces, ''].flatMap((piece) => [...reader.push(piece, piece === '')]);
+  } catch (error) {
+    expect(error).toMatchObject({ code: 'BAD_REQUEST' });
+    return (error as Error).message;
+  }
+}
+
+const noise = fc.string({ unit: fc.constantFrom(...'a ,""\r\n'), maxLength: 16 });
+const size = fc.integer({ min: 1, max: 9 });
+
+test('what is written is read, with any line end', () => {
+  const field = fc.oneof(
+    fc.constantFrom<Field>('', 'a', ' 5" '),
+    noise.map((quoted) => ({ quoted })),
+  );
+  const table = fc.array(fc.array(field, { minLength: 1, maxLength: 4 }));
+  const property = fc.property(table, fc.constantFrom('\n', '\r', '\r\n'), size, (rows, end, n) => {
+    const lines = rows.map(
+      (row) =>
+        row.map((one) => (typeof one === 'string' ? one : quotedField(one.quoted))).join() + end,
+    );
+    expect(records(lines.join(''), n)).toMatchObject(rows.map((fields) => ({ fields })));
+  });
+  fc.assert(property, { seed: 1, numRuns: 300 });
+});
+
+test('records, lines and errors do not depend on where a text is cut', () => {
+  const property = fc.property(noise, size, (text, n) => {
+    expect(records(text, n)).toEqual(records(text, 99));
+  });
+  fc.assert(property, { seed: 1, numRuns: 2000 });
+});
+
+const PLAIN = 'id,name,price\n1,Zoë €,1200.5\n2,,\n';
+test.each<[string, Input, ImportOptions?]>([
+  ['no last line end', PLAIN.trim()],
+  ['a byte-order mark and CRLF', `\ufeff${PLAIN.replaceAll('\n', '\r\n')}\x1a`],
+  ['UTF-16 with tabs', Buffer.from(`\ufeff${PLAIN.replaceAll(',', '\t')}`, 'utf16le')],
+  ['Windows', Buffer.from(PLAIN.replace('€', '\x80'), 'latin1'), { encoding: 'windows-1252' }],
+  ['empty lines and a last delimiter', `\n${PLAIN.replaceAll('\n', ',\n\n')}`],
+  ['quotes everywhere', '"id","name","price"\n"1","Zoë €","1200.5"\n"2",,""\n'],
+  ['German', 'sep=;\nid;name;price\n1;Zoë €;1.200,5\n2;;\n', { decimal: ',' }],
+  ['thousands', PLAIN.replace('1200.5', '"1,200.50"'), { decimal: '.' }],
+  ['a title', `"Prices\n\n${PLAIN}`, { skipLines: 2 }],
+  ['a word for NULL', PLAIN.replace(',,', ',\\N,\\N'), { null: '\\N' }],
+])('the same table: %s', async (_name, input, options) => {
+  expect(await read(input, options)).toEqual({
+    columns: 'id INTEGER,name TEXT,price REAL',
+    rows: [
+      [1, 'Zoë €', { $real: 1200.5 }],
+      [2, null, null],
+    ],
+    notes: [],
+  });
+});
+
+test.each(['007', '+49', '12e3', '9223372036854775808', '0.12345678901234567891', 'NA'])(
+  '%s in the last row keeps its column text, and is named',
+  async (last) => {
+    const { columns, rows, notes } = await read(`a\n${'123456789\n'.repeat(7000)}${last}`);
+    expect([columns, rows[0], rows.at(-1)]).toEqual(['a TEXT', ['123456789'], [last]]);
+    expect(notes).toEqual([expect.stringContaining(`"${last}" in line 7002`)]);
+  },
+);
+
+test('types can be given, and a table that is there has its own', async () => {
+  expect(await read('1.10,2', { header: false, types: 'c1=text' })).toMatchObject({
+    columns: 'c1 TEXT,c2 INTEGER',
+    rows: [['1.10', 2]],
+  });
+  const table = [
+    { name: 'a', type: '' },
+    { name: 'b', type: 'VARCHAR(9)' },
+  ];
+  expect((await read('B,twice,a\n1.10,4,2\n"",,"2"', {}, table)).rows).toEqual([
+    ['1.10', 2],
+    ['', '2'],
+  ]);
+  await expect(read('a,c\n1,2', {}, table)).rejects.toThrow('no column "c"');
+});
+
+test.each<[Input, RegExp, ImportOptions?]>([
+  ['', /no rows/],
+  ['a,b\n"x\ny",2\n3', /:4: .* 1 fields, line 1 has 2/],
+  ['a,b\n1,"x\n2,y', /:2: .*never closed/],
+  ['a\tb\n1\t"Al" Y', /:2: .*--no-quotes/],
+  ['1,ada\n2,bob', /:1: .*--no-header/],
+  [`Prices,,\n,,\n${PLAIN}`, /:1: .*--skip-lines 2/],
+  ['a,A\nx,y', /two columns/],
+  ['a;b\nx;1.234', /:2: .*--decimal/],
+  [Buffer.from('a\nb\nZoë\n', 'latin1'), /:3: .*--encoding/],
+  [Buffer.from('a,b\n', 'utf16le'), /no text/],
+  ['PK\x03\x04', /workbook/],
+  [PLAIN, /:2: .*no INTEGER/, { types: { price: 'INTEGER' } }],
+  [PLAIN, /none of/, { types: { id: 'TEXT); DROP' } }],
+  [PLAIN, /no column "prize"/, { types: 'prize=REAL' }],
+])('refused, with the place and what to do: %#', async (input, message, options) => {
+  expect(await read(input, options).catch((error) => `${error.message} ${error.hint}`)).toMatch(
+    message,
+  );
+});

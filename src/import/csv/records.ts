@@ -1,0 +1,126 @@
+/** How CSV is cut into records (RFC 4180, with any line end), which fields had quotes, and how long a record may be. */
+import { QuorliteError } from '../../wire/error.ts';
+
+/** Characters. A quote that is never closed would take the whole file into memory. */
+const MAX_RECORD = 64 * 1024 * 1024;
+const [LF, CR, SPACE, QUOTE] = [10, 13, 32, 34];
+const QUOTE_HINT = 'a quote within quotes is doubled; where quotes mean nothing, give --no-quotes';
+
+/** How a file is written. */
+export interface Dialect {
+  readonly delimiter: string;
+  readonly quotes: boolean;
+  /** Lines above the first record. */
+  readonly skipLines: number;
+}
+
+/** A field; one that had quotes is a text, whatever it looks like. */
+export type Field = string | { readonly quoted: string };
+
+/** One row of the file. */
+export interface CsvRecord {
+  readonly fields: Field[];
+  /** Where it begins, from 1. */
+  readonly line: number;
+}
+
+/** The characters of a field. */
+export function textOf(field: Field): string {
+  return typeof field === 'string' ? field : field.quoted;
+}
+
+/** What is wrong at a line of a file. */
+export function wrongAt(file: string, line: number, what: string, hint: string): QuorliteError {
+  return new QuorliteError('BAD_REQUEST', `${file}:${line}: ${what}`, { hint });
+}
+
+/** Reads a text that comes in pieces, cut anywhere. */
+export class RecordReader {
+  readonly #name: string;
+  readonly #dialect: Dialect;
+  #text = '';
+  #at = 0;
+  #line = 1;
+  /** A record that is not whole is read again when the text has doubled: so a long one takes linear time. */
+  #awaited = 0;
+
+  constructor(name: string, dialect: Dialect) {
+    this.#name = name;
+    this.#dialect = dialect;
+  }
+
+  /** The records that are whole with this piece; `last` when no more comes. Throws `BAD_REQUEST`. */
+  *push(piece: string, last: boolean): Generator<CsvRecord> {
+    this.#text += piece;
+    if (this.#text.length < this.#awaited && !last) return;
+    while (this.#at < this.#text.length) {
+      const line = this.#line;
+      const skipped = line <= this.#dialect.skipLines;
+      const fields = this.#record(last, this.#dialect.quotes && !skipped);
+      if (fields === null) break;
+      if (!skipped) yield { fields, line };
+    }
+    this.#text = this.#text.slice(this.#at);
+    this.#at = 0;
+    this.#awaited = Math.min(2 * this.#text.length, MAX_RECORD + 1);
+    if (this.#text.length > MAX_RECORD) {
+      throw this.#wrong(this.#line, `this row has more than ${MAX_RECORD} characters`);
+    }
+  }
+
+  /** Takes the next record; null when its end has not come. */
+  #record(last: boolean, quotes: boolean): Field[] | null {
+    const text = this.#text;
+    const delimiter = this.#dialect.delimiter.charCodeAt(0);
+    const fields: Field[] = [];
+    let line = this.#line;
+    let end = this.#at - 1;
+    do {
+      const start = end + 1;
+      const open = behindSpaces(text, start, delimiter);
+      if (!quotes || text.charCodeAt(open) !== QUOTE) {
+        end = fieldEnd(text, open, delimiter);
+        fields.push(text.slice(start, end));
+        continue;
+      }
+      const close = closingQuote(text, open);
+      if (close < 0 && last) throw this.#wrong(line, 'a quote is opened and never closed');
+      if (close < 0) return null;
+      end = behindSpaces(text, close + 1, delimiter);
+      if (fieldEnd(text, end, delimiter) > end) {
+        throw this.#wrong(line, `field ${fields.length + 1} goes on behind its closing quote`);
+      }
+      const quoted = text.slice(open + 1, close).replaceAll('""', '"');
+      line += quoted.match(/\r\n?|\n/g)?.length ?? 0;
+      fields.push({ quoted });
+    } while (text.charCodeAt(end) === delimiter);
+    if (!last && end + 1 >= text.length) return null;
+    this.#at = end + (text.charCodeAt(end) === CR && text.charCodeAt(end + 1) === LF ? 2 : 1);
+    this.#line = line + 1;
+    return fields;
+  }
+
+  #wrong(line: number, what: string): QuorliteError {
+    return wrongAt(this.#name, line, what, QUOTE_HINT);
+  }
+}
+
+function behindSpaces(text: string, from: number, delimiter: number): number {
+  let at = from;
+  while (text.charCodeAt(at) === SPACE && delimiter !== SPACE) at++;
+  return at;
+}
+
+function fieldEnd(text: string, from: number, delimiter: number): number {
+  for (let at = from; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code === delimiter || code === LF || code === CR) return at;
+  }
+  return text.length;
+}
+
+function closingQuote(text: string, open: number): number {
+  let at = text.indexOf('"', open + 1);
+  while (at >= 0 && text.charCodeAt(at + 1) === QUOTE) at = text.indexOf('"', at + 2);
+  return at;
+}

@@ -1,0 +1,74 @@
+/** How the types of a CSV file's columns are guessed: by all of its rows, so that the last one is no surprise. */
+import type { BoundValue } from '../../wire/value.ts';
+import type { Layout } from './layout.ts';
+import { type Field, textOf } from './records.ts';
+import { fieldValue, type Notation } from './values.ts';
+
+/** A field, as messages show it, and where it stands. */
+export interface Example {
+  readonly shown: string;
+  readonly line: number;
+}
+
+/** `large` is an integer that a REAL cannot hold; `grouped` a real such as 1.234, which may mean a thousand times as much. */
+export type Kind = 'integer' | 'large' | 'real' | 'grouped' | 'blob' | 'text';
+
+/** The first field of each kind in a column. */
+export type Seen = { [K in Kind]?: Example };
+
+/** What a file holds. */
+export interface Survey {
+  readonly columns: readonly Seen[];
+  /** Of rows that may be no data. */
+  readonly notes: readonly string[];
+}
+
+/** Whether every field has quotes that is not empty. */
+export async function quotesAll({ header, records }: Layout): Promise<boolean> {
+  const isBare = (field: Field): boolean => typeof field === 'string' && field !== '';
+  if (header?.fields.some(isBare)) return false;
+  for await (const batch of records()) {
+    if (batch.some(({ fields }) => fields.some(isBare))) return false;
+  }
+  return true;
+}
+
+/** Reads the whole file. */
+export async function survey(layout: Layout, notation: Notation): Promise<Survey> {
+  const columns = Array.from({ length: layout.width }, (): Seen => ({}));
+  const names = layout.header?.fields.map(textOf);
+  let empty: string | undefined;
+  let repeated: string | undefined;
+  for await (const batch of layout.records()) {
+    for (const { fields, line } of batch) {
+      for (let i = 0; i < fields.length; i++) {
+        const text = textOf(fields[i]!);
+        const kind = kindOf(fieldValue(fields[i]!, 'number', notation), text);
+        if (kind !== null) columns[i]![kind] ??= { shown: JSON.stringify(text.slice(0, 40)), line };
+      }
+      if (fields.every((field) => field === '')) {
+        empty ??= `rows of empty fields are imported, too: the first is in line ${line}`;
+      } else if (names?.every((name, i) => name === textOf(fields[i]!))) {
+        repeated ??= `line ${line} repeats the header, and is imported as a row`;
+      }
+    }
+  }
+  return { columns, notes: [empty, repeated].filter((note) => note !== undefined) };
+}
+
+function kindOf(value: BoundValue, text: string): Kind | null {
+  if (value === null) return null;
+  if (typeof value === 'string') return 'text';
+  if (typeof value === 'number') return 'integer';
+  if (typeof value === 'bigint') return 'large';
+  if (value instanceof Uint8Array) return 'blob';
+  return /^-?[1-9]\d{0,2}\.\d{3}$/.test(text) ? 'grouped' : 'real';
+}
+
+/** The narrowest type that loses nothing. */
+export function guessType({ integer, large, real, grouped, blob, text }: Seen): string {
+  if (text) return 'TEXT';
+  if (blob) return 'BLOB';
+  if (real || grouped) return large ? 'NUMERIC' : 'REAL';
+  return integer || large ? 'INTEGER' : 'TEXT';
+}
