@@ -25,5 +25,6 @@ export const MODULE_METRICS: { readonly [name: string]: string } = {
   topic_evictions_total: 'Events of topics that went for want of room',
   change_bytes: 'Bytes that the change feed keeps',
   change_evictions_total: 'Segments of the change feed that went for want of room',
+  restoring: '1 while writes pause for a restore',
   webhooks: 'Webhooks',
 };

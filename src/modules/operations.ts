@@ -6,6 +6,7 @@ import { CHANGES } from './changes/operations.ts';
 import { COUNTER_OPERATIONS } from './counters/operations.ts';
 import { HOLD } from './locks/held.ts';
 import { LOCK_OPERATIONS } from './locks/operations.ts';
+import { RESTORE_OPERATIONS } from './restore/operations.ts';
 import { GROUP_OPERATIONS } from './topics/group-operations.ts';
 import { TOPIC_OPERATIONS } from './topics/operations.ts';
 import { EPOCH_OPERATIONS } from './volatile/operations.ts';
@@ -22,6 +23,7 @@ export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...GROUP_OPERATIONS,
   CHANGES,
   ...WEBHOOK_OPERATIONS,
+  ...RESTORE_OPERATIONS,
   ...VOLATILE_TWINS,
 ];
 

@@ -5,6 +5,7 @@ import { cache } from './cache/state.ts';
 import { changes } from './changes/state.ts';
 import { counters } from './counters/state.ts';
 import { locks } from './locks/state.ts';
+import { restore } from './restore/state.ts';
 import { topics } from './topics/state.ts';
 import { epochs } from './volatile/state.ts';
 import { webhooks } from './webhooks/state.ts';
@@ -18,4 +19,5 @@ export const ACTING_MODULES: readonly AnyModule[] = [
   topics,
   changes,
   webhooks,
+  restore,
 ] as unknown as AnyModule[];

@@ -70,6 +70,8 @@ export class Admission implements AdmittedEntry {
   calls = 0;
   /** Commands that do nothing: retries and refusals. */
   skips = 0;
+  /** Set while writes pause for a restore. */
+  pause: { refusal(code: number): QuorliteError | undefined } | null = null;
   readonly verdicts: number[] = [];
   readonly starts: number[] = [];
   readonly ends: number[] = [];
@@ -150,6 +152,7 @@ export class Admission implements AdmittedEntry {
     ordinal: number,
     { session: id, sequence, acknowledged, key }: Readonly<CommandReader>,
   ): void {
+    const paused = this.pause?.refusal(this.input.bytes[this.starts[ordinal]!]!);
     try {
       if (id !== 0) {
         const session = this.#modules.sessions.admit(id, sequence, acknowledged, this.#elapsed);
@@ -167,14 +170,18 @@ export class Admission implements AdmittedEntry {
           this.#known(ordinal, record.outcome);
           return;
         }
-        this.#keys[ordinal] = this.#modules.keys.add(key, this.#elapsed, ordinal);
+        // Its key stays free for another try. Its session keeps the refusal: a copy may still be on its way.
+        if (!paused) this.#keys[ordinal] = this.#modules.keys.add(key, this.#elapsed, ordinal);
       }
     } catch (error) {
       this.#refuse(ordinal, operating(error));
       return;
     }
     this.#sessions[ordinal]?.set(sequence, ordinal);
-    this.#start(ordinal);
+    if (paused) {
+      this.verdicts[ordinal] = Verdict.answered;
+      this.outcomes[ordinal] = { ok: false, index: this.#index, error: paused };
+    } else this.#start(ordinal);
   }
 
   /** A retry: by its session in an earlier entry or in this one, or by its key. */

@@ -59,6 +59,11 @@ export class Checkpoints {
     this.#bases = [{ index, epoch: this.#store.epoch, marks, hold: null }];
   }
 
+  /** The next cut holds everything. */
+  forgetCuts(): void {
+    for (const { hold } of this.#bases.splice(0)) hold?.release();
+  }
+
   /** Cuts the state as of `meta.index`, as changes since the cut at `since`; everything when that one is unknown. */
   cut(meta: CheckpointMeta, since: LogIndex): CheckpointCut {
     const base = since === 0 ? undefined : this.#bases.find(({ index }) => index === since);

@@ -16,12 +16,13 @@ export interface DatabaseExport {
   engine: Engine;
 }
 
-/** Pins the database as it is at `index`. */
+/** Pins the database as it is at `index`; a restore may have staged pages behind its `pageCount`. */
 export function exportDatabase(
   store: PageStore,
   index: LogIndex,
   readers: ReaderPool,
   engine: Engine,
+  pageCount: number = store.pageCount,
 ): DatabaseExport {
   const pin = store.pin();
   const { pageSize } = store;
@@ -32,12 +33,9 @@ export function exportDatabase(
     pin,
     readers,
     engine,
-    bytes: pin.pageCount * pageSize,
+    bytes: pageCount * pageSize,
     read(maxBytes: number): Uint8Array | null {
-      const pages = Math.min(
-        Math.max(1, Math.floor(maxBytes / pageSize)),
-        pin.pageCount + 1 - next,
-      );
+      const pages = Math.min(Math.max(1, Math.floor(maxBytes / pageSize)), pageCount + 1 - next);
       if (!open || pages <= 0) return null;
       const bytes = new Uint8Array(pages * pageSize);
       for (let i = 0; i < pages; i++, next++) {

@@ -67,9 +67,9 @@ export class ModuleRecords<V> implements ModuleState {
   /** Sum of the checksums of all records: equal on replicas whose records are. */
   digest = 0;
   readonly #shape: RecordShape<V>;
-  readonly #order: RecordOrder<V> | undefined;
-  readonly #map = new VersionedMap<string, Held<V>>();
-  readonly #ends = new DueHeap<string>();
+  #order: RecordOrder<V> | undefined;
+  #map = new VersionedMap<string, Held<V>>();
+  #ends = new DueHeap<string>();
   /** Records whose time was over when the entry began, with what takes their place; null: nothing. */
   readonly #over = new Map<string, V | null>();
   /** How many of them nothing takes the place of. */
@@ -152,6 +152,17 @@ export class ModuleRecords<V> implements ModuleState {
     this.#put(key, value);
   }
 
+  /** Takes the records of `other` in the place of all, just before `commit`. Marks of earlier cuts mean nothing afterwards. */
+  takeOver(other: ModuleRecords<V>): void {
+    this.#map = other.#map;
+    this.#ends = other.#ends;
+    this.#order = other.#order;
+    this.digest = other.digest;
+    this.#isBare = other.#isBare;
+    this.#over.clear();
+    this.#changes++;
+  }
+
   #makeRoom(order: RecordOrder<V>, settings: ClusterSettings, written: number): void {
     // As many more as were written, or large entries would bring more than may go.
     for (let count = 0; count < MOST_GONE + written; count++) {
@@ -212,6 +223,11 @@ export class ModuleRecords<V> implements ModuleState {
 
   get isEmpty(): boolean {
     return this.#map.size === 0;
+  }
+
+  /** All that entries have left, ended or not, in no order. */
+  *all(): Generator<[string, V]> {
+    for (const [key, { value }] of this.#map.entries()) yield [key, value];
   }
 
   get committedSize(): number {

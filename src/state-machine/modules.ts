@@ -8,6 +8,8 @@ import { FeedKeeper } from '../modules/changes/keeper.ts';
 import { changes } from '../modules/changes/state.ts';
 import { HOLD } from '../modules/locks/held.ts';
 import { moduleOperation } from '../modules/operations.ts';
+import { isRestored, Staging, type StagingHost } from '../modules/restore/staging.ts';
+import { type Pause, restore, writesPause } from '../modules/restore/state.ts';
 import { ACTING_MODULES } from '../modules/states.ts';
 import { must } from '../wire/assert.ts';
 import { ByteReader, malformed } from '../wire/bytes.ts';
@@ -19,6 +21,7 @@ import type { Steps } from '../wire/long-result.ts';
 import { Op } from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import { type BoundValue, readParams } from '../wire/value.ts';
+import type { AdmittedEntry } from './admission.ts';
 import type { Capture } from './capture/capture.ts';
 import { publicError } from './database/errors.ts';
 import { andThen, KEYS_PER_STEP } from './first-keys.ts';
@@ -31,6 +34,7 @@ import type {
   StoreModule,
 } from './module.ts';
 import { ModuleRecords } from './module-records.ts';
+import type { Sliced } from './pace.ts';
 import type { PendingRead } from './pending-read.ts';
 import type { Settings } from './settings-module.ts';
 import type { ModuleState, StateModule } from './state-module.ts';
@@ -208,6 +212,24 @@ export class Modules {
   /** A command ended; what its operations did stays only if it succeeded. */
   settle(ok: boolean): void {
     for (const records of this.#records.values()) records.settle(ok);
+  }
+
+  /** The restore that is under way, with what the entry has done to it so far. */
+  get pause(): Pause | undefined {
+    return this.recordsIfAny(restore)?.get('');
+  }
+
+  /** What the operation with this code is told during a restore; undefined for one that changes nothing that is restored. */
+  refusal(code: number): QuorliteError | undefined {
+    const module = OWNERS.get(moduleOperation(code)?.name ?? '');
+    return code <= Op.migrate || isRestored(module?.section) ? writesPause() : undefined;
+  }
+
+  /** Does what the commands of the entry, which have run, mean for a restore that is under way. */
+  *restore(entry: AdmittedEntry, host: StagingHost): Sliced<void> {
+    const caches = this.#recordsOf(cache);
+    yield* new Staging(host, (module) => this.#recordsOf(module), caches, this.#index).apply(entry);
+    this.settle(true);
   }
 
   /** The entry has taken effect; `wall` is its time for the change feed. */

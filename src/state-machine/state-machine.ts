@@ -244,6 +244,7 @@ class Replica implements StateMachine {
     this.#elapsed = Math.max(this.#elapsed, elapsed);
     this.#sessions.expire(this.#elapsed);
     this.#keys.expire(this.#elapsed);
+    admission.pause = this.acting?.pause ? this.acting : null;
     admission.admitAll(this.#elapsed);
     if (this.acting !== null || admission.calls > 0) {
       this.#modules.begin(this.#elapsed, entry.index, admission.header.seed);
@@ -258,12 +259,28 @@ class Replica implements StateMachine {
   *#runCommands(index: LogIndex): Sliced<void> {
     const admission = this.#admission;
     const schemaChanged = yield* this.#database.apply(admission, index);
+    if (this.acting?.pause) yield* this.#restore(index);
     this.acting?.commit(this.#wall);
     admission.settle();
     const settingsChanged = this.#settings.commit();
     if (settingsChanged) this.#useSettings(index);
     // Readers then start anew: with the limits in force, and with the statistics.
     if (settingsChanged || schemaChanged) this.#reads.pool.retire();
+  }
+
+  #restore(index: LogIndex): Sliced<void> {
+    return this.#modules.restore(this.#admission, {
+      store: this.#store,
+      pace: this.#pace,
+      pageHash: this.#engine.pageHash!,
+      replaced: (isSwitched) => {
+        this.#database.reopen();
+        this.#reads.pool.retire();
+        if (!isSwitched) return;
+        this.#tables.schemaChanged(index);
+        this.#checkpoints.forgetCuts();
+      },
+    });
   }
 
   /** The settings are in force behind the entry `index`. */
@@ -394,7 +411,8 @@ class Replica implements StateMachine {
   }
 
   openExport(): DatabaseExport {
-    return exportDatabase(this.#store, this.#index, this.#reads.pool, this.#engine);
+    const pages = this.acting?.pause?.pages || undefined;
+    return exportDatabase(this.#store, this.#index, this.#reads.pool, this.#engine, pages);
   }
 
   dirtyBytes(): number {

@@ -11,6 +11,7 @@ import type {
 } from '../../src/node/contract.ts';
 import type { Seldom } from '../../src/node/operators.ts';
 import * as seldom from '../../src/node/operators-late.ts';
+import type { NodeParts } from '../../src/node/parts.ts';
 import { openNode } from '../../src/node/service.ts';
 import type {
   VirtualProcess,
@@ -65,6 +66,8 @@ export interface VirtualClusterOptions {
   readonly transport?: (transport: Transport, id: number) => Transport;
   /** How nodes load what answers their operators; by default it is there. */
   readonly seldom?: () => Promise<Seldom>;
+  /** Called again and again with the parts of a node that leads. */
+  readonly leading?: (node: NodeParts) => void;
   /** Called with each life of a node, after it was opened. */
   readonly opened?: (id: number, service: NodeService, runtime: VirtualProcess) => void;
 }
@@ -125,6 +128,7 @@ export class VirtualCluster {
     const numbers = configured?.[id] ?? Array.from({ length: this.#size }, (_, i) => i + 1);
     return openNode({
       company: () => company,
+      sendWebhooks: this.#options.leading,
       seldom: this.#options.seldom ?? seldom,
       node: id,
       url: this.#options.advertised?.[id] ?? urlOf(id),

@@ -82,6 +82,8 @@ const FACES: { readonly [file: string]: string } = {
   segments: 'state-machine',
   sender: 'api',
   'metric-texts': 'wire',
+  staging: 'state-machine',
+  fences: 'state-machine',
   keeper: 'state-machine',
   decode: 'client',
   json: 'api',

@@ -52,6 +52,14 @@ export class DurableCaches implements ModuleState {
     this.#evictions += this.store.tidy(this.staged.commit(), settings);
   }
 
+  /** As `ModuleRecords.takeOver`. */
+  takeOver(other: DurableCaches): void {
+    other.staged.now = this.staged.now;
+    this.#changed = other.#changed;
+    this.store = other.store;
+    this.staged = other.staged;
+  }
+
   /** The store for a reader at this moment of replicated time. */
   seenAt(now: number): Store {
     this.store.now = now;

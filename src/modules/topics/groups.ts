@@ -223,9 +223,14 @@ function hasWork(records: Records, topic: string, group: TopicGroup | undefined)
   );
 }
 
+/** The topic in the key of a group. */
+export function topicOfGroup(key: string): string {
+  return key.slice(GROUP.length, key.lastIndexOf('/'));
+}
+
 function entryOf(records: Records, key: string, { after, claims, gaps }: TopicGroup): SqlValue[] {
   const cut = key.lastIndexOf('/');
-  const topic = key.slice(GROUP.length, cut);
+  const topic = topicOfGroup(key);
   const fresh =
     (headOf(records, topic)?.last ?? 0) + 1 - firstBehind(records, topic, positionIn(after)!);
   const taken = claims.filter(({ takenAt, endsAt }) => takenAt > 0 && endsAt !== DUE).length;

@@ -76,6 +76,11 @@ export function eventKey(topic: string, number: number): string {
   return EVENT + String(number).padStart(DIGITS, '0') + topic;
 }
 
+/** The number in the key of an event. */
+export function numberOfEvent(key: string): number {
+  return Number(key.slice(EVENT.length, EVENT.length + DIGITS));
+}
+
 /** What is kept of a topic. */
 interface Kept {
   readonly topic: string;
@@ -116,9 +121,8 @@ export class TopicOrder implements RecordOrder<TopicRecord> {
   }
 
   #count(key: string, events: 1 | -1, bytes: number): void {
-    const start = EVENT.length + DIGITS;
-    const number = Number(key.slice(EVENT.length, start));
-    const kept = this.#keptOf(key.slice(start));
+    const number = numberOfEvent(key);
+    const kept = this.#keptOf(key.slice(EVENT.length + DIGITS));
     // The oldest one goes first.
     if (events < 0) kept.first = number + 1;
     else if (kept.events === 0 || number < kept.first) kept.first = number;

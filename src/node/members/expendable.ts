@@ -72,8 +72,8 @@ class Question {
   }
 
   ask(): void {
-    const { transport, nodes, platform } = this.#options;
-    const hello = this.#hello(randomId(platform.entropy));
+    const { transport, nodes } = this.#options;
+    const hello = strangerHello(this.#options);
     transport.start({
       hello: () => hello,
       admit: () => null,
@@ -91,27 +91,6 @@ class Question {
     });
     transport.setPeers([...nodes].map(([node, url]) => ({ node, url })));
     this.#look();
-  }
-
-  /** A stranger that follows at most: nobody founds a cluster with it. */
-  #hello(replica: number): Hello {
-    const { node, url, nodes, engine } = this.#options;
-    return {
-      cluster: 0,
-      replica,
-      node,
-      url,
-      boot: 1,
-      recovering: false,
-      sync: 'durable',
-      index: 0,
-      pristine: true,
-      engine,
-      protocol: PROTOCOL,
-      nodes: [...nodes.keys()].sort((a, b) => a - b),
-      role: 'learner',
-      levels: FEATURE_LEVELS,
-    };
   }
 
   #answer(from: number, bytes: Uint8Array): void {
@@ -181,6 +160,27 @@ class Question {
     this.#options.transport.close();
     this.#done(refusal);
   }
+}
+
+/** A stranger that follows at most: nobody founds a cluster with it. */
+export function strangerHello(options: Omit<ExpendableOptions, 'identity' | 'electionMs'>): Hello {
+  const { node, url, nodes, engine, platform } = options;
+  return {
+    cluster: 0,
+    replica: randomId(platform.entropy),
+    node,
+    url,
+    boot: 1,
+    recovering: false,
+    sync: 'durable',
+    index: 0,
+    pristine: true,
+    engine,
+    protocol: PROTOCOL,
+    nodes: [...nodes.keys()].sort((a, b) => a - b),
+    role: 'learner',
+    levels: FEATURE_LEVELS,
+  };
 }
 
 function leadsWithout({ members }: ClusterStatus, node: number): boolean {

@@ -7,7 +7,6 @@
  * acknowledged is lost. The new cluster has an id of its own, so that members of the old one that come back are refused
  * instead of voting (rules M6, M9).
  */
-import { type Platform, randomId } from '../../platform/contract.ts';
 import type { HardState } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import * as modules from '../../state-machine/modules.ts';
@@ -20,6 +19,7 @@ import { idText } from '../reports/id-text.ts';
 import { type RecoverOptions, recover } from './recover.ts';
 import { asDamage, DamagedStorage } from './remedy.ts';
 import { type LostEntries, salvage } from './salvage.ts';
+import { beginLog, settled, successorIdentity } from './successor.ts';
 
 /** What is asked of a survivor. */
 export interface SurvivorOptions extends Omit<RecoverOptions, 'modules'> {
@@ -193,50 +193,19 @@ async function restart(options: SurvivorOptions, remains: Remains): Promise<Rest
   const { snapshots } = storage;
   const { stateMachine, damage } = remains;
   const kept = damage === null ? null : must(damaged).keep(damage);
-  const identity = newIdentity(remains.identity, platform);
+  const identity = successorIdentity(remains.identity, platform);
   storage.identity.save(identity);
   // An entry of a term of its own: no log of the old cluster has it.
   const term = Math.max(remains.hardState.term, stateMachine.applied.term) + 1;
   const first = makeEntry(term, stateMachine.applied.index + 1, EntryKind.empty);
-  const hardState = { term, vote: 0, commit: damage === null ? remains.hardState.commit : 0 };
-  const begin = (log: LogStore): Promise<void> =>
-    settled((done) => log.append({ token: 1, hardState, entries: [], mustSync: true }, done));
-  if (damage === null) await begin(storage.log);
+  const hardState = { term, vote: 0, commit: remains.hardState.commit };
+  const write = { token: 1, hardState, entries: [], mustSync: true };
+  if (damage === null) await settled((done) => storage.log.append(write, done));
   await applied(stateMachine, first);
   const membership: Membership = soleVoter({ replica: identity.replica, node, url });
   const cut = stateMachine.cut(snapshots.newest?.index ?? 0, membership);
   await settled((done) => snapshots.write(cut, (work) => platform.timers.soon(work), done));
   if (damage === null) await settled((done) => storage.log.reset(first.index, term, done));
-  else {
-    const log = must(damaged).freshLog();
-    log.open();
-    await begin(log);
-    await settled((done) => log.reset(first.index, term, done));
-    await settled((done) => log.close(done));
-  }
+  else await beginLog(must(damaged).freshLog(), first);
   return { clusterId: idText(identity.cluster), kept };
-}
-
-function newIdentity(old: Identity | null, platform: Platform): Identity {
-  return {
-    replica: randomId(platform.entropy),
-    cluster: randomId(platform.entropy),
-    boot: old?.boot ?? 1,
-    lineage: old?.lineage ?? [],
-    osBootId: platform.osBootId,
-    relaxed: old?.relaxed ?? false,
-    promise: '',
-    peers: [],
-    engine: old?.engine,
-  };
-}
-
-/** A storage's or state machine's callback as a promise. */
-function settled(start: (done: (error: Error | null) => void) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((error) => {
-      if (error) reject(error);
-      else resolve();
-    });
-  });
 }

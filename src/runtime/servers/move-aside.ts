@@ -1,6 +1,6 @@
 /**
  * How many folders with damaged data are kept (`damaged-…`), and when only the reason of one; moves data there, or
- * keeps it under second names before `cluster recover`.
+ * keeps it under second names before `cluster recover`. What a restore replaces is kept until somebody deletes it.
  */
 import {
   copyFileSync,
@@ -48,6 +48,13 @@ export function keepAside(folder: FileFolder, reason: string): string {
     }
   }
   folder.syncFolder();
+  return join(folder.label, target);
+}
+
+/** Notes that everything goes out of the way of a restore, which `finishMoving` then does. Returns where to. */
+export function noteRestoreAside(folder: FileFolder, reason: string): string {
+  const target = newFolder(folder, 'before-restore-', reason);
+  replaceFile(folder, NOTE, new TextEncoder().encode(target));
   return join(folder.label, target);
 }
 

@@ -3,7 +3,7 @@
  * halves stays; reads why data was set aside. A note in the folder says what is being moved, and where to: a folder of
  * its own inside the data folder, where a node reads nothing.
  */
-import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileFolder } from '../../platform/files.ts';
 import { SCRATCH_FILE } from '../../storage/limits.ts';
@@ -15,9 +15,23 @@ export const NOTE = 'set-aside';
 /** Says why, in the folder itself. */
 export const REASON = 'reason.txt';
 
+/** Holds a restore that is whole, until its files are in their places. */
+export const RESTORED = 'restore-finished';
+
 /** Finishes a move that a crash cut off; does nothing when there was none. */
 export function finishMoving(folder: FileFolder): void {
-  if (!folder.exists(NOTE)) return;
+  if (folder.exists(NOTE)) moveOut(folder);
+  if (folder.exists(RESTORED)) moveIn(folder);
+}
+
+function moveIn(folder: FileFolder): void {
+  const from = join(folder.label, RESTORED);
+  for (const name of readdirSync(from)) renameSync(join(from, name), join(folder.label, name));
+  folder.syncFolder();
+  rmdirSync(from);
+}
+
+function moveOut(folder: FileFolder): void {
   const target = readFileSync(join(folder.label, NOTE), 'utf8');
   for (const name of folder.list()) {
     if (name === NOTE) continue;

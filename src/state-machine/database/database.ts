@@ -245,6 +245,11 @@ export class Database {
     }
   }
 
+  /** Pages were changed behind the writer's back. */
+  reopen(): void {
+    this.#transaction.renewBare();
+  }
+
   #reload(index: number): void {
     this.tables.schemaChanged(index);
     this.#reloadSurviving();

@@ -1,0 +1,111 @@
+/**
+ * Which backup a time or an index means, how times are written, and when a restore refuses to guess: between clusters that share a path,
+ * and for a moment that no backup holds.
+ */
+import { parseAmount } from '../../config/units.ts';
+import { areRelated } from '../../node/recovery/successor.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import type { Chain } from '../format/catalog.ts';
+import type { RestorePoint } from './contract.ts';
+
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:\d\d)$/;
+
+/** Where a replay ends, at the latest; `Infinity` for what was not said. */
+export interface Bound {
+  readonly index: LogIndex;
+  readonly wall: number;
+}
+
+/** Throws `BAD_REQUEST`. */
+export function boundOf({ at, index, cluster }: RestorePoint, now: number): Bound {
+  if (at !== undefined && index !== undefined)
+    throw badRequest('give a time or an index, not both');
+  if (index !== undefined && !(Number.isSafeInteger(index) && index > 0)) {
+    throw badRequest('index is a whole number from 1 on');
+  }
+  if (cluster !== undefined && !/^[\da-f]{1,14}$/.test(cluster)) {
+    throw badRequest(
+      'cluster is an id of up to 14 hexadecimal digits, as quorlite backup list shows it',
+    );
+  }
+  return { index: index ?? Infinity, wall: at === undefined ? Infinity : timeOf(at, now) };
+}
+
+function timeOf(at: string | Date, now: number): number {
+  const wall = typeof at === 'string' ? parseTime(at, now) : at.getTime();
+  if (wall >= 0) return wall;
+  throw new QuorliteError('BAD_REQUEST', `${JSON.stringify(String(at).slice(0, 60))} is no time`, {
+    hint: 'write it with its zone, as 2027-01-31T02:55Z or 2027-01-31T03:55:30+01:00, or as "10m ago"',
+  });
+}
+
+function parseTime(text: string, now: number): number {
+  if (/[a-z] ago$/.test(text)) return now - parseAmount(text.slice(0, -' ago'.length), 'ms');
+  const [, day = '', time, zone] = ISO_TIME.exec(text) ?? [];
+  // Some runtimes take the 30th of February.
+  return new Date(day).toJSON()?.startsWith(day) ? Date.parse(`${day}T${time}${zone}`) : Number.NaN;
+}
+
+/** Whether a position is not beyond the bound. */
+export function isWithin({ index, wall }: Bound, bound: Bound): boolean {
+  return index <= bound.index && wall <= bound.wall;
+}
+
+/** A position for people. */
+export function positionText({ index, wall }: Bound): string {
+  return `index ${index} (${new Date(wall).toISOString()})`;
+}
+
+/**
+ * The chain to replay, out of at least one in the order of `listChains`. `own` is the cluster that asks: it means itself, or those that it
+ * was restored from. Throws `NOT_FOUND`, `BAD_REQUEST`.
+ */
+export function chooseChain(all: readonly Chain[], bound: Bound, own?: string): Chain {
+  const related = all.filter(({ cluster }) => own === undefined || areRelated(cluster, own));
+  if (related.length === 0) throw whichCluster('this cluster has no backup yet', all);
+  const begun = related.filter(({ bases }) => isWithin(bases[0]!, bound));
+  if (begun.length === 0) {
+    const [oldest] = related.map(({ bases }) => bases[0]!).sort((a, b) => a.wall - b.wall);
+    throw notHeld(`the oldest is ${positionText(oldest!)}`);
+  }
+  const cluster = begun.some((chain) => chain.cluster === own) ? own : lastCluster(begun);
+  const mine = begun.filter((chain) => chain.cluster === cluster);
+  const chain = mine.findLast((one) => reaches(one, bound)) ?? mine.at(-1)!;
+  const next = related.find((one) => one.cluster === cluster && !begun.includes(one))?.bases[0];
+  if (next === undefined || reaches(chain, bound) || next.index <= chain.end.index + 1)
+    return chain;
+  throw notHeld(`the nearest are ${positionText(chain.end)} and ${positionText(next)}`);
+}
+
+function reaches({ end, writtenAt }: Chain, bound: Bound): boolean {
+  return end.index >= bound.index || writtenAt >= bound.wall;
+}
+
+/** The cluster that wrote last, if each of the others is one that it has succeeded. */
+function lastCluster(chains: readonly Chain[]): string {
+  const { cluster } = chains.at(-1)!;
+  const since = chains.find((chain) => chain.cluster === cluster)!.bases[0]!.takenAt;
+  const isEarlier = (other: Chain): boolean =>
+    areRelated(other.cluster, cluster) && other.writtenAt <= since;
+  if (chains.every((chain) => chain.cluster === cluster || isEarlier(chain))) return cluster;
+  throw whichCluster('several clusters keep backups there', chains);
+}
+
+function whichCluster(problem: string, chains: readonly Chain[]): QuorliteError {
+  const newest = new Map(chains.map((chain) => [chain.cluster, chain]));
+  const listed = Array.from(
+    newest.values(),
+    ({ cluster, end }) => `${cluster} up to ${positionText(end)}`,
+  );
+  return new QuorliteError('BAD_REQUEST', `${problem}; there are: ${listed.join(', ')}`, {
+    hint: 'say which one is meant: --cluster ID',
+  });
+}
+
+/** No backup has the state that was asked for. */
+export function notHeld(instead: string): QuorliteError {
+  return new QuorliteError('NOT_FOUND', `no backup holds that moment: ${instead}`, {
+    hint: 'name one that is held with --index; quorlite backup list shows all',
+  });
+}

@@ -1,0 +1,57 @@
+/** Makes a replayed state the storage of the only voter of a new cluster, which refuses the members of the old one. */
+import { type RecordsOf, raiseFences, restartFeed } from '../../modules/restore/fences.ts';
+import { RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
+import { epochs, NO_EPOCH } from '../../modules/volatile/state.ts';
+import { beginLog, settled, successorIdentity } from '../../node/recovery/successor.ts';
+import { idText } from '../../node/reports/id-text.ts';
+import type { Platform } from '../../platform/contract.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { IdentityStore, LogStore } from '../../storage/contract.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { soleVoter } from '../../wire/membership.ts';
+import { bringToPresent, indexFloor, recordsIn, versionFloor } from './present.ts';
+import { orphanLocks, renewVersions } from './records.ts';
+import type { Replayed } from './replay.ts';
+
+/** Reservations of volatile caches that the lost seconds may have seen. */
+const LOST_RESERVATIONS = 16;
+
+/** The node that the new cluster begins with. Its checkpoints are those of the replay. */
+export interface Founder {
+  readonly node: number;
+  readonly url: string;
+  readonly platform: Platform;
+  readonly identity: IdentityStore;
+  readonly log: LogStore;
+}
+
+/** Resolves to the id of the new cluster. */
+export async function foundCluster(replayed: Replayed, founder: Founder): Promise<string> {
+  const { machine, snapshots, report } = replayed;
+  const { node, url, platform, log } = founder;
+  await bringToPresent(machine, platform.clock.wallMs());
+  const first = { index: indexFloor(machine), term: machine.applied.term + 1 };
+  if (machine.level > 1) renewModules(machine, first.index);
+  const identity = successorIdentity({ cluster: Number.parseInt(report.cluster, 16) }, platform);
+  const membership = soleVoter({ replica: identity.replica, node, url });
+  const cut = machine.cut(snapshots.newest!.index, membership);
+  Object.assign(cut.meta, first);
+  await settled((done) => snapshots.write(cut, (work) => platform.timers.soon(work), done, 0));
+  await beginLog(log, first);
+  founder.identity.save(identity);
+  return idText(identity.cluster);
+}
+
+function renewModules(machine: StateMachine, index: LogIndex): void {
+  const recordsOf: RecordsOf = (module) => {
+    const records = recordsIn(machine, module);
+    return { get: (key) => records.get(key), set: (key, value) => records.put(key, value!) };
+  };
+  const [, , ceiling] = recordsOf(epochs).get('') ?? NO_EPOCH;
+  recordsOf(epochs).set('', [0, 0, ceiling + LOST_RESERVATIONS * RESERVED_VERSIONS]);
+  const version = versionFloor(machine);
+  raiseFences(recordsOf, version);
+  orphanLocks(machine);
+  renewVersions(machine, version);
+  restartFeed(recordsOf, index);
+}

@@ -1,0 +1,51 @@
+/**
+ * Brings a replayed state to the present: what has expired since is gone, and indexes, fences and versions leap beyond all that may have been
+ * given out in the lost seconds. They are taken from the calendar, so that a second restore of the same backup is beyond the first one, too.
+ */
+import { CANCEL } from '../../modules/restore/operations.ts';
+import { restore } from '../../modules/restore/state.ts';
+import { settled } from '../../node/recovery/successor.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ActingModule } from '../../state-machine/module.ts';
+import type { ModuleRecords } from '../../state-machine/module-records.ts';
+import { must } from '../../wire/assert.ts';
+import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
+import { EntryKind, type LogIndex, stampEntry } from '../../wire/entry.ts';
+import { writeOperation } from '../../wire/operation.ts';
+
+/** More than a cluster gives out in a millisecond. Ids of events have room for 15 digits of an index. */
+const ENTRIES_PER_MS = 100;
+const VERSIONS_PER_MS = 1000;
+
+/** Applies an entry of the time `now`, which also ends a restore that was under way in the backup. */
+export function bringToPresent(machine: StateMachine, now: number): Promise<void> {
+  const since = machine.acting?.recordsIfAny(restore)?.get('')?.since ?? 0;
+  const builder = new BatchBuilder();
+  builder.begin(0, 0, 0);
+  writeOperation(builder.writer, { op: 'call', code: CANCEL.code, params: [since] });
+  builder.end();
+  const { wall, elapsed, applied } = machine;
+  const present = Math.max(wall, Math.floor(now));
+  const record = builder.finish(
+    present,
+    elapsed + present - (wall || present),
+    new Uint8Array(SEED_BYTES),
+  );
+  const entry = stampEntry(record, applied.term, applied.index + 1, EntryKind.commands);
+  return settled((done) => machine.apply(entry, null, done));
+}
+
+/** The index that a new cluster begins with. */
+export function indexFloor({ wall, applied }: StateMachine): LogIndex {
+  return Math.max(wall * ENTRIES_PER_MS, applied.index);
+}
+
+/** What fences and versions go on from. */
+export function versionFloor({ wall }: StateMachine): number {
+  return wall * VERSIONS_PER_MS;
+}
+
+/** The records of a module, from feature level 2 on. */
+export function recordsIn<V>(machine: StateMachine, module: ActingModule<V>): ModuleRecords<V> {
+  return must(machine.acting).section(module.section) as ModuleRecords<V>;
+}

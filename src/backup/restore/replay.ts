@@ -1,0 +1,288 @@
+/**
+ * Makes a state anew from a backup: a whole copy, then the log, each entry compared with the hash that was recorded behind it. Decides how
+ * much memory that takes, what a damaged copy falls back to, and what is said of a damaged log.
+ */
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import { engineOf } from '../../node/members/engine-name.ts';
+import { settled } from '../../node/recovery/successor.ts';
+import { type MachinePlace, openMachine } from '../../node/replica/open-machine.ts';
+import type { FileFolder } from '../../platform/files.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import * as modules from '../../state-machine/modules.ts';
+import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
+import type { SnapshotStore } from '../../storage/contract.ts';
+import { openFileBacking } from '../../storage/page-backing/file.ts';
+import { must } from '../../wire/assert.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import { type Base, openBase } from '../format/base.ts';
+import { type Chain, listChains } from '../format/catalog.ts';
+import type { Codec } from '../format/codec.ts';
+import { readLog } from '../format/log.ts';
+import { baseKey } from '../format/names.ts';
+import { damaged } from '../format/object.ts';
+import type { BackupStore } from '../stores/contract.ts';
+import { type Bound, boundOf, chooseChain, isWithin, notHeld, positionText } from './choose.ts';
+import type { RestorePoint, Verification } from './contract.ts';
+
+/** Page memory of a replay, at most; the other pages are in its folder. */
+const CACHE_BYTES = 64 * 1024 * 1024;
+/** Bytes that go to the disk at a time. */
+const WRITE_BYTES = 1024 * 1024;
+/** Others have their turn after so many milliseconds. */
+const SLICE_MS = 5;
+
+/** What a replay reads, and where it works. */
+export interface ReplayPlace extends Omit<MachinePlace, 'storage' | 'modules'> {
+  readonly store: BackupStore;
+  readonly codec: Codec;
+  /** Its files begin with `prefix`; those that do are removed first. */
+  readonly folder: FileFolder;
+  readonly prefix: string;
+  readonly signal?: AbortSignal | undefined;
+  /** Hears now and then how far it is. */
+  readonly progress?: ((text: string) => void) | undefined;
+}
+
+/** A state that has the recorded hash. The caller closes `machine`. */
+export interface Replayed {
+  readonly machine: StateMachine;
+  /** Holds the whole copy that it began with. */
+  readonly snapshots: SnapshotStore;
+  readonly chain: string;
+  readonly report: Verification;
+}
+
+/** Replays up to `point`; `own` as in `chooseChain`. Leaves no file when it rejects. */
+export async function replay(
+  place: ReplayPlace,
+  point: RestorePoint,
+  own?: string,
+): Promise<Replayed> {
+  const bound = boundOf(point, place.platform.clock.wallMs());
+  const warnings: string[] = [];
+  const chains = await listChains(place.store, point.cluster, warnings);
+  if (chains.length === 0) throw noBackup(place.store, point, warnings);
+  const chain = chooseChain(chains, bound, point.cluster === undefined ? own : undefined);
+  const concerning = warnings.filter((warning) => warning.includes(chain.cluster));
+  return new Replay(place, chain, bound, concerning).run();
+}
+
+/** Removes the files of a replay. */
+export function clearReplay({ folder, prefix }: Pick<ReplayPlace, 'folder' | 'prefix'>): void {
+  for (const name of folder.list()) if (name.startsWith(prefix)) folder.remove(name);
+}
+
+/** Gives what long work awaits between its steps: it leaves others their turn, and rejects when the work is to end. */
+export function pacer({
+  platform,
+  signal,
+}: Pick<ReplayPlace, 'platform' | 'signal'>): () => Promise<void> {
+  const { clock, timers } = platform;
+  let until = clock.monotonicMs() + SLICE_MS;
+  return async () => {
+    if (clock.monotonicMs() >= until) {
+      await new Promise<void>((resolve) => timers.soon(resolve));
+      until = clock.monotonicMs() + SLICE_MS;
+    }
+    signal?.throwIfAborted();
+  };
+}
+
+class Replay {
+  readonly #place: ReplayPlace;
+  readonly #chain: Chain;
+  readonly #bound: Bound;
+  readonly #warnings: string[];
+  readonly #rest: () => Promise<void>;
+  readonly #begunAt: number;
+  #snapshots: SnapshotStore | undefined;
+  #machine: StateMachine | undefined;
+  #verifiedIndex: LogIndex = 0;
+
+  constructor(place: ReplayPlace, chain: Chain, bound: Bound, warnings: string[]) {
+    this.#place = place;
+    this.#chain = chain;
+    this.#bound = bound;
+    this.#warnings = warnings;
+    this.#rest = pacer(place);
+    this.#begunAt = place.platform.clock.wallMs();
+  }
+
+  async run(): Promise<Replayed> {
+    try {
+      const base = await this.#openNewestBase();
+      const machine = must(this.#machine);
+      await this.#applyLog(machine, base);
+      const report = this.#report(machine, base);
+      if (report.index < this.#bound.index && this.#bound.index !== Infinity) {
+        throw notHeld(`the nearest is ${positionText({ ...report, wall: machine.wall })}`);
+      }
+      return { machine, snapshots: must(this.#snapshots), chain: this.#chain.name, report };
+    } catch (error) {
+      this.#clear();
+      throw error instanceof QuorliteError ? amendError(error, { outcome: 'not-applied' }) : error;
+    }
+  }
+
+  /** An older copy and more of the log lead to the same state. */
+  async #openNewestBase(): Promise<Base> {
+    const bases = this.#chain.bases.filter((base) => isWithin(base, this.#bound));
+    for (;;) {
+      const base = bases.pop()!;
+      try {
+        await this.#open(base);
+        return base;
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        if (bases.length === 0) {
+          throw amendError(error, { hint: 'quorlite backup list shows whether there are others' });
+        }
+        this.#warnings.push(error.message);
+      }
+    }
+  }
+
+  async #open(base: Base): Promise<void> {
+    const { engine, folder, prefix } = this.#place;
+    if (base.engine !== engineOf(engine)) throw otherEngine(base.engine, engineOf(engine));
+    this.#clear();
+    const snapshots = createSnapshotStore({ folder, prefix });
+    snapshots.open();
+    this.#snapshots = snapshots;
+    const hash = await this.#download(base, snapshots);
+    const pageCacheBytes = Math.min(this.#place.limits.pageCacheBytes || Infinity, CACHE_BYTES);
+    const place: MachinePlace = {
+      ...this.#place,
+      limits: { ...this.#place.limits, pageCacheBytes },
+      modules: () => modules,
+      storage: { snapshots, openPages: () => openFileBacking(folder, `${prefix}.pages`) },
+    };
+    const { content } = must(snapshots.open());
+    try {
+      this.#machine = openMachine(place, content, true);
+    } finally {
+      content.close();
+    }
+    const key = baseKey(base.chain, base.name);
+    await this.#checkPages(this.#machine, key);
+    this.#compare(this.#machine, hash, key);
+  }
+
+  /** Resolves to the hash that was recorded. */
+  async #download(base: Base, snapshots: SnapshotStore): Promise<string> {
+    const { store, codec, progress } = this.#place;
+    const opened = await openBase(store, codec, base);
+    const receiver = must(snapshots.receive(opened.manifest));
+    try {
+      let parts = 0;
+      for await (const { file, offset, bytes } of opened.parts()) {
+        for (let at = 0; at < bytes.length; at += WRITE_BYTES) {
+          await this.#rest();
+          receiver.write(file, offset + at, bytes.subarray(at, at + WRITE_BYTES));
+        }
+        progress?.(`part ${++parts} of ${base.parts}`);
+      }
+      await settled((done) => receiver.finish(done));
+      return opened.hash;
+    } finally {
+      receiver.abort();
+    }
+  }
+
+  /** The state's hash sums up those that are noted of its pages. The page store compares each page that it reads with its own. */
+  async #checkPages(machine: StateMachine, key: string): Promise<void> {
+    const state = machine.freeze!([]);
+    try {
+      for (let page = 1; page <= state.meta.pageCount; page++) {
+        if (page % 256 === 0) await this.#rest();
+        state.page(page);
+      }
+    } catch (error) {
+      throw machine.failure ? damaged(key, `is not whole: ${machine.failure.message}`) : error;
+    } finally {
+      state.release();
+    }
+  }
+
+  async #applyLog(machine: StateMachine, base: Base): Promise<void> {
+    const { store, codec, progress } = this.#place;
+    const { end } = this.#chain;
+    let good: Bound = base;
+    if (base.index === this.#bound.index) return;
+    try {
+      for await (const { key, records } of readLog(store, codec, base)) {
+        for (const { entry, wall, hash } of records) {
+          if (wall > this.#bound.wall) return;
+          await this.#rest();
+          await settled((done) => machine.apply(entry, null, done));
+          this.#compare(machine, hash, key);
+          if (entry.index === this.#bound.index) return;
+          good = { index: entry.index, wall };
+        }
+        progress?.(`entry ${good.index - base.index} of ${end.index - base.index}`);
+        // The cluster lives, and may write faster than this reads.
+        if (good.index > end.index && good.wall > this.#begunAt) return;
+      }
+      if (good.index < end.index)
+        throw damaged(`${base.chain}/log`, `ends before index ${end.index}`);
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      const hint = `everything up to ${positionText(good)} can be restored: --index ${good.index}`;
+      throw amendError(error, { hint });
+    }
+  }
+
+  #compare(machine: StateMachine, recorded: string, key: string): void {
+    if (recorded === '') return;
+    const [{ index }, hash] = [machine.applied, machine.databaseHash()];
+    if (hash !== recorded) {
+      throw damaged(key, `leads to the hash ${hash} at index ${index}; ${recorded} was recorded`);
+    }
+    this.#verifiedIndex = index;
+  }
+
+  #report(machine: StateMachine, base: Base): Verification {
+    const { index } = machine.applied;
+    return {
+      cluster: this.#chain.cluster,
+      index,
+      at: new Date(machine.wall).toISOString(),
+      hash: machine.databaseHash(),
+      verifiedIndex: this.#verifiedIndex,
+      bytes: machine.stats()['pages']! * PAGE_SIZE,
+      entries: index - base.index,
+      warnings: this.#warnings,
+    };
+  }
+
+  #clear(): void {
+    this.#machine?.close();
+    this.#machine = undefined;
+    clearReplay(this.#place);
+  }
+}
+
+function isDamage(error: unknown): error is QuorliteError {
+  return error instanceof QuorliteError && error.code === 'CORRUPT';
+}
+
+function noBackup(
+  store: BackupStore,
+  { cluster }: RestorePoint,
+  problems: string[],
+): QuorliteError {
+  if (problems.length > 0) return new QuorliteError('CORRUPT', problems.join('; '));
+  const whose = cluster === undefined ? '' : ` of cluster ${cluster}`;
+  return new QuorliteError('NOT_FOUND', `there is no backup${whose} in ${store.label}`);
+}
+
+function otherEngine(written: string, own: string): QuorliteError {
+  return new QuorliteError(
+    'ENGINE_MISMATCH',
+    `the backup was written by ${written}, this is ${own}`,
+    {
+      hint: 'restore it with that engine (--engine); export and import move data between engines',
+    },
+  );
+}

@@ -1,0 +1,74 @@
+/** What a restore sends into a running cluster: the pages that differ, and the records, laid out as `modules/restore/staging.ts` reads them. */
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import type { FrozenState } from '../../state-machine/contract.ts';
+import type { ActingModule } from '../../state-machine/module.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
+
+/** A frame is applied without a break: it names so many pages, or ends with the record that reaches so many bytes. */
+const FRAME_PAGES = 512;
+const FRAME_BYTES = 64 * 1024;
+const ZERO_PAGE = new Uint8Array(PAGE_SIZE);
+
+/** The pages that both have, with other contents. */
+export async function differingPages(
+  restored: FrozenState,
+  current: FrozenState,
+  rest: () => Promise<void>,
+): Promise<number[]> {
+  const pages: number[] = [];
+  for (let page = 1; page <= Math.min(restored.meta.pageCount, current.meta.pageCount); page++) {
+    if (page % 4096 === 0) await rest();
+    const [a, b] = [restored.pageHash(page), current.pageHash(page)];
+    if (a.lo !== b.lo || a.hi !== b.hi) pages.push(page);
+  }
+  return pages;
+}
+
+/** What is staged of pages behind a database of `pageCount` pages. Each is valid until the next one is asked for. */
+export function* stagedPages(
+  restored: FrozenState,
+  pageCount: number,
+  differing: readonly number[],
+): Generator<Uint8Array> {
+  for (let page = pageCount + 1; page <= restored.meta.pageCount; page++) {
+    yield restored.page(page) ?? ZERO_PAGE;
+  }
+  for (let at = 0; at < differing.length; at += FRAME_PAGES) {
+    const pages = differing.slice(at, at + FRAME_PAGES);
+    const frame = beginFrame('');
+    for (const page of pages) frame.uint(page);
+    yield* pagesOf(frame);
+    for (const page of pages) yield restored.page(page) ?? ZERO_PAGE;
+  }
+}
+
+/** The same of a module's records. */
+export function* stagedRecords<V>(
+  module: Pick<ActingModule<V>, 'section' | 'write'>,
+  records: Iterable<readonly [string, V]>,
+): Generator<Uint8Array> {
+  let frame: ByteWriter | null = null;
+  for (const [key, record] of records) {
+    frame ??= beginFrame(module.section);
+    frame.text(key);
+    module.write(frame, record);
+    if (frame.length < FRAME_BYTES) continue;
+    yield* pagesOf(frame);
+    frame = null;
+  }
+  if (frame !== null) yield* pagesOf(frame);
+}
+
+function beginFrame(section: string): ByteWriter {
+  const frame = new ByteWriter(PAGE_SIZE);
+  frame.u32(0);
+  frame.text(section);
+  return frame;
+}
+
+function* pagesOf(frame: ByteWriter): Generator<Uint8Array> {
+  const { length } = frame;
+  frame.u32At(0, length);
+  frame.raw(ZERO_PAGE);
+  for (let at = 0; at < length; at += PAGE_SIZE) yield frame.bytes.subarray(at, at + PAGE_SIZE);
+}

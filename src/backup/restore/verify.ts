@@ -1,0 +1,32 @@
+/** When a backup counts as proven: it was replayed to its end, had the recorded hash, and nothing on the way was damaged. */
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { writeProof } from '../format/proof.ts';
+import type { RestorePoint, Verification } from './contract.ts';
+import { clearReplay, type ReplayPlace, replay } from './replay.ts';
+
+/** Replays a backup and throws the result away. The proof of the newest one is noted in the store, where the cluster's metric finds it. */
+export async function verifyBackup(
+  place: ReplayPlace,
+  point: RestorePoint,
+  own?: string,
+): Promise<Verification> {
+  const provenAt = Math.floor(place.platform.clock.wallMs());
+  const { machine, chain, report } = await replay(place, point, own);
+  const { wall } = machine;
+  machine.close();
+  clearReplay(place);
+  if (report.warnings.length > 0) {
+    throw new QuorliteError('CORRUPT', report.warnings.join('; '), {
+      hint: `index ${report.index} can be restored all the same; take a new backup: quorlite backup create`,
+    });
+  }
+  if (point.at !== undefined || point.index !== undefined) return report;
+  try {
+    const index = report.verifiedIndex;
+    await writeProof(place.store, report.cluster, { chain, index, wall, provenAt });
+    return report;
+  } catch (error) {
+    // Whoever may only read the store has verified it nevertheless.
+    return { ...report, warnings: [`the proof was not noted: ${asQuorliteError(error).message}`] };
+  }
+}

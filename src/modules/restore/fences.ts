@@ -1,0 +1,27 @@
+/** What a restore does to the numbers that must never go back (tokens of locks, versions of volatile caches) and to the change feed. */
+import type { ActingModule } from '../../state-machine/module.ts';
+import type { ModuleRecords } from '../../state-machine/module-records.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { emptySegment, HEAD } from '../changes/segments.ts';
+import { changes } from '../changes/state.ts';
+import { locks } from '../locks/state.ts';
+import { epochs, NO_EPOCH } from '../volatile/state.ts';
+
+/** Gives the records of a module. */
+export type RecordsOf = <V>(module: ActingModule<V>) => Pick<ModuleRecords<V>, 'get' | 'set'>;
+
+/** Tokens, and versions of later epochs of volatile caches, go on above `floor`. */
+export function raiseFences(recordsOf: RecordsOf, floor: number): void {
+  const tokens = recordsOf(locks);
+  tokens.set('', Math.max(floor, (tokens.get('') as number | undefined) ?? 0));
+  const [number, first, ceiling, ...founders] = recordsOf(epochs).get('') ?? NO_EPOCH;
+  recordsOf(epochs).set('', [number, first, Math.max(floor, ceiling), ...founders]);
+}
+
+/** The feed begins anew behind `index`: whoever listens from before is told `INDEX_GONE`, and reads the tables again. */
+export function restartFeed(recordsOf: RecordsOf, index: LogIndex): void {
+  const head = recordsOf(changes).get(HEAD);
+  if (!head?.index) return;
+  const { number } = head;
+  recordsOf(changes).set(HEAD, emptySegment({ index, part: 0, number, floor: number, endsAt: 0 }));
+}

@@ -1,0 +1,249 @@
+/**
+ * How a restore replaces the data of a running cluster in one entry. What it brings is staged in the page store behind the end of the
+ * database, where SQLite does not look, so checkpoints, snapshots and observers carry it like any page (decision 0033).
+ *
+ * Pages by which the database grows are staged in their places. Behind them stand frames, each from the start of a page: a u32 for its
+ * length, a section's name, and pairs of key and record. The section '' has page numbers instead, and those pages follow its frame.
+ */
+import { hashText } from '../../../wasm/page-store/pin.ts';
+import {
+  type HashHalves,
+  PAGE_SIZE,
+  type PageHasher,
+  type PageStore,
+  type Pin,
+} from '../../../wasm/page-store.ts';
+import { type AdmittedEntry, Verdict } from '../../state-machine/admission.ts';
+import type { ActingModule } from '../../state-machine/module.ts';
+import { ModuleRecords } from '../../state-machine/module-records.ts';
+import type { Pace, Sliced } from '../../state-machine/pace.ts';
+import { ByteReader, malformed } from '../../wire/bytes.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { readParams } from '../../wire/value.ts';
+import { EncodedContent } from '../cache/encoded.ts';
+import { cache, type DurableCaches } from '../cache/state.ts';
+import { counters } from '../counters/state.ts';
+import { topics } from '../topics/state.ts';
+import { raiseFences, restartFeed } from './fences.ts';
+import { STAGE, SWITCH } from './operations.ts';
+import { OVER, type Pause, restore } from './state.ts';
+
+/** Whether a restore replaces what a module holds. Locks, webhooks and settings of a running cluster stay. */
+export function isRestored(section: string | undefined): boolean {
+  return [counters, cache, topics].some((module) => module.section === section);
+}
+
+/** Pages that are looked at or cut off between two looks at the clock. */
+const STEP_PAGES = 4096;
+
+/** What a restore needs of its state machine. */
+export interface StagingHost {
+  readonly store: PageStore;
+  readonly pace: Pace;
+  readonly pageHash: PageHasher;
+  /** The pause has ended: whatever was known of pages, schema and records may be outdated. */
+  replaced(isSwitched: boolean): void;
+}
+
+/** What one entry does during a restore, after its commands have run. */
+export class Staging {
+  readonly #host: StagingHost;
+  readonly #recordsOf: <V>(module: ActingModule<V>) => ModuleRecords<V>;
+  readonly #caches: DurableCaches;
+  readonly #pause: Pause;
+  readonly #index: LogIndex;
+  #isSwitched = false;
+
+  constructor(
+    host: StagingHost,
+    recordsOf: <V>(module: ActingModule<V>) => ModuleRecords<V>,
+    caches: DurableCaches,
+    index: LogIndex,
+  ) {
+    this.#host = host;
+    this.#recordsOf = recordsOf;
+    this.#pause = recordsOf(restore).get('')!;
+    this.#caches = caches;
+    this.#index = index;
+  }
+
+  *apply(entry: AdmittedEntry): Sliced<void> {
+    const { store, replaced } = this.#host;
+    const pause = this.#pause;
+    if (pause.since === this.#index) {
+      this.#recordsOf(restore).set('', { ...pause, pages: store.pageCount });
+      return;
+    }
+    for (let ordinal = 0; ordinal < entry.count; ordinal++) yield* this.#perform(entry, ordinal);
+    if (pause.endsAt !== OVER) return;
+    if (!this.#isSwitched) yield* this.#endAt(pause.pages);
+    this.#recordsOf(restore).set('', null);
+    replaced(this.#isSwitched);
+  }
+
+  *#perform({ verdicts, outcomes, starts, input }: AdmittedEntry, ordinal: number): Sliced<void> {
+    if (verdicts[ordinal] !== Verdict.run || !outcomes[ordinal]!.ok) return;
+    const body = new ByteReader(input.bytes, starts[ordinal]);
+    const code = body.u8();
+    if (code !== STAGE.code && code !== SWITCH.code) return;
+    const [, ...args] = readParams(body) as unknown[];
+    const { store } = this.#host;
+    try {
+      if (code === STAGE.code) this.#stage(...(args as [number, Uint8Array]));
+      else yield* this.#switch(...(args as [number, string, number]));
+    } catch (error) {
+      // What is wrong with this node is no result.
+      if (!(error instanceof QuorliteError) || store.failure) throw error;
+      store.abort();
+      outcomes[ordinal] = { ok: false, index: this.#index, error };
+    }
+  }
+
+  #stage(first: number, bytes: Uint8Array): void {
+    const { store } = this.#host;
+    if (bytes.length === 0) return;
+    // A database without pages has no header that says where it ends.
+    if (first !== store.pageCount + 1 || first === 1) throw malformed(`staged page ${first}`);
+    for (let at = 0; at < bytes.length; at += PAGE_SIZE) {
+      this.#write(first + at / PAGE_SIZE, bytes.subarray(at, at + PAGE_SIZE));
+    }
+    store.commit();
+  }
+
+  #write(page: number, bytes: Uint8Array): HashHalves {
+    const hash = this.#host.pageHash(page, bytes);
+    this.#host.store.write(page, bytes, hash.lo, hash.hi);
+    return hash;
+  }
+
+  *#switch(pages: number, hash: string, floor: number): Sliced<void> {
+    const { store, pace } = this.#host;
+    if (pages > store.pageCount) throw malformed('a restore that lacks pages');
+    const restored = new RestoredModules(this.#caches, floor);
+    const pin = store.pin();
+    try {
+      const staged = new StagedPages(pin, Math.max(pages, this.#pause.pages));
+      const sum = yield* sumOfPages(pin, pages, pace);
+      for (let frame = staged.frame(); frame !== null; frame = staged.frame()) {
+        const section = frame.text();
+        if (section === '') this.#move(frame, staged, sum);
+        else restored.fill(section, frame);
+        if (pace.due()) yield;
+      }
+      if (sum.text !== hash) {
+        throw new QuorliteError('CORRUPT', `the staged pages hash to ${sum.text}, not to ${hash}`);
+      }
+    } finally {
+      pin.release();
+    }
+    yield* this.#endAt(pages);
+    // No pause from the commit on: readers see all of it, or nothing.
+    this.#isSwitched = true;
+    this.#recordsOf(counters).takeOver(restored.counters);
+    this.#recordsOf(topics).takeOver(restored.topics);
+    this.#caches.takeOver(restored.caches);
+    if (floor > 0) raiseFences(this.#recordsOf, floor);
+    restartFeed(this.#recordsOf, this.#index);
+  }
+
+  /** Copies the pages behind a frame to the places that it names. */
+  #move(frame: ByteReader, staged: StagedPages, sum: PageSum): void {
+    const bytes = new Uint8Array(PAGE_SIZE);
+    while (frame.remaining > 0) {
+      const page = frame.uint();
+      if (page < 1 || page > this.#pause.pages) throw malformed(`restored page ${page}`);
+      bytes.set(staged.next());
+      sum.toggle(staged.pin.pageHash(page));
+      sum.toggle(this.#write(page, bytes));
+    }
+  }
+
+  /** Cuts off what is behind so many pages, and commits. */
+  *#endAt(pages: number): Sliced<void> {
+    const { store, pace } = this.#host;
+    while (store.pendingPageCount > pages) {
+      if (pace.due()) yield;
+      store.truncate(Math.max(pages, store.pendingPageCount - STEP_PAGES));
+    }
+    store.commit();
+  }
+}
+
+/** The hash of a set of pages. */
+class PageSum {
+  #lo = 0;
+  #hi = 0;
+
+  /** Takes a page in, or out again. */
+  toggle({ lo, hi }: HashHalves): void {
+    this.#lo ^= lo;
+    this.#hi ^= hi;
+  }
+
+  get text(): string {
+    return hashText(this.#lo, this.#hi);
+  }
+}
+
+/** The hash of the first so many pages. */
+function* sumOfPages(pin: Pin, pages: number, pace: Pace): Sliced<PageSum> {
+  const sum = new PageSum();
+  for (let page = 1; page <= pages; page++) {
+    sum.toggle(pin.pageHash(page));
+    if (page % STEP_PAGES === 0 && pace.due()) yield;
+  }
+  return sum;
+}
+
+/** Reads pages and frames, one after the other. */
+class StagedPages {
+  readonly pin: Pin;
+  #page: number;
+
+  constructor(pin: Pin, behind: number) {
+    this.pin = pin;
+    this.#page = behind;
+  }
+
+  /** Not a copy. */
+  next(): Uint8Array {
+    if (this.#page >= this.pin.pageCount) throw malformed('a restore that is cut off');
+    return this.pin.page(++this.#page) ?? new Uint8Array(PAGE_SIZE);
+  }
+
+  /** Null at the end. */
+  frame(): ByteReader | null {
+    const left = (this.pin.pageCount - this.#page) * PAGE_SIZE;
+    if (left === 0) return null;
+    const first = this.next();
+    const length = new ByteReader(first).u32();
+    if (length > left) throw malformed('a restore that is cut off');
+    const bytes = new Uint8Array(length + PAGE_SIZE);
+    bytes.set(first);
+    for (let at = PAGE_SIZE; at < length; at += PAGE_SIZE) bytes.set(this.next(), at);
+    return new ByteReader(bytes.subarray(0, length), 4);
+  }
+}
+
+/** What modules are going to hold. */
+class RestoredModules {
+  readonly counters = new ModuleRecords(counters);
+  readonly topics = new ModuleRecords(topics);
+  readonly caches = cache.open();
+
+  /** Entries of caches are written anew: whoever knows a later version of one sees a still later one. */
+  constructor({ store: { seed, version } }: DurableCaches, floor: number) {
+    Object.assign(this.caches.store, { seed, version: Math.max(version, floor) });
+  }
+
+  fill(section: string, frame: ByteReader): void {
+    if (!isRestored(section)) throw malformed(`restored section ${section}`);
+    while (frame.remaining > 0) {
+      const key = frame.wholeText();
+      if (section === counters.section) this.counters.put(key, counters.read(frame));
+      else if (section === topics.section) this.topics.put(key, topics.read(frame));
+      else this.caches.store.put(frame.wholeText(), key, new EncodedContent(frame), frame.f64());
+    }
+  }
+}

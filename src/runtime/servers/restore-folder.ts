@@ -1,0 +1,130 @@
+/**
+ * Restores a backup into a data folder: which folder counts as empty, what becomes of one that is not, and which node restores with
+ * `restoreIfEmpty`. The work is done in a folder inside it, so a restore that fails or is killed changes nothing.
+ */
+import { renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { listChains } from '../../backup/format/catalog.ts';
+import type { RestorePoint, Verification } from '../../backup/restore/contract.ts';
+import { foundCluster } from '../../backup/restore/new-cluster.ts';
+import { type ReplayPlace, replay } from '../../backup/restore/replay.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { askAnyMember } from '../../node/members/any-member.ts';
+import { engineOf } from '../../node/members/engine-name.ts';
+import { FileError, type FileFolder } from '../../platform/files.ts';
+import { createFileLogStore } from '../../storage/file-log/file-log.ts';
+import { createIdentityStore } from '../../storage/identity.ts';
+import type { Transport } from '../../transport/contract.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { openNodeFolder } from './files.ts';
+import { noteRestoreAside } from './move-aside.ts';
+import { finishMoving, RESTORED } from './unfinished-move.ts';
+
+/** Where a restore works until it is whole. */
+const WORK = 'restore-unfinished';
+const CHECKPOINTS = 'checkpoint';
+
+/** A data folder whose lock the caller holds, its node, and the backups. */
+export interface FolderRestore extends Omit<ReplayPlace, 'prefix' | 'limits'> {
+  readonly resolved: ResolvedConfig;
+  readonly url: string;
+}
+
+/** What came of it. */
+export interface RestoredFolder extends Verification {
+  readonly newCluster: string;
+  /** Where the files are that the folder had; null when it had none. */
+  readonly movedTo: string | null;
+}
+
+/** Whether it holds nothing, or only what a node leaves that waited for a cluster and never had one. */
+export function isEmptyFolder(folder: FileFolder): boolean {
+  const names = folder.list().filter((name) => !name.startsWith('.'));
+  if (names.length === 0) return true;
+  if (names.some((name) => name.startsWith(CHECKPOINTS))) return false;
+  try {
+    return createIdentityStore(folder).load()?.cluster === 0;
+  } catch {
+    // What is damaged was something.
+    return false;
+  }
+}
+
+/** Restores, and then moves aside what the folder holds. */
+export async function restoreFolder(
+  options: FolderRestore,
+  point: RestorePoint,
+): Promise<RestoredFolder> {
+  const { folder } = options;
+  const work = join(folder.label, WORK);
+  rmSync(work, { recursive: true, force: true });
+  try {
+    const built = await build({ ...options, folder: openNodeFolder(work) }, point);
+    const reason = `replaced by index ${built.index} of cluster ${built.cluster}`;
+    const movedTo = folder.list().length === 0 ? null : noteRestoreAside(folder, reason);
+    renameSync(work, join(folder.label, RESTORED));
+    folder.syncFolder();
+    finishMoving(folder);
+    return { ...built, movedTo };
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
+
+async function build(
+  options: FolderRestore,
+  point: RestorePoint,
+): Promise<Omit<RestoredFolder, 'movedTo'>> {
+  const { folder, resolved, url, platform } = options;
+  const replayed = await replay(
+    { ...options, limits: resolved.limits, prefix: CHECKPOINTS },
+    point,
+  );
+  try {
+    const log = createFileLogStore({ ...platform, folder, sync: { mode: 'durable' } });
+    const founder = {
+      node: resolved.id,
+      url,
+      platform,
+      log,
+      identity: createIdentityStore(folder),
+    };
+    return { ...replayed.report, newCluster: await foundCluster(replayed, founder) };
+  } catch (error) {
+    if (!(error instanceof FileError || error instanceof QuorliteError)) throw error;
+    throw new QuorliteError('STORAGE_FAILED', error.message, { cause: error });
+  } finally {
+    replayed.machine.close();
+  }
+}
+
+/** Why a node that is to restore only an empty cluster does not; null when it does. A store that does not answer is an error. */
+export async function whyNotRestore(
+  options: FolderRestore,
+  openTransport: () => Promise<Transport>,
+): Promise<string | null> {
+  const { resolved, folder, store, logger } = options;
+  if (!isEmptyFolder(folder)) return 'the data folder is not empty';
+  const nodes = new Map(resolved.nodes.map(({ id, url }) => [id, url]));
+  const partners = (resolved.foundWith ?? [...nodes.keys()]).filter((id) => id !== resolved.id);
+  const founds = resolved.role === 'voter' && !resolved.expectExisting && resolved.observe === null;
+  const isAsked = resolved.foundWith?.includes(resolved.id) !== false;
+  if (!founds || !isAsked || partners.some((id) => id < resolved.id))
+    return 'this node gets its data from the others';
+  if (partners.length > 0) {
+    const question = {
+      ...options,
+      node: resolved.id,
+      nodes,
+      partners,
+      engine: engineOf(options.engine),
+      transport: await openTransport(),
+      waiting: (reason: string) => logger.warn('not restoring yet', { reason }),
+    };
+    if (await new Promise((resolve) => askAnyMember(question, resolve)))
+      return 'another node still has the data';
+  }
+  const problems: string[] = [];
+  const chains = await listChains(store, undefined, problems);
+  return chains.length + problems.length === 0 ? `there is no backup in ${store.label}` : null;
+}

@@ -1,0 +1,70 @@
+/** Restores into virtual clusters. Backups are checkpoints in memory: a store's promises would not keep to virtual time. */
+import type { RestoreResult, Verification } from '../../src/backup/restore/contract.ts';
+import { replaceWith } from '../../src/backup/restore/running-cluster.ts';
+import type { NodeParts } from '../../src/node/parts.ts';
+import { openMachine } from '../../src/node/replica/open-machine.ts';
+import * as modules from '../../src/state-machine/modules.ts';
+import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
+import type { SnapshotStore } from '../../src/storage/contract.ts';
+import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
+import { ServedCluster, type ServedClusterOptions } from './virtual-clients.ts';
+
+/** The state of a cluster at one index. */
+export interface Copy {
+  readonly cluster: string;
+  readonly snapshots: SnapshotStore;
+}
+
+/** A cluster whose leader takes copies and restores them. */
+export class RestoringCluster extends ServedCluster {
+  readonly #seen: { node: NodeParts | null };
+
+  constructor(seed: number, options: ServedClusterOptions = {}) {
+    const seen: { node: NodeParts | null } = { node: null };
+    super(seed, { ...options, leading: (node) => Object.assign(seen, { node }) });
+    this.#seen = seen;
+    this.elect();
+  }
+
+  #leader(): NodeParts {
+    this.#seen.node = null;
+    this.until(() => this.#seen.node?.replica.applying === false, 20_000, 'no leader');
+    return this.#seen.node!;
+  }
+
+  async copy(): Promise<Copy> {
+    const node = this.#leader();
+    const sections = modules.OBSERVED_SECTIONS;
+    const state = node.replica.stateMachine.freeze!(sections);
+    const snapshots = createSnapshotStore({ folder: createMemoryFolder({ crashable: false }) });
+    snapshots.open();
+    const cut = {
+      ...state,
+      meta: { ...state.meta, membership: node.replica.raft.membership },
+      since: 0,
+      pages: Int32Array.from({ length: state.meta.pageCount }, (_, at) => at + 1),
+      page(page: number) {
+        const { lo, hi } = state.pageHash(page);
+        return { bytes: state.page(page), hashLo: lo, hashHi: hi };
+      },
+    };
+    await new Promise((resolve) => snapshots.write(cut, (work) => work(), resolve));
+    return { cluster: node.status().clusterId, snapshots };
+  }
+
+  /** `paused` is awaited in the place of the backup of the way back. */
+  restore({ cluster, snapshots }: Copy, paused?: () => Promise<unknown>): Promise<RestoreResult> {
+    const { options, replica } = this.#leader();
+    const place = { ...options, modules: () => modules, storage: { snapshots } };
+    const machine = openMachine(place, snapshots.open()!.content, false);
+    const node = {
+      service: this.member(options.node).service,
+      machine: () => replica.stateMachine,
+      async secure(index: number) {
+        await paused?.();
+        return index;
+      },
+    };
+    return replaceWith(options, node, { machine, report: { cluster } as Verification });
+  }
+}
