@@ -22,6 +22,7 @@ import { createRequestCounter } from './request-counter.ts';
 import type { AnyRoute } from './route.ts';
 import { RouteTable } from './route-table.ts';
 import { aboutRoutes } from './routes/about.ts';
+import { backupRoutes } from './routes/backups.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { healthRoutes } from './routes/health.ts';
 import { laterRoutes } from './routes/later.ts';
@@ -73,6 +74,7 @@ export const ROUTES: readonly AnyRoute[] = [
   ...clusterRoutes,
   ...settingsRoutes,
   ...snapshotRoutes,
+  ...backupRoutes,
   ...logRoutes,
   ...healthRoutes,
   ...metricsRoutes,

@@ -4,7 +4,8 @@ import { readNodes } from '../config/key-texts.ts';
 import { checkNodes } from '../config/values.ts';
 import type { ClusterStatus, MemberStatus } from '../node/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
-import { type Command, type CommandEntry, ExitCode, type Invocation } from './command.ts';
+import { healthLine } from './backup/report.ts';
+import { type Command, ExitCode, entryOf, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, type Target, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import type { Output, Tone } from './output.ts';
 import { settingsCommand } from './settings.ts';
@@ -76,14 +77,6 @@ export const clusterCommand: Command = {
     },
   ],
 };
-
-function entryOf(command: Command): CommandEntry {
-  return {
-    name: command.name,
-    summary: command.summary,
-    load: () => Promise.resolve(command),
-  };
-}
 
 function memberCommand(
   name: string,
@@ -182,6 +175,7 @@ function printStatus(found: ClusterStatus, output: Output): void {
     if (found.waiting !== '') output.line(output.paint('warn', found.waiting));
     const features = featureLine(found);
     if (features !== '') output.line(features);
+    if (found.backup !== undefined) output.line(healthLine(found.backup, output));
     const rows = found.members.map((member) => memberRow(member, output));
     const columns = [
       { title: 'id', align: 'right' as const },

@@ -70,6 +70,15 @@ export interface CommandEntry {
   load(): Promise<Command>;
 }
 
+/** The entry of a command that is loaded already. */
+export function entryOf(command: Command): CommandEntry {
+  return {
+    name: command.name,
+    summary: command.summary,
+    load: () => Promise.resolve(command),
+  };
+}
+
 /** Exit codes, part of the public surface. */
 export const ExitCode = {
   ok: 0,

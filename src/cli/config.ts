@@ -4,7 +4,7 @@ import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { KEY_TEXTS } from '../config/key-texts.ts';
 import type { ConfigKey } from '../config/keys.ts';
-import { flagLayer, isNumberTable } from '../config/layers.ts';
+import { flagLayer, isTable } from '../config/layers.ts';
 import { showConfig } from '../config/show.ts';
 import { configTemplate } from '../config/template.ts';
 import { QuorliteError } from '../wire/error.ts';
@@ -109,6 +109,9 @@ function whyUnwritable(error: NodeJS.ErrnoException, file: string): [string, str
 
 async function check(invocation: Invocation): Promise<undefined> {
   const { resolved, file, blank } = load(invocation);
+  if (resolved.backup !== null) {
+    await (await import('../runtime/servers/backup-setup.ts')).setUpBackups(resolved.backup);
+  }
   const { output } = invocation;
   const warnings = blank === null ? resolved.warnings : [blank, ...resolved.warnings];
   output.result({ ok: true, file, warnings }, () => {
@@ -127,7 +130,7 @@ async function show(invocation: Invocation): Promise<undefined> {
   const json = Object.fromEntries(shown.map(({ key, value, origin }) => [key, { value, origin }]));
   output.result(json, () => {
     const rows = shown
-      .filter(({ key }) => !isNumberTable(key))
+      .filter(({ key }) => !isTable(key))
       .map(({ key, value, origin }) => {
         const set = origin !== 'default';
         const style = (text: string) => output.paint(set ? 'accent' : 'dim', text);

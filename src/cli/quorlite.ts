@@ -33,6 +33,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./cluster.ts')).clusterCommand,
     },
     {
+      name: 'backup',
+      summary: 'take, list and download backups',
+      load: async () => (await import('./backup/backup.ts')).backupCommand,
+    },
+    {
       name: 'settings',
       summary: 'show and change the settings that all nodes share',
       load: async () => (await import('./settings.ts')).settingsCommand,
@@ -53,6 +58,6 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./bench/bench.ts')).benchCommand,
     },
   ],
-  later: ['migrate', 'import', 'backup', 'token', 'proxy'],
+  later: ['migrate', 'import', 'token', 'proxy'],
   examples: ['quorlite dev', 'quorlite sql http://127.0.0.1:4001', 'quorlite help serve'],
 };

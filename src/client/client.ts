@@ -6,6 +6,7 @@ import { createCounterList, createCounters } from '../modules/counters/client.ts
 import { createLocks } from '../modules/locks/client.ts';
 import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
+import { createBackups } from './backups.ts';
 import { checkAddress, checkMember, createCallLimits, freshness } from './call-options.ts';
 import type { Client, IntegerMode } from './contract.ts';
 import { Dates, datedReads } from './dates.ts';
@@ -57,6 +58,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     ...createTopics(calls, reached),
     changes: createChanges(calls, reached, integers),
     webhooks: createWebhooks(calls),
+    backups: createBackups(async (request, options) => driver.backup(request, callLimits(options))),
     settings: {
       get: async (options) => ({ ...(await driver.settings(callLimits(options))) }),
       set: setSettings,

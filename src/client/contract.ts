@@ -8,6 +8,7 @@ import type { HeldLock } from '../modules/locks/held.ts';
 import type { ModulePart } from '../modules/parts.ts';
 import type { Topics } from '../modules/topics/client.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
+import type { BackupEntry } from '../node/backup-contract.ts';
 import type { ClusterStatus, Consistency, Metric } from '../node/contract.ts';
 import type { ExportForm } from '../wire/export-form.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
@@ -198,6 +199,8 @@ export interface Client extends ChangeFeed, Topics {
     options?: CallOptions,
   ): Promise<{ applied: readonly { id: number; name: string }[]; current: number }>;
   readonly webhooks: Webhooks;
+  /** Takes, lists and downloads backups; for admins. */
+  readonly backups: Backups;
   /** The counter with a name. */
   counter(name: string): Counter;
   /**
@@ -262,4 +265,21 @@ export interface Client extends ChangeFeed, Topics {
   /** Resolves when the cluster can serve. */
   ready(options?: CallOptions): Promise<void>;
   close(): Promise<void>;
+}
+
+/** The backups that the nodes are configured to write. `db.status()` says how they are doing. */
+export interface Backups {
+  /** Takes a full copy now, and answers with the backup that holds it. Waits an hour unless `timeoutMs` is given. */
+  create(options?: CallOptions): Promise<BackupEntry>;
+  /** Resolves when every write that was acknowledged before is in the backup `name`. */
+  flush(options?: CallOptions): Promise<{ readonly name: string; readonly index: number }>;
+  /** All at the configured place, also those of other clusters; the newest comes last. */
+  list(options?: CallOptions): Promise<BackupEntry[]>;
+  /**
+   * The newest copy of a backup and the log behind it, as a tar file; what is encrypted stays so.
+   *
+   * @example
+   * await writeFile('backup.tar', db.backups.download(name));
+   */
+  download(name: string, options?: CallOptions): AsyncIterable<Uint8Array>;
 }

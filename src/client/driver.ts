@@ -3,6 +3,7 @@
  * (`client.ts`).
  */
 
+import type { BackupRequest } from '../node/backup-contract.ts';
 import type { ClusterStatus, Consistency, Metric, NodeService } from '../node/contract.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { QuorliteError } from '../wire/error.ts';
@@ -84,6 +85,7 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   settings(limits: CallLimits): Promise<{ readonly [name: string]: number }>;
   metrics(limits: CallLimits): Promise<readonly Metric[]>;
   admin(request: DriverAdmin, limits: CallLimits): Promise<ClusterStatus>;
+  backup<T>(request: BackupRequest, limits: CallLimits): Promise<T>;
   snapshot(limits: CallLimits): Promise<{ readonly index: number }>;
   /** Waits between two attempts. */
   pause(ms: number, signal: AbortSignal | undefined): Promise<void>;

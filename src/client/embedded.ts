@@ -1,6 +1,7 @@
 /** The client inside a node: no frames, no copies; a write is encoded straight into the log entry. */
 
 import type { Export } from '../export/export.ts';
+import { askBackups } from '../node/ask-backups.ts';
 import type { NodeService, QueryRequest, QueryStream } from '../node/contract.ts';
 import { openFreshExport } from '../node/reads/fresh-export.ts';
 import type { Platform } from '../platform/contract.ts';
@@ -176,6 +177,11 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
     admin: (request, limits) =>
       call(limits, 'unknown', (finish) => {
         service.admin(request, limits.timeoutMs, finish);
+        return undefined;
+      }),
+    backup: (request, limits) =>
+      call(limits, 'unknown', (finish) => {
+        askBackups(service, request, limits.timeoutMs, finish);
         return undefined;
       }),
     snapshot: (limits) =>

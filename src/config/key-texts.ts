@@ -90,6 +90,11 @@ export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
     ...record('bytes=8MiB,ms=60000', (name) => (name === 'bytes' || name === 'ms' ? name : null)),
     help: 'how much log, and time, between checkpoints',
   },
+  backup: {
+    shape: 'DIR|s3://…,NAME=VALUE,…',
+    read: readBackup,
+    help: 'where backups go, and their options, such as publicKey, cron, keep',
+  },
   limits: {
     ...record('NAME=N,…', limitKind),
     help: "this node's queues, bodies, sockets and deadlines",
@@ -125,6 +130,15 @@ export function readNodes(text: string): unknown {
     nodes[id] = part.slice(cut + 1).trim();
   }
   return nodes;
+}
+
+/** `./backups,keep=7d,cron=0 3,15 * * *`: a comma parts members only before a name. */
+function readBackup(text: string): unknown {
+  const members = text.split(/,\s*(?=[a-z][\w-]*\s*=)/i).map((part) => {
+    const [, name = 'to', value = part] = /^([a-z][\w-]*)\s*=\s*(.*)$/is.exec(part) ?? [];
+    return [name, name === 'continuous' || name === 'restoreIfEmpty' ? BOOLEAN.read(value) : value];
+  });
+  return Object.fromEntries(members);
 }
 
 function asItIs(shape: string): Written {

@@ -55,6 +55,8 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
     bytes: integerWithin(65_536, 1024 ** 4, 'bytes'),
     ms: integerWithin(100, DAY_MS, 'ms'),
   }),
+  // `backup.ts` has the rest, which pages do not load.
+  backup: orObject(checkText),
   limits: recordOf(
     Object.fromEntries(
       Object.entries(NODE_LIMITS).map(([name, { min, max, unit }]) => [

@@ -88,7 +88,7 @@ export function flagLayer(
   return { values: normalize(Object.fromEntries(given), origins), origins };
 }
 
-/** The first layer goes over the second and so on; tables of named numbers are merged name by name. */
+/** The first layer goes over the second and so on; tables are merged name by name. */
 export function mergeLayers(layers: readonly ConfigLayer[]): {
   readonly config: NodeConfig;
   readonly origins: Origins;
@@ -100,7 +100,7 @@ export function mergeLayers(layers: readonly ConfigLayer[]): {
   const members: { [name: string]: string } = {};
   for (const layer of layers) {
     for (const [key, value] of Object.entries(layer.values)) {
-      if (isNumberTable(key) && isRecord(value)) {
+      if (isTable(key) && isRecord(value)) {
         for (const name of Object.keys(value)) {
           members[`${key}.${name}`] ??= layer.members?.[`${key}.${name}`] ?? layer.origins[key]!;
         }
@@ -109,7 +109,7 @@ export function mergeLayers(layers: readonly ConfigLayer[]): {
       if (over === undefined) {
         values[key] = value;
         origins[key] = layer.origins[key]!;
-      } else if (isNumberTable(key) && isRecord(over) && isRecord(value)) {
+      } else if (isTable(key) && isRecord(over) && isRecord(value)) {
         values[key] = { ...value, ...over };
         if (origins[key] !== layer.origins[key]) origins[key] += `, ${layer.origins[key]}`;
       }
@@ -118,9 +118,9 @@ export function mergeLayers(layers: readonly ConfigLayer[]): {
   return { config: values as NodeConfig, origins, members };
 }
 
-/** Whether a key holds named numbers, each of which is set on its own. */
-export function isNumberTable(key: string): key is 'limits' | 'checkpoint' {
-  return key === 'limits' || key === 'checkpoint';
+/** Whether a key holds named values, each of which is set on its own. */
+export function isTable(key: string): key is 'limits' | 'checkpoint' | 'backup' {
+  return key === 'limits' || key === 'checkpoint' || key === 'backup';
 }
 
 /** Texts become values of their kind; every value is checked where it is still known where it came from. */

@@ -1,6 +1,7 @@
 /** The configuration of a node: the same names in code, TOML, environment and flags. */
 import type { Engine } from '../../wasm/engine.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
+import type { BackupConfig } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
 
 /** What a user writes; everything is optional. */
@@ -52,6 +53,8 @@ export interface NodeConfig {
   readonly heartbeatMs?: number | undefined;
   readonly electionMs?: number | undefined;
   readonly checkpoint?: { readonly bytes?: number; readonly ms?: number } | undefined;
+  /** Where and how the cluster is backed up, the same on every voter; a text is `to`. In a Worker: `quorlite/backup`. */
+  readonly backup?: string | BackupConfig | undefined;
   readonly limits?: { readonly [name: string]: number } | undefined;
   readonly log?: LogLevel | Logger | undefined;
   /** How the runtime's own logger writes: `'pretty'` on a terminal, else `'json'`, unless said here. */

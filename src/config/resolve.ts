@@ -82,6 +82,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
       bytes: config.checkpoint?.bytes ?? 8 * 1024 * 1024,
       ms: config.checkpoint?.ms ?? 60_000,
     },
+    backup: backupOf(config, context),
     limits: resolveLimits(config.limits),
     log: config.log ?? 'info',
     logFormat: config.logFormat ?? null,
@@ -105,6 +106,7 @@ const OF_MEMBERS = [
   'autoHeal',
   'foundWith',
   'featureLevel',
+  'backup',
 ] as const;
 
 function resolveObserve(config: NodeConfig, context: ResolveContext): ObserveConfig | null {
@@ -126,6 +128,12 @@ function resolveObserve(config: NodeConfig, context: ResolveContext): ObserveCon
     return 'url' in parsed ? parsed.url : text;
   });
   return { urls: [...new Set(urls)], wakeMs };
+}
+
+function backupOf({ backup }: NodeConfig, context: ResolveContext): ResolvedConfig['backup'] {
+  if (backup === undefined) return null;
+  if (context.resolveBackup) return context.resolveBackup(backup, context);
+  throw configError('backup', 'is for servers and Workers');
 }
 
 function checkValues(config: NodeConfig, origins: Origins | undefined): void {

@@ -3,6 +3,7 @@ import type { Engine } from '../../wasm/engine.ts';
 import type { SyncMode } from '../storage/contract.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
 import type { HostPort } from './address.ts';
+import type { ResolvedBackup } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
 import type { NodeLimits } from './limits.ts';
 import type { Origins } from './problem.ts';
@@ -60,6 +61,8 @@ export interface ResolvedConfig {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly checkpoint: { readonly bytes: number; readonly ms: number };
+  /** Null: no backups. */
+  readonly backup: ResolvedBackup | null;
   readonly limits: NodeLimits;
   readonly log: LogLevel | Logger;
   /** Null: the runtime decides. */
@@ -78,6 +81,8 @@ export interface ResolveContext {
   hostname?(): string;
   /** Turns `file:PATH` and `env:NAME` into the secret; without it these two forms are refused. */
   readSecret?(reference: string, key: string): string;
+  /** Checks `backup`; without it that key is refused. */
+  resolveBackup?(given: unknown, context: ResolveContext): ResolvedBackup;
   /** Where a node without `nodes` and `listen` listens; default: nowhere. */
   readonly defaultListen?: HostPort | undefined;
 }

@@ -1,7 +1,8 @@
 /** What `quorlite config show` tells of each key, without secrets. */
 import { formatHostPort } from './address.ts';
+import { BACKUP_SECRETS } from './backup.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from './keys.ts';
-import { isNumberTable } from './layers.ts';
+import { isTable } from './layers.ts';
 import type { NodeConfig } from './node-config.ts';
 import type { Origins } from './problem.ts';
 import type { ResolvedConfig } from './resolved-config.ts';
@@ -24,13 +25,17 @@ export function showConfig(
 ): readonly ShownValue[] {
   return CONFIG_KEY_NAMES.flatMap((key) => {
     const shown = { key, value: shownValue(key, resolved), origin: origins[key] ?? 'default' };
-    if (!isNumberTable(key)) return [shown];
-    const numbers = Object.entries(resolved[key]).map(([name, value]) => {
+    if (!isTable(key)) return [shown];
+    const numbers = Object.entries(shown.value ?? {}).map(([name, value]) => {
       const member = `${key}.${name}`;
       return { key: member, value: value as unknown, origin: members[member] ?? 'default' };
     });
     return [shown, ...numbers];
   });
+}
+
+function redacted([name, value = null]: [string, unknown]): [string, unknown] {
+  return [name, value !== null && BACKUP_SECRETS.includes(name) ? '(set)' : value];
 }
 
 function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
@@ -49,6 +54,8 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
     case 'secretApi':
     case 'token':
       return resolved[key] === null ? null : `(set, ${resolved[key].length} characters)`;
+    case 'backup':
+      return resolved.backup && Object.fromEntries(Object.entries(resolved.backup).map(redacted));
     case 'engine':
       return typeof resolved.engine === 'string' ? resolved.engine : resolved.engine.id.name;
     case 'observe':

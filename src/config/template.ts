@@ -31,6 +31,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   featureLevel: '1',
   heartbeatMs: '150',
   electionMs: '1000',
+  backup: '{ to = "./backups", cron = "0 3 * * *", keep = "30d" }',
   log: '"info"',
   logFormat: '"json"',
   logStatements: 'false',

@@ -13,11 +13,12 @@ const UNITS: {
   ms: { kind: 'ms', factor: 1 },
   s: { kind: 'ms', factor: 1000 },
   m: { kind: 'ms', factor: 60_000 },
+  d: { kind: 'ms', factor: 86_400_000 },
   h: { kind: 'ms', factor: 3_600_000 },
 };
 
 /**
- * A plain number, bytes (`8MiB`, `64 KiB`) or a duration (`200ms`, `10s`, `5m`, `1h`) as bytes or milliseconds. NaN when
+ * A plain number, bytes (`8MiB`, `64 KiB`) or a duration (`200ms`, `10s`, `5m`, `1h`, `30d`) as bytes or milliseconds. NaN when
  * it is none, or when its unit is not of `kind`.
  */
 export function parseAmount(text: string, kind: AmountKind): number {

@@ -1,6 +1,7 @@
 /** What every entry of the package gives: the client's types, `sql`, `ref`, `real`, `toDate`, errors, values. */
 
 export type {
+  Backups,
   BatchOptions,
   BatchResult,
   CallOptions,
@@ -53,6 +54,7 @@ export type { ListenOptions, TopicEntry, TopicEvent, Topics } from '../modules/t
 export type { ConsumeOptions, GroupEntry, GroupEvent } from '../modules/topics/consume.ts';
 export type { TopicNotice, TopicReceipt } from '../modules/topics/operations.ts';
 export type { WebhookEntry, Webhooks, WebhookTarget } from '../modules/webhooks/client.ts';
+export type { BackupEntry, BackupMoment, BackupStatus } from '../node/backup-contract.ts';
 export type { Constraint, ConstraintKind } from '../wire/constraint.ts';
 export { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';
 export type { Expectation } from '../wire/expectation.ts';

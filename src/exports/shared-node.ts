@@ -1,5 +1,6 @@
 /** What every entry gives that can run a node. */
 
+export type { BackupConfig } from '../config/backup-config.ts';
 export type {
   AdminRequest,
   AppliedChange,

@@ -14,6 +14,7 @@ import type { MembershipEntry } from '../wire/membership.ts';
 import type { DecodedOperation } from '../wire/operation.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
+import type { BackupPart, BackupStatus } from './backup-contract.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 
 /** How fresh a read must be. */
@@ -132,6 +133,8 @@ export interface ClusterStatus {
   readonly dates?: DateForm | null | undefined;
   /** Absent: the node is of the first release. */
   readonly features?: FeatureStatus | undefined;
+  /** Absent: this node has no `backup` in its configuration. */
+  readonly backup?: BackupStatus | undefined;
 }
 
 /** The part of the status that every answer carries. */
@@ -225,6 +228,8 @@ export interface NodeService {
   readonly id: number;
   readonly url: string;
   readonly replica: ReplicaId;
+  /** Absent: none are configured. */
+  readonly backups?: BackupPart | undefined;
   /**
    * Monotonic milliseconds, cheap enough for every call: those of one turn of the loop may share a reading. Absent: ask
    * a clock.

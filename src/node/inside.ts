@@ -1,6 +1,7 @@
 /** A running node, as each of its parts sees it. Parts that need others say which. */
 import type { Identity } from '../storage/contract.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
+import type { BackupPart } from './backup-contract.ts';
 import type { ClusterStatus } from './contract.ts';
 import type { Invitations } from './members/invitations.ts';
 import type { PartOptions } from './part-options.ts';
@@ -29,6 +30,8 @@ export interface NodeInside {
   readonly identity: Identity;
   /** Null until somebody uses volatile caches. */
   volatile: VolatilePart | null;
+  /** Undefined where none are configured. */
+  readonly backups: BackupPart | undefined;
   /** Told whenever role, leader or membership change, and of what is applied. */
   readonly watchers: Watchers;
   /** True while the storage holds no membership entry. */

@@ -7,6 +7,7 @@ import { SEED_BYTES } from '../wire/command.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Membership, onlyVoter } from '../wire/membership.ts';
+import type { BackupPart } from './backup-contract.ts';
 import type { ClusterStatus } from './contract.ts';
 import { FeatureLevels } from './members/feature-levels.ts';
 import { Invitations } from './members/invitations.ts';
@@ -60,6 +61,7 @@ export class Node implements NodeParts {
   readonly requests: PeerRequests;
   company: Company | null = null;
   volatile: VolatilePart | null = null;
+  readonly backups: BackupPart | undefined;
   readonly memory: NodeMemory;
   readonly watchers: Watchers = new Watchers();
   /** True while the storage holds no membership entry. */
@@ -124,6 +126,7 @@ export class Node implements NodeParts {
     this.checkpointer = new Checkpointer(this);
     this.joining = new Joining(this);
     this.#ticker = new Ticker(platform, this.timing, (count) => this.#tick(count));
+    this.backups = options.openBackups?.(this);
   }
 
   now(): number {

@@ -4,6 +4,7 @@ import { GET, isVolatile, VOLATILE_CODES } from '../modules/cache/operations.ts'
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { CommandOutcome } from '../wire/result.ts';
+import type { BackupPart } from './backup-contract.ts';
 import type {
   AdminRequest,
   AppliedChange,
@@ -74,6 +75,10 @@ class Service implements NodeService {
 
   get replica(): number {
     return this.#node.self;
+  }
+
+  get backups(): BackupPart | undefined {
+    return this.#node.backups;
   }
 
   get #machine(): StateMachine {

@@ -1,7 +1,7 @@
 /**
  * How long a node that stops waits for what is under way, and for its last answers to leave. It hands leadership over,
  * answers what waits, and flushes the log. Well under a second, unless a last checkpoint spares the next start more
- * than it takes.
+ * than it takes, or the last entries are on their way to a backup.
  */
 import { bestSuccessor } from '../raft/successor.ts';
 import type { NodeParts } from './parts.ts';
@@ -17,7 +17,8 @@ const LOOK_MS = 5;
 export function shutdownNode(node: NodeParts, done: (error: Error | null) => void): void {
   node.shuttingDown = true;
   node.watchers.changed();
-  handOver(node, () => drain(node, () => node.checkpointer.last(() => end(node, done))));
+  const close = (): void => node.checkpointer.last(() => end(node, done));
+  handOver(node, () => drain(node, () => (node.backups ? node.backups.last(close) : close())));
 }
 
 /** Lets another voter lead, when this node does and somebody can; `next` is called once. */

@@ -23,6 +23,8 @@ export class Settings implements StateModule {
   #next: ClusterSettings = DEFAULT_SETTINGS;
   /** Counts changes: the mark of a cut. */
   #version = 0;
+  /** Continuous backups ask for it behind every entry. */
+  #digest = '';
 
   /** Checks and records a change. Throws `BAD_REQUEST`, naming the setting and its range. */
   patch(patch: { readonly [name: string]: number }): ClusterSettings {
@@ -43,6 +45,7 @@ export class Settings implements StateModule {
     if (level <= this.level) return;
     this.level = level;
     this.#version++;
+    this.#digest = '';
     if (founding) this.#next = { ...this.#next, ...foundingSettings() };
   }
 
@@ -51,19 +54,22 @@ export class Settings implements StateModule {
     if (this.current === this.#next) return false;
     this.current = this.#next;
     this.#version++;
+    this.#digest = '';
     return true;
   }
 
   /** Checksum of all that is in force: equal on replicas that agree. */
   digest(): string {
+    if (this.#digest) return this.#digest;
     let sum = 0;
     for (const [key, value] of this.freeze().changes(null)) {
       sum += crc32c(value!, 0, value!.length, crc32c(key));
     }
-    return `+settings:${(sum >>> 0).toString(16)}`;
+    return (this.#digest = `+settings:${(sum >>> 0).toString(16)}`);
   }
 
   restore(pairs: Iterable<SectionPair>): void {
+    this.#digest = '';
     const restored: { [name: string]: number } = { ...DEFAULT_SETTINGS };
     for (const [key, value] of pairs) {
       const input = new ByteReader(value);

@@ -127,6 +127,7 @@ export const STREAM_METHODS = [
   'admin',
   'snapshot',
   'export',
+  'backup',
 ] as const;
 /** Name of a method. */
 export type StreamMethod = (typeof STREAM_METHODS)[number];

@@ -130,7 +130,7 @@ describe('wrong use is exit code 2 and says what would be right', () => {
   });
 
   test('a command of a later release says so', async () => {
-    const { code, stderr } = await runHere(['backup', 'create', '--json']);
+    const { code, stderr } = await runHere(['token', 'create', '--json']);
     expect({ code, stderr }).toMatchObject({
       code: 1,
       stderr: expect.stringMatching('NOT_SUPPORTED'),

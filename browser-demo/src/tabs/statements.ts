@@ -1,7 +1,8 @@
 /** How a tab runs its visitor's statements, how long it waits, and how many rows it shows. */
-import { encodeBase64 } from '../../../src/api/json/base64.ts';
+
 import { splitStatements } from '../../../src/cli/shell/split.ts';
 import type { Client, ExecuteResult } from '../../../src/client/contract.ts';
+import { encodeBase64 } from '../../../src/wire/base64.ts';
 import { asQuorliteError, type QuorliteError } from '../../../src/wire/error.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { JsonValue } from '../../../ui/kit/values.ts';

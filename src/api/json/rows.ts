@@ -1,9 +1,9 @@
 /** Rows as JSON text: at once, or in pieces when they are long. */
 import { rowBytes, valueBytes } from '../../state-machine/kept.ts';
+import { encodeBase64 } from '../../wire/base64.ts';
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import { type Column, repeatedColumn } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { encodeBase64 } from './base64.ts';
 import type { JsonText } from './pieces.ts';
 import { isPlain, jsonOf } from './values.ts';
 

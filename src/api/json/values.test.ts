@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { anyText } from '../../../test/kit/any-text.ts';
+import { decodeBase64, encodeBase64 } from '../../wire/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { decodeBase64, encodeBase64 } from './base64.ts';
 import { readExactly } from './exact-numbers.ts';
 import { parseJson } from './parse.ts';
 import { jsonOf, paramsShape, readJsonValue, txnParamsShape } from './values.ts';

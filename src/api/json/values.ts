@@ -10,6 +10,8 @@
  *
  * Numbers without point and exponent, except −0, bind as INTEGER, all others as REAL, true and false as 1 and 0.
  */
+
+import { decodeBase64, encodeBase64 } from '../../wire/base64.ts';
 import type { Params, Real, Ref, SqlInput, SqlValue } from '../../wire/value.ts';
 import {
   integer,
@@ -23,7 +25,6 @@ import {
   text,
   unknownField,
 } from '../shape.ts';
-import { decodeBase64, encodeBase64 } from './base64.ts';
 import { WholeReal } from './exact-numbers.ts';
 
 /** Most parameters of one statement, as SQLite was compiled. */

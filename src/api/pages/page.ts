@@ -3,8 +3,8 @@
  * load.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
+import { encodeBase64 } from '../../wire/base64.ts';
 import type { Call } from '../context.ts';
-import { encodeBase64 } from '../json/base64.ts';
 
 const POLICY = [
   "default-src 'none'",

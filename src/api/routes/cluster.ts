@@ -80,6 +80,7 @@ const clusterAnswer = described('ClusterStatus', {
       description:
         'how clients write dates: ISO 8601, or as CURRENT_TIMESTAMP does; null until the node knows',
     },
+    backup: { type: 'object', description: 'how backups are doing, where they are configured' },
     features: {
       type: 'object',
       description: 'the feature level, which rises when all members run a release that has it',

@@ -4,8 +4,6 @@ import { type AnyRoute, route } from '../route.ts';
 import type { Method } from '../route-description.ts';
 
 const LATER: readonly (readonly [feature: string, path: string, ...methods: Method[]])[] = [
-  ['backups', '/v1/backups', 'GET', 'POST'],
-  ['backups', '/v1/backups/:name', 'GET'],
   ['import', '/v1/import', 'POST'],
   ['restore', '/v1/restore', 'POST'],
   ['tokens', '/v1/tokens', 'GET', 'POST'],

@@ -1,4 +1,7 @@
-/** Calls of connected clients for operators: metrics, checkpoints, changes of the members. */
+/** Calls of connected clients for operators: metrics, checkpoints, backups, changes of the members. */
+
+import { askBackups } from '../../node/ask-backups.ts';
+import type { BackupRequest } from '../../node/backup-contract.ts';
 import type { AdminRequest } from '../../node/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { DecodedCall } from '../../wire/stream-service.ts';
@@ -18,6 +21,9 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
       return;
     case 'snapshot':
       service.checkpoint((error, done) => answer(error, { index: done?.index }), call.timeoutMs);
+      return;
+    case 'backup':
+      askBackups(service, argument as unknown as BackupRequest, call.timeoutMs, answer);
       return;
     case 'admin':
       service.admin(readAdmin(argument), call.timeoutMs, answer);

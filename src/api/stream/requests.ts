@@ -39,7 +39,7 @@ import { RowStream } from './rows.ts';
 const LONG_BODY_BYTES = 256 * 1024;
 
 /** Methods that change more than the data. */
-const OF_ADMINS: readonly string[] = ['admin', 'snapshot'];
+const OF_ADMINS: readonly string[] = ['admin', 'snapshot', 'backup'];
 
 /** A placeholder until the service has told how to cancel. */
 function nothing(): void {}

@@ -49,7 +49,7 @@ export interface OpenBase {
 
 /** Stores a base under `name`, one part at a time. The caller closes the snapshot. */
 export async function writeBase(
-  store: BackupStore,
+  store: Pick<BackupStore, 'put'>,
   codec: Codec,
   chain: string,
   source: BaseSource,

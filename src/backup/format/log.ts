@@ -45,12 +45,16 @@ export function writeRecord(out: ByteWriter, { entry, wall, hash }: LogRecord): 
   out.text(hash);
 }
 
-/** Goes past a record, and tells its position without checking it. */
-export function skipRecord(input: ByteReader): { readonly crc: number; readonly wall: number } {
-  const crc = new ByteReader(input.blob(), 4).u32();
-  const wall = input.f64();
-  input.skip(input.uint());
-  return { crc, wall };
+/** Goes past a record. */
+export function skipRecord(input: ByteReader): void {
+  input.blob();
+  input.f64();
+  input.blob();
+}
+
+/** The checksum in the header of an entry, as `Position` has it. */
+export function crcOf(entry: Uint8Array): number {
+  return new ByteReader(entry, 4).u32();
 }
 
 /** Stores a piece; false when there is one that begins at its index. */

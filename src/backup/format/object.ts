@@ -56,6 +56,8 @@ export interface StoredObject<H> {
   readonly key: string;
   readonly header: H;
   readonly body: Bytes;
+  /** Line and body. */
+  readonly bytes: Bytes;
 }
 
 /** The bytes to store under `key`. */
@@ -71,7 +73,7 @@ export async function encodeObject(
 
 /** Writes an object, over whatever has its key. */
 export async function putObject(
-  store: BackupStore,
+  store: Pick<BackupStore, 'put'>,
   key: string,
   header: object,
   body?: Bytes,
@@ -89,7 +91,7 @@ export async function getObject<H>(
   const { header, hash } = decodeLine<H>(key, bytes);
   const body = bytes.subarray(bytes.indexOf(10) + 1);
   if ((await sha256(body)) !== hash) throw damaged(key, 'fails its checksum');
-  return { key, header, body };
+  return { key, header, body, bytes };
 }
 
 /** The same of its line alone. */

@@ -14,6 +14,7 @@ const SHARED: readonly ConfigKey[] = [
   'heartbeatMs',
   'electionMs',
   'checkpoint',
+  'backup',
   'limits',
   'logStatements',
   'slowQueryMs',

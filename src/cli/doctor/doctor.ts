@@ -6,6 +6,7 @@ import { type Command, ExitCode, type Invocation } from '../command.ts';
 import { loadConfig, NODE_FLAGS } from '../node-flags.ts';
 import type { Tone } from '../output.ts';
 import { pad } from '../table.ts';
+import { checkBackups } from './backups.ts';
 import { type CheckStatus, type Finding, finding } from './check.ts';
 import { checkDisk } from './disk.ts';
 import { checkClock, checkEngine, checkMemory, checkRuntime } from './machine.ts';
@@ -14,9 +15,9 @@ import { checkPeers, checkPorts } from './network.ts';
 /** `quorlite doctor`. */
 export const doctorCommand: Command = {
   name: 'doctor',
-  summary: 'check runtime, disk, clock, configuration, ports, engine and peers',
+  summary: 'check runtime, disk, clock, configuration, ports, engine, peers and backups',
   flags: NODE_FLAGS,
-  details: `Takes the flags of quorlite serve and checks what that node would meet. It changes nothing. Exit code 1 when
+  details: `Takes the flags of quorlite serve and checks what that node would meet. It leaves nothing changed. Exit code 1 when
 something keeps a node from running.`,
   examples: ['quorlite doctor', 'quorlite doctor --config quorlite.toml --json'],
   run: doctor,
@@ -30,6 +31,7 @@ async function doctor({ flags, env, output }: Invocation): Promise<number> {
   findings.push(await checkEngine(config.engine));
   findings.push(...checkDisk(config.dataDir, config.sync.mode));
   findings.push(...(await checkPorts(config)), ...(await checkPeers(config)));
+  findings.push(...(await checkBackups(config)));
   const worst = findings.some(({ status }) => status === 'fail') ? 'fail' : 'ok';
   output.result({ ok: worst === 'ok', checks: findings }, () => {
     const width = Math.max(...findings.map(({ name }) => name.length));

@@ -102,6 +102,8 @@ export function createRemoteDriver(
     settings: (limits) => json<{ [name: string]: number }>('settings', {}, true, limits),
     metrics: (limits) => json<Metric[]>('metrics', {}, true, limits),
     admin: (request, limits) => json<ClusterStatus>('admin', request, false, limits),
+    backup: (request, limits) =>
+      json('backup', request, /^(create|flush|list)$/.test(request.op), limits),
     snapshot: (limits) => json<{ index: number }>('snapshot', {}, true, limits),
     pause: (ms, signal) => pause(clock.timers, ms, signal),
     monotonicMs: () => clock.monotonicMs(),

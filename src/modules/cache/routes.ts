@@ -9,7 +9,6 @@ import {
 } from '../../api/answer.ts';
 import type { Call } from '../../api/context.ts';
 import { FRESHNESS_QUERY, freshnessQuery } from '../../api/freshness.ts';
-import { encodeBase64 } from '../../api/json/base64.ts';
 import { WholeReal } from '../../api/json/exact-numbers.ts';
 import { type Answer, WholeAnswer } from '../../api/messages.ts';
 import { readOnce } from '../../api/read.ts';
@@ -17,6 +16,7 @@ import { type AnyRoute, route } from '../../api/route.ts';
 import { described, flag, integer, object, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import type { QueryResult } from '../../node/contract.ts';
+import { encodeBase64 } from '../../wire/base64.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';

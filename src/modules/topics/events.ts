@@ -1,6 +1,5 @@
 /** Events of a topic as Server-Sent Events. A listener whose next events are gone is told `gap`, and goes on with those that are kept. */
 import type { Call } from '../../api/context.ts';
-import { encodeBase64 } from '../../api/json/base64.ts';
 import { readOnce } from '../../api/read.ts';
 import {
   gapOf,
@@ -9,6 +8,7 @@ import {
   type ServerEvent,
   serveEvents,
 } from '../../api/server-events.ts';
+import { encodeBase64 } from '../../wire/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { EVENTS } from './operations.ts';
 

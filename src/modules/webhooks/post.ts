@@ -1,6 +1,7 @@
 /** One request of a webhook: how it is signed (as Standard Webhooks are), how long its receiver has, and what counts as taken. */
-import { decodeBase64, encodeBase64 } from '../../api/json/base64.ts';
+
 import type { Platform } from '../../platform/contract.ts';
+import { decodeBase64, encodeBase64 } from '../../wire/base64.ts';
 import type { Webhook } from './state.ts';
 
 /** A receiver answers within so many milliseconds. */

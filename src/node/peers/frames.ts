@@ -10,6 +10,7 @@ import { readLongOutcome, type Steps, writeLongOutcome } from '../../wire/long-r
 import type { MemberInfo } from '../../wire/membership.ts';
 import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
+import type { BackupRequest } from '../backup-contract.ts';
 
 const Kind = {
   raft: 1,
@@ -41,6 +42,7 @@ export type PeerRequest =
       readonly levels?: LevelRange | undefined;
     }
   | { readonly op: 'admin'; readonly request: unknown; readonly timeoutMs: number }
+  | { readonly op: 'backup'; readonly request: BackupRequest; readonly timeoutMs: number }
   | { readonly op: 'status' };
 
 /** What went wrong with a request. */

@@ -247,6 +247,11 @@ export class PeerTraffic {
           reply(new QuorliteError('NOT_LEADER', 'this node does not lead (any more)'));
         }
         return;
+      case 'backup':
+        this.#node.backups
+          ?.ask(request.request, request.timeoutMs, true)
+          .then((answer) => reply(null, answer), reply);
+        return;
       case 'status':
         reply(null, clusterStatus(this.#node));
     }

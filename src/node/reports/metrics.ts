@@ -14,6 +14,7 @@ export function nodeMetrics(node: ConnectedNode): Metric[] {
     ...linkNumbers(node),
     ...machineNumbers(node.replica.stateMachine),
     ...node.volatile?.stats(),
+    ...node.backups?.numbers(),
   });
 }
 

@@ -53,6 +53,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
 
   return {
     now,
+    backups: service.backups,
     get id() {
       return service.id;
     },

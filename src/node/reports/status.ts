@@ -32,6 +32,7 @@ export function clusterStatus(node: NodeParts): ClusterStatus {
     waiting: node.waiting(),
     dates: knownDateForm(stateMachine.applied.index, stateMachine.settings()),
     features: node.features.status(),
+    ...(node.backups && { backup: node.backups.status() }),
   };
 }
 

@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { DEFAULT_LISTEN } from '../../config/address.ts';
+import { resolveBackup } from '../../config/backup.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { configError, type Origins } from '../../config/problem.ts';
 import { resolveConfig } from '../../config/resolve.ts';
@@ -30,6 +31,7 @@ export function resolveNodeConfig(
   const resolved = resolveConfig(config, {
     origins: options.origins,
     hostname,
+    resolveBackup,
     readSecret: (reference, key) => readSecret(reference, key, options.origins),
     defaultListen: options.server === true ? DEFAULT_LISTEN : undefined,
   });

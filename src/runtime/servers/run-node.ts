@@ -8,6 +8,7 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { sendWebhooks } from '../../modules/webhooks/sender.ts';
 import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
+import type { OpenBackups } from '../../node/node-options.ts';
 import { onAppliedOf } from '../../node/observers/asked-tables.ts';
 import * as seldom from '../../node/operators-late.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
@@ -43,11 +44,13 @@ export async function runNode(config: NodeConfig, driver: ServerDriver): Promise
     format: process.stderr.isTTY ? 'pretty' : 'json',
     write: (line) => process.stderr.write(`${line}\n`),
   });
+  const backups =
+    resolved.backup && (await (await import('./backup-setup.ts')).setUpBackups(resolved.backup));
   const engine = await loadEngine(resolved.engine);
   const storage = await openStorage(resolved, platform, checksPages(resolved, engine));
   const servers: NodeServer[] = [];
   try {
-    return await compose({ driver, resolved, platform, logger, engine, storage, servers });
+    return await compose({ driver, resolved, platform, logger, engine, storage, servers, backups });
   } catch (error) {
     await Promise.all(servers.map((server) => server.close()));
     storage.close();
@@ -69,6 +72,7 @@ interface Parts {
   readonly engine: Engine;
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
+  readonly backups: { readonly open: OpenBackups } | null;
 }
 
 async function compose(parts: Parts): Promise<RunningNode> {
@@ -202,6 +206,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
   const core = openNode({
     company: () => company,
     sendWebhooks,
+    openBackups: parts.backups?.open,
     seldom,
     ...nodeSettings(resolved),
     url,

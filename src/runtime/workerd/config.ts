@@ -3,10 +3,12 @@
  * which variables of the Worker configure it.
  */
 import { isLoopback } from '../../config/address.ts';
+import type { ResolvedBackup } from '../../config/backup-config.ts';
 import { environmentLayer } from '../../config/layers.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { OpenBackups } from '../../node/node-options.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { ALONE, nodePath, type WorkerEnvironment } from './contract.ts';
 
@@ -72,18 +74,33 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
       },
     );
   }
-  const resolved = resolveConfig({
-    ...config,
-    id: id === ALONE ? 1 : id,
-    electionMs: config.electionMs ?? (config.nodes === undefined ? LONE_ELECTION_MS : undefined),
-    listen: false,
-    limits: { ...WORKER_LIMITS, ...config.limits },
-    checkpoint: { bytes: CHECKPOINT_BYTES, ...config.checkpoint },
-    logFormat: config.logFormat ?? 'json',
-  });
+  const resolved = resolveConfig(
+    {
+      ...config,
+      id: id === ALONE ? 1 : id,
+      electionMs: config.electionMs ?? (config.nodes === undefined ? LONE_ELECTION_MS : undefined),
+      listen: false,
+      limits: { ...WORKER_LIMITS, ...config.limits },
+      checkpoint: { bytes: CHECKPOINT_BYTES, ...config.checkpoint },
+      logFormat: config.logFormat ?? 'json',
+    },
+    { resolveBackup },
+  );
   checkPath(resolved);
   checkSecrets(resolved);
   return resolved;
+}
+
+/** What `backups` of `quorlite/backup` gives: a configuration with its code. */
+export interface ObjectBackup extends ResolvedBackup {
+  readonly open: OpenBackups;
+}
+
+function resolveBackup(given: unknown): ObjectBackup {
+  if (typeof (given as ObjectBackup).open === 'function') return given as ObjectBackup;
+  throw new QuorliteError('CONFIG_INVALID', 'backup needs its code in a Worker', {
+    hint: "import { backups } from 'quorlite/backup', and give backup: backups({ bucket, to })",
+  });
 }
 
 /** What the Worker's variables say of a cluster is for its nodes. */

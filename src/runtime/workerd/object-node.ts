@@ -24,7 +24,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { countingEngine } from '../counting-engine.ts';
 import { openLog } from '../logging.ts';
 import { nodeSettings } from '../node-settings.ts';
-import { ENGINE_BYTES, MESSAGE_BYTES } from './config.ts';
+import { ENGINE_BYTES, MESSAGE_BYTES, type ObjectBackup } from './config.ts';
 import { nodeOfPath, type ObjectNamespace, type ObjectStorage, objectOf } from './contract.ts';
 import { hostNode, type ObjectNode } from './hosted.ts';
 import { createFetchDialer } from './links.ts';
@@ -57,6 +57,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
   const core = openNode({
     company: () => company,
     sendWebhooks,
+    openBackups: (resolved.backup as ObjectBackup | null)?.open,
     seldom,
     ...nodeSettings(resolved),
     url: resolved.advertise,

@@ -153,7 +153,7 @@ export class QuorliteNode {
     this.#sleep = setTimeout(() => {
       this.#sleep = null;
       if (!this.#maySleep(node)) void this.#watch();
-      else if (this.#isIdle(node)) void this.#close(node);
+      else if (this.#isIdle(node)) void this.#close(node, () => this.#wakeForBackup(node));
       else this.#sleepLater(node);
     }, ms);
   }
@@ -166,8 +166,17 @@ export class QuorliteNode {
   #isIdle(node: ObjectNode): boolean {
     const now = Date.now();
     if (node.uses > 0 || now - node.lastUse < this.sleepMs) return false;
-    if (!node.naps) return node.peers === 0;
+    const backup = node.service.backups?.status();
+    if (!node.naps) return node.peers === 0 && !(backup?.copying && backup.problem === '');
     return node.caughtUp || now - this.#startedAt >= VAIN_MS;
+  }
+
+  /** A database that falls asleep with writes that no backup has is woken when one is due. */
+  async #wakeForBackup({ service, naps }: ObjectNode): Promise<void> {
+    const backup = service.backups?.status();
+    if (backup === undefined || naps || backup.index >= service.status().index) return;
+    const dueAt = backup.continuous || backup.problem ? 0 : Date.parse(backup.nextCopyAt ?? '');
+    if (dueAt >= 0) await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
   }
 
   /** Ends the node, then does `next`; the node after it starts when both are done. */

@@ -1,0 +1,102 @@
+/** `/v1/backups`, for admins: take a full copy and how long that may take, list backups, download one. */
+import { download } from '../../client/backup-download.ts';
+import { askBackups } from '../../node/ask-backups.ts';
+import type { BackupRequest } from '../../node/backup-contract.ts';
+import { jsonResponse, timeoutOf, timeoutQuery } from '../answer.ts';
+import type { Call } from '../context.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { described, object } from '../shape.ts';
+
+/** A copy may take so many times as long as other requests. */
+const TIMEOUT_FACTOR = 60;
+
+const MOMENT = { index: { type: 'integer' }, time: { type: 'string' } } as const;
+const ENTRY = {
+  type: 'object',
+  required: ['name', 'cluster', 'from', 'to', 'copies', 'keys'],
+  properties: {
+    name: { type: 'string' },
+    cluster: { type: 'string' },
+    from: { type: 'object', properties: MOMENT },
+    to: { type: 'object', properties: MOMENT },
+    copies: {
+      type: 'array',
+      items: { type: 'object', properties: { ...MOMENT, bytes: { type: 'integer' } } },
+    },
+    keys: { type: 'array', items: { type: 'string' }, description: 'fingerprints of public keys' },
+  },
+} as const;
+
+function ask(call: Call<unknown>, request: BackupRequest, factor?: number): Promise<unknown> {
+  const timeoutMs = timeoutOf(call, timeoutQuery(call), factor);
+  return new Promise((resolve, reject) => {
+    askBackups(call.api.service, request, timeoutMs, (error, answer) =>
+      error ? reject(error) : resolve(answer),
+    );
+  });
+}
+
+async function archive(call: Call): Promise<Response> {
+  const name = call.path['name']!;
+  const chunks = download((request) => ask(call, request), name);
+  // What is no name of a backup has failed here, before it gets into a header.
+  const first = await chunks.next();
+  const headers = {
+    'content-type': 'application/x-tar',
+    'content-disposition': `attachment; filename="${name}.tar"`,
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+  };
+  if (call.request.method === 'HEAD') {
+    await chunks.return();
+    return new Response(null, { headers });
+  }
+  const body = new ReadableStream<Uint8Array>({
+    start: (controller) => controller.enqueue(first.value!),
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done) controller.close();
+      else controller.enqueue(value);
+    },
+    cancel: async () => void (await chunks.return()),
+  });
+  return new Response(body, { headers });
+}
+
+const SHARED = { access: 'admin', query: { timeoutMs: 'how long to wait, milliseconds' } } as const;
+
+/** See the file's comment. */
+export const backupRoutes: readonly AnyRoute[] = [
+  route({
+    ...SHARED,
+    method: 'POST',
+    path: '/v1/backups',
+    summary: 'Back up a full copy now',
+    body: object<{ readonly [name: string]: never }>({}, []),
+    bodyOptional: true,
+    answer: described('Backup', ENTRY),
+    handle: async (call) =>
+      jsonResponse(call.api, JSON.stringify(await ask(call, { op: 'create' }, TIMEOUT_FACTOR))),
+  }),
+  route({
+    ...SHARED,
+    method: 'GET',
+    path: '/v1/backups',
+    summary: 'Backups, and the moments that each can restore',
+    answer: described('BackupsAnswer', {
+      type: 'object',
+      required: ['backups'],
+      properties: { backups: { type: 'array', items: ENTRY } },
+    }),
+    handle: async (call) =>
+      jsonResponse(call.api, JSON.stringify({ backups: await ask(call, { op: 'list' }) })),
+  }),
+  route({
+    ...SHARED,
+    method: 'GET',
+    path: '/v1/backups/:name',
+    summary: 'The newest copy of a backup and the log behind it, as a tar file',
+    answer: 'application/x-tar',
+    handle: archive,
+  }),
+];

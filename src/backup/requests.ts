@@ -1,0 +1,60 @@
+/** Which requests about backups are well-formed, and how they reach the leader. */
+import type { BackupRequest, BackupStatus } from '../node/backup-contract.ts';
+import type { ClusterStatus } from '../node/contract.ts';
+import type { NodeInside } from '../node/inside.ts';
+import type { PeerRequest } from '../node/peers/frames.ts';
+import { badRequest, QuorliteError } from '../wire/error.ts';
+
+const STATUS_MS = 5000;
+
+/** The members of each request, with the types that they may have. */
+const MEMBERS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]: string } } = {
+  create: {},
+  flush: {},
+  list: {},
+  read: { name: 'string', cursor: 'string or undefined' },
+  close: { cursor: 'string' },
+};
+
+/** Throws `BAD_REQUEST`. */
+export function checkRequest({ op, ...rest }: BackupRequest): void {
+  if (!Object.hasOwn(MEMBERS, op)) throw badRequest(`backups have no operation '${op}'`);
+  const types = new Map(Object.entries(MEMBERS[op]));
+  const given = new Map(Object.entries(rest));
+  for (const name of [...given.keys(), ...types.keys()]) {
+    const type = types.get(name);
+    if (type === undefined) throw badRequest(`'${name}' is not known here`);
+    if (!type.includes(typeof given.get(name))) throw badRequest(`${name} must be a ${type}`);
+  }
+}
+
+/** What the leader, which is another node, says of backups. Throws `NOT_SUPPORTED` when it writes none. */
+export async function leaderBackups(node: NodeInside): Promise<BackupStatus> {
+  const status = (await askLeader(node, { op: 'status' }, STATUS_MS)) as ClusterStatus;
+  if (status.backup !== undefined) return status.backup;
+  const problem = `node ${status.node} leads and writes no backups: configure them on every voter`;
+  throw new QuorliteError('NOT_SUPPORTED', problem);
+}
+
+/** Its answer. */
+export async function forward(
+  node: NodeInside,
+  request: BackupRequest,
+  timeoutMs: number,
+): Promise<unknown> {
+  // One that has no backups would never answer.
+  await leaderBackups(node);
+  return askLeader(node, { op: 'backup', request, timeoutMs }, timeoutMs);
+}
+
+function askLeader(
+  { requests, replica }: NodeInside,
+  request: PeerRequest,
+  timeoutMs: number,
+): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    requests.ask(replica.raft.leader, request, timeoutMs, (error, answer) =>
+      error ? reject(error) : resolve(answer),
+    );
+  });
+}

@@ -1,0 +1,193 @@
+/**
+ * When a leader continues a backup or begins a new one, ships the log, takes a full copy and prunes, and how soon each is tried
+ * again. It continues the chain whose end is in its own log; a copy is due by the schedule, or by the length of the log.
+ */
+import type { ResolvedBackup } from '../../config/backup-config.ts';
+import { idText } from '../../node/reports/id-text.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { type Chain, chainNames, readChain } from '../format/catalog.ts';
+import { newChainName } from '../format/names.ts';
+import { semaphore } from '../waiting.ts';
+import { type ChainTools, ChainWriter } from './chain-writer.ts';
+import { type CopyTools, type Cut, cutCheckpoint, writeCopy } from './copy.ts';
+import { Job } from './job.ts';
+import { prune } from './retention.ts';
+import type { Schedule } from './schedule.ts';
+import { PIECE_BYTES } from './spool.ts';
+
+/** The newest chains of the cluster that a new leader looks at. */
+const CANDIDATES = 4;
+/** A log that is longer than this and than the last copy makes a copy due: it bounds what a restore replays. */
+const LONG_LOG_BYTES = 256 * 1024 * 1024;
+const PRUNE_MS = 3_600_000;
+/** The longest pauses after failures, milliseconds. */
+const LOG_PAUSE_MS = 5000;
+const COPY_PAUSE_MS = 60_000;
+
+/** What a shipper works with; the signal ends it. */
+export interface ShipperTools extends ChainTools, CopyTools {
+  readonly config: ResolvedBackup;
+  readonly schedule: Schedule;
+  failed(job: string, error: QuorliteError, isFirst: boolean): void;
+}
+
+/** The backups of one term of leadership. */
+export class Shipper {
+  readonly log: Job;
+  readonly copy: Job;
+  readonly #pruning: Job;
+  readonly #tools: ShipperTools;
+  readonly #exclusively = semaphore(1);
+  #hasLooked = false;
+  /** The chain that is written, and the one that counts until that has a base. */
+  #chain: ChainWriter | null = null;
+  #before: ChainWriter | null = null;
+  #shipAt = 0;
+  #pruneAt: number;
+  /** When the schedule asks for the next copy, by the clock of the wall. */
+  copyAt: number = Number.POSITIVE_INFINITY;
+
+  constructor(tools: ShipperTools) {
+    this.#tools = tools;
+    const job = (name: string, pauseMs: number, work: () => Promise<void>): Job =>
+      new Job(work, pauseMs, (error, isFirst) => tools.failed(name, error, isFirst));
+    this.log = job('log', LOG_PAUSE_MS, () => this.#exclusively(() => this.#ship()));
+    this.copy = job('copy', COPY_PAUSE_MS, () => this.#copy());
+    this.#pruning = job('prune', PRUNE_MS, () => this.#prune());
+    this.#pruneAt = tools.node.now() + PRUNE_MS;
+  }
+
+  /** The newest chain that can be restored. */
+  get newest(): ChainWriter | null {
+    return this.#chain?.base ? this.#chain : this.#before;
+  }
+
+  get failure(): QuorliteError | null {
+    return this.log.failure ?? this.copy.failure ?? this.#pruning.failure;
+  }
+
+  /** Begins what is due. */
+  step(): void {
+    const { node, config, spool } = this.#tools;
+    const now = node.now();
+    const isFilling = spool.bytes >= Math.min(PIECE_BYTES, config.spoolBytes / 4);
+    if (now >= this.#shipAt || isFilling) this.log.nudge();
+    if (this.#hasLooked && this.#isCopyDue()) this.copy.nudge();
+    // Damage does not pass, and finding it takes a download.
+    if (now >= this.#pruneAt || this.#pruning.failure?.code === 'STORAGE_FAILED')
+      this.#pruning.nudge();
+  }
+
+  /** Resolves when a restore reaches all that is applied now: by the log where that will do. */
+  async flush(): Promise<void> {
+    const index = this.#tools.spool.last;
+    const isSafe = (): boolean => this.#chain?.base != null && this.#chain.end.index >= index;
+    await this.log.run();
+    if (!isSafe() && this.copy.failure === null) await this.copy.running;
+    if (!isSafe()) await this.copy.run();
+  }
+
+  #isCopyDue(): boolean {
+    const { node, config, spool, schedule } = this.#tools;
+    const chain = this.#chain;
+    if (!config.continuous && config.cron === 'off') return false;
+    if (chain?.base == null || chain.broken !== '') return true;
+    if (chain.logBytes > Math.max(LONG_LOG_BYTES, chain.base.bytes)) return true;
+    const wallMs = node.options.platform.clock.wallMs();
+    if (wallMs >= this.copyAt && spool.last === chain.base.index) this.copyAt = schedule(wallMs);
+    return wallMs >= this.copyAt || this.copy.failure !== null;
+  }
+
+  async #ship(): Promise<void> {
+    const { node, config, spool } = this.#tools;
+    this.#shipAt = node.now() + config.interval;
+    await this.#takeOver();
+    if (config.continuous) await this.#chain?.shipTo(spool.last);
+  }
+
+  async #takeOver(): Promise<void> {
+    if (this.#hasLooked) return;
+    const { node, store, schedule, catchUp } = this.#tools;
+    const names = await chainNames(store);
+    const own = names.filter((name) => name.startsWith(idText(node.identity.cluster)));
+    const chains = await Promise.all(own.slice(-CANDIDATES).map((name) => readChain(store, name)));
+    await catchUp();
+    const found = chains
+      .filter((chain) => chain !== null)
+      .sort((a, b) => a.end.index - b.end.index)
+      .findLast((chain) => this.#isOurs(chain));
+    this.#hasLooked = true;
+    if (found !== undefined) {
+      this.#chain = new ChainWriter(this.#tools, found);
+      this.copyAt = schedule(found.bases.at(-1)!.takenAt);
+    } else if (own.length === 0 && names.length > 0) {
+      const fields = { to: store.label, backups: names.length };
+      node.options.logger.warn('backups of another cluster are here, and are left alone', fields);
+    }
+  }
+
+  /** A chain has one history, and one set of keys. */
+  #isOurs({ bases, end }: Chain): boolean {
+    const { config, codec, spool } = this.#tools;
+    if (bases.at(-1)!.keys.join() !== codec.sealsFor.join() || end.index > spool.last) return false;
+    const crc = spool.crcAt(end.index);
+    return crc === end.crc || (crc === null && !config.continuous);
+  }
+
+  async #copy(): Promise<void> {
+    const { node, store, codec, schedule } = this.#tools;
+    await this.#exclusively(() => this.#takeOver());
+    const cut = await cutCheckpoint(node);
+    try {
+      const crc = this.#tools.spool.crcAt(cut.snapshot.meta.index) ?? 0;
+      const { chain, piece } = await this.#exclusively(() => this.#placeFor(cut, crc));
+      const stalled = (error: QuorliteError): void => this.copy.fail(error);
+      const base = await writeCopy(this.#tools, chain.name, { ...cut, crc, piece }, stalled);
+      await this.#exclusively(() => chain.addBase(base));
+      this.copyAt = schedule(base.takenAt);
+      this.#pruneAt = 0;
+      const { index, storedBytes: bytes } = base;
+      const keys = codec.sealsFor.join() || 'not encrypted';
+      node.options.logger.info('backup', { to: store.label, name: chain.name, index, bytes, keys });
+    } finally {
+      cut.snapshot.close();
+    }
+  }
+
+  /** A base joins a chain only when the log has reached it: so a chain has no gap. */
+  async #placeFor(
+    { snapshot, takenAt }: Cut,
+    crc: number,
+  ): Promise<{ chain: ChainWriter; piece: LogIndex }> {
+    const { node, config } = this.#tools;
+    const { index, wall } = snapshot.meta;
+    const chain = this.#chain;
+    if (chain !== null && config.continuous) {
+      await chain.check();
+      await chain.shipTo(index);
+      if (chain.broken === '') return { chain, piece: chain.pieceBehind(index) };
+      const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
+      node.options.logger.warn('a backup ends, and a new one begins', fields);
+    }
+    const name = newChainName(idText(node.identity.cluster), takenAt);
+    this.#before = this.newest;
+    this.#chain = new ChainWriter(this.#tools, {
+      name,
+      end: { index, wall, crc },
+      bases: [],
+      tail: null,
+    });
+    return { chain: this.#chain, piece: index + 1 };
+  }
+
+  async #prune(): Promise<void> {
+    const { node, store, config } = this.#tools;
+    const chain = this.#chain;
+    this.#pruneAt = node.now() + PRUNE_MS;
+    if (chain === null) return;
+    await this.#exclusively(() => chain.check());
+    if (chain.base === null) return;
+    await prune(store, chain.name, node.options.platform.clock.wallMs() - config.keep);
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * What becomes of the log that is not shipped yet, and how large a piece gets. Every voter keeps it in memory with its hashes, so
+ * that the next leader goes on without a gap. Beyond `backup.spoolBytes` the oldest is dropped: writes never wait for a backup.
+ */
+import type { Raft } from '../../raft/contract.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { type Entry, EntryKind, entryPayload, type LogIndex } from '../../wire/entry.ts';
+import { join } from '../bytes.ts';
+import { crcOf, type LogRecord, type Piece, skipRecord, writeRecord } from '../format/log.ts';
+import type { Position } from '../format/object.ts';
+import type { Bytes } from '../stores/contract.ts';
+
+/** A piece ends when it has so many bytes before compression. */
+export const PIECE_BYTES: number = 2 * 1024 * 1024;
+const CHUNK_BYTES = 64 * 1024;
+/** More than a record has beside its entry and hash. */
+const FRAMING_BYTES = 24;
+
+/** Records that follow each other, copied: an entry may be a view of a much larger buffer. */
+interface Chunk {
+  readonly first: LogIndex;
+  readonly out: ByteWriter;
+  end: Position;
+}
+
+/** Raft's own log, which may reach back before a start. */
+export type OwnLog = Pick<Raft, 'firstIndex' | 'entries'>;
+
+/** The newest applied entries, without a gap. */
+export class Spool {
+  readonly #maxBytes: number;
+  readonly #log: OwnLog;
+  readonly #chunks: Chunk[] = [];
+  /** The last applied entry. */
+  last: LogIndex;
+  /** Memory that is held. */
+  bytes = 0;
+
+  constructor(maxBytes: number, log: OwnLog, applied: LogIndex) {
+    this.#maxBytes = maxBytes;
+    this.#log = log;
+    this.last = applied;
+  }
+
+  /** Takes the entry behind `last`. */
+  add(record: LogRecord): void {
+    const { entry, wall, hash } = record;
+    const end = { index: entry.index, wall, crc: crcOf(entry.bytes) };
+    const size = entry.bytes.length + hash.length + FRAMING_BYTES;
+    let chunk = this.#chunks.at(-1);
+    if (chunk === undefined || chunk.out.length + size > chunk.out.bytes.length) {
+      chunk = { first: entry.index, out: new ByteWriter(Math.max(size, CHUNK_BYTES)), end };
+      this.bytes += chunk.out.bytes.length;
+      while (this.bytes > this.#maxBytes && this.#chunks.length > 0) this.#dropOldest();
+      this.#chunks.push(chunk);
+    }
+    writeRecord(chunk.out, record);
+    chunk.end = end;
+    this.last = entry.index;
+  }
+
+  /** Goes on at `index` without the entries that led there. */
+  skipTo(index: LogIndex): void {
+    this.forgetBefore(Number.POSITIVE_INFINITY);
+    this.last = index;
+  }
+
+  /** `index` is shipped; it stays, to tell whether a chain's end is of this history. */
+  forgetBefore(index: LogIndex): void {
+    while (this.#chunks.length > 0 && this.#chunks[0]!.end.index < index) this.#dropOldest();
+  }
+
+  #dropOldest(): void {
+    this.bytes -= this.#chunks.shift()!.out.bytes.length;
+  }
+
+  /** The checksum of an applied entry; null when it is not here. */
+  crcAt(index: LogIndex): number | null {
+    if (index > this.last) return null;
+    if (index >= this.#first) {
+      return crcOf(new ByteReader(recordsFrom(this.#chunksFrom(index)[0]!, index)).blob());
+    }
+    const [entry] = this.#logged(index, index);
+    return entry === undefined ? null : crcOf(entry.bytes);
+  }
+
+  /** The piece behind `end`, which is before `last`; null when its first entry is gone. */
+  pieceBehind(end: Position): Piece | null {
+    const first = end.index + 1;
+    if (first < this.#first) return pieceOf(this.#logged(first, this.#first - 1), end.wall);
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    let reached = end;
+    for (const chunk of this.#chunksFrom(first)) {
+      parts.push(recordsFrom(chunk, first));
+      reached = chunk.end;
+      bytes += chunk.out.length;
+      if (bytes >= PIECE_BYTES) break;
+    }
+    return { header: { first, ...reached }, bytes: join(parts) };
+  }
+
+  get #first(): LogIndex {
+    return this.#chunks[0]?.first ?? this.last + 1;
+  }
+
+  #chunksFrom(index: LogIndex): Chunk[] {
+    return this.#chunks.filter(({ end }) => end.index >= index);
+  }
+
+  #logged(from: LogIndex, to: LogIndex): readonly Entry[] {
+    return from < this.#log.firstIndex ? [] : this.#log.entries(from, to, PIECE_BYTES);
+  }
+}
+
+function recordsFrom({ first, out }: Chunk, index: LogIndex): Uint8Array {
+  const input = new ByteReader(out.view());
+  for (let at = first; at < index; at++) skipRecord(input);
+  return input.raw(input.remaining);
+}
+
+/** Entries whose hashes are no longer known; the next hash that is vouches for them. */
+function pieceOf(entries: readonly Entry[], wallBefore: number): Piece | null {
+  const last = entries.at(-1);
+  if (last === undefined) return null;
+  const out = new ByteWriter();
+  let wall = wallBefore;
+  for (const entry of entries) {
+    if (entry.kind === EntryKind.commands) wall = new ByteReader(entryPayload(entry)).f64();
+    writeRecord(out, { entry, wall, hash: '' });
+  }
+  const header = { first: entries[0]!.index, index: last.index, wall, crc: crcOf(last.bytes) };
+  return { header, bytes: out.view() as Bytes };
+}

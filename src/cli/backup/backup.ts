@@ -1,0 +1,168 @@
+/** `quorlite backup`: take, list and download backups, see how they are doing, make their key. */
+import { describeChain } from '../../backup/entries.ts';
+import { listChains } from '../../backup/format/catalog.ts';
+import { fingerprintOf, loadAge, recipientOf } from '../../backup/format/keys.ts';
+import { formatBytes } from '../../config/units.ts';
+import type { BackupEntry } from '../../node/backup-contract.ts';
+import { openServerStore } from '../../runtime/servers/backup-store.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { type Command, ExitCode, entryOf, type Invocation } from '../command.ts';
+import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
+import { UsageError } from '../usage.ts';
+import { writeNewFile } from './new-file.ts';
+import { printBackups, printStatus } from './report.ts';
+
+const ASKS_CLUSTER = {
+  words: '[URL…]',
+  maxWords: 100,
+  flags: CONNECTION_FLAGS,
+  details: URL_DETAILS,
+};
+
+const COMMANDS: readonly Command[] = [
+  {
+    ...ASKS_CLUSTER,
+    name: 'create',
+    summary: 'back up a full copy now, to where the nodes are configured to',
+    flags: {
+      ...CONNECTION_FLAGS,
+      timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: 'an hour' },
+    },
+    examples: ['quorlite backup create'],
+    run: create,
+  },
+  {
+    ...ASKS_CLUSTER,
+    name: 'list',
+    summary: 'backups, and the moments that each can restore',
+    flags: {
+      ...CONNECTION_FLAGS,
+      from: { type: 'text', shape: 'DIR|s3://…', help: 'look there, without a cluster' },
+    },
+    examples: ['quorlite backup list', 'quorlite backup list --from ./backups'],
+    run: list,
+  },
+  {
+    ...ASKS_CLUSTER,
+    name: 'status',
+    summary: 'how far backups have come, and what is wrong',
+    details: `${URL_DETAILS}\nExit code 1 when something is wrong.`,
+    examples: ['quorlite backup status --json'],
+    run: status,
+  },
+  {
+    ...ASKS_CLUSTER,
+    name: 'download',
+    summary: 'the newest copy of a backup and the log behind it, as a tar file',
+    words: 'FILE [URL…]',
+    flags: {
+      ...CONNECTION_FLAGS,
+      name: {
+        type: 'text',
+        shape: 'NAME',
+        help: 'which backup',
+        fallback: 'the current one, up to now',
+      },
+    },
+    examples: ['quorlite backup download backup.tar'],
+    run: download,
+  },
+  {
+    name: 'keygen',
+    summary: 'write a private key to FILE, and print the public key for the nodes',
+    words: 'FILE',
+    maxWords: 1,
+    examples: ['quorlite backup keygen backup.key'],
+    run: keygen,
+  },
+];
+
+/** `quorlite backup …`. */
+export const backupCommand: Command = {
+  name: 'backup',
+  summary: 'take, list and download backups',
+  commands: COMMANDS.map(entryOf),
+};
+
+async function create(invocation: Invocation): Promise<undefined> {
+  const { words, flags, output } = invocation;
+  const target = targetOf(invocation, words);
+  const { timeoutMs } = target;
+  const backup = await withClient(target, async (client) => {
+    // A cluster that is not there is not waited for as long as a copy.
+    await client.ready({ timeoutMs });
+    return client.backups.create(flags.integer('timeout') === undefined ? {} : { timeoutMs });
+  });
+  output.result(backup, () => printBackups([backup], output));
+}
+
+async function list(invocation: Invocation): Promise<number> {
+  const { words, flags, output } = invocation;
+  const from = flags.text('from');
+  const target = targetOf(invocation, words);
+  const { timeoutMs } = target;
+  const problems: string[] = [];
+  let backups: BackupEntry[];
+  if (from === undefined)
+    backups = await withClient(target, (db) => db.backups.list({ timeoutMs }));
+  else if (words.length > 0) throw new UsageError('name --from or a cluster, not both');
+  else {
+    const store = openServerStore(from, { patienceMs: timeoutMs });
+    backups = (await listChains(store, undefined, problems)).map(describeChain);
+  }
+  output.result({ backups }, () => printBackups(backups, output));
+  for (const problem of problems) output.note(output.paintNote('bad', problem));
+  return problems.length === 0 ? ExitCode.ok : ExitCode.failed;
+}
+
+async function status(invocation: Invocation): Promise<number> {
+  const { words, output } = invocation;
+  const target = targetOf(invocation, words);
+  const { backup, node } = await withClient(target, (db) =>
+    db.status({ timeoutMs: target.timeoutMs }),
+  );
+  if (backup === undefined) {
+    throw new QuorliteError('NOT_SUPPORTED', `node ${node} has no backup in its configuration`, {
+      hint: 'start every voter with --backup DIR or --backup s3://BUCKET/PATH',
+    });
+  }
+  output.result(backup, () => printStatus(backup, output));
+  return backup.problem === '' ? ExitCode.ok : ExitCode.failed;
+}
+
+async function download(invocation: Invocation): Promise<undefined> {
+  const { flags, output } = invocation;
+  const [file, ...urls] = invocation.words;
+  if (file === undefined || /^https?:/.test(file)) {
+    throw new UsageError('to which file? quorlite backup download FILE');
+  }
+  const target = targetOf(invocation, urls);
+  const options = { timeoutMs: target.timeoutMs };
+  await withClient(target, async ({ backups }) => {
+    const name = flags.text('name') ?? (await backups.flush(options)).name;
+    const bytes = await writeNewFile(file, backups.download(name, options));
+    output.result({ name, file, bytes }, () =>
+      output.line(`${file}: ${name}, ${formatBytes(bytes)}`),
+    );
+  });
+}
+
+async function keygen({ words: [file], output }: Invocation): Promise<undefined> {
+  if (file === undefined) throw new UsageError('to which file? quorlite backup keygen FILE');
+  const identity = await (await loadAge()).generateX25519Identity();
+  const publicKey = await recipientOf(identity);
+  const fingerprint = await fingerprintOf(publicKey);
+  await writeNewFile(
+    file,
+    `# public key: ${publicKey}\n# fingerprint: ${fingerprint}\n${identity}\n`,
+  );
+  output.result({ file, publicKey, fingerprint }, () => {
+    output.note(
+      `${file} holds the private key, fingerprint ${fingerprint}. No backup can be restored without it:`,
+    );
+    output.note(
+      'keep it in two places that are not the servers. The nodes get this backup.publicKey:',
+    );
+    output.line(publicKey);
+  });
+}

@@ -1,0 +1,45 @@
+/** How backups and their status are printed. */
+import { formatBytes } from '../../config/units.ts';
+import type { BackupEntry, BackupMoment, BackupStatus } from '../../node/backup-contract.ts';
+import type { Output } from '../output.ts';
+import { renderTable } from '../table.ts';
+
+const TITLES = ['name', 'restores from', 'to', 'copies', 'newest', 'key'];
+
+/** A table of backups. */
+export function printBackups(backups: readonly BackupEntry[], output: Output): void {
+  const rows = backups.map(({ name, from, to, copies, keys }) => [
+    name,
+    momentText(from),
+    momentText(to),
+    String(copies.length),
+    formatBytes(copies.at(-1)!.bytes),
+    keys.join(' ') || 'not encrypted',
+  ]);
+  const columns = TITLES.map((title) => ({ title }));
+  const lines = renderTable(columns, rows, (text) => output.paint('strong', text));
+  for (const line of backups.length === 0 ? ['no backups'] : lines) output.line(line);
+}
+
+function momentText({ index, time }: BackupMoment): string {
+  return `${time} #${index}`;
+}
+
+/** One line, which `cluster status` has too. */
+export function healthLine({ name, index, lagMs, problem }: BackupStatus, output: Output): string {
+  const lag = lagMs === 0 ? 'up to date' : `${(lagMs / 1000).toFixed(1)} s behind`;
+  const reach = name === null ? 'no backup yet' : `backed up to index ${index}, ${lag}`;
+  return problem === '' ? reach : output.paint('bad', `${reach}: ${problem}`);
+}
+
+/** All of a status. */
+export function printStatus(status: BackupStatus, output: Output): void {
+  const { to, node, name, continuous, keys, copiedAt, nextCopyAt, copying } = status;
+  output.line(healthLine(status, output));
+  output.line(`to         ${to}${continuous ? ', continuously' : ''}`);
+  output.line(`by         ${node === null ? '-' : `node ${node}`}`);
+  output.line(`name       ${name ?? '-'}`);
+  output.line(`key        ${keys.join(' ') || 'not encrypted'}`);
+  output.line(`last copy  ${copiedAt ?? '-'}`);
+  output.line(`next copy  ${copying ? 'is being written' : (nextCopyAt ?? '-')}`);
+}

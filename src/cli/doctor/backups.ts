@@ -1,0 +1,90 @@
+/** What `quorlite doctor` says of backups: whether their store takes objects, and whether they or their key would burn with the data. */
+import { randomUUID } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { listChains } from '../../backup/format/catalog.ts';
+import { putObject } from '../../backup/format/object.ts';
+import type { BackupStore } from '../../backup/stores/contract.ts';
+import type { ResolvedBackup } from '../../config/backup-config.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { setUpBackups } from '../../runtime/servers/backup-setup.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { type Finding, finding, reasonOf } from './check.ts';
+
+const PATIENCE_MS = 2000;
+/** No key file is larger. */
+const KEY_FILE_BYTES = 4096;
+
+/** Nothing where no backups are configured. */
+export async function checkBackups({ backup, dataDir }: ResolvedConfig): Promise<Finding[]> {
+  if (backup === null) return [];
+  try {
+    const setup = await setUpBackups(backup);
+    const detail = await tryStore(setup.openStore({ patienceMs: PATIENCE_MS }));
+    const isNear = !backup.to.startsWith('s3://') && diskOf(backup.to) === diskOf(dataDir);
+    const place = isNear
+      ? finding('backups', 'warn', `${detail}; on the disk of the data`, 'name another disk, or S3')
+      : finding('backups', 'ok', detail);
+    return [place, checkKey(backup, (await setup.codec).sealsFor, dataDir)];
+  } catch (error) {
+    return [finding('backups', 'fail', reasonOf(error), (error as QuorliteError).hint)];
+  }
+}
+
+async function tryStore(store: BackupStore): Promise<string> {
+  const chains = await listChains(store);
+  const key = `doctor-${randomUUID()}`;
+  await putObject(store, key, {});
+  await store.delete(key);
+  const newest = chains.at(-1);
+  if (newest === undefined) return `${store.label} can be written; no backups yet`;
+  const time = new Date(newest.writtenAt).toISOString();
+  return `${store.label} can be written; the newest is of cluster ${newest.cluster}, ${time}`;
+}
+
+function checkKey(
+  backup: ResolvedBackup,
+  fingerprints: readonly string[],
+  dataDir: string,
+): Finding {
+  const name = 'backup key';
+  if (fingerprints.length === 0) {
+    return finding(name, 'warn', 'backups are not encrypted', 'quorlite backup keygen FILE');
+  }
+  const detail = `encrypted to ${fingerprints.join(', ')}`;
+  const near = ['.', dataDir, dirname(dataDir)].flatMap((folder) =>
+    keyFiles(folder, backup.publicKey),
+  );
+  const place = backup.privateKey === undefined ? near[0] : 'backup.privateKey';
+  if (place === undefined) return finding(name, 'ok', detail);
+  const fix = 'keep a copy elsewhere: when this disk is lost with the only one, so are the backups';
+  return finding(name, 'warn', `${detail}; the private key is on this machine (${place})`, fix);
+}
+
+/** Files with "key" in their names that `keygen` wrote for one of these public keys. */
+function keyFiles(folder: string, publicKeys: readonly string[]): string[] {
+  const names = orElse(() => readdirSync(folder), []).filter((name) => /key/i.test(name));
+  return names
+    .map((name) => join(folder, name))
+    .filter((path) => orElse(() => holdsKey(path, publicKeys), false));
+}
+
+function holdsKey(path: string, publicKeys: readonly string[]): boolean {
+  const stats = statSync(path);
+  const text = stats.isFile() && stats.size <= KEY_FILE_BYTES ? readFileSync(path, 'utf8') : '';
+  return text.includes('AGE-SECRET-KEY-') && publicKeys.some((key) => text.includes(key));
+}
+
+function orElse<T>(read: () => T, unreadable: T): T {
+  try {
+    return read();
+  } catch {
+    return unreadable;
+  }
+}
+
+/** The device that a path is on, or would be. */
+function diskOf(path: string): number {
+  const parent = dirname(resolve(path));
+  return existsSync(path) || parent === path ? statSync(path).dev : diskOf(parent);
+}

@@ -1,0 +1,103 @@
+/** Defaults and ranges of `backup`: how often the log is shipped, when copies are taken, how long they are kept, the size of the spool. */
+import { didYouMean } from '../wire/nearest.ts';
+import type { BackupConfig, ResolvedBackup } from './backup-config.ts';
+import { configError } from './problem.ts';
+import type { ResolveContext } from './resolved-config.ts';
+import { parseAmount } from './units.ts';
+import { checkBoolean, isRecord, show } from './values.ts';
+
+/** Its members that are never shown. */
+export const BACKUP_SECRETS: readonly string[] = ['privateKey', 'accessKeyId', 'secretAccessKey'];
+
+const MAX_PUBLIC_KEYS = 16;
+
+/** Reads a member, which may be absent; `refuse` takes the end of a sentence. */
+type Read = (value: unknown, refuse: (problem: string) => never) => unknown;
+
+const MEMBERS: { readonly [K in keyof BackupConfig]-?: Read } = {
+  to: (value, refuse) => text(value, refuse) ?? refuse('is missing: a folder, or s3://BUCKET/PATH'),
+  continuous: boolean(true),
+  interval: amount('ms', '1s', '10ms', '1h'),
+  cron: (value, refuse) => text(value, refuse) ?? '0 3 * * *',
+  // Who writes 30 means days, and must not lose them.
+  keep: amount('ms', '30d', '1h', '36500d'),
+  spoolBytes: amount('bytes', '64MiB', '1MiB', '16GiB'),
+  publicKey: publicKeys,
+  privateKey: text,
+  verifyEvery: amount('ms', '0', '0', '24d'),
+  restoreIfEmpty: boolean(false),
+  accessKeyId: text,
+  secretAccessKey: text,
+};
+
+/** Checks what was given, of which a text is `to`, and fills in defaults. Throws `CONFIG_INVALID`. */
+export function resolveBackup(given: unknown, context: ResolveContext): ResolvedBackup {
+  const table = isRecord(given) ? given : { to: given };
+  const names = Object.keys(MEMBERS);
+  const unknown = Object.keys(table).find((name) => !names.includes(name));
+  if (unknown !== undefined) {
+    throw configError('backup', `has no "${unknown}"${didYouMean(unknown, names)}`, context);
+  }
+  const members = Object.entries(MEMBERS).map(([name, read]) => {
+    function refuse(problem: string): never {
+      throw configError('backup', `.${name} ${problem}`, context);
+    }
+    const value = read(table[name], refuse);
+    if (!BACKUP_SECRETS.includes(name) || !/^(file|env):/.test(`${value}`)) return [name, value];
+    const secret = context.readSecret?.(`${value}`, `backup.${name}`);
+    return [name, secret ?? refuse('must be the secret itself in this runtime')];
+  });
+  const resolved: ResolvedBackup = Object.fromEntries(members);
+  const problem = contradiction(table, resolved);
+  if (problem !== null) throw configError('backup', problem, context);
+  return resolved;
+}
+
+/** An option that would do nothing is an error: people rely on it. */
+function contradiction(
+  given: { readonly [name: string]: unknown },
+  backup: ResolvedBackup,
+): string | null {
+  const { to, continuous, accessKeyId, secretAccessKey, privateKey, publicKey } = backup;
+  const idle = ['interval', 'spoolBytes'].find((name) => !continuous && given[name] !== undefined);
+  if (idle !== undefined) return `.${idle} does nothing while continuous is false`;
+  if (!accessKeyId !== !secretAccessKey) return 'needs accessKeyId and secretAccessKey together';
+  if (accessKeyId && !to.startsWith('s3://'))
+    return '.accessKeyId does nothing unless to is s3://…';
+  return privateKey && publicKey.length === 0
+    ? '.privateKey encrypts nothing: set publicKey'
+    : null;
+}
+
+/** The value is not repeated: it may be a secret. */
+function text(value: unknown, refuse: (problem: string) => never): string | undefined {
+  if (value === undefined || (typeof value === 'string' && value !== '')) return value;
+  return refuse('must be a text');
+}
+
+function boolean(fallback: boolean): Read {
+  return (value = fallback, refuse) => {
+    const problem = checkBoolean(value);
+    return problem === null ? value : refuse(problem);
+  };
+}
+
+function amount(kind: 'ms' | 'bytes', fallback: string, min: string, max: string): Read {
+  return (value = fallback, refuse) => {
+    const number = parseAmount(String(value), kind);
+    if (number >= parseAmount(min, kind) && number <= parseAmount(max, kind)) return number;
+    return refuse(`must be from ${min} to ${max}, not ${show(value)}`);
+  };
+}
+
+function publicKeys(value: unknown, refuse: (problem: string) => never): string[] {
+  if (value === undefined) return [];
+  const keys = String(value)
+    .trim()
+    .split(/[\s,]+/);
+  if (keys.length <= MAX_PUBLIC_KEYS && keys.every((key) => /^age1[a-z\d]+$/.test(key)))
+    return keys;
+  return refuse(
+    `must be 1 to ${MAX_PUBLIC_KEYS} public keys age1…, as quorlite backup keygen prints them`,
+  );
+}

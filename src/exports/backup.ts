@@ -1,0 +1,3 @@
+/** `quorlite/backup`: backups for nodes in Durable Objects. Servers need no import. */
+export type { BackupBucket } from '../backup/stores/r2.ts';
+export { backups, type WorkerBackupConfig } from '../runtime/workerd/backups.ts';

@@ -1,0 +1,18 @@
+/** What a node without backups answers when it is asked about them. */
+import { QuorliteError } from '../wire/error.ts';
+import type { BackupRequest } from './backup-contract.ts';
+import type { Callback, NodeService } from './contract.ts';
+
+/** Hands a request to the node's backups. Throws `NOT_SUPPORTED` where there are none. */
+export function askBackups<T>(
+  { backups }: NodeService,
+  request: BackupRequest,
+  timeoutMs: number,
+  done: Callback<T>,
+): void {
+  if (!backups) throw new QuorliteError('NOT_SUPPORTED', 'this node has no backup configured');
+  backups.ask(request, timeoutMs).then(
+    (answer) => done(null, answer as T),
+    (error) => done(error, null),
+  );
+}

@@ -1,0 +1,25 @@
+/** What keeps a server with backups from starting: a wrong address, schedule or key. A store that is away does not. */
+import { parseIdentities } from '../../backup/format/keys.ts';
+import { NodeBackups } from '../../backup/node-backups.ts';
+import type { BackupSetup } from '../../backup/setup.ts';
+import { parseSchedule } from '../../backup/shipping/schedule.ts';
+import type { ResolvedBackup } from '../../config/backup-config.ts';
+import type { OpenBackups } from '../../node/node-options.ts';
+import { createServerCodec, openServerStore } from './backup-store.ts';
+
+/** Asks nothing of the store. Throws `CONFIG_INVALID`. */
+export async function setUpBackups(
+  config: ResolvedBackup,
+): Promise<BackupSetup & { open: OpenBackups }> {
+  const { to, cron, publicKey, privateKey } = config;
+  const identities = privateKey === undefined ? [] : parseIdentities(privateKey);
+  const setup: BackupSetup = {
+    config,
+    schedule: parseSchedule(cron),
+    codec: createServerCodec({ recipients: publicKey, identities }),
+    openStore: (options) => openServerStore(to, { ...config, ...options }),
+  };
+  await setup.codec;
+  setup.openStore({});
+  return { ...setup, open: (node) => new NodeBackups(node, setup) };
+}

@@ -1,0 +1,51 @@
+/** Backups of a node in a Durable Object, to R2 or S3, and how much log it spools. Their code comes by an import of the user's. */
+import { createCodec } from '../../backup/format/codec.ts';
+import { parseIdentities } from '../../backup/format/keys.ts';
+import { NodeBackups } from '../../backup/node-backups.ts';
+import type { BackupSetup } from '../../backup/setup.ts';
+import { parseSchedule } from '../../backup/shipping/schedule.ts';
+import { openByUrl } from '../../backup/stores/open.ts';
+import { type BackupBucket, R2Store } from '../../backup/stores/r2.ts';
+import { resolveBackup } from '../../config/backup.ts';
+import type { BackupConfig } from '../../config/backup-config.ts';
+import { configError } from '../../config/problem.ts';
+import type { ObjectBackup } from './config.ts';
+
+/** An object shares 128 MB with its engine. */
+const SPOOL_BYTES = 4 * 1024 * 1024;
+
+/** With `bucket`, `to` is a path in it, one for each database; else it is `s3://…`. */
+export interface WorkerBackupConfig extends BackupConfig {
+  readonly bucket?: BackupBucket | undefined;
+}
+
+/**
+ * The value of `backup` for a node in a Durable Object. Throws `CONFIG_INVALID`.
+ *
+ * @example
+ * const backup = backups({ bucket: env.BACKUPS, to: `shops/${ctx.id}` });
+ */
+export function backups({ bucket, ...given }: WorkerBackupConfig): BackupConfig {
+  const spool = given.continuous === false ? {} : { spoolBytes: SPOOL_BYTES };
+  const config = resolveBackup({ ...spool, ...given }, {});
+  const { to, cron, publicKey: recipients, privateKey } = config;
+  if (to.startsWith('s3://') ? bucket !== undefined : typeof bucket?.put !== 'function') {
+    throw configError(
+      'backup',
+      'needs a binding to R2 as bucket and a path as to, or s3://… as to',
+    );
+  }
+  const openStore: BackupSetup['openStore'] = (options) =>
+    bucket
+      ? new R2Store(bucket, to, options.signal)
+      : openByUrl(to, { ...config, ...options }, () => undefined)!;
+  openStore({});
+  const identities = privateKey === undefined ? [] : parseIdentities(privateKey);
+  const setup = { config, schedule: parseSchedule(cron), openStore };
+  const backup: ObjectBackup = {
+    ...config,
+    open: (node) =>
+      new NodeBackups(node, { ...setup, codec: createCodec({ recipients, identities }) }),
+  };
+  return backup;
+}
