@@ -14,6 +14,8 @@ export const LIMIT_HELP: { readonly [N in LimitName]: string } = {
   maxBatchBytes: 'operations joined into one log entry (a larger one goes alone)',
   applyGatherMs:
     'time that a follower gathers committed entries which nobody waits for; 0 applies each as it comes',
+  sendGatherMs:
+    'time that a busy leader gathers entries for followers which a majority does not need; 0 sends each to all at once',
   maxPendingReads: 'reads waiting for a leader or an index',
   maxRunningReads: 'reads beyond their first slice, each with up to maxReadBytes',
   maxClientReads: 'those of one connection; its others wait',

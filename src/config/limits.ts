@@ -27,6 +27,7 @@ export interface NodeLimits {
   readonly maxBatchCommands: number;
   readonly maxBatchBytes: number;
   readonly applyGatherMs: number;
+  readonly sendGatherMs: number;
   readonly maxPendingReads: number;
   readonly maxRunningReads: number;
   readonly maxClientReads: number;
@@ -75,6 +76,7 @@ export const NODE_LIMITS: { readonly [N in LimitName]: LimitSpec } = {
   maxBatchCommands: limit('count', 4096, 1, 1e6),
   maxBatchBytes: bytes(MIB),
   applyGatherMs: ms(10, 0, 1000),
+  sendGatherMs: ms(4, 0, 50),
   maxPendingReads: limit('count', 10_000, 1, 1e7),
   maxRunningReads: limit('count', 32, 1, 10_000),
   maxClientReads: limit('count', 4, 1, 10_000),

@@ -174,9 +174,14 @@ export class ByteWriter {
       this.#longText(value);
       return;
     }
-    const encoded = encoder.encode(value);
-    this.uint(encoded.length);
-    this.raw(encoded);
+    // With room for the worst case nothing is allocated.
+    const from = this.length + uintBytes(units);
+    this.reserve(3 * units + 16);
+    const { written } = encoder.encodeInto(value, this.bytes.subarray(from));
+    const to = this.length + uintBytes(written);
+    if (to > from) this.bytes.copyWithin(to, from, from + written);
+    this.uint(written);
+    this.length += written;
   }
 
   #pieces(pieces: readonly Uint8Array[]): void {

@@ -42,7 +42,10 @@ export interface Message {
    */
   readonly commit: LogIndex;
   readonly reject: boolean;
-  /** A campaign or request that leadership transfer asked for: overrides the lease (rule P3). */
+  /**
+   * A campaign or request that leadership transfer asked for: overrides the lease (rule P3). appendReply: somebody at the sender
+   * waits for entries, so none should be held back.
+   */
   readonly force: boolean;
   /**
    * Rejected append: the follower's own (index, term) with index <= probe and term <= probe term (rule R5).

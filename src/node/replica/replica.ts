@@ -26,8 +26,8 @@ import { Proposals } from '../writes/proposals.ts';
 import { newStamper } from '../writes/stamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
-import { CommitNotices } from './commit-notices.ts';
 import { Inbox } from './inbox.ts';
+import { Pacer } from './pacer.ts';
 import type { ReplicaOptions } from './replica-options.ts';
 import { SlowHold } from './slow-hold.ts';
 import { TurnClock } from './turn-clock.ts';
@@ -42,7 +42,7 @@ export class Replica {
   readonly inbox: Inbox;
   stateMachine: StateMachine;
   readonly #options: ReplicaOptions;
-  readonly #notices = new CommitNotices();
+  readonly #pacer: Pacer;
   #ticks = 0;
   #scheduled = false;
   #running = false;
@@ -65,16 +65,24 @@ export class Replica {
     this.applyWaiters = new ApplyWaiters(this.stateMachine.applied.index, () => {
       if (this.#toApply.length > 0) this.wake();
     });
+    const isAwaited = (): boolean => this.reads.live.queries > 0 || this.applyWaiters.length > 0;
     this.#toApply = new ApplyQueue({
       clock: platform.clock,
       timers: platform.timers,
       gatherMs: limits.applyGatherMs,
-      hurried: () =>
-        this.reads.live.queries > 0 || this.raft.role === 'leader' || this.applyWaiters.length > 0,
+      hurried: () => this.raft.role === 'leader' || isAwaited(),
       apply: (entry, done) => this.#apply(entry, done),
       wake: () => this.wake(),
     });
     const now = (): number => this.clock.now();
+    this.#pacer = new Pacer({
+      limits,
+      now,
+      timers: platform.timers,
+      membership: () => this.raft.membership,
+      isAwaited: () => isAwaited() || this.proposals.pending > 0,
+      send: hooks.send,
+    });
     this.proposals = new Proposals({
       limits,
       now,
@@ -195,12 +203,11 @@ export class Replica {
     this.#running = true;
     this.clock.begin();
     try {
-      this.#notices.beginTurn();
       this.#deliver();
       this.proposals.flush(this.raft);
       this.reads.flush(this.raft);
       this.#drain();
-      this.#notices.endTurn(this.#options.hooks.send);
+      if (this.#pacer.endTurn()) this.wake();
     } catch (error) {
       this.fail(error as Error);
     } finally {
@@ -208,12 +215,13 @@ export class Replica {
       if (this.#scheduled) this.clock.begin();
       else this.clock.end();
     }
-    if (this.#toApply.ready() || this.#notices.pending || this.proposals.canPropose) this.wake();
+    if (this.#toApply.ready() || this.proposals.canPropose) this.wake();
   }
 
   #deliver(): void {
     this.inbox.empty((message) => {
       if (message.from === this.raft.leader) this.#slow.leaderSpoke();
+      this.#pacer.heard(message);
       this.raft.step(message);
     });
     const ticks = this.#ticks;
@@ -253,7 +261,7 @@ export class Replica {
   #act(effects: Effects): void {
     const { hooks } = this.#options;
     if (effects.softState) this.#roleChanged(effects.softState);
-    for (const message of effects.messages) if (!this.#notices.hold(message)) hooks.send(message);
+    for (const message of effects.messages) this.#pacer.send(message);
     for (const write of effects.writes) this.#write(write);
     for (const entry of effects.committed) this.#committed(entry);
     for (const grant of effects.reads) this.reads.granted(grant);
@@ -280,7 +288,7 @@ export class Replica {
     this.#toApply.push(entry);
     if (!entryIsSlow(entry)) return;
     // Followers hold their elections back from its commit on, so they must hear of that before it keeps us busy.
-    if (this.raft.role === 'leader') this.#notices.flush(this.#options.hooks.send);
+    if (this.raft.role === 'leader') this.#pacer.flush();
     else if (this.raft.leader !== 0) this.#slow.begin();
   }
 
@@ -288,6 +296,7 @@ export class Replica {
     const moved = state.leader !== this.#leader || state.term !== this.#term;
     this.#leader = state.leader;
     this.#term = state.term;
+    this.#pacer.flush();
     if (moved) this.#slow.end();
     if (moved || state.role !== 'leader') {
       this.proposals.leaderChanged();
@@ -402,6 +411,7 @@ export class Replica {
   stop(error: QuorliteError): void {
     if (this.#stopped) return;
     this.#stopped = true;
+    this.#pacer.drop();
     this.proposals.close(error);
     this.reads.close(error);
   }

@@ -90,6 +90,7 @@ export class VolatileCaches implements VolatilePart {
 
   #settle(sequence: number): void {
     if (sequence !== this.#floor) this.#answered.add(sequence);
+    else if (this.#answered.size === 0) this.#floor++;
     else while (this.#answered.delete(++this.#floor));
   }
 

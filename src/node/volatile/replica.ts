@@ -17,7 +17,7 @@ import { type Message, writeMessage } from '../../wire/message.ts';
 import type { NodeInside } from '../inside.ts';
 import { writesFrame } from '../peers/frames.ts';
 import { ApplyWaiters } from '../replica/apply-waiters.ts';
-import { CommitNotices } from '../replica/commit-notices.ts';
+import { Pacer } from '../replica/pacer.ts';
 import { TurnClock } from '../replica/turn-clock.ts';
 import { Proposals } from '../writes/proposals.ts';
 import { newStamper } from '../writes/stamps.ts';
@@ -58,7 +58,7 @@ export class VolatileReplica implements TransferHost {
   readonly #links: Links;
   readonly #hooks: VolatileHooks;
   #waiters = new ApplyWaiters(FOUNDING.index);
-  #notices = new CommitNotices();
+  readonly #pacer: Pacer;
   /** Wakes a leader when an entry ends before the next tick. */
   #alarm: TimerHandle | null = null;
   #scheduled = false;
@@ -74,6 +74,14 @@ export class VolatileReplica implements TransferHost {
     this.machine = new VolatileMachine(links.self);
     this.raft = this.#coreOf(NO_EPOCH);
     this.transfers = new Transfers(this, links, limits.snapshotChunkBytes);
+    this.#pacer = new Pacer({
+      limits,
+      timers: platform.timers,
+      now: () => this.clock.now(),
+      membership: () => this.raft.membership,
+      isAwaited: () => this.pending > 0,
+      send: this.#send,
+    });
     this.proposals = new Proposals({
       limits,
       electionMs: node.timing.electionMs,
@@ -115,7 +123,7 @@ export class VolatileReplica implements TransferHost {
     this.machine = new VolatileMachine(this.#links.self);
     this.machine.store.version = epoch[1];
     this.retention = new Retention();
-    this.#notices = new CommitNotices();
+    this.#pacer.drop();
     this.#waiters = new ApplyWaiters(FOUNDING.index);
     this.#roleChanged();
     this.proposals.skipped(Infinity);
@@ -147,10 +155,11 @@ export class VolatileReplica implements TransferHost {
     this.#node.options.platform.timers.soon(() => this.#turn());
   }
 
-  /** Takes in a message. A leader answers at once what it commits, so that the next writes of the same callers are in the coming turn. */
+  /** Takes in a message. It is acknowledged, or what it commits is answered, at once: the next writes of the same callers are in the coming turn. */
   step(message: Message): void {
+    this.#pacer.heard(message);
     this.raft.step(message);
-    if (!this.#scheduled && this.raft.role === 'leader') this.#drain();
+    if (!this.#scheduled) this.#drain();
   }
 
   tick(count: number): void {
@@ -168,7 +177,6 @@ export class VolatileReplica implements TransferHost {
     const { raft, proposals } = this;
     const serves = this.#hooks.mayServe();
     try {
-      this.#notices.beginTurn();
       // What was committed or lost meanwhile decides on what is proposed.
       this.#drain();
       if (serves) {
@@ -177,13 +185,13 @@ export class VolatileReplica implements TransferHost {
         this.reads.flush(raft);
         this.#drain();
       }
-      this.#notices.endTurn(this.#send);
+      if (this.#pacer.endTurn()) this.wake();
     } catch (error) {
       this.#node.replica.fail(error as Error);
     }
     const { store } = this.machine;
     store.sweep();
-    const goesOn = !store.isSwept || raft.hasEffects() || this.#notices.pending;
+    const goesOn = !store.isSwept || raft.hasEffects();
     if (goesOn || (serves && proposals.canPropose)) this.wake();
     if (!this.#scheduled) this.clock.end();
   }
@@ -216,7 +224,7 @@ export class VolatileReplica implements TransferHost {
 
   #act(effects: Effects, committed: Entry[]): void {
     if (effects.softState) this.#roleChanged();
-    for (const message of effects.messages) if (!this.#notices.hold(message)) this.#send(message);
+    for (const message of effects.messages) this.#pacer.send(message);
     for (const { token } of effects.writes) this.raft.storageDone(token);
     for (const entry of effects.committed) committed.push(entry);
     for (const grant of effects.reads) this.reads.granted(grant);
@@ -234,6 +242,7 @@ export class VolatileReplica implements TransferHost {
 
   #roleChanged(): void {
     const { raft } = this;
+    this.#pacer.flush();
     this.proposals.leaderChanged();
     this.reads.askAgain();
     this.transfers.endAll();
@@ -256,6 +265,7 @@ export class VolatileReplica implements TransferHost {
         if (writes !== null) this.proposals.answer(writes[ordinal]!, outcome);
       });
     } else if (kind === EntryKind.membership) {
+      this.#pacer.flush();
       this.raft.applyMembership(entry);
       this.#hooks.changed();
     }
@@ -285,6 +295,7 @@ export class VolatileReplica implements TransferHost {
 
   stop(error: QuorliteError): void {
     this.#stopped = true;
+    this.#pacer.drop();
     this.clock.end();
     if (this.#alarm !== null) this.#node.options.platform.timers.cancel(this.#alarm);
     this.proposals.close(error);

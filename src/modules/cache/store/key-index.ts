@@ -9,15 +9,23 @@ const TABLES = 256;
 const HOME_SHIFT = 11;
 /** In a cell the bits below those are the offset of the entry, in eights. */
 const OFFSET = SEGMENT_BYTES / 8 - 1;
+/** Far enough apart to make no long runs of used cells. */
+const NEIGHBOUR_CELLS = 5;
 
-/** 32 bits of `bytes[start, end)`. */
+/**
+ * 32 bits of `bytes[start, end)`, which is not empty. Keys that differ in their last digit get cells near each other: they are often
+ * used together, and a cell that is in no cache of the processor costs more than the rest of a put.
+ */
 export function hashOf(seed: number, bytes: Uint8Array, start: number, end: number): number {
   let hash = seed;
-  for (let i = start; i < end; i++) {
-    hash = Math.imul(hash ^ bytes[i]!, 0x9e3779b1);
-    hash ^= hash >>> 15;
-  }
-  return hash;
+  for (let i = start; i < end - 1; i++) hash = mixed(hash, bytes[i]!);
+  const last = bytes[end - 1]!;
+  return (mixed(hash, last >> 4) + (((last & 15) * NEIGHBOUR_CELLS) << HOME_SHIFT)) | 0;
+}
+
+function mixed(hash: number, byte: number): number {
+  const product = Math.imul(hash ^ byte, 0x9e3779b1);
+  return product ^ (product >>> 15);
 }
 
 /** See the file's comment. */
