@@ -2,6 +2,7 @@
  * All routes of the HTTP API, the path below which they are served, and what gets 404 or 405. Mountable anywhere:
  * `app.fetch` on every runtime.
  */
+
 import { getPath } from 'hono/utils/url';
 import { DEFAULT_LIMITS, type NodeLimits } from '../config/limits.ts';
 import { moduleRoutes } from '../modules/routes.ts';
@@ -25,6 +26,7 @@ import { aboutRoutes } from './routes/about.ts';
 import { backupRoutes } from './routes/backups.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { healthRoutes } from './routes/health.ts';
+import { importRoutes } from './routes/import.ts';
 import { laterRoutes } from './routes/later.ts';
 import { liveRoutes } from './routes/live.ts';
 import { logRoutes } from './routes/log.ts';
@@ -50,6 +52,8 @@ export interface ApiOptions {
   readonly routed?: boolean | undefined;
   /** Takes the client protocol over HTTP. */
   readonly stream?: ApiContext['stream'];
+  /** Default: imports are refused. */
+  readonly client?: ApiContext['client'];
   /** Default: `/` is a plain page. */
   readonly console?: ConsoleSource | undefined;
   readonly limits?: NodeLimits | undefined;
@@ -75,6 +79,7 @@ export const ROUTES: readonly AnyRoute[] = [
   ...settingsRoutes,
   ...snapshotRoutes,
   ...backupRoutes,
+  ...importRoutes,
   ...logRoutes,
   ...healthRoutes,
   ...metricsRoutes,
@@ -207,6 +212,7 @@ function createContext(options: ApiOptions): ApiContext {
     about,
     console: options.console,
     stream: options.stream,
+    client: options.client,
     limits,
     basePath: options.basePath ?? '',
     linkBase: options.routed ? '' : (options.basePath ?? ''),

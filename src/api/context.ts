@@ -1,4 +1,5 @@
 /** What the routes of one API share. */
+import type { Client } from '../client/contract.ts';
 import type { ConsoleFiles } from '../config/console-files.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { NodeService, ReadClient } from '../node/contract.ts';
@@ -41,6 +42,8 @@ export interface ApiContext {
   readonly console: ConsoleSource | undefined;
   /** Takes the client protocol over HTTP; absent where nobody speaks it. */
   readonly stream: Pick<StreamServer, 'exchange' | 'stats'> | undefined;
+  /** A client of this node, for imports; absent where there is none. */
+  readonly client: (() => Client) | undefined;
   readonly bodies: BodyReader;
   readonly counter: RequestCounter;
   /** Every route that is mounted, this very list. */

@@ -28,6 +28,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./export.ts')).exportCommand,
     },
     {
+      name: 'import',
+      summary: 'bring in a SQLite file, a dump, SQL, CSV or TSV',
+      load: async () => (await import('./import/import.ts')).importCommand,
+    },
+    {
       name: 'cluster',
       summary: 'show and change the members of a cluster',
       load: async () => (await import('./cluster.ts')).clusterCommand,
@@ -58,6 +63,6 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./bench/bench.ts')).benchCommand,
     },
   ],
-  later: ['migrate', 'import', 'token', 'proxy'],
+  later: ['migrate', 'token', 'proxy'],
   examples: ['quorlite dev', 'quorlite sql http://127.0.0.1:4001', 'quorlite help serve'],
 };

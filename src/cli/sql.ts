@@ -7,7 +7,7 @@ import { CONSISTENCY_SHAPE, parseConsistency } from './shell/consistency.ts';
 import { ROW_FORMATS, type RowFormat } from './shell/format.ts';
 import { runInteractive } from './shell/interactive.ts';
 import type { Shell } from './shell/runner.ts';
-import { runFile, runText } from './shell/script.ts';
+import { runText } from './shell/script.ts';
 import { quoted, UsageError } from './usage.ts';
 
 /** `quorlite sql`. */
@@ -76,7 +76,8 @@ async function sql(invocation: Invocation): Promise<number> {
     const text = flags.text('command');
     if (text !== undefined) return runText(shell, text);
     const file = flags.text('file') ?? null;
-    if (file !== null || process.stdin.isTTY !== true) return runFile(shell, file);
+    if (file !== null || process.stdin.isTTY !== true)
+      return (await import('./import/dump.ts')).runDumpOrScript(shell, file);
     await greet(shell, target.urls, output);
     return runInteractive(shell, env);
   });

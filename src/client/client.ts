@@ -11,6 +11,7 @@ import { checkAddress, checkMember, createCallLimits, freshness } from './call-o
 import type { Client, IntegerMode } from './contract.ts';
 import { Dates, datedReads } from './dates.ts';
 import type { Driver } from './driver.ts';
+import { importer } from './importer.ts';
 import { createTracking } from './live/client.ts';
 import { createModuleCalls } from './module-calls.ts';
 import { createReads, createStreams } from './reads.ts';
@@ -38,7 +39,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
   );
   const calls = createModuleCalls(reached, integers, callLimits);
   const { lock, close, ...locks } = createLocks(calls, reached);
-  return {
+  const client: Client = {
     execute,
     query,
     queryOne,
@@ -94,8 +95,12 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
       return driver.export(freshness(options), callLimits(options), form);
     },
     status: async (options) => driver.status(callLimits(options)),
+    import: async (input, options) =>
+      (await importer()).runImport({ client, driver }, input, options),
+    discardImport: async (options) => (await importer()).discardImport({ client, driver }, options),
     metrics: async (options) => driver.metrics(callLimits(options)),
     ready: async (options) => driver.ready(callLimits(options)),
     close: () => close(() => driver.close()),
   };
+  return client;
 }

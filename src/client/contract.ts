@@ -1,5 +1,6 @@
 /** The client: one interface, embedded in a node or remote. */
 
+import type { ImportInput, ImportOptions, ImportResult } from '../import/contract.ts';
 import type { Cache, CacheOptions } from '../modules/cache/client.ts';
 import type { ChangeFeed } from '../modules/changes/client.ts';
 import type { Counter, CounterEntry } from '../modules/counters/client.ts';
@@ -260,6 +261,15 @@ export interface Client extends ChangeFeed, Topics {
    * `consistency: 'stale'` takes what the node that answers has, also without a quorum.
    */
   export(options?: ExportOptions): AsyncIterable<Uint8Array>;
+  /**
+   * Brings in a SQLite file, a dump, SQL, CSV or TSV: all of it, or nothing. When it breaks off, the same call goes on from there.
+   *
+   * @example
+   * const { tables } = await db.import(createReadStream('app.db'));
+   */
+  import(input: ImportInput, options?: ImportOptions): Promise<ImportResult>;
+  /** Deletes what an unfinished import has loaded; false when there is none. */
+  discardImport(options?: CallOptions): Promise<boolean>;
   status(options?: CallOptions): Promise<ClusterStatus>;
   metrics(options?: CallOptions): Promise<readonly Metric[]>;
   /** Resolves when the cluster can serve. */

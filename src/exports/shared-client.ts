@@ -31,6 +31,14 @@ export { ref } from '../client/ref.ts';
 export { sql } from '../client/sql.ts';
 export { toDate } from '../client/to-date.ts';
 export type {
+  ImportFile,
+  ImportInput,
+  ImportOptions,
+  ImportPlan,
+  ImportProgress,
+  ImportResult,
+} from '../import/contract.ts';
+export type {
   Cache,
   CacheDeleteOptions,
   CacheEntry,

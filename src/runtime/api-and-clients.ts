@@ -1,4 +1,5 @@
 /** What a node shows to the outside: its HTTP API, and the server of its clients. */
+
 import type { Engine } from '../../wasm/engine.ts';
 import { createSecretAuth } from '../api/access/auth.ts';
 import type { OriginPolicy } from '../api/access/origins.ts';
@@ -9,6 +10,7 @@ import { streamLimits } from '../api/stream/limits.ts';
 import { rareRequests } from '../api/stream/rare-requests.ts';
 import { createStreamServer } from '../api/stream/server.ts';
 import { proofsOfSecret } from '../api/stream/token-proofs.ts';
+import { createEmbeddedClient } from '../client/embedded.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
 import { engineOf } from '../node/members/engine-name.ts';
@@ -63,6 +65,7 @@ export function openFaces(parts: FacesParts): Faces {
     basePath: parts.basePath,
     routed: parts.routed,
     stream,
+    client: () => createEmbeddedClient(service, { platform }),
     console: parts.console,
     limits,
     logger,

@@ -3,6 +3,7 @@
  * are made when an operation or a checkpoint needs them, so that clusters that do not use it have neither its state nor
  * its section.
  */
+
 import { cache } from '../modules/cache/state.ts';
 import { FeedKeeper } from '../modules/changes/keeper.ts';
 import { changes } from '../modules/changes/state.ts';
@@ -18,7 +19,7 @@ import type { LogIndex } from '../wire/entry.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import type { Steps } from '../wire/long-result.ts';
-import { Op } from '../wire/operation.ts';
+import { isImport, Op } from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import { type BoundValue, readParams } from '../wire/value.ts';
 import type { AdmittedEntry } from './admission.ts';
@@ -37,6 +38,7 @@ import { ModuleRecords } from './module-records.ts';
 import type { Sliced } from './pace.ts';
 import type { PendingRead } from './pending-read.ts';
 import type { Settings } from './settings-module.ts';
+import { runImport } from './staging/run-import.ts';
 import type { ModuleState, StateModule } from './state-module.ts';
 import { callsOf } from './well-formed.ts';
 
@@ -91,6 +93,8 @@ export function refuseCalls(body: Uint8Array, level: number): void {
     asked(body[0]!, new ByteReader(body, 1), level);
     return;
   }
+  if (isImport(body[1]!) && level < 2)
+    throw new QuorliteError('NOT_SUPPORTED', `import needs ${releaseOf(2)} on all nodes`);
   callsOf(body).forEach(({ call, sql, params }, position) => {
     try {
       if (call) asked(sql, params, level);
@@ -116,6 +120,8 @@ export class Modules {
   #elapsed = 0;
   #seed = 0;
   #index: LogIndex = 0;
+  /** Imports have no records, but their code is loaded with this. */
+  readonly runImport: typeof runImport = runImport;
   /** The moment of what readers see. */
   seen = 0;
   /** What operations in transactions answered, by ordinal of the command and position. */

@@ -73,6 +73,8 @@ export type Operation =
       readonly statements: readonly (Statement | CallStatement)[];
       /** There are operations of modules among them; found out unless given. */
       readonly calls?: boolean | undefined;
+      /** It is a request of an import (`import-steps.ts`). */
+      readonly imports?: boolean | undefined;
       readonly guard?: Guard | undefined;
       readonly slow?: boolean | undefined;
       readonly distinct?: boolean | undefined;
@@ -105,6 +107,8 @@ export const FLAG_TEXT_ABOVE = 8;
 export const FLAG_DISTINCT = 16;
 /** A transaction holds operations of modules. */
 const FLAG_CALLS = 32;
+/** Its one statement is a request of an import. It has `FLAG_CALLS`, too: its code comes with that of modules. */
+const FLAG_IMPORT = 64;
 
 // Bits of the byte behind the text of a statement in a transaction.
 
@@ -143,7 +147,10 @@ type Described = Exclude<Operation['op'], 'execute' | 'call'>;
  * thousand a second, and have functions of their own.
  */
 const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
-  txn: flagged<Body<'txn'>>({ ...MANNER, guard: FLAG_GUARD, calls: FLAG_CALLS }, { guard: GUARD }),
+  txn: flagged<Body<'txn'>>(
+    { ...MANNER, guard: FLAG_GUARD, calls: FLAG_CALLS, imports: FLAG_IMPORT },
+    { guard: GUARD },
+  ),
   batch: flagged<Body<'batch'>>(
     { ...MANNER, atomic: FLAG_ATOMIC },
     { sql: sqlText(() => SQL_TEXT) },
@@ -218,9 +225,9 @@ function writeTransaction(out: ByteWriter, operation: Operation & { op: 'txn' })
 
 /** Appends what stands before the statements of a transaction. */
 export function beginTransaction(out: ByteWriter, operation: Operation & { op: 'txn' }): void {
-  const { statements, slow, distinct, guard, calls = statements.some(isCall) } = operation;
+  const { statements, slow, distinct, guard, imports, calls = statements.some(isCall) } = operation;
   out.u8(Op.txn);
-  LAYOUTS.txn.write(out, { slow, distinct, guard, calls });
+  LAYOUTS.txn.write(out, { slow, distinct, guard, calls, imports });
   out.uint(statements.length);
 }
 
@@ -346,6 +353,11 @@ export function readGuard(input: ByteReader, flags: number): Guard | undefined {
 export function hasCalls(bytes: Uint8Array, at: number): boolean {
   const op = bytes[at]!;
   return op >= FIRST_MODULE_CODE || (op === Op.txn && (bytes[at + 1]! & FLAG_CALLS) !== 0);
+}
+
+/** Whether a transaction with these flags is a request of an import. */
+export function isImport(flags: number): boolean {
+  return (~flags & (FLAG_IMPORT | FLAG_CALLS)) === 0;
 }
 
 /** Whether the operation encoded at `at` is marked `slow`. */

@@ -18,6 +18,9 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/client/embedded': 'embedded',
   'src/client/remote/': 'remote',
   'src/import/': 'import',
+  'src/import/option-texts.ts': 'import-options',
+  // It says where the code of imports is loaded from.
+  'src/client/remote/connect.ts': 'client-entry',
   'src/backup/': 'backup',
   'src/api/': 'api',
   'src/export/': 'export',
@@ -35,8 +38,9 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'wasm/limits.ts': 'engine',
   'wasm/page-store.ts': 'engine',
   'wasm/page-store/': 'page-stores',
-  // A part of both engines that is loaded with the change feed.
+  // Parts of both engines that are loaded with the change feed and with imports.
   'wasm/sqlite/row-hook.ts': 'row-hook',
+  'wasm/sqlite/trusted.ts': 'row-hook',
   // What an owner of pages and a thread that reads them say to each other.
   'wasm/reader-thread/protocol.ts': 'engine',
   'wasm/reader-thread/write-batch.ts': 'engine',
@@ -105,6 +109,7 @@ const SHARED = [
   'remote',
   'observer',
   'import',
+  'import-options',
   'backup',
   'api',
   'export',
@@ -126,18 +131,19 @@ const USES: { readonly [room: string]: readonly string[] } = {
   'state-machine': ['wire', 'engine', 'page-stores', 'row-hook', 'storage', 'config'],
   node: [...BASE, 'config', 'telemetry'],
   client: ['wire'],
-  import: ['wire', 'client', 'state-machine'],
+  'import-options': [],
+  import: ['import-options', 'wire', 'client', 'state-machine'],
   // The parts of the client's room see `wire` alone too.
   remote: ['wire', 'client'],
   // Of the API it takes how options are checked, and how values stand in JSON.
   export: [...BASE, 'page-stores', 'node', 'api'],
   embedded: [...BASE, 'export', 'config', 'telemetry', 'node', 'client'],
   observer: [...BASE, 'config', 'telemetry', 'node', 'client', 'remote'],
-  api: [...BASE, 'export', 'config', 'telemetry', 'node', 'client', 'embedded'],
+  api: [...BASE, 'import-options', 'export', 'config', 'telemetry', 'node', 'client', 'embedded'],
   backup: [...BASE, 'config', 'telemetry', 'node'],
   virtual: [...SHARED, 'engines'],
-  runtime: [...SHARED, 'engines'],
-  'client-entry': ['wire', 'client', 'remote'],
+  runtime: [...SHARED, 'client-entry', 'engines'],
+  'client-entry': ['import', 'wire', 'client', 'remote'],
   cli: [...SHARED, 'engines', 'runtime'],
   entry: [...SHARED, 'engines', 'runtime', 'client-entry'],
 };
@@ -149,6 +155,7 @@ const SEES: { readonly [room: string]: readonly string[] } = {
   storage: ['telemetry'],
   'state-machine': ['telemetry', 'platform'],
   client: ['node', 'import'],
+  'import-options': ['import'],
   api: ['import'],
   remote: ['node', 'platform', 'telemetry'],
   'client-entry': ['node', 'import'],

@@ -1,10 +1,11 @@
-/** Which role a write needs: `admin` for settings and for some operations of modules, else `write`. */
+/** Which role a write needs: `admin` for settings, imports and for some operations of modules, else `write`. */
 import { moduleOperation } from '../../modules/operations.ts';
 import type { Role } from '../../wire/module-operation.ts';
 import {
   type DecodedOperation,
   decodeOperation,
   hasCalls,
+  isImport,
   Op,
   type Operation,
 } from '../../wire/operation.ts';
@@ -16,6 +17,7 @@ export function requireRoleFor(has: Role, operation: Uint8Array | Operation): vo
   if (!(operation instanceof Uint8Array)) requireRole(has, roleOf(operation));
   // Most are plain writes, which need not be decoded.
   else if (operation[0] !== Op.settings && !hasCalls(operation, 0)) requireRole(has, 'write');
+  else if (operation[0] === Op.txn && isImport(operation[1]!)) requireRole(has, 'admin');
   else requireRole(has, roleOf(decodeOperation(operation)));
 }
 

@@ -66,7 +66,7 @@ test('a body with every described field is accepted by name', async () => {
   let tried = 0;
   for (const [path, operations] of Object.entries(paths)) {
     for (const [method, { requestBody }] of Object.entries(operations)) {
-      const fields = Object.keys(requestBody?.content['application/json'].schema.properties ?? {});
+      const fields = Object.keys(requestBody?.content['application/json']?.schema.properties ?? {});
       for (const field of fields) {
         tried++;
         const init = { ...post({ [field]: null }), method: method.toUpperCase() };

@@ -65,7 +65,7 @@ export function displayValue(value: SqlValue): string {
 }
 
 /** Control characters would move the cursor or change colours: they are shown, not sent. */
-function visible(text: string): string {
+export function visible(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not get through
   return text.replace(/[\u0000-\u001f\u007f-\u009f]/g, (char) => {
     if (char === '\n') return '↵';

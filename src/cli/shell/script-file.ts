@@ -8,8 +8,8 @@ import { promisify } from 'node:util';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { TextDecoding } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { LineEnds } from '../../wire/line-ends.ts';
 import { UsageError } from '../usage.ts';
-import { LineEnds } from './line-ends.ts';
 
 /** A script to run. */
 export interface Script {
@@ -39,12 +39,13 @@ export function scriptOfText(text: string): Script {
 export async function openScript(
   file: string | null,
   asked: string | null = file,
+  piped?: AsyncIterable<Uint8Array>,
 ): Promise<Script> {
   const name = file ?? nameOfInput();
   try {
     const fd = file === null ? 0 : openSync(file, 'r');
     if (!fstatSync(fd).isFile() && !fstatSync(fd).isDirectory()) {
-      const stream = file === null ? process.stdin : createReadStream(file, { fd });
+      const stream = file === null ? (piped ?? process.stdin) : createReadStream(file, { fd });
       return { name, isFile: false, text: textOf(stream, name) };
     }
     for await (const _ of textOf(bytesOf(fd), name)) {
@@ -77,7 +78,7 @@ async function* bytesOf(fd: number): AsyncGenerator<Uint8Array> {
 }
 
 /** The file that `< FILE` named, where the system tells. */
-function nameOfInput(): string {
+export function nameOfInput(): string {
   try {
     if (!fstatSync(0).isFile()) return STANDARD_INPUT;
     const path = readlinkSync('/proc/self/fd/0');

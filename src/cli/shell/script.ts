@@ -21,10 +21,14 @@ export function runText(shell: Shell, text: string): Promise<number> {
   return exitCodeAfter(shell, () => runScript(shell, scriptOfText(text)));
 }
 
-/** Runs a file, or standard input for null; prints one sum. Resolves to the exit code. */
-export function runFile(shell: Shell, file: string | null): Promise<number> {
+/** Runs a file, or standard input for null, which is `piped` when that was read already; prints one sum. Resolves to the exit code. */
+export function runFile(
+  shell: Shell,
+  file: string | null,
+  piped?: AsyncIterable<Uint8Array>,
+): Promise<number> {
   return exitCodeAfter(shell, () =>
-    withSum(shell, async (summed) => runScript(summed, await openScript(file))),
+    withSum(shell, async (summed) => runScript(summed, await openScript(file, file, piped))),
   );
 }
 

@@ -1,5 +1,7 @@
 /** `connect`: a client of a cluster that runs elsewhere. */
+
 import type { Client } from '../contract.ts';
+import { provideImporter } from '../importer.ts';
 import { openDispatcher } from './open-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from './remote-client.ts';
 
@@ -16,5 +18,6 @@ export type { ConnectOptions } from './remote-client.ts';
  * const users = await db.query('SELECT * FROM users');
  */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
+  provideImporter(() => import('../../import/import.ts'));
   return remoteClient(urls, options, openDispatcher);
 }

@@ -1,7 +1,9 @@
 /** Runs a node on any runtime that is a server: configuration, folder, engine, transport, port, API, client. */
+
 import type { Engine } from '../../../wasm/engine.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
+import { provideImporter } from '../../client/importer.ts';
 import { basePathOf } from '../../config/address.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -30,6 +32,7 @@ import { resolveNodeConfig } from './config.ts';
 import type { Mount, ServerDriver } from './driver.ts';
 import { loadEngine } from './engine.ts';
 import { Entrance } from './entrance.ts';
+import { loadImporter } from './importer.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
 import { withMigrationFolders } from './migration-folder.ts';
 import type { RunningNode } from './running-node.ts';
@@ -260,6 +263,7 @@ function runningNode(parts: {
 }): RunningNode {
   const { observing } = parts;
   const { url, service, platform, entrance, mount, servers, storage } = parts;
+  provideImporter(loadImporter);
   const client = withMigrationFolders(createEmbeddedClient(service, { platform }));
   let closing: Promise<unknown> = Promise.resolve();
   const life = lifeOf(service, {

@@ -1,6 +1,6 @@
 /** A client inside a Worker: through the binding to its objects, without the network, or of a cluster elsewhere. */
 import type { Client } from '../../client/contract.ts';
-import { type ConnectOptions, connect as connectRemote } from '../../client/remote/connect.ts';
+import { type ConnectOptions, connect as connectRemote } from '../../client/remote/lean-connect.ts';
 import { webRuntime } from '../../client/remote/web-runtime.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import {

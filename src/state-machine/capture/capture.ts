@@ -105,6 +105,19 @@ export class Capture extends Items {
     return true;
   }
 
+  /** An import is about to replace a table. */
+  tableGoes(table: string): void {
+    for (const { name } of definitions(this.#hook, named(table))) this.#note(Item.drop, name);
+  }
+
+  /** An import has published a table, whose rows are not told. */
+  tableCame(table: string): void {
+    for (const { name, sql } of definitions(this.#hook, named(table))) {
+      this.#note(Item.create, name, sql);
+      this.reset(name);
+    }
+  }
+
   override give(keep: KeepBlock): void {
     if (this.fromThread !== undefined) this.clear();
     this.fromThread?.forEach(keep);

@@ -1,4 +1,5 @@
 /** Applies one long entry in a thread, on a database that lives for it alone: the other end of `entry-work.ts`. */
+
 import type { Engine } from '../../../wasm/engine.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -10,6 +11,7 @@ import { type AdmittedEntry, Verdict } from '../admission.ts';
 import { Capture } from '../capture/capture.ts';
 import type { Block } from '../capture/items.ts';
 import { atOnce, Pace } from '../pace.ts';
+import { runImport } from '../staging/run-import.ts';
 import { Database } from './database.ts';
 import type { EntryResult, EntryWork } from './entry-work.ts';
 import { forecastModules } from './forecast.ts';
@@ -20,7 +22,7 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
   const { index, level, settings } = work;
   const tables = new TableMarks();
   for (const [name, changedAt] of work.tables) tables.changed([name], changedAt);
-  const modules = forecastModules(work.forecast);
+  const modules = { ...forecastModules(work.forecast), runImport };
   const database = new Database(engine, store, tables, settings, new Pace(null), () => modules);
   const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
   database.setSettings(settings, level, capture);

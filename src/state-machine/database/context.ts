@@ -7,12 +7,16 @@ import { ByteReader, malformed } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { FLAG_DISTINCT } from '../../wire/operation.ts';
-import { type Column, repeatedColumn, type StatementResult } from '../../wire/result.ts';
+import {
+  type Column,
+  type OperationResult,
+  repeatedColumn,
+  type StatementResult,
+} from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Capture } from '../capture/capture.ts';
 import { rowBytes } from '../kept.ts';
-import type { Modules } from '../modules.ts';
-import type { Pace } from '../pace.ts';
+import type { Pace, Sliced } from '../pace.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
 import type { Effect } from './effect.ts';
 import { ForeignKeys } from './foreign-keys.ts';
@@ -20,8 +24,15 @@ import { RETAINED_BYTES } from './retained.ts';
 import type { TableMarks } from './tables.ts';
 import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './texts.ts';
 
-/** What commands need of the modules. */
-export type CommandModules = Pick<Modules, 'restart' | 'run' | 'prepare' | 'answersOf' | 'settle'>;
+/** What commands need of `Modules`. */
+export interface CommandModules {
+  restart(): void;
+  run(body: ByteReader): StatementResult;
+  prepare(ordinal: number, body: Uint8Array): void;
+  answersOf(ordinal: number): readonly (StatementResult | undefined)[];
+  settle(ok: boolean): void;
+  runImport(context: CommandContext): Sliced<OperationResult>;
+}
 
 const NO_ANSWERS: readonly never[] = [];
 

@@ -59,7 +59,7 @@ function cloneable(answer: StatementResult | undefined): StatementResult | undef
 export class WrongForecast extends Error {}
 
 /** The modules as a thread has them. */
-export function forecastModules({ answers, last }: Forecast): CommandModules {
+export function forecastModules({ answers, last }: Forecast): Omit<CommandModules, 'runImport'> {
   let hasBegun = false;
   let current = -1;
   return {

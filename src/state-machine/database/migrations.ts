@@ -17,7 +17,8 @@ import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runScript, runScriptStep } from './script.ts';
 
-const CREATE_TABLE = `CREATE TABLE IF NOT EXISTS quorlite_migrations (
+/** The table of applied migrations. */
+export const CREATE_MIGRATIONS = `CREATE TABLE IF NOT EXISTS quorlite_migrations (
   id INTEGER PRIMARY KEY, name TEXT NOT NULL, hash TEXT NOT NULL, applied_at INTEGER NOT NULL)`;
 const HAS_TABLE =
   "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'quorlite_migrations'";
@@ -146,7 +147,7 @@ function* applyFile(context: CommandContext, migration: Migration, position: num
   try {
     yield* slicedSavepoint(context, 'migration', function* () {
       yield* runFile(context, migration.sql);
-      context.writer.exec(CREATE_TABLE);
+      context.writer.exec(CREATE_MIGRATIONS);
       context.writer.exec(yield* rowOf(context, migration));
     });
   } catch (error) {

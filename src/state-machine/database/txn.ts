@@ -7,7 +7,13 @@ import { assert } from '../../wire/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { EXPECTATION, type Expectation } from '../../wire/expectation.ts';
-import { type Guard, readGuard, STATEMENT_EXPECT, STATEMENT_MANY } from '../../wire/operation.ts';
+import {
+  type Guard,
+  isImport,
+  readGuard,
+  STATEMENT_EXPECT,
+  STATEMENT_MANY,
+} from '../../wire/operation.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
 import { atOnce, type Sliced } from '../pace.ts';
@@ -26,6 +32,7 @@ const RUNS_PER_LOOK = 4;
 export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   const { input } = context;
   const flags = context.flags();
+  if (isImport(flags) && context.level > 1) return yield* context.modules().runImport(context);
   const guard = readGuard(input, flags);
   if (guard !== undefined) checkGuard(context, guard);
   const count = input.uint();

@@ -1,0 +1,124 @@
+/** `POST /v1/import` and `DELETE /v1/import`: one import at a time, and how often it tells how far it is. */
+import type { Client } from '../../client/contract.ts';
+import type { ImportOptions, ImportProgress, ImportResult } from '../../import/contract.ts';
+import { optionsOfTexts, TEXT_OPTIONS } from '../../import/option-texts.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../../wire/error.ts';
+import { sayWhoServed } from '../answer.ts';
+import type { ApiContext, Call } from '../context.ts';
+import { onHangUp } from '../messages.ts';
+import { toProblem } from '../problem.ts';
+import { type AnyRoute, route } from '../route.ts';
+
+const LINES = 'application/x-ndjson';
+const JSON_TYPE = 'application/json';
+const PROGRESS_MS = 250;
+
+/** APIs that have a body put aside. */
+const importing = new WeakSet<ApiContext>();
+
+async function importBody(call: Call): Promise<Response> {
+  if (call.request.headers.get('accept')?.includes(LINES)) return inLines(call);
+  return answer(call, JSON_TYPE, JSON.stringify(await run(call, new AbortController())));
+}
+
+/** Stops when the caller hangs up. */
+async function run(
+  { api, request, query }: Call,
+  stop: AbortController,
+  listeners?: ImportOptions,
+): Promise<ImportResult> {
+  const { body } = request;
+  if (body === null) throw badRequest('the body is the file to import');
+  if (importing.has(api))
+    throw new QuorliteError('CONFLICT', 'this node is busy with another import');
+  const options = {
+    ...optionsOfTexts((name) => query?.get(name)),
+    name: query?.get('name') ?? undefined,
+  };
+  importing.add(api);
+  const forget = onHangUp(request, () => stop.abort());
+  try {
+    return await clientOf(api).import(body, { ...options, ...listeners, signal: stop.signal });
+  } finally {
+    forget();
+    importing.delete(api);
+  }
+}
+
+/** The answer begins with its first line, when all of the body is here; what fails before that is a problem like any other. */
+function inLines(call: Call): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    const stop = new AbortController();
+    let lines: ReadableStreamDefaultController<Uint8Array>;
+    const body = new ReadableStream<Uint8Array>({
+      start: (controller) => void (lines = controller),
+      cancel: () => stop.abort(),
+    });
+    const response = answer(call, LINES, body);
+    let [next, phase] = [0, ''];
+    function send(line: object, isLast: boolean = false): void {
+      resolve(response);
+      if (stop.signal.aborted) return;
+      lines.enqueue(new TextEncoder().encode(`${JSON.stringify(line)}\n`));
+      if (isLast) lines.close();
+    }
+    function onProgress(progress: ImportProgress): void {
+      const now = call.api.monotonicMs();
+      if (progress.phase === phase && (now < next || lines.desiredSize! <= 0)) return;
+      [next, phase] = [now + PROGRESS_MS, progress.phase];
+      send({ progress });
+    }
+    run(call, stop, { onProgress, onPlan: (plan) => send({ plan }) }).then(
+      (result) => send({ result }, true),
+      (error: unknown) => {
+        reject(error);
+        send({ error: toProblem(asQuorliteError(error)) }, true);
+      },
+    );
+  });
+}
+
+function clientOf({ client }: ApiContext): Client {
+  if (client === undefined) throw new QuorliteError('NOT_SUPPORTED', 'this API takes no imports');
+  return client();
+}
+
+function answer({ api }: Call, type: string, body: string | ReadableStream<Uint8Array>): Response {
+  const headers = new Headers({
+    'content-type': type,
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+  });
+  sayWhoServed(api, headers);
+  return new Response(body, { headers });
+}
+
+/** The routes of imports. */
+export const importRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'POST',
+    path: '/v1/import',
+    summary: `Import a SQLite file, SQL, CSV or TSV, all or nothing; with Accept: ${LINES} it tells its progress`,
+    access: 'admin',
+    takes: ['application/octet-stream'],
+    query: {
+      name: "the file's name",
+      ...Object.fromEntries(Object.entries(TEXT_OPTIONS).map(([name, { help }]) => [name, help])),
+    },
+    answer: JSON_TYPE,
+    handle: importBody,
+  }),
+  route({
+    method: 'DELETE',
+    path: '/v1/import',
+    summary: 'Discard an unfinished import',
+    access: 'admin',
+    answer: JSON_TYPE,
+    handle: async (call) =>
+      answer(
+        call,
+        JSON_TYPE,
+        JSON.stringify({ discarded: await clientOf(call.api).discardImport() }),
+      ),
+  }),
+];

@@ -1,0 +1,127 @@
+/**
+ * Which scripts `quorlite sql` hands to an import: dumps that are too large for one transaction, or write to SQLite's own tables. All
+ * others run statement by statement, and so does a dump that no import would take.
+ */
+import { once } from 'node:events';
+import { fstatSync, read, statSync } from 'node:fs';
+import { promisify } from 'node:util';
+import type { ImportFile } from '../../import/contract.ts';
+import { isSystem, Survey } from '../../import/plan/survey.ts';
+import { piecesOf } from '../../import/source.ts';
+import { openSql } from '../../import/sql/source.ts';
+import { type OpenFile, openFile, spool } from '../../runtime/servers/import-files.ts';
+import { skipBlank } from '../../state-machine/sql-text.ts';
+import { TextDecoding } from '../../wire/decode-text.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { objectKey } from '../../wire/import-steps.ts';
+import { ExitCode } from '../command.ts';
+import type { Shell } from '../shell/runner.ts';
+import { runFile } from '../shell/script.ts';
+import { nameOfInput } from '../shell/script-file.ts';
+import { importFile } from './run.ts';
+
+/** A smaller dump is one batch, which needs no more than the right to write. */
+const LARGE_BYTES = 1024 * 1024;
+const HEAD_BYTES = 512;
+/** How sqlite3, rqlite and D1 begin a dump; Python begins with BEGIN, but so may a program that waits for answers on a pipe. */
+const PIPED_HEAD =
+  /^PRAGMA (foreign_keys=OFF;\s+BEGIN TRANSACTION|defer_foreign_keys=TRUE);\s+(CREATE|PRAGMA)/;
+const FILE_HEAD = /^(PRAGMA\s+(defer_)?foreign_keys|BEGIN)\b/i;
+
+/** Runs a file, or standard input for null. Resolves to the exit code. */
+export async function runDumpOrScript(shell: Shell, path: string | null): Promise<number> {
+  const isPiped = path === null && !fstatSync(0).isFile();
+  const file = await (isPiped ? pipedDump() : regularFile(path).catch(() => null));
+  if (file === null) return runFile(shell, path);
+  try {
+    if ((await needsImport(file).catch(() => false)) && (await imported(shell, file)))
+      return ExitCode.ok;
+    return await runFile(shell, path, isPiped ? piecesOf(file) : undefined);
+  } finally {
+    await file.close();
+  }
+}
+
+/** False when nothing has happened, for a reason that need not stop a script. */
+async function imported(shell: Shell, file: ImportFile): Promise<boolean> {
+  try {
+    await shell.client.ready({ timeoutMs: shell.timeoutMs });
+    await importFile(shell, file, { format: 'sql' });
+    return true;
+  } catch (error) {
+    if (
+      !(error instanceof QuorliteError) ||
+      !/^(FORBIDDEN|NOT_SUPPORTED|CONFLICT)$/.test(error.code)
+    )
+      throw error;
+    if (!shell.output.json)
+      shell.output.note(
+        `${file.name} runs as a script, since quorlite import would say: ${error.message}`,
+      );
+    return false;
+  }
+}
+
+async function needsImport(file: ImportFile): Promise<boolean> {
+  const head = headOf(await file.read(0, HEAD_BYTES));
+  if (!FILE_HEAD.test(head)) return false;
+  const survey = new Survey(file.name);
+  for await (const part of openSql(file).parts()) {
+    survey.take(part);
+    if (survey.script !== null || survey.asks) return false;
+  }
+  survey.end();
+  const tables = [...survey.tallies.keys()];
+  if (!tables.every((table) => isSystem(table) || survey.objects.has(objectKey('table', table))))
+    return false;
+  // Between BEGIN and COMMIT the shell sets counters by itself.
+  const isBeyondShell = (table: string): boolean =>
+    table === 'sqlite_sequence' ? !/^BEGIN/im.test(head) : isSystem(table);
+  return (
+    file.size > LARGE_BYTES ||
+    survey.pragmas.has('writable_schema') ||
+    tables.some(isBeyondShell) ||
+    [...survey.objects.values()].some(({ module }) => module !== null)
+  );
+}
+
+function headOf(bytes: Uint8Array): string {
+  try {
+    const text = new TextDecoding('').push(bytes);
+    return text.slice(skipBlank(text, 0));
+  } catch {
+    return '';
+  }
+}
+
+/** Null, with all of it left to be read, unless what comes first begins a dump. */
+async function pipedDump(): Promise<OpenFile | null> {
+  const { stdin } = process;
+  if (fstatSync(0).isDirectory()) return null;
+  await once(stdin, 'readable');
+  const first = stdin.read() as Uint8Array | null;
+  if (first === null) return null;
+  stdin.unshift(first);
+  return PIPED_HEAD.test(headOf(first.subarray(0, HEAD_BYTES)))
+    ? spool(stdin, nameOfInput())
+    : null;
+}
+
+async function regularFile(path: string | null): Promise<OpenFile | null> {
+  if (path !== null) return statSync(path).isFile() ? openFile(path) : null;
+  return {
+    name: nameOfInput(),
+    size: fstatSync(0).size,
+    async read(offset, length) {
+      const { buffer, bytesRead } = await promisify(read)(
+        0,
+        new Uint8Array(length),
+        0,
+        length,
+        offset,
+      );
+      return buffer.subarray(0, bytesRead);
+    },
+    close: async () => {},
+  };
+}

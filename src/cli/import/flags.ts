@@ -1,0 +1,47 @@
+/** How the options of an import are written on the command line, also where its messages name them. */
+import type { ImportOptions } from '../../import/contract.ts';
+import { type OptionText, optionsOfTexts, TEXT_OPTIONS } from '../../import/option-texts.ts';
+import type { FlagSpec, FlagSpecs, Flags } from '../command.ts';
+import { UsageError } from '../usage.ts';
+
+const SHAPES = { text: 'TEXT', names: 'NAME,…', count: 'N' } as const;
+
+/** One for each option. */
+export const IMPORT_FLAGS: FlagSpecs = {
+  ...Object.fromEntries(
+    Object.entries(TEXT_OPTIONS).map(([name, option]) => [flagOf(name), specOf(option)]),
+  ),
+  quotes: { type: 'boolean', help: '', hidden: true },
+  'no-header': { type: 'boolean', help: 'CSV: the first row is data' },
+  'no-quotes': { type: 'boolean', help: 'CSV: a quote is a character like any other' },
+};
+
+/** The options that were given. */
+export function optionsOfFlags(flags: Flags): ImportOptions {
+  return optionsOfTexts((name) => {
+    const flag = flagOf(name);
+    if (TEXT_OPTIONS[name]!.kind !== 'switch') return flags.text(flag);
+    const isOff = `no-${flag}` in IMPORT_FLAGS && flags.on(`no-${flag}`);
+    if (isOff && flags.on(flag))
+      throw new UsageError(`--${flag} and --no-${flag} exclude each other`);
+    return isOff || flags.on(flag) ? String(!isOff) : undefined;
+  });
+}
+
+/** A message with flags in the place of the options that it names. */
+export function withFlags(message: string): string {
+  return message.replace(/`(\w+)(?:: '(\w+)')?`/g, (whole, name: string, value?: string) =>
+    Object.hasOwn(TEXT_OPTIONS, name) ? `--${flagOf(name)} ${value ?? ''}`.trim() : whole,
+  );
+}
+
+function flagOf(option: string): string {
+  return option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+}
+
+function specOf({ kind, help }: OptionText): FlagSpec {
+  if (kind === 'switch') return { type: 'boolean', help };
+  return typeof kind === 'string'
+    ? { type: 'text', shape: SHAPES[kind], help }
+    : { type: 'text', choices: kind, help };
+}

@@ -1,0 +1,131 @@
+/** What an import prints: plan and progress on stderr, and how often; rows per table on stdout. */
+
+import type {
+  ImportOptions,
+  ImportPlan,
+  ImportPreview,
+  ImportProgress,
+  ImportResult,
+} from '../../import/contract.ts';
+import { doesNotFit } from '../../import/plan/fit.ts';
+import type { Output } from '../output.ts';
+import { visible } from '../shell/format.ts';
+import { renderTable, type TableColumn } from '../table.ts';
+import { withFlags } from './flags.ts';
+
+/** Between two lines of progress: on a terminal, where each takes the place of the last, and elsewhere. */
+const PROGRESS_MS = { terminal: 200, log: 5000 } as const;
+const ERASE_LINE = '\r\u001b[K';
+const FORMATS = { sqlite: 'a SQLite file', sql: 'SQL', csv: 'CSV', tsv: 'TSV' } as const;
+const COLUMNS: readonly TableColumn[] = [
+  { title: 'table' },
+  { title: 'action' },
+  { title: 'rows read', align: 'right' },
+  { title: 'rows loaded', align: 'right' },
+];
+
+/** A message of an import, which may quote the input. */
+export function forTerminal(message: string): string {
+  return visible(withFlags(message));
+}
+
+/** See the file's comment. */
+export class Report {
+  readonly #output: Output;
+  readonly #name: string;
+  readonly #options: ImportOptions;
+  readonly #inPlace: boolean;
+  readonly #began = performance.now();
+  #shownAt = this.#began;
+  #phase = '';
+  #notesShown = 0;
+
+  constructor(output: Output, name: string, options: ImportOptions) {
+    this.#output = output;
+    this.#name = name;
+    this.#options = options;
+    this.#inPlace = output.terminal && process.stderr.isTTY === true && !output.json;
+  }
+
+  plan(plan: ImportPlan): void {
+    const { format, tables, limits, preview } = plan;
+    this.clear();
+    this.#note(
+      `${this.#name} is ${FORMATS[format]}: ${counted(tables.length, 'table')}, ${counted(rowsOf(plan), 'row')}`,
+    );
+    for (const line of preview ? previewLines(preview) : []) this.#note(line);
+    this.#notes(plan);
+    if (!this.#options.raiseLimits) return;
+    for (const { setting, is, needs, why } of limits)
+      this.#note(`${setting} goes from ${is} to ${needs}: ${why}`);
+  }
+
+  progress({ phase, rows, totalRows }: ImportProgress): void {
+    const now = performance.now();
+    const isNews = this.#inPlace && phase !== this.#phase;
+    if (!isNews && now - this.#shownAt < PROGRESS_MS[this.#inPlace ? 'terminal' : 'log']) return;
+    [this.#shownAt, this.#phase] = [now, phase];
+    const share =
+      phase === 'loading' && totalRows ? `, ${Math.floor((100 * rows) / totalRows)} %` : '';
+    const line = `${phase}: ${counted(rows, 'row')}${share}`;
+    if (this.#inPlace) process.stderr.write(ERASE_LINE + line);
+    else this.#note(line);
+  }
+
+  /** Takes the line of progress away. */
+  clear(): void {
+    if (this.#inPlace) process.stderr.write(ERASE_LINE);
+  }
+
+  /** Throws after a dry run of what does not fit. */
+  result(result: ImportResult): void {
+    const output = this.#output;
+    const { tables, limits, index } = result;
+    this.clear();
+    this.#notes(result);
+    output.result(result, () => {
+      const columns = COLUMNS.slice(0, index === null ? 3 : 4);
+      const cells = tables.map(({ name, action, rows, loaded = 0 }) =>
+        [visible(name), action, grouped(rows), grouped(loaded)].slice(0, columns.length),
+      );
+      for (const line of tables.length > 0 ? renderTable(columns, cells) : []) output.line(line);
+      output.line(index === null ? 'dry run: nothing was changed' : this.#sum(result));
+    });
+    if (index === null && limits.length > 0 && !this.#options.raiseLimits) throw doesNotFit(limits);
+  }
+
+  #sum(result: ImportResult): string {
+    const seconds = ((performance.now() - this.#began) / 1000).toFixed(1);
+    const resumed =
+      result.resumedRows > 0 ? ` (${grouped(result.resumedRows)} by an earlier attempt)` : '';
+    return `imported ${counted(rowsOf(result), 'row')}${resumed} in ${seconds} s, log index ${result.index}`;
+  }
+
+  #notes({ notes }: ImportPlan): void {
+    for (const note of notes.slice(this.#notesShown)) this.#note(`note: ${withFlags(note)}`);
+    this.#notesShown = notes.length;
+  }
+
+  #note(line: string): void {
+    if (!this.#output.json) this.#output.note(visible(line));
+  }
+}
+
+function previewLines({ columns, rows }: ImportPreview): string[] {
+  return renderTable(
+    columns.map(({ name, type }) => ({ title: visible(`${name} ${type}`) })),
+    rows.map((row) => row.map((value) => visible(value ?? 'NULL'))),
+  );
+}
+
+function rowsOf({ tables }: ImportPlan): number {
+  return tables.reduce((sum, { rows, loaded = rows }) => sum + loaded, 0);
+}
+
+function counted(count: number, what: string): string {
+  return `${grouped(count)} ${what}${count === 1 ? '' : 's'}`;
+}
+
+function grouped(count: number): string {
+  return count.toLocaleString('en-US');
+}

@@ -1,0 +1,93 @@
+/** Imports a path for the command line and the shell: which files beside it count, and how failures are worded. */
+import { existsSync, realpathSync } from 'node:fs';
+import type { Client } from '../../client/contract.ts';
+import type { ImportFile, ImportOptions } from '../../import/contract.ts';
+import { type OpenFile, openFile, spool } from '../../runtime/servers/import-files.ts';
+import { whyUnreadable } from '../../runtime/servers/text-file.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import type { Output } from '../output.ts';
+import { quoted, UsageError } from '../usage.ts';
+import { forTerminal, Report } from './report.ts';
+
+/** The first byte of a rollback journal that has to be played back. */
+const HOT_JOURNAL = 0xd9;
+
+/** Who imports. */
+export interface Importing {
+  readonly client: Client;
+  readonly output: Output;
+}
+
+/** `-` is standard input. Prints plan, progress and result. */
+export async function importPath(
+  importing: Importing,
+  path: string,
+  options: ImportOptions,
+): Promise<void> {
+  if (path === '-') {
+    const piped = await spool(process.stdin, 'standard input');
+    return importFile(importing, piped, options).finally(piped.close);
+  }
+  const file = await readable(path);
+  let wal: OpenFile | undefined;
+  try {
+    await refuseHotJournal(path);
+    wal = await beside(path, '-wal');
+    await importFile(importing, file, { ...options, wal: wal ?? new Uint8Array(0) });
+  } finally {
+    await Promise.all([file.close(), wal?.close()]);
+  }
+}
+
+/** The same for a file that is open. */
+export async function importFile(
+  { client, output }: Importing,
+  file: ImportFile,
+  options: ImportOptions,
+): Promise<void> {
+  const report = new Report(output, file.name, options);
+  try {
+    report.result(
+      await client.import(file, {
+        ...options,
+        onPlan: (plan) => report.plan(plan),
+        onProgress: (progress) => report.progress(progress),
+      }),
+    );
+  } catch (error) {
+    report.clear();
+    if (!(error instanceof QuorliteError)) throw error;
+    throw amendError(error, {
+      message: forTerminal(error.message),
+      hint: error.hint && forTerminal(error.hint),
+    });
+  }
+}
+
+function readable(path: string): Promise<OpenFile> {
+  return openFile(path).catch((error: unknown) => {
+    throw error instanceof QuorliteError
+      ? error
+      : new UsageError(`${path}: ${whyUnreadable(error, path)}`);
+  });
+}
+
+/** SQLite keeps them beside the file that a link leads to. */
+async function beside(path: string, ending: string): Promise<OpenFile | undefined> {
+  const other =
+    (path.startsWith('/dev/fd/') || path === '/dev/stdin' ? path : realpathSync(path)) + ending;
+  return existsSync(other) ? readable(other) : undefined;
+}
+
+async function refuseHotJournal(path: string): Promise<void> {
+  const journal = await beside(path, '-journal');
+  const first = await journal?.read(0, 1).finally(journal.close);
+  if (first?.[0] !== HOT_JOURNAL) return;
+  throw new QuorliteError(
+    'BAD_REQUEST',
+    `${path} holds half a transaction, which its -journal file undoes`,
+    {
+      hint: `SQLite does that when it opens the file: sqlite3 ${quoted(path)} "PRAGMA quick_check"`,
+    },
+  );
+}

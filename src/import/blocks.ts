@@ -1,0 +1,117 @@
+/** How many rows and bytes a block has. Rows are encoded once, where they are read, as the state machine binds them. */
+import { ByteWriter } from '../wire/bytes.ts';
+import { PARAMS_POSITIONAL, writeValue } from '../wire/value.ts';
+import type { SourceRows, SourceStatement } from './source.ts';
+
+const BLOCK_BYTES = 16 * 1024;
+const BLOCK_ROWS = 500;
+
+/** Whose rows they are. */
+export interface RowsHead {
+  readonly table: string;
+  /** None: all of the table. `stored`: as a SQLite file has them, behind the rowid if there is one. */
+  readonly columns: readonly string[] | 'stored';
+  /** Position in `CONFLICTS`. */
+  readonly conflict: number;
+}
+
+/** Encoded rows of equal width. */
+export interface RowBlock extends RowsHead {
+  readonly kind: 'block';
+  readonly width: number;
+  readonly count: number;
+  readonly bytes: Uint8Array;
+  /** Its largest row. */
+  readonly largest: { readonly bytes: number; readonly line: number };
+}
+
+/** What an import goes through. */
+export type Part = SourceStatement | RowBlock;
+
+/** Gathers rows into blocks. The values of a row are written to `out`, between `beginRow` and `endRow`. */
+export class Blocks {
+  readonly out: ByteWriter = new ByteWriter(2 * BLOCK_BYTES);
+  #ready: RowBlock[] = [];
+  #head: RowsHead | null = null;
+  #width = 0;
+  #count = 0;
+  #largest = { bytes: 0, line: 0 };
+  /** Behind the last whole row. */
+  #end = 0;
+  #line = 0;
+  #widthAt = 0;
+
+  /** Whether `take` has something. */
+  get hasReady(): boolean {
+    return this.#ready.length > 0;
+  }
+
+  /** Forgets a row that was begun and not ended. */
+  beginRow(line: number): void {
+    const { out } = this;
+    out.length = this.#end;
+    out.uint(line);
+    out.u8(PARAMS_POSITIONAL);
+    this.#line = line;
+    this.#widthAt = out.length;
+    out.u8(0);
+    out.u8(0);
+  }
+
+  /** Rows go on in one block while `head` is the same object. */
+  endRow(head: RowsHead, width: number): void {
+    const { out } = this;
+    // A varint of two bytes, whatever its value: more than any table has columns.
+    out.bytes[this.#widthAt] = (width & 127) | 128;
+    out.bytes[this.#widthAt + 1] = (width >> 7) & 127;
+    if (head !== this.#head || width !== this.#width) this.#seal();
+    this.#head = head;
+    this.#width = width;
+    const bytes = out.length - this.#end;
+    if (bytes > this.#largest.bytes) this.#largest = { bytes, line: this.#line };
+    this.#end = out.length;
+    if (++this.#count === BLOCK_ROWS || out.length >= BLOCK_BYTES) this.#seal();
+  }
+
+  /** The blocks that are full. */
+  take(): RowBlock[] {
+    return this.#ready.splice(0);
+  }
+
+  /** All that were not taken. */
+  finish(): RowBlock[] {
+    this.#seal();
+    return this.take();
+  }
+
+  #seal(): void {
+    if (this.#count === 0) return;
+    const { out } = this;
+    const bytes = out.bytes.slice(0, this.#end);
+    this.#ready.push({
+      kind: 'block',
+      ...this.#head!,
+      width: this.#width,
+      count: this.#count,
+      bytes,
+      largest: this.#largest,
+    });
+    out.bytes.copyWithin(0, this.#end, out.length);
+    out.length -= this.#end;
+    this.#end = 0;
+    this.#count = 0;
+    this.#largest = { bytes: 0, line: 0 };
+  }
+}
+
+/** Rows of values as blocks. */
+export function blocksOf({ table, columns, rows, lines }: SourceRows): RowBlock[] {
+  const blocks = new Blocks();
+  const head = { table, columns: columns ?? [], conflict: 0 };
+  for (const [at, row] of rows.entries()) {
+    blocks.beginRow(lines[at] ?? 0);
+    for (const value of row) writeValue(blocks.out, value);
+    blocks.endRow(head, row.length);
+  }
+  return blocks.finish();
+}

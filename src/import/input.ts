@@ -1,0 +1,122 @@
+/** How what is given to an import becomes a file that can be read twice, and how much of a stream memory holds where there are no files. */
+import type { Spool } from '../client/importer.ts';
+import { QuorliteError } from '../wire/error.ts';
+import type { ImportFile, ImportInput } from './contract.ts';
+import { piecesOf } from './source.ts';
+
+/** A quarter of what a Durable Object has. */
+const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
+
+/** Opens inputs, and lets go of what they needed. */
+export class Inputs {
+  readonly #spool: Spool;
+  readonly #signal: AbortSignal | undefined;
+  readonly #closers: (() => Promise<void>)[] = [];
+
+  constructor(spool: Spool | undefined, signal: AbortSignal | undefined) {
+    this.#spool = spool ?? spoolInMemory;
+    this.#signal = signal;
+  }
+
+  /** Unpacks gzip. Throws `BAD_REQUEST`. */
+  async open(input: ImportInput, name: string): Promise<ImportFile> {
+    const file = await this.#fileOf(input, name);
+    const [first, second] = await file.read(0, 2);
+    if (first !== 0x1f || second !== 0x8b) return file;
+    const pieces = piecesOf(file);
+    const packed = new ReadableStream({
+      async pull(controller) {
+        const { done, value } = await pieces.next();
+        if (done) controller.close();
+        else controller.enqueue(value);
+      },
+    });
+    return this.#fileOf(
+      packed.pipeThrough(new DecompressionStream('gzip')),
+      name.replace(/\.gz$/i, ''),
+    );
+  }
+
+  async close(): Promise<void> {
+    for (const close of this.#closers.splice(0)) await close();
+  }
+
+  async #fileOf(input: ImportInput, name: string): Promise<ImportFile> {
+    if (input instanceof ArrayBuffer) return this.#fileOf(new Uint8Array(input), name);
+    if (input instanceof Uint8Array)
+      return {
+        name,
+        size: input.length,
+        read: async (at, length) => input.subarray(at, at + length),
+      };
+    if (input instanceof Blob) return fileOfBlob(input, name);
+    if (typeof input === 'object' && input !== null) {
+      if ('getReader' in input || Symbol.asyncIterator in input) {
+        const file = await this.#spool(this.#checked(input, name), name);
+        this.#closers.push(file.close);
+        return file;
+      }
+      if (typeof input.read === 'function' && input.size >= 0)
+        return { name, size: input.size, read: (at, length) => input.read(at, length) };
+    }
+    throw new QuorliteError('BAD_REQUEST', 'import takes a Blob, bytes or a stream', {
+      hint: 'for a path take fs.openAsBlob(path), for a text new Blob([text])',
+    });
+  }
+
+  async *#checked(
+    stream: ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>,
+    name: string,
+  ): AsyncGenerator<Uint8Array> {
+    try {
+      for await (const chunk of 'getReader' in stream ? chunksOf(stream) : stream) {
+        this.#signal?.throwIfAborted();
+        yield typeof chunk === 'string' ? new TextEncoder().encode(chunk) : chunk;
+      }
+    } catch (cause) {
+      const why = (cause as Error | undefined)?.message || 'it is damaged';
+      throw new QuorliteError(
+        this.#signal?.aborted ? 'ABORTED' : 'BAD_REQUEST',
+        `${name} broke off before its end: ${why}`,
+        { cause },
+      );
+    }
+  }
+}
+
+/** Not every browser iterates over a stream. */
+async function* chunksOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const reader = stream.getReader();
+  try {
+    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+  } finally {
+    reader.releaseLock();
+  }
+}
+
+function fileOfBlob(blob: Blob, name: string): ImportFile {
+  return {
+    name,
+    size: blob.size,
+    read: async (at, length) => new Uint8Array(await blob.slice(at, at + length).arrayBuffer()),
+  };
+}
+
+async function spoolInMemory(chunks: AsyncIterable<Uint8Array>, name: string): ReturnType<Spool> {
+  const held: Uint8Array<ArrayBuffer>[] = [];
+  let size = 0;
+  for await (const chunk of chunks) {
+    size += chunk.length;
+    if (size > MEMORY_BYTES_MAX) {
+      throw new QuorliteError(
+        'ENTRY_TOO_LARGE',
+        `${name} has more than the ${MEMORY_BYTES_MAX} bytes that a stream may have where there are no files`,
+        {
+          hint: 'quorlite import takes any size, and so does db.import with a File or Blob that is not compressed',
+        },
+      );
+    }
+    held.push(new Uint8Array(chunk));
+  }
+  return { ...fileOfBlob(new Blob(held), name), close: async () => {} };
+}

@@ -1,0 +1,227 @@
+/** What each phase of one import does, and what people are told of it. */
+import { crc32c } from '../wire/crc32c.ts';
+import { amendError, asQuorliteError, type QuorliteError } from '../wire/error.ts';
+import { type Begin, STAGED } from '../wire/import-steps.ts';
+import { quotedName } from '../wire/sql-names.ts';
+import type { Cluster, Unfinished } from './cluster.ts';
+import type { ImportOptions, ImportPlan, ImportProgress, ImportResult } from './contract.ts';
+import { checkForeignKeys, countStaged, refersToDeferred } from './load/checks.ts';
+import { cannotGoOn, sendSlices, slicesOf } from './load/slices.ts';
+import { stepsOf } from './load/steps.ts';
+import { doesNotFit, limitsOf, type Room } from './plan/fit.ts';
+import { Plan } from './plan/plan.ts';
+import { Survey } from './plan/survey.ts';
+import type { Reading } from './reading.ts';
+
+/** From so many appended rows on people are told that others will wait. */
+const MANY_APPENDED = 100_000;
+
+/** What an import is made of. */
+export interface JobParts {
+  readonly cluster: Cluster;
+  readonly reading: Reading;
+  readonly options: ImportOptions;
+  readonly id: string;
+  /** The attempt that it goes on with. */
+  readonly earlier: Unfinished | null;
+}
+
+/** See the file's comment. */
+export class Job {
+  readonly told: ImportPlan;
+  isPublishing = false;
+  readonly #parts: JobParts;
+  readonly #plan: Plan;
+  readonly #pragmas: readonly string[];
+  readonly #begin: Begin;
+  readonly #totalRows: number;
+  #settings: Room['settings'];
+  #sent = { slices: 0, resumedRows: 0 };
+  #staged = new Map<string, number>();
+  #checksKeysLater = false;
+
+  /** Reads all of the input, and writes nothing. */
+  static async plan(parts: JobParts): Promise<Job> {
+    const { cluster, reading, options, earlier } = parts;
+    const survey = new Survey(reading.name);
+    for await (const part of reading.parts()) {
+      survey.take(part);
+      options.onProgress?.({ phase: 'reading', rows: survey.rows, totalRows: null });
+    }
+    survey.end();
+    const plan = new Plan(survey, await cluster.schema(), options);
+    // Most of the pages in use may be those of the earlier attempt.
+    const usedPages = earlier
+      ? 0
+      : (await cluster.number('PRAGMA page_count')) -
+        (await cluster.number('PRAGMA freelist_count'));
+    return new Job(parts, plan, await pragmasOf(parts, plan), {
+      settings: await cluster.settings(),
+      usedPages,
+    });
+  }
+
+  private constructor(parts: JobParts, plan: Plan, pragmas: readonly string[], room: Room) {
+    const { name, format, preview, notes = [] } = parts.reading;
+    this.#parts = parts;
+    this.#plan = plan;
+    this.#pragmas = pragmas;
+    this.#settings = room.settings;
+    const schema = plan.schema.map(({ sql, line }) => ({ type: 'statement', sql, line }) as const);
+    const checksum = crc32c(new TextEncoder().encode(JSON.stringify([schema, [...plan.withheld]])));
+    this.#begin = {
+      type: 'begin',
+      id: parts.id,
+      name: name.slice(-200),
+      checksum,
+      schema,
+      emptied: plan.emptied,
+    };
+    const rowsTo = (route: string): number =>
+      [...plan.survey.tallies.values()].reduce(
+        (sum, one) => sum + (plan.routeOf(one.name) === route ? one.rows : 0),
+        0,
+      );
+    const appended = rowsTo('deferred');
+    this.#totalRows = rowsTo('staged') + appended;
+    if (appended >= MANY_APPENDED && plan.survey.script === null) {
+      plan.notes.push(
+        `${appended} rows are appended in one transaction at the end, and other writes wait for it`,
+      );
+    }
+    const limits = limitsOf(plan, room, (line) => this.#placeOf(line));
+    this.told = { format, tables: plan.tables, limits, notes: [...notes, ...plan.notes], preview };
+  }
+
+  /** A dry run: the cluster tries the schema, and undoes that. */
+  async rehearse(): Promise<ImportResult> {
+    if (this.told.limits.length === 0) await this.#create(true);
+    return { ...this.told, resumedRows: 0, index: null };
+  }
+
+  async begin(): Promise<void> {
+    const { cluster, options, earlier } = this.#parts;
+    const { limits } = this.told;
+    if (limits.length > 0) {
+      if (!options.raiseLimits) throw doesNotFit(limits);
+      this.#settings = await cluster.settings(
+        Object.fromEntries(limits.map(({ setting, needs }) => [setting, needs])),
+      );
+    }
+    if (earlier === null) await this.#create(false);
+    else if (earlier.slices === 0 && earlier.checksum !== this.#begin.checksum) throw cannotGoOn();
+  }
+
+  async load(): Promise<void> {
+    const { cluster, reading, id, earlier } = this.#parts;
+    const { checksum } = this.#begin;
+    const steps = stepsOf(cluster, this.#plan, this.#pragmas, reading.parts());
+    const slices = slicesOf(steps, id, checksum, this.#settings['entryBytes']!);
+    this.#sent = await sendSlices(cluster, slices, earlier ?? { slices: 0, checksum }, (rows) =>
+      this.#tell('loading', rows),
+    );
+  }
+
+  async check(): Promise<void> {
+    const { cluster, options } = this.#parts;
+    const plan = this.#plan;
+    this.#tell('checking');
+    this.#staged = await countStaged(cluster, plan);
+    if (options.allowDangling) return;
+    this.#checksKeysLater = plan.survey.script !== null || (await refersToDeferred(cluster, plan));
+    if (!this.#checksKeysLater) await checkForeignKeys(cluster, plan);
+  }
+
+  async publish(): Promise<ImportResult> {
+    const { cluster, id } = this.#parts;
+    const plan = this.#plan;
+    this.#tell('publishing');
+    this.isPublishing = true;
+    const { counts, index } = await cluster.send({
+      type: 'publish',
+      id,
+      slices: this.#sent.slices,
+      replaced: [...plan.replaced],
+      withheld: [...plan.withheld],
+      untouched: [...plan.live.values()].flatMap((one) =>
+        one.type === 'table' && !plan.takes(one) ? [one.name] : [],
+      ),
+      isScript: plan.survey.script !== null,
+      checksKeys: this.#checksKeysLater,
+    });
+    const tables = this.told.tables.map((table) => {
+      const counted = plan.countedBy(table.name);
+      return { ...table, loaded: (this.#staged.get(counted) ?? 0) + (counts.get(counted) ?? 0) };
+    });
+    return { ...this.told, tables, resumedRows: this.#sent.resumedRows, index };
+  }
+
+  /** Sweeps, and names the views that do not work here: SQLite looks into a view when it is read. */
+  async finish(): Promise<string[]> {
+    const { cluster, id } = this.#parts;
+    const notes: string[] = [];
+    for (const { type, name } of this.#plan.schema) {
+      if (type !== 'view') continue;
+      await cluster
+        .rows(`SELECT * FROM ${quotedName(name)} LIMIT 0`)
+        .catch((error: QuorliteError) => {
+          if (!error.code.startsWith('SQL_')) throw error;
+          notes.push(`view ${name} cannot be read: ${error.message}`);
+        });
+    }
+    await cluster.sweep(id);
+    return notes;
+  }
+
+  /** An error of the cluster, in the names and lines of the input. */
+  located(thrown: unknown): QuorliteError {
+    const error = asQuorliteError(thrown, 'not-applied');
+    const place = error.offset === undefined ? '' : `${this.#placeOf(error.offset)}: `;
+    return amendError(error, {
+      message: place + error.message.replaceAll(STAGED, ''),
+      offset: undefined,
+      constraint: undefined,
+    });
+  }
+
+  async #create(isTrial: boolean): Promise<void> {
+    try {
+      await this.#parts.cluster.send({ ...this.#begin, isTrial });
+    } catch (thrown) {
+      const error = this.located(thrown);
+      const hint = error.code.startsWith('SQL_')
+        ? 'change it in the input, or leave it out with `skip`; nothing was imported'
+        : error.hint;
+      throw amendError(error, { outcome: 'not-applied', hint });
+    }
+  }
+
+  #placeOf(line: number): string {
+    const { name, format } = this.#parts.reading;
+    if (line === 0) return name;
+    return format === 'sqlite' ? `${name}, row ${line}` : `${name}:${line}`;
+  }
+
+  #tell(phase: ImportProgress['phase'], rows: number = this.#totalRows): void {
+    this.#parts.options.onProgress?.({ phase, rows, totalRows: this.#totalRows });
+  }
+}
+
+/** The PRAGMAs that take effect. Numbers of the whole database are kept where it has its own, unless tables are replaced. */
+async function pragmasOf(
+  { cluster, options }: JobParts,
+  { survey, notes }: Plan,
+): Promise<string[]> {
+  const pragmas: string[] = [];
+  for (const name of ['user_version', 'application_id']) {
+    const value = Number(survey.pragmas.get(name)) | 0;
+    const own = value === 0 ? 0 : await cluster.number(`PRAGMA ${name}`);
+    if (value === own) continue;
+    if (options.only === undefined && (own === 0 || options.existing === 'replace'))
+      pragmas.push(`PRAGMA ${name} = ${value}`);
+    else notes.push(`${name} stays ${own}; the input has ${value}`);
+  }
+  if (survey.script !== null && /^(1|ON|YES|TRUE)$/.test(survey.pragmas.get('foreign_keys') ?? ''))
+    pragmas.push('PRAGMA foreign_keys = ON');
+  return pragmas;
+}

@@ -1,0 +1,146 @@
+/**
+ * What must hold of staged tables before they are published: they have as many rows as the input, and foreign keys refer to something.
+ * These are reads, of so many rows each, so that no write waits for them.
+ */
+import { QuorliteError } from '../../wire/error.ts';
+import { objectKey, STAGED, STAGED_SCHEMA } from '../../wire/import-steps.ts';
+import { folded, quotedName } from '../../wire/sql-names.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import type { Cluster } from '../cluster.ts';
+import type { Plan } from '../plan/plan.ts';
+import { layoutOf } from './layout.ts';
+
+const WINDOW_ROWS = 20_000;
+
+/** One column of a foreign key, as `foreign_key_list` has it. */
+type KeyColumn = [id: number, parent: string, from: string, to: string | null];
+
+/** Rows of staged tables by their folded names. Throws `CORRUPT` when some are missing without a reason. */
+export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<string, number>> {
+  const counts = new Map<string, number>();
+  for (const [table, { name, plainRows, mayMerge }] of plan.survey.tallies) {
+    if (plan.routeOf(table) !== 'staged') continue;
+    let count = 0;
+    for await (const [rows, bounds] of windowsOf(cluster, STAGED + table, plainRows)) {
+      count += await cluster.number(`SELECT count(*) FROM ${rows}`, ...bounds);
+    }
+    counts.set(table, count);
+    const definition = plan.survey.objects.get(objectKey('table', table))?.sql ?? '';
+    if (count === plainRows || mayMerge || /\bON\s+CONFLICT\b/i.test(definition)) continue;
+    throw new QuorliteError(
+      'CORRUPT',
+      `table ${name} has ${plainRows} rows in the input, and ${count} were loaded`,
+    );
+  }
+  return counts;
+}
+
+/** Throws `SQL_CONSTRAINT` for the first row that would refer to nothing: of a new table, or of one whose parent is replaced. */
+export async function checkForeignKeys(cluster: Cluster, plan: Plan): Promise<void> {
+  const staged = await cluster.rows<[string, string]>(
+    `SELECT name, keys FROM ${STAGED_SCHEMA} WHERE keys <> '[]'`,
+  );
+  for (const [table, keys] of staged) {
+    if (plan.withheld.has(objectKey('table', table))) continue;
+    for (const key of byId(JSON.parse(keys))) await checkKey(cluster, plan, table, key);
+  }
+  if (plan.replaced.size === 0) return;
+  for (const [object, { type, name, sql }] of plan.live) {
+    if (type !== 'table' || plan.replaced.has(object) || !/references/i.test(sql)) continue;
+    const columns = await cluster.rows<KeyColumn>(
+      'SELECT id, "table", "from", "to" FROM pragma_foreign_key_list(?)',
+      name,
+    );
+    const touched = columns.filter(([, parent]) => plan.replaced.has(objectKey('table', parent)));
+    for (const key of byId(touched)) await checkKey(cluster, plan, name, key);
+  }
+}
+
+/** Whether rows may refer to rows that are deferred: then their keys are checked when those are there. */
+export async function refersToDeferred(cluster: Cluster, plan: Plan): Promise<boolean> {
+  const parents = await cluster.rows<[string, string]>(
+    `SELECT name, value ->> 1 FROM ${STAGED_SCHEMA}, json_each(keys)`,
+  );
+  return parents.some(
+    ([child, parent]) =>
+      plan.routeOf(child) === 'staged' &&
+      plan.routeOf(parent) === 'deferred' &&
+      plan.survey.tallies.has(folded(parent)),
+  );
+}
+
+function byId(columns: readonly KeyColumn[]): KeyColumn[][] {
+  return [...new Set(columns.map(([id]) => id))].map((key) => columns.filter(([id]) => id === key));
+}
+
+/** What the table that will have this name is called now; null when there will be none. */
+function nameNow(plan: Plan, table: string): string | null {
+  if (plan.routeOf(table) === 'staged') return STAGED + table;
+  const key = objectKey('table', table);
+  return plan.live.has(key) && !plan.replaced.has(key) ? table : null;
+}
+
+async function checkKey(
+  cluster: Cluster,
+  plan: Plan,
+  table: string,
+  key: readonly KeyColumn[],
+): Promise<void> {
+  const parent = key[0]![1];
+  const own = key.map(([, , from]) => `c.${quotedName(from)}`);
+  const conditions = own.map((column) => `${column} NOTNULL`);
+  const parentNow = nameNow(plan, parent);
+  if (parentNow !== null) {
+    const { primaryKey } = await layoutOf(cluster, parentNow);
+    // The plus leaves affinity and collation to the parent, as SQLite's own check does.
+    const equal = key.map(
+      ([, , , to], at) => `p.${quotedName(to ?? primaryKey[at] ?? 'rowid')} = +${own[at]}`,
+    );
+    conditions.push(
+      `NOT EXISTS (SELECT 1 FROM ${quotedName(parentNow)} AS p WHERE ${equal.join(' AND ')})`,
+    );
+  }
+  const shown = own.map((column) => `substr(quote(${column}), 1, 40)`);
+  const named = `${table}(${key.map(([, , from]) => from).join(', ')})`;
+  for await (const [rows, bounds] of windowsOf(cluster, nameNow(plan, table)!)) {
+    const [found] = await cluster
+      .rows(`SELECT ${shown} FROM ${rows} AND ${conditions.join(' AND ')} LIMIT 1`, ...bounds)
+      .catch((error: QuorliteError) => {
+        throw error.code === 'SQL_ERROR'
+          ? dangling(`${named} refers to columns that ${parent} does not have`)
+          : error;
+      });
+    if (found) throw dangling(`${named} = ${found.join(', ')} refers to no row of ${parent}`);
+  }
+}
+
+function dangling(what: string): QuorliteError {
+  return new QuorliteError('SQL_CONSTRAINT', `FOREIGN KEY constraint failed: ${what}`, {
+    sqliteCode: 'SQLITE_CONSTRAINT_FOREIGNKEY',
+    hint: 'PRAGMA foreign_key_check in sqlite3 lists all such rows; `allowDangling` takes them as they are',
+  });
+}
+
+/** A table in ranges of its key: `t AS c WHERE …` with its parameters. */
+async function* windowsOf(
+  cluster: Cluster,
+  table: string,
+  rows: number = Infinity,
+): AsyncGenerator<[string, SqlValue[]]> {
+  const first = rows > WINDOW_ROWS ? (await layoutOf(cluster, table)).slots[0] : null;
+  const key = `c.${quotedName(first ?? '')}`;
+  for (let after: SqlValue[] = []; ; ) {
+    const rest = `${quotedName(table)} AS c WHERE ${after.length > 0 ? `${key} > ?` : '1'}`;
+    const [last] = first
+      ? await cluster.rows(
+          `SELECT ${key} FROM ${rest} ORDER BY 1 LIMIT 1 OFFSET ${WINDOW_ROWS}`,
+          ...after,
+        )
+      : [];
+    // A text that is no UTF-8 does not come back as it is, and cannot be a bound.
+    if (last === undefined || (typeof last[0] === 'string' && last[0].includes('\ufffd')))
+      return yield [rest, after];
+    yield [`${rest} AND ${key} <= ?`, [...after, ...last]];
+    after = last;
+  }
+}

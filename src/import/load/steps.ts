@@ -1,0 +1,90 @@
+/** The second reading of an input: which step each of its parts becomes, and whether that is staged or deferred. */
+import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-steps.ts';
+import { folded } from '../../wire/sql-names.ts';
+import type { Part, RowBlock } from '../blocks.ts';
+import type { Cluster } from '../cluster.ts';
+import type { Plan } from '../plan/plan.ts';
+import { isSystem } from '../plan/survey.ts';
+import { meaningOf } from '../sql/statements.ts';
+import { layoutOf, type TableLayout } from './layout.ts';
+
+/** PRAGMAs of a script that matter beyond the connection that it was written for. */
+const OBEYED = /^(foreign_keys|user_version|application_id)$/;
+
+/** A step on its way. */
+export interface RoutedStep {
+  readonly route: 'staged' | 'deferred';
+  readonly step: Step;
+  readonly rows: number;
+}
+
+/** `pragmas` run first. The staged schema must be there. */
+export async function* stepsOf(
+  cluster: Cluster,
+  plan: Plan,
+  pragmas: readonly string[],
+  parts: AsyncIterable<Part>,
+): AsyncGenerator<RoutedStep> {
+  const layouts = new Map<string, TableLayout>();
+  async function columnsOf({
+    table,
+    columns,
+    width,
+  }: RowBlock): Promise<Pick<RowsStep, 'columns' | 'unused'>> {
+    const isAppended = plan.withheld.has(objectKey('table', table));
+    if (columns !== 'stored' && (columns.length > 0 || !isAppended)) return { columns, unused: [] };
+    const layout = layouts.get(folded(table)) ?? (await layoutOf(cluster, STAGED + table));
+    layouts.set(folded(table), layout);
+    return columns === 'stored'
+      ? storedColumns(layout, width, isAppended)
+      : { columns: layout.columns, unused: [] };
+  }
+
+  for (const sql of pragmas) yield deferred(sql, 0);
+  let plainLeft = plan.survey.script?.part ?? Infinity;
+  for await (const part of parts) {
+    const isInScript = --plainLeft < 0;
+    if (part.kind === 'statement') {
+      if (isInScript && runs(plan, part.sql)) yield deferred(part.sql, part.line);
+      continue;
+    }
+    const { table, conflict, width, bytes, count } = part;
+    const route = plan.routeOf(table, isInScript);
+    if (route === null) continue;
+    yield {
+      route,
+      rows: count,
+      step: { type: 'rows', table, conflict, width, bytes, ...(await columnsOf(part)) },
+    };
+  }
+}
+
+function deferred(sql: string, line: number): RoutedStep {
+  return { route: 'deferred', step: { type: 'statement', sql, line }, rows: 0 };
+}
+
+function runs(plan: Plan, sql: string): boolean {
+  const meaning = meaningOf(sql);
+  if (meaning.verb === 'pragma') return OBEYED.test(meaning.name) && meaning.value !== null;
+  if (!('table' in meaning)) return false;
+  if (meaning.table === null) return true;
+  // The database refuses it, and says why.
+  if (isSystem(meaning.table)) return meaning.verb === 'write';
+  return 'name' in meaning ? plan.takes(meaning) : plan.takesTable(meaning.table);
+}
+
+/** A record that is older than some columns is shorter: they get their defaults. Appended rows keep no rowid that is no column. */
+function storedColumns(
+  layout: TableLayout,
+  width: number,
+  isAppended: boolean,
+): Pick<RowsStep, 'columns' | 'unused'> {
+  const columns: string[] = [];
+  const unused: number[] = [];
+  for (let at = 0; at < width; at++) {
+    const name = layout.slots[at] ?? null;
+    if (name === null || (isAppended && !layout.columns.includes(name))) unused.push(at);
+    else columns.push(name);
+  }
+  return { columns, unused };
+}

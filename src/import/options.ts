@@ -1,0 +1,59 @@
+/** Which options of an import are refused: one that did nothing would be found out when the rows are wrong. */
+import { badRequest } from '../wire/error.ts';
+import { didYouMean } from '../wire/nearest.ts';
+import type { ImportOptions } from './contract.ts';
+import { CSV_OPTIONS, type OptionText, TEXT_OPTIONS } from './option-texts.ts';
+
+/** The other options, with what `typeof` says of them. */
+const OTHERS: { readonly [name: string]: string } = {
+  name: 'string',
+  wal: 'object',
+  signal: 'object',
+  timeoutMs: 'number',
+  onPlan: 'function',
+  onProgress: 'function',
+};
+
+/** Throws `BAD_REQUEST`. */
+export function checkOptions(options: ImportOptions): void {
+  if (typeof options !== 'object' || options === null)
+    throw badRequest('the options of import are an object');
+  const known = Object.keys({ ...TEXT_OPTIONS, ...OTHERS });
+  for (const [name, value] of Object.entries(options)) {
+    if (!known.includes(name))
+      throw badRequest(`import has no option '${name}'${didYouMean(name, known)}`);
+    if (
+      value === undefined ||
+      (value !== null && typeof value === (name === 'types' ? 'object' : OTHERS[name]))
+    )
+      continue;
+    const wanted =
+      name in OTHERS ? `of the type ${OTHERS[name]}` : wantedFor(TEXT_OPTIONS[name]!, value);
+    if (wanted !== null) throw badRequest(`\`${name}\` must be ${wanted}`);
+  }
+}
+
+/** The first option that is for CSV and TSV alone. */
+export function csvOptionIn(options: ImportOptions): string | undefined {
+  return Object.keys(CSV_OPTIONS).find(
+    (name) => options[name as keyof ImportOptions] !== undefined,
+  );
+}
+
+/** Null when the value will do. */
+function wantedFor({ kind }: OptionText, value: unknown): string | null {
+  switch (kind) {
+    case 'text':
+      return typeof value === 'string' ? null : 'a text';
+    case 'names':
+      return Array.isArray(value) && value.every((one) => typeof one === 'string')
+        ? null
+        : 'a list of names';
+    case 'count':
+      return Number.isSafeInteger(value) && (value as number) >= 0 ? null : 'a whole number';
+    case 'switch':
+      return typeof value === 'boolean' ? null : 'true or false';
+    default:
+      return kind.includes(value as string) ? null : `one of ${kind.join(' ')}`;
+  }
+}

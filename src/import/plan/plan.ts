@@ -1,0 +1,252 @@
+/** What becomes of each object and row of an input, given the options and what the database has: staged, deferred, replacing, left out. */
+import { QuorliteError } from '../../wire/error.ts';
+import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
+import { didYouMean } from '../../wire/nearest.ts';
+import { folded } from '../../wire/sql-names.ts';
+import type { ImportOptions, ImportTable } from '../contract.ts';
+import { namesIn, type SchemaName } from '../sql/statements.ts';
+import { type Definition, isSystem, type Survey } from './survey.ts';
+import { isOfExtension, shadowOwners } from './virtual-tables.ts';
+
+const MIGRATIONS = 'quorlite_migrations';
+/** Messages name so many objects. */
+const NAMED_MAX = 8;
+
+/** The schema of the database, by `objectKey`. */
+export type LiveSchema = ReadonlyMap<string, Definition>;
+
+/** See the file's comment. */
+export class Plan {
+  readonly survey: Survey;
+  readonly live: LiveSchema;
+  readonly notes: string[] = [];
+  /** What is created in the staged schema, in order, and of that the shadow tables that get rows. */
+  readonly schema: Definition[] = [];
+  readonly emptied: string[] = [];
+  /** By `objectKey`. */
+  readonly replaced: Set<string> = new Set();
+  readonly withheld: Set<string> = new Set();
+  readonly #options: ImportOptions;
+  readonly #owners: ReadonlyMap<string, string>;
+  /** Folded names. */
+  readonly #only: ReadonlySet<string> | undefined;
+  readonly #skipped: Set<string>;
+  /** Virtual tables whose rows come as those of their shadow tables. */
+  readonly #copied = new Set<string>();
+
+  /** Throws `CONFLICT` for names that are taken, `BAD_REQUEST` for names that nothing has. */
+  constructor(survey: Survey, live: LiveSchema, options: ImportOptions) {
+    this.survey = survey;
+    this.live = live;
+    this.#options = options;
+    this.#owners = shadowOwners(survey.objects.values());
+    this.#only = options.only && new Set(options.only.map(folded));
+    this.#skipped = new Set(options.skip?.map(folded));
+    this.#refuseUnknownNames();
+    this.#leaveOut();
+    this.#chooseSchema();
+    this.#settleTakenNames();
+    this.#refuseHomelessRows();
+    if (survey.script === null) return;
+    this.notes.push(
+      `from line ${survey.script.line} on it is a script, not a dump: that part runs as one transaction at the end, and other writes wait for it`,
+    );
+  }
+
+  /** Whether the options let a table or view in. */
+  takesTable(table: string): boolean {
+    const name = this.#owners.get(folded(table)) ?? folded(table);
+    if (isSystem(name) && name !== MIGRATIONS) return SYSTEM_TABLES.has(name);
+    return !this.#skipped.has(name) && this.#only?.has(name) !== false;
+  }
+
+  /** The same for any object. */
+  takes({ name, table }: SchemaName): boolean {
+    return this.takesTable(table) && !this.#skipped.has(folded(name));
+  }
+
+  /** Where the rows of a table go; null: nowhere. */
+  routeOf(table: string, isInScript: boolean = false): 'staged' | 'deferred' | null {
+    if (!this.takesTable(table)) return null;
+    if (isSystem(table)) return 'staged';
+    if (isInScript) return 'deferred';
+    if (this.#copied.has(folded(table))) return null;
+    const key = objectKey('table', table);
+    const created = this.survey.objects.get(key);
+    return created?.type === 'table' && created.module === null && !this.withheld.has(key)
+      ? 'staged'
+      : 'deferred';
+  }
+
+  /** The tables that people are told of. */
+  get tables(): ImportTable[] {
+    const { objects, createdLater, tallies } = this.survey;
+    const created = [...objects.values(), ...createdLater.values()].filter(
+      ({ type }) => type === 'table',
+    );
+    const names = new Map<string, string>();
+    for (const { name } of [...created, ...tallies.values()])
+      if (!names.has(folded(name))) names.set(folded(name), name);
+    return [...names]
+      .filter(
+        ([table]) =>
+          this.takesTable(table) && !table.startsWith('sqlite_') && !this.#owners.has(table),
+      )
+      .map(([table, name]) => ({
+        name,
+        action: this.#actionOn(name),
+        rows: tallies.get(this.countedBy(table))?.rows ?? 0,
+      }));
+  }
+
+  /** The folded name of the table that has a row for each of `table`. */
+  countedBy(table: string): string {
+    const name = folded(table);
+    if (!this.#copied.has(name)) return name;
+    const shadows = ['docsize', 'content', 'rowid'].map((suffix) => `${name}_${suffix}`);
+    return shadows.find((shadow) => this.survey.tallies.has(shadow)) ?? shadows[0]!;
+  }
+
+  #actionOn(table: string): ImportTable['action'] {
+    const key = objectKey('table', table);
+    if (!this.live.has(key)) return 'create';
+    return this.replaced.has(key) || this.survey.droppedLater.has(key) ? 'replace' : 'append';
+  }
+
+  #refuseUnknownNames(): void {
+    const { objects, createdLater, tallies } = this.survey;
+    const names = [...objects.values(), ...createdLater.values(), ...tallies.values()].map(
+      ({ name }) => name,
+    );
+    const known = new Set([...names.map(folded), MIGRATIONS]);
+    const { only = [], skip = [], name: file } = this.#options;
+    const unknown = [...only, ...skip].find((name) => !known.has(folded(name)));
+    if (unknown !== undefined)
+      throw new QuorliteError(
+        'BAD_REQUEST',
+        `${file} has nothing named ${unknown}${didYouMean(unknown, names)}`,
+      );
+  }
+
+  /** Virtual tables that cannot be had; and triggers that need what is missing, since no write to their tables would work. */
+  #leaveOut(): void {
+    const all = [...this.survey.objects.values()];
+    const isLive = ({ type, name }: Definition): boolean => this.live.has(objectKey(type, name));
+    const leave = (object: Definition, why: string): void => {
+      if (!this.takes(object)) return;
+      this.#skipped.add(folded(object.name));
+      this.notes.push(`${object.type} ${object.name} is left out: ${why}`);
+    };
+    for (const object of all) {
+      if (isOfExtension(object))
+        leave(
+          object,
+          `there is no module ${object.module}; tables that it kept for itself come as ordinary ones`,
+        );
+      else if (object.module !== null && isLive(object) && this.#options.existing === 'append') {
+        leave(object, 'a virtual table cannot be appended to another');
+      }
+    }
+    const missing = all.filter(
+      (object) => object.name === object.table && !this.takes(object) && !isLive(object),
+    );
+    for (const trigger of all.filter(({ type }) => type === 'trigger' && missing.length > 0)) {
+      const names = namesIn(trigger.sql);
+      const needed = missing.find(({ name }) => names.has(folded(name)));
+      if (needed) leave(trigger, `it needs ${needed.name}`);
+    }
+  }
+
+  #chooseSchema(): void {
+    for (const object of this.survey.objects.values()) {
+      if (!this.takes(object)) continue;
+      const owner = object.type === 'table' ? this.#owners.get(folded(object.name)) : undefined;
+      if (owner === undefined) this.schema.push(object);
+      else if (this.survey.tallies.has(folded(object.name))) {
+        this.emptied.push(object.name);
+        this.#copied.add(owner);
+      }
+    }
+  }
+
+  #settleTakenNames(): void {
+    const { survey, live } = this;
+    const { existing = 'refuse' } = this.#options;
+    const isTaken = (key: string): boolean => live.has(key) && this.takes(live.get(key)!);
+    const created = this.schema
+      .map(({ type, name }) => objectKey(type, name))
+      .filter((key) => live.has(key));
+    if (survey.tallies.has(MIGRATIONS))
+      created.push(...[objectKey('table', MIGRATIONS)].filter(isTaken));
+    const dropped = [...survey.dropped].filter(isTaken);
+    const droppedLater = [...survey.droppedLater].filter(isTaken);
+    if (existing === 'replace') this.#replace([...created, ...dropped]);
+    else if (existing === 'refuse') this.#refuse([...created, ...dropped, ...droppedLater]);
+    else {
+      this.#refuse(droppedLater);
+      for (const key of created) this.withheld.add(key);
+    }
+    this.#refuseOtherOwners(created);
+  }
+
+  #replace(keys: readonly string[]): void {
+    const { replaced, live } = this;
+    for (const key of keys) replaced.add(key);
+    for (const [shadow, owner] of shadowOwners(live.values())) {
+      if (replaced.has(objectKey('table', owner))) replaced.add(objectKey('table', shadow));
+    }
+    for (const [key, { type, name, table }] of live) {
+      if (!replaced.has(key) && replaced.has(objectKey('table', table)))
+        this.notes.push(`${type} ${name} goes with the table ${table} that is replaced`);
+    }
+  }
+
+  #refuse(keys: readonly string[]): void {
+    if (keys.length === 0) return;
+    const taken = [...new Set(keys)].map((key) => this.live.get(key)!);
+    const names = taken.slice(0, NAMED_MAX).map(({ type, name }) => `${type} ${name}`);
+    const more = taken.length > NAMED_MAX ? ` and ${taken.length - NAMED_MAX} more` : '';
+    throw new QuorliteError('CONFLICT', `the database has ${names.join(', ')}${more} already`, {
+      retryable: false,
+      hint: "give `existing: 'replace'` or `existing: 'append'`, or choose tables with `only` or `skip`",
+    });
+  }
+
+  /** An index or trigger of another table has the name by chance: neither may be lost. */
+  #refuseOtherOwners(keys: readonly string[]): void {
+    for (const key of keys) {
+      const { type, name, table } = this.live.get(key)!;
+      const own = this.survey.objects.get(key)?.table ?? table;
+      const goesAnyway = name !== table && this.replaced.has(objectKey('table', table));
+      if (folded(own) === folded(table) || goesAnyway) continue;
+      throw new QuorliteError(
+        'CONFLICT',
+        `${type} ${name} belongs to ${table} in the database, and to ${own} in the input`,
+        {
+          retryable: false,
+          hint: 'rename one of them, or leave it out with `skip`',
+        },
+      );
+    }
+  }
+
+  #refuseHomelessRows(): void {
+    for (const { name, plainRows, largest } of this.survey.tallies.values()) {
+      const key = objectKey('table', name);
+      if (
+        plainRows === 0 ||
+        this.routeOf(name) !== 'deferred' ||
+        this.live.has(key) ||
+        this.survey.objects.has(key)
+      )
+        continue;
+      throw new QuorliteError(
+        'BAD_REQUEST',
+        `${this.#options.name}:${largest.line}: there is no table ${name} for these rows`,
+        {
+          hint: 'create it first, or leave them out with `skip`',
+        },
+      );
+    }
+  }
+}

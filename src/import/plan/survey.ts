@@ -1,0 +1,207 @@
+/**
+ * The first reading of an input: what it creates, how many rows it has, and how far it is plain. A dump is plain to its end: it
+ * creates objects and gives them rows, so their order does not matter. From the first statement that depends on rows it is a script.
+ */
+import { QuorliteError } from '../../wire/error.ts';
+import { JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
+import { folded } from '../../wire/sql-names.ts';
+import type { Part, RowBlock } from '../blocks.ts';
+import type { SourceStatement } from '../source.ts';
+import { type Meaning, meaningOf, patternBytes, type SchemaName } from '../sql/statements.ts';
+
+/** An object that the input creates. */
+export interface Definition extends SchemaName {
+  readonly module: string | null;
+  readonly sql: string;
+  readonly line: number;
+}
+
+/** The largest of its kind. */
+export interface Largest {
+  readonly bytes: number;
+  readonly line: number;
+}
+
+/** The rows that the input has for a table. */
+export interface Tally {
+  readonly name: string;
+  rows: number;
+  bytes: number;
+  largest: Largest;
+  /** Of `rows`, those before the script. */
+  plainRows: number;
+  /** Some say OR IGNORE or OR REPLACE. */
+  mayMerge: boolean;
+}
+
+const NOTHING: Largest = { bytes: 0, line: 0 };
+
+/** Whether a table belongs to SQLite, to migrations, or to an import that was unfinished when the input was made. */
+export function isSystem(table: string): boolean {
+  const name = folded(table);
+  return name.startsWith('sqlite_') || name.startsWith(JOURNAL) || SYSTEM_TABLES.has(name);
+}
+
+/** See the file's comment. Objects are known by `objectKey`, tables by their folded names. */
+export class Survey {
+  readonly objects: Map<string, Definition> = new Map();
+  readonly tallies: Map<string, Tally> = new Map();
+  /** Dropped before they are created, if they ever are. */
+  readonly dropped: Set<string> = new Set();
+  /** What the script creates and drops. */
+  readonly createdLater: Map<string, Definition> = new Map();
+  readonly droppedLater: Set<string> = new Set();
+  /** The last value of each before the script. */
+  readonly pragmas: Map<string, string> = new Map();
+  /** Where the script begins: the number of its first part, from 0. */
+  script: { readonly part: number; readonly line: number } | null = null;
+  longestStatement: Largest = NOTHING;
+  longestPattern: Largest = NOTHING;
+  /** It has queries, whose rows nobody will see. */
+  asks = false;
+  rows = 0;
+  readonly #name: string;
+  readonly #triggered = new Set<string>();
+  #parts = 0;
+  /** The line of a BEGIN whose end has not come. */
+  #open: number | null = null;
+
+  constructor(name: string) {
+    this.#name = name;
+  }
+
+  /** Throws `BAD_REQUEST`. */
+  take(part: Part): void {
+    if (part.kind === 'block') this.#count(part);
+    else this.#statement(part);
+    this.#parts++;
+  }
+
+  /** Throws `BAD_REQUEST` for an input that is empty or was cut off. */
+  end(): void {
+    if (this.#parts === 0)
+      throw new QuorliteError('BAD_REQUEST', `${this.#name} holds nothing to import`);
+    if (this.#open === null) return;
+    throw this.#refusal(
+      this.#open,
+      'the file ends before the COMMIT of this transaction',
+      'if it was cut off, get it anew; else end it with COMMIT;',
+    );
+  }
+
+  #count({ table, columns, conflict, count, bytes, largest }: RowBlock): void {
+    const name = folded(table);
+    // Who writes rows behind a trigger wants it to fire. No dump does.
+    if (columns !== 'stored' && this.#triggered.has(name)) this.#beginScript(largest.line);
+    const tally = this.tallies.get(name) ?? {
+      name: table,
+      rows: 0,
+      bytes: 0,
+      largest,
+      plainRows: 0,
+      mayMerge: false,
+    };
+    this.tallies.set(name, tally);
+    tally.rows += count;
+    tally.bytes += bytes.length;
+    tally.mayMerge ||= conflict > 0;
+    if (this.script === null || isSystem(name)) tally.plainRows += count;
+    if (largest.bytes > tally.largest.bytes) tally.largest = largest;
+    this.rows += count;
+  }
+
+  #statement({ sql, line }: SourceStatement): void {
+    const meaning = meaningOf(sql);
+    if (this.#isFrame(meaning, sql, line)) return;
+    if ('table' in meaning && meaning.verb !== 'write' && isSystem(meaning.table)) return;
+    this.longestStatement = larger(
+      this.longestStatement,
+      new TextEncoder().encode(sql).length,
+      line,
+    );
+    this.longestPattern = larger(this.longestPattern, patternBytes(sql), line);
+    if (this.script === null && this.#takePlain(meaning, sql, line)) return;
+    if (line === 0)
+      throw this.#refusal(line, `its schema does not hold together at ${sql.slice(0, 60)}`);
+    this.#beginScript(line);
+    if (meaning.verb === 'create')
+      this.createdLater.set(objectKey(meaning.type, meaning.name), { ...meaning, sql, line });
+    if (meaning.verb === 'drop') this.droppedLater.add(objectKey(meaning.type, meaning.name));
+  }
+
+  /** Whether a statement is left out, since the import is one transaction and shows no rows. */
+  #isFrame({ verb }: Meaning, sql: string, line: number): boolean {
+    if (verb === 'unknown') {
+      const hint =
+        sql[0] === '.'
+          ? 'lines with a dot are for the shell: quorlite sql -f'
+          : "it takes SQLite's SQL; for CSV and TSV give `format`";
+      throw this.#refusal(
+        line,
+        `an import cannot run ${JSON.stringify(/^.{0,40}/.exec(sql)![0])}`,
+        hint,
+      );
+    }
+    if (verb === 'rollback')
+      throw this.#refusal(
+        line,
+        'the file undoes what it did',
+        'sqlite3 ends a dump with ROLLBACK when the database is damaged: its .recover saves what can be saved',
+      );
+    if (verb === 'begin') this.#open = line;
+    if (verb === 'commit') this.#open = null;
+    this.asks ||= verb === 'idle' && !/^ANALYZE\W+sqlite_/i.test(sql);
+    return verb === 'begin' || verb === 'commit' || verb === 'idle';
+  }
+
+  /** False for a statement that is not plain. */
+  #takePlain(meaning: Meaning, sql: string, line: number): boolean {
+    switch (meaning.verb) {
+      case 'create':
+        return !meaning.selects && this.#define({ ...meaning, sql, line });
+      case 'drop': {
+        const key = objectKey(meaning.type, meaning.name);
+        if (this.objects.has(key) || this.tallies.has(folded(meaning.name))) return false;
+        this.dropped.add(key);
+        return true;
+      }
+      case 'clear':
+        return (
+          this.objects.has(objectKey('table', meaning.table)) &&
+          !this.tallies.has(folded(meaning.table))
+        );
+      case 'pragma':
+        if (meaning.value !== null) this.pragmas.set(meaning.name, meaning.value);
+        return true;
+      default:
+        return false;
+    }
+  }
+
+  #define(definition: Definition): boolean {
+    const { type, name, table } = definition;
+    const key = objectKey(type, name);
+    const belongs = type === 'index' || type === 'trigger';
+    const isPlain = belongs
+      ? this.objects.has(objectKey('table', table))
+      : !this.tallies.has(folded(name));
+    if (!isPlain || this.objects.has(key)) return false;
+    this.objects.set(key, definition);
+    if (type === 'trigger') this.#triggered.add(folded(table));
+    return true;
+  }
+
+  #beginScript(line: number): void {
+    this.script ??= { part: this.#parts, line };
+  }
+
+  #refusal(line: number, what: string, hint?: string): QuorliteError {
+    return new QuorliteError('BAD_REQUEST', `${this.#name}${line > 0 ? `:${line}` : ''}: ${what}`, {
+      hint,
+    });
+  }
+}
+
+function larger(largest: Largest, bytes: number, line: number): Largest {
+  return bytes > largest.bytes ? { bytes, line } : largest;
+}

@@ -1,0 +1,152 @@
+/** A dump or script as a source, and how long one of its statements may be. INSERTs of plain values become rows, which nobody compiles. */
+import { endOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
+import { TextDecoding } from '../../wire/decode-text.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { LineEnds } from '../../wire/line-ends.ts';
+import { Blocks, type Part, type RowBlock, type RowsHead } from '../blocks.ts';
+import type { ImportFile } from '../contract.ts';
+import { piecesOf, type Source } from '../source.ts';
+import { Literals } from './literals.ts';
+import { insertHead, withoutSchemaRow } from './statements.ts';
+
+/** Characters of one statement, which is held as a whole: twice those of the longest blob. */
+const STATEMENT_MAX = 2 ** 27;
+
+/** See the file's comment. */
+export function openSql(file: ImportFile): Source<Part> {
+  return {
+    async *parts() {
+      const decoding = new TextDecoding(file.name);
+      const ends = new LineEnds();
+      const script = new Script(file.name);
+      for await (const piece of piecesOf(file)) yield* script.push(ends.push(decoding.push(piece)));
+      yield* script.end(ends.push(decoding.push(new Uint8Array(0), true), true));
+    },
+  };
+}
+
+/** Takes a text in pieces, cut anywhere. */
+class Script {
+  readonly #name: string;
+  readonly #input = new Literals();
+  readonly #blocks = new Blocks();
+  /** For a statement with several rows, of which the last one may show that none of them is plain. */
+  readonly #several = new Blocks();
+  /** What is not read yet; it is looked at again when it has twice its length. */
+  #rest = '';
+  #wanted = 0;
+  #line = 1;
+  /** The first line end that is not counted, -1 for none. */
+  #lineEnd = -1;
+  /** Of the last INSERT, with its text: the next one tends to begin alike. */
+  #head: RowsHead | null = null;
+  #headText = '';
+
+  constructor(name: string) {
+    this.#name = name;
+  }
+
+  *push(piece: string): Generator<Part> {
+    this.#rest += piece;
+    if (this.#rest.length < this.#wanted) return;
+    yield* this.#read();
+    if (this.#rest.length > STATEMENT_MAX)
+      throw this.#unended(`within ${STATEMENT_MAX} characters`);
+    this.#wanted = Math.min(2 * this.#rest.length, STATEMENT_MAX);
+  }
+
+  /** The last statement needs no semicolon. */
+  *end(piece: string): Generator<Part> {
+    this.#rest += `${piece}\n;\n`;
+    yield* this.#read();
+    const rest = `${this.#rest}?`;
+    const from = skipBlank(rest, 0, true);
+    if (from !== this.#rest.length) throw this.#unended('before the file does');
+    yield* this.#blocks.finish();
+  }
+
+  *#read(): Generator<Part> {
+    const text = this.#rest;
+    this.#input.text = text;
+    this.#lineEnd = text.indexOf('\n');
+    let done = 0;
+    for (
+      let from = skipBlank(text, 0, true);
+      from < text.length;
+      from = skipBlank(text, done, true)
+    ) {
+      done = from;
+      if (this.#singleRow(from)) {
+        done = this.#input.at;
+        if (this.#blocks.hasReady) yield* this.#blocks.take();
+        continue;
+      }
+      const end = endOfStatement(text, from);
+      if (end >= text.length) break;
+      const line = this.#lineAt(from);
+      yield* this.#blocks.finish();
+      yield* this.#severalRows(from) ?? [
+        { kind: 'statement', sql: withoutSchemaRow(text.slice(from, end)), line } as const,
+      ];
+      done = end;
+    }
+    this.#lineAt(done);
+    this.#rest = text.slice(done);
+  }
+
+  /** Takes the statement at `from` if it inserts one plain row. */
+  #singleRow(from: number): boolean {
+    const head = this.#headAt(from);
+    if (head === null) return false;
+    this.#blocks.beginRow(this.#lineAt(from));
+    const width = this.#input.copyRow(this.#blocks.out);
+    if (width === 0 || !this.#input.take(';')) return false;
+    this.#blocks.endRow(head, width);
+    return true;
+  }
+
+  /** Null unless the statement at `from`, which is whole, inserts plain rows and does nothing else. */
+  #severalRows(from: number): RowBlock[] | null {
+    const [input, blocks] = [this.#input, this.#several];
+    const head = this.#headAt(from);
+    if (head === null) return null;
+    let width: number;
+    do {
+      blocks.beginRow(this.#lineAt(skipBlank(input.text, input.at)));
+      width = input.copyRow(blocks.out);
+      blocks.endRow(head, width);
+    } while (width > 0 && input.take(','));
+    const rows = blocks.finish();
+    return width > 0 && input.take(';') ? rows : null;
+  }
+
+  /** Leaves the input behind VALUES. */
+  #headAt(from: number): RowsHead | null {
+    const { text } = this.#input;
+    if (this.#head === null || !text.startsWith(this.#headText, from)) {
+      const found = insertHead(text, from);
+      if (found === null) return null;
+      this.#head = found.head;
+      this.#headText = text.slice(from, found.end);
+    }
+    this.#input.at = from + this.#headText.length;
+    return this.#head;
+  }
+
+  #lineAt(at: number): number {
+    for (; this.#lineEnd >= 0 && this.#lineEnd < at; this.#line++) {
+      this.#lineEnd = this.#input.text.indexOf('\n', this.#lineEnd + 1);
+    }
+    return this.#line;
+  }
+
+  #unended(when: string): QuorliteError {
+    return new QuorliteError(
+      'BAD_REQUEST',
+      `${this.#name}:${this.#line}: this statement or comment does not end ${when}`,
+      {
+        hint: 'if the file was cut off, get it anew; else look for a quote that is not closed',
+      },
+    );
+  }
+}

@@ -1,0 +1,161 @@
+/** What a statement of a dump or script is to an import, by its first words. */
+import { pragmaAt } from '../../state-machine/pragmas.ts';
+import { Tokens } from '../../state-machine/staging/tokens.ts';
+import { CONFLICTS } from '../../wire/import-steps.ts';
+import { folded } from '../../wire/sql-names.ts';
+import type { RowsHead } from '../blocks.ts';
+
+const TYPES = ['table', 'index', 'view', 'trigger'] as const;
+/** Statements that change no row and no definition. */
+const IDLE = /^(SELECT|VALUES|EXPLAIN|VACUUM|REINDEX|ANALYZE|SAVEPOINT|RELEASE)$/;
+const WRITES = /^(INSERT|REPLACE|UPDATE|WITH|ALTER)$/;
+
+/** A table, index, view or trigger. */
+export interface SchemaName {
+  readonly type: string;
+  readonly name: string;
+  /** What an index or trigger belongs to; else the name again. */
+  readonly table: string;
+}
+
+/** See the file's comment. */
+export type Meaning =
+  | (SchemaName & {
+      readonly verb: 'create';
+      readonly module: string | null;
+      readonly selects: boolean;
+    })
+  | (SchemaName & { readonly verb: 'drop' })
+  /** Deletes all rows. */
+  | { readonly verb: 'clear'; readonly table: string }
+  | { readonly verb: 'pragma'; readonly name: string; readonly value: string | null }
+  | { readonly verb: 'write'; readonly table: string | null }
+  | { readonly verb: 'begin' | 'commit' | 'rollback' | 'idle' | 'unknown' };
+
+/** See the file's comment. */
+export function meaningOf(sql: string): Meaning {
+  const tokens = new Tokens(sql);
+  const verb = tokens.next().toUpperCase();
+  switch (verb) {
+    case 'CREATE':
+      return created(tokens);
+    case 'DROP': {
+      const object = objectAt(tokens);
+      return object === null ? { verb: 'unknown' } : { verb: 'drop', ...object };
+    }
+    case 'DELETE': {
+      tokens.take('FROM');
+      const table = nameAt(tokens);
+      return { verb: /^;?$/.test(tokens.token) ? 'clear' : 'write', table };
+    }
+    case 'PRAGMA':
+      return { verb: 'pragma', ...(pragmaAt(sql) ?? { name: '', value: null }) };
+    case 'BEGIN':
+      return { verb: 'begin' };
+    case 'COMMIT':
+    case 'END':
+      return { verb: 'commit' };
+    case 'ROLLBACK':
+      return { verb: 'rollback' };
+    default:
+      if (WRITES.test(verb))
+        return { verb: 'write', table: verb === 'WITH' ? null : writtenTable(tokens) };
+      return { verb: IDLE.test(verb) ? 'idle' : 'unknown' };
+  }
+}
+
+/** `INSERT INTO t (…) VALUES` at `from`, and where its rows begin; null for anything else. */
+export function insertHead(sql: string, from: number): { head: RowsHead; end: number } | null {
+  const tokens = new Tokens(sql, from);
+  let clause = 'OR REPLACE';
+  if (tokens.take('INSERT')) clause = tokens.take('OR') ? `OR ${tokens.next().toUpperCase()}` : '';
+  else if (!tokens.take('REPLACE')) return null;
+  if (!tokens.take('INTO')) return null;
+  const table = nameAt(tokens);
+  const columns: string[] = [];
+  if (tokens.take('(')) {
+    do columns.push(tokens.name());
+    while (tokens.take(','));
+    if (!tokens.take(')')) return null;
+  }
+  const conflict = CONFLICTS.indexOf(clause.replace(/FAIL|ROLLBACK/, 'ABORT'));
+  const end = tokens.at + 'VALUES'.length;
+  const isRows = tokens.take('VALUES') && conflict >= 0 && !/^sqlite_(schema|master)$/i.test(table);
+  return isRows ? { head: { table, columns, conflict }, end } : null;
+}
+
+/** A dump writes a virtual table as a row of `sqlite_schema`: this is its CREATE statement. Any other statement stays as it is. */
+export function withoutSchemaRow(sql: string): string {
+  const text =
+    /^INSERT\s+INTO\s+"?sqlite_(?:schema|master)\b.{0,2000}?'(CREATE VIRTUAL TABLE.*)'\s*\)\s*;?$/is.exec(
+      sql,
+    )?.[1];
+  if (text === undefined) return sql;
+  // Some releases of libSQL do not double the quotes within.
+  const parts = text.split("''");
+  return parts.length % 2 === 0 || parts.some((part) => part.includes("'"))
+    ? text
+    : parts.join("'");
+}
+
+/** The folded names and words of a statement. */
+export function namesIn(sql: string): Set<string> {
+  const names = new Set<string>();
+  for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
+    if (tokens.token[0] === "'") tokens.next();
+    else names.add(folded(tokens.name()));
+  }
+  return names;
+}
+
+/** Bytes of the longest text that stands behind LIKE or GLOB. */
+export function patternBytes(sql: string): number {
+  let most = 0;
+  if (!/like|glob/i.test(sql)) return most;
+  for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
+    if (!/^(like|glob)$/i.test(tokens.next())) continue;
+    tokens.take('(');
+    if (tokens.token[0] === "'")
+      most = Math.max(most, new TextEncoder().encode(tokens.name()).length);
+  }
+  return most;
+}
+
+function created(tokens: Tokens): Meaning {
+  const isVirtual = tokens.take('VIRTUAL');
+  for (const word of ['UNIQUE', 'TEMP', 'TEMPORARY']) tokens.take(word);
+  const object = objectAt(tokens);
+  if (object === null) return { verb: 'unknown' };
+  const { type, name } = object;
+  const table =
+    (type === 'index' || type === 'trigger') && tokens.pass('ON') ? nameAt(tokens) : name;
+  const module = isVirtual && tokens.take('USING') ? folded(tokens.name()) : null;
+  return {
+    verb: 'create',
+    type,
+    name,
+    table,
+    module,
+    selects: type === 'table' && tokens.take('AS'),
+  };
+}
+
+function objectAt(tokens: Tokens): SchemaName | null {
+  const type = TYPES.find((word) => tokens.take(word.toUpperCase()));
+  if (type === undefined) return null;
+  if (!tokens.take('IF', 'NOT', 'EXISTS')) tokens.take('IF', 'EXISTS');
+  const name = nameAt(tokens);
+  return { type, name, table: name };
+}
+
+function writtenTable(tokens: Tokens): string {
+  if (tokens.take('OR')) tokens.next();
+  if (!tokens.take('INTO')) tokens.take('TABLE');
+  return nameAt(tokens);
+}
+
+/** Without `main.` before it. */
+function nameAt(tokens: Tokens): string {
+  const name = tokens.name();
+  return folded(name) === 'main' && tokens.take('.') ? tokens.name() : name;
+}

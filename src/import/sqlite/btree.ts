@@ -1,0 +1,177 @@
+/**
+ * Walks the b-trees of a SQLite file in order, and which damage is found on the way. That is pages of a wrong kind or in two places, cells that
+ * leave their page or do not fill it, rowids out of order, broken chains of overflow pages.
+ */
+import { QuorliteError } from '../../wire/error.ts';
+import { damaged, HEADER_BYTES, type Pages } from './pages.ts';
+import { Varints, viewOf } from './view.ts';
+
+/** The first byte of a page: an index or a table, and a bit for leaves. */
+const INDEX = 2;
+const TABLE = 5;
+const LEAF = 8;
+/** As in SQLite. */
+const DEPTH_MAX = 20;
+/** No setting of a cluster lets a longer row in. */
+const ROW_BYTES_MAX = 64 * 1024 * 1024;
+
+/** The record of a row, in `bytes[start, end)`. */
+export interface Cell {
+  /** Null in a table WITHOUT ROWID. */
+  readonly rowid: number | bigint | null;
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** As it stands in its page, with the beginning of a record of `size` bytes. */
+interface LocalCell extends Cell {
+  readonly size: number;
+  readonly child: number;
+}
+
+/** Walks the trees of one file, each once. */
+export class Btrees {
+  readonly #pages: Pages;
+  /** A bit for each page. */
+  readonly #seen: Uint8Array;
+  #table = '';
+  #kind = 0;
+  #lastRowid: number | bigint = -Infinity;
+
+  constructor(pages: Pages) {
+    this.#pages = pages;
+    this.#seen = new Uint8Array((pages.count >>> 3) + 1);
+  }
+
+  /** The rows of a table, some at a time. Throws `BAD_REQUEST`. */
+  rows(table: string, root: number): AsyncGenerator<Cell[]> {
+    this.#table = table;
+    this.#lastRowid = -Infinity;
+    return this.#walk(root, 0);
+  }
+
+  async *#walk(page: number, depth: number): AsyncGenerator<Cell[]> {
+    const bytes = await this.#visit(page);
+    const head = page === 1 ? HEADER_BYTES : 0;
+    const kind = bytes[head]! & ~LEAF;
+    if (depth === 0) this.#kind = kind === INDEX ? INDEX : TABLE;
+    if (kind !== this.#kind || depth > DEPTH_MAX)
+      throw this.#damaged(page, 'does not belong to it');
+    const isLeaf = bytes[head] !== kind;
+    const cells = this.#cells(page, bytes, head, isLeaf);
+    if (isLeaf && cells.every(({ start, end, size }) => end - start === size)) {
+      yield cells;
+      return;
+    }
+    for (const cell of cells) {
+      if (!isLeaf) yield* this.#walk(cell.child, depth + 1);
+      if (isLeaf || kind === INDEX) yield [await this.#whole(cell)];
+    }
+    if (!isLeaf) yield* this.#walk(viewOf(bytes).getUint32(head + 8), depth + 1);
+  }
+
+  async #visit(page: number): Promise<Uint8Array> {
+    const bytes = await this.#pages.read(page);
+    if (this.#seen[page >>> 3]! & (1 << (page & 7))) throw this.#damaged(page, 'is used twice');
+    this.#seen[page >>> 3]! |= 1 << (page & 7);
+    return bytes;
+  }
+
+  #cells(page: number, bytes: Uint8Array, head: number, isLeaf: boolean): LocalCell[] {
+    const { usable } = this.#pages;
+    const view = viewOf(bytes);
+    const pointers = head + (isLeaf ? 8 : 12);
+    const count = view.getUint16(head + 3);
+    const content = view.getUint16(head + 5) || 65_536;
+    if (pointers + 2 * count > content || content > usable)
+      throw this.#damaged(page, 'has a wrong header');
+    const input = new Varints(bytes, 0);
+    const cells: LocalCell[] = [];
+    let filled = content + freeBytes(view, head);
+    for (let i = 0; i < count; i++) {
+      const at = view.getUint16(pointers + 2 * i);
+      input.at = at;
+      if (at >= content && at + 4 <= usable) cells.push(this.#cell(input, view, isLeaf));
+      if (input.at === at || input.at > usable)
+        throw this.#damaged(page, 'has a cell outside of it');
+      filled += Math.max(4, input.at - at);
+    }
+    if (filled !== usable) throw this.#damaged(page, 'has cells that overlap or are lost');
+    if (isLeaf && this.#kind === TABLE) this.#checkOrder(page, cells);
+    return cells;
+  }
+
+  /** Leaves `input` behind the cell. */
+  #cell(input: Varints, view: DataView, isLeaf: boolean): LocalCell {
+    const isTable = this.#kind === TABLE;
+    const child = isLeaf ? 0 : view.getUint32(input.at);
+    if (!isLeaf) input.at += 4;
+    const size = isLeaf || !isTable ? input.size() : 0;
+    const rowid = isTable ? input.integer() : null;
+    const start = input.at;
+    const end = start + localBytes(size, this.#pages.usable, isTable);
+    input.at = end - start < size ? end + 4 : end;
+    return { rowid, bytes: input.bytes, start, end, size, child };
+  }
+
+  #checkOrder(page: number, cells: readonly Cell[]): void {
+    for (const { rowid } of cells) {
+      if (rowid! <= this.#lastRowid) throw this.#damaged(page, `has rowid ${rowid} out of order`);
+      this.#lastRowid = rowid!;
+    }
+  }
+
+  /** With what stands in overflow pages. */
+  async #whole(cell: LocalCell): Promise<Cell> {
+    const { rowid, start, end, size } = cell;
+    if (end - start === size) return cell;
+    const { name, usable } = this.#pages;
+    if (size > ROW_BYTES_MAX) {
+      throw new QuorliteError(
+        'ENTRY_TOO_LARGE',
+        `${name}: table ${this.#table} has a row of ${size} bytes, no cluster takes more than ${ROW_BYTES_MAX}`,
+        {
+          hint: 'cut it into several rows, or leave the table out with `skip`',
+        },
+      );
+    }
+    const bytes = new Uint8Array(size);
+    bytes.set(cell.bytes.subarray(start, end));
+    let next = viewOf(cell.bytes).getUint32(end);
+    for (let at = end - start; at < size; at += usable - 4) {
+      const page = await this.#visit(next);
+      bytes.set(page.subarray(4, Math.min(usable, 4 + size - at)), at);
+      next = viewOf(page).getUint32(0);
+    }
+    if (next !== 0) throw this.#damaged(next, 'stands behind the end of a row');
+    return { rowid, bytes, start: 0, end: size };
+  }
+
+  #damaged(page: number, what: string): QuorliteError {
+    return damaged(this.#pages.name, `page ${page} of table ${this.#table} ${what}`);
+  }
+}
+
+/** How much of a record stands in its cell, by the rule of the file format. */
+function localBytes(size: number, usable: number, isTable: boolean): number {
+  const most = isTable ? usable - 35 : Math.floor(((usable - 12) * 64) / 255) - 23;
+  if (size <= most) return size;
+  const least = Math.floor(((usable - 12) * 32) / 255) - 23;
+  const rest = least + ((size - least) % (usable - 4));
+  return rest <= most ? rest : least;
+}
+
+/** Bytes between the cells of a page; NaN when their list is broken. */
+function freeBytes(page: DataView, head: number): number {
+  let free = page.getUint8(head + 7);
+  for (
+    let before = 0, at = page.getUint16(head + 1);
+    at !== 0;
+    before = at, at = page.getUint16(at)
+  ) {
+    if (at <= before || at + 4 > page.byteLength) return Number.NaN;
+    free += page.getUint16(at + 2);
+  }
+  return free;
+}

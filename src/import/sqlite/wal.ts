@@ -1,0 +1,76 @@
+/** Which frames of a `-wal` file count: those up to the last commit whose salt and checksums hold, as in SQLite's own recovery. */
+import { QuorliteError } from '../../wire/error.ts';
+import type { ImportFile } from '../contract.ts';
+import { viewOf } from './view.ts';
+
+/** The lowest bit says that checksums are big-endian. */
+const MAGIC = 0x377f0682;
+const HEADER_BYTES = 32;
+const FRAME_HEADER_BYTES = 24;
+
+/** What is committed in a write-ahead log. */
+export interface CommittedLog {
+  readonly file: ImportFile;
+  /** Where the newest image of each page stands. */
+  readonly offsets: ReadonlyMap<number, number>;
+  readonly pageCount: number;
+}
+
+type Sums = [number, number];
+
+/** Null when it holds no commit. Throws `BAD_REQUEST` for what is no log of a file with such pages. */
+export async function readWal(file: ImportFile, pageSize: number): Promise<CommittedLog | null> {
+  if (file.size <= HEADER_BYTES) return null;
+  const header = viewOf(await file.read(0, HEADER_BYTES));
+  const isLittle = header.getUint32(0) === MAGIC;
+  let sums = summed([0, 0], header, 0, 24, isLittle);
+  if (
+    (header.getUint32(0) & ~1) !== MAGIC ||
+    header.getUint32(8) !== pageSize ||
+    !holds(sums, header, 24)
+  ) {
+    throw new QuorliteError('BAD_REQUEST', `${file.name} is no write-ahead log of this database`, {
+      hint: 'move it away to import the database without the commits that it may hold',
+    });
+  }
+  const offsets = new Map<number, number>();
+  const open = new Map<number, number>();
+  const frameBytes = FRAME_HEADER_BYTES + pageSize;
+  let pageCount = 0;
+  for (let at = HEADER_BYTES; at + frameBytes <= file.size; at += frameBytes) {
+    const frame = viewOf(await file.read(at, frameBytes));
+    if (frame.byteLength < frameBytes || frame.getBigUint64(8) !== header.getBigUint64(16)) break;
+    sums = summed(
+      summed(sums, frame, 0, 8, isLittle),
+      frame,
+      FRAME_HEADER_BYTES,
+      frameBytes,
+      isLittle,
+    );
+    if (!holds(sums, frame, 16)) break;
+    open.set(frame.getUint32(0), at + FRAME_HEADER_BYTES);
+    if (frame.getUint32(4) === 0) continue;
+    pageCount = frame.getUint32(4);
+    for (const [page, offset] of open) offsets.set(page, offset);
+    open.clear();
+  }
+  return pageCount === 0 ? null : { file, offsets, pageCount };
+}
+
+function summed(
+  [first, second]: Sums,
+  view: DataView,
+  from: number,
+  to: number,
+  isLittle: boolean,
+): Sums {
+  for (let at = from; at < to; at += 8) {
+    first = (first + view.getInt32(at, isLittle) + second) | 0;
+    second = (second + view.getInt32(at + 4, isLittle) + first) | 0;
+  }
+  return [first, second];
+}
+
+function holds([first, second]: Sums, view: DataView, at: number): boolean {
+  return first === view.getInt32(at) && second === view.getInt32(at + 4);
+}

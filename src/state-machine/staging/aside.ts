@@ -1,0 +1,62 @@
+/**
+ * What a table or index is in `sqlite_schema` while it is put aside. It has the same pages and constraints under another name, without foreign
+ * keys and AUTOINCREMENT, through which it would touch other tables.
+ */
+import { folded, quotedName } from '../../wire/sql-names.ts';
+import { Tokens } from './tokens.ts';
+
+const AUTOINDEX = 'sqlite_autoindex_';
+
+/** A row of `sqlite_schema`. Views, triggers and virtual tables have no pages: their root is 0. */
+export type SchemaRow = [
+  type: string,
+  name: string,
+  table: string,
+  root: number,
+  sql: string | null,
+];
+
+/** The name of a table or index behind `prefix`. */
+export function nameAside(prefix: string, name: string): string {
+  return name.startsWith(AUTOINDEX)
+    ? AUTOINDEX + prefix + name.slice(AUTOINDEX.length)
+    : prefix + name;
+}
+
+/** The row of a table or index whose names have `prefix`. */
+export function rowAside(prefix: string, [type, name, table, root, sql]: SchemaRow): SchemaRow {
+  const row: SchemaRow = [type, nameAside(prefix, name), prefix + table, root, null];
+  if (sql === null) return row;
+  const tokens = new Tokens(sql);
+  const unique = tokens.take('CREATE', 'UNIQUE') ? 'UNIQUE ' : '';
+  const what = type === 'index' ? `${unique}INDEX ${quotedName(row[1])} ON` : 'TABLE';
+  let text = `CREATE ${what} ${quotedName(row[2])}(`;
+  for (tokens.pass('('); tokens.token !== ''; ) {
+    const { at, token } = tokens;
+    if (tokens.take('AUTOINCREMENT')) continue;
+    if (takeForeignKey(tokens)) text += ' CHECK(1) ';
+    else {
+      const isTable = folded(tokens.name()) === folded(table) && !/^\d/.test(token);
+      text += isTable && tokens.token === '.' ? quotedName(row[2]) : sql.slice(at, tokens.at);
+    }
+  }
+  row[4] = text;
+  return row;
+}
+
+/** Passes a foreign key of a column or of the table. */
+function takeForeignKey(tokens: Tokens): boolean {
+  if (tokens.take('FOREIGN')) tokens.pass('REFERENCES');
+  else if (!tokens.take('REFERENCES')) return false;
+  tokens.next();
+  if (tokens.take('(')) tokens.pass(')');
+  for (; ; tokens.next()) {
+    if (tokens.take('MATCH')) continue;
+    if (!tokens.take('ON')) break;
+    tokens.next();
+    if (!tokens.take('SET')) tokens.take('NO');
+  }
+  const isDeferrable = tokens.take('NOT', 'DEFERRABLE') || tokens.take('DEFERRABLE');
+  if (isDeferrable && tokens.take('INITIALLY')) tokens.next();
+  return true;
+}

@@ -1,0 +1,89 @@
+/**
+ * How an import gets its schema. Its statements run with the rights of any other, on a schema that is empty for the moment, so their
+ * names may be taken. What they create is written down as it is, and put aside.
+ */
+import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
+import { type Begin, STAGED, STAGED_SCHEMA, type StatementStep } from '../../wire/import-steps.ts';
+import { quotedName } from '../../wire/sql-names.ts';
+import type { CommandContext } from '../database/context.ts';
+import { isCrash, isLimit, publicError } from '../database/errors.ts';
+import { refuseLong } from '../database/execute.ts';
+import type { Sliced } from '../pace.ts';
+import { firstTokens } from '../sql-text.ts';
+import { rowAside, type SchemaRow } from './aside.ts';
+import { ADD_TO_SCHEMA, createJournal, importConflict, readJournal } from './journal.ts';
+
+/** So many statements that fail are named at once. */
+const FAILURES_MAX = 10;
+/** A schema has one table of counters, whoever needs it first. */
+const OBJECTS = "sqlite_schema WHERE name <> 'sqlite_sequence'";
+const FOREIGN_KEYS =
+  'SELECT json_group_array(json_array(id, "table", "from", "to")) FROM pragma_foreign_key_list(?)';
+
+/** See the file's comment. The same request again does nothing. */
+export function* begin(context: CommandContext, sql: Trusted, request: Begin): Sliced<void> {
+  const journal = request.isTrial ? null : readJournal(sql);
+  if (journal?.id === request.id) return;
+  if (journal !== null) throw importConflict('another import is under way');
+  const live = sql.run<SchemaRow>(`SELECT * FROM ${OBJECTS}`);
+  sql.editSchema(() => sql.run(`DELETE FROM ${OBJECTS}`));
+  yield* createAll(context, request.schema);
+  if (request.isTrial) {
+    context.writer.exec('ROLLBACK TO import');
+    context.writer.reloadSchema();
+    return;
+  }
+  const created = sql.run<SchemaRow>(`SELECT * FROM ${OBJECTS}`);
+  const keys = created.map(([type, name]) =>
+    type === 'table' ? sql.run(FOREIGN_KEYS, name)[0]![0]! : null,
+  );
+  sql.editSchema(() => {
+    sql.run(`DELETE FROM ${OBJECTS}`);
+    for (const row of live) sql.run(ADD_TO_SCHEMA, ...row);
+    for (const row of created) if (row[3] > 0) sql.run(ADD_TO_SCHEMA, ...rowAside(STAGED, row));
+  });
+  createJournal(sql, request);
+  for (const [at, [type, name, table, , text]] of created.entries()) {
+    sql.run(
+      `INSERT INTO ${STAGED_SCHEMA} VALUES (?, ?, ?, ?, ?)`,
+      type,
+      name,
+      table,
+      text,
+      keys[at]!,
+    );
+    if (context.pace.due()) yield;
+  }
+  for (const table of request.emptied) sql.run(`DELETE FROM ${quotedName(STAGED + table)}`);
+}
+
+/** Throws one error for all that fail. */
+function* createAll(context: CommandContext, schema: readonly StatementStep[]): Sliced<void> {
+  const failures: QuorliteError[] = [];
+  for (const { sql, line } of schema) {
+    try {
+      create(context, sql);
+    } catch (error) {
+      if (isCrash(error) || isLimit(error) || context.writer.autocommit()) throw error;
+      const failure = publicError(error);
+      const head = /^[^(\n]{0,80}/.exec(sql)![0].trim().toWellFormed();
+      failures.push(amendError(failure, { message: `${head}: ${failure.message}`, offset: line }));
+      if (failures.length === FAILURES_MAX) break;
+    }
+    if (context.pace.due()) yield;
+  }
+  if (failures.length === 0) return;
+  throw amendError(failures[0]!, { message: failures.map(({ message }) => message).join('; ') });
+}
+
+function create(context: CommandContext, text: string): void {
+  if (firstTokens(text, 0, 1)[0] !== 'CREATE') throw badRequest('it creates nothing');
+  refuseLong(context, text, 0);
+  const { statement } = context.writer.prepareNext(text, 0);
+  try {
+    statement?.step();
+  } finally {
+    statement?.finalize();
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * Runs what an import could not stage: rows for tables that were there before, and statements of a script. They are writes like any
+ * other, with triggers and with no further rights; foreign keys must hold at their end.
+ */
+import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
+import { type Publish, type StatementStep, type Step, stepsIn } from '../../wire/import-steps.ts';
+import { folded } from '../../wire/sql-names.ts';
+import type { CommandContext } from '../database/context.ts';
+import { isCrash } from '../database/errors.ts';
+import { checkForeignKeys } from '../database/foreign-keys.ts';
+import { refuseDanglingKeys } from '../database/savepoint.ts';
+import { runScriptStep } from '../database/script.ts';
+import type { Sliced } from '../pace.ts';
+import { foreignKeysPragma } from '../sql-text.ts';
+import { DEFERRED } from './journal.ts';
+import { atLine, type Inserter, insertRows } from './rows.ts';
+
+/** See the file's comment. Counts rows by the folded names of their tables. */
+export function* runDeferred(
+  context: CommandContext,
+  sql: Trusted,
+  { isScript, checksKeys }: Publish,
+): Sliced<Map<string, number>> {
+  const restore = (): void => {
+    enforce(context, true);
+    context.writer.exec('PRAGMA defer_foreign_keys = OFF');
+  };
+  try {
+    enforce(context, !isScript);
+    context.writer.exec('PRAGMA defer_foreign_keys = ON');
+    const counts = yield* runSteps(context, keptSteps(sql));
+    // The check names the tables.
+    if (checksKeys || context.writer.deferredForeignKeysPending()) checkForeignKeys(context);
+    if (!isScript) refuseDanglingKeys(context);
+    restore();
+    return counts;
+  } catch (error) {
+    if (!isCrash(error)) restore();
+    throw error;
+  }
+}
+
+function* runSteps(context: CommandContext, steps: Iterable<Step>): Sliced<Map<string, number>> {
+  const counts = new Map<string, number>();
+  const into: Inserter = {
+    prefix: '',
+    prepare: (text) => context.writer.prepare(text)!,
+    run: (statement) => context.run(statement, null, 0, 'inserts').rowsAffected,
+  };
+  for (const step of steps) {
+    if (step.type === 'statement') yield* runStatement(context, step);
+    else {
+      const table = folded(step.table);
+      counts.set(table, (counts.get(table) ?? 0) + (yield* insertRows(context.pace, into, step)));
+    }
+    if (context.pace.due()) yield;
+  }
+  return counts;
+}
+
+function* runStatement(context: CommandContext, { sql, line }: StatementStep): Sliced<void> {
+  const pragma = foreignKeysPragma(sql, 0);
+  try {
+    if (pragma === null) yield* runScriptStep(context, sql, 0);
+    else enforce(context, pragma.enabled);
+  } catch (error) {
+    throw atLine(error, line);
+  }
+}
+
+function enforce(context: CommandContext, on: boolean): void {
+  context.writer.setForeignKeys(on);
+  // Which tables a statement writes to depends on it.
+  context.schema++;
+}
+
+/** One slice is in memory at a time. */
+function* keptSteps(sql: Trusted): Generator<Step> {
+  for (let after = 0; ; ) {
+    const pieces = sql.run<[number, Uint8Array]>(
+      `SELECT slice, bytes FROM ${DEFERRED} WHERE slice = (SELECT min(slice) FROM ${DEFERRED} WHERE slice > ?) ORDER BY piece`,
+      after,
+    );
+    if (pieces.length === 0) return;
+    after = pieces[0]![0];
+    const whole = new ByteWriter();
+    for (const [, bytes] of pieces) whole.raw(bytes);
+    yield* stepsIn(whole.view());
+  }
+}

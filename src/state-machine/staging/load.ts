@@ -1,0 +1,56 @@
+/** Takes the slices of an import in their order, each once: rows go into staged tables, other steps are kept until it is published. */
+import type { Statement } from '../../../wasm/engine.ts';
+import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { malformed } from '../../wire/bytes.ts';
+import { JOURNAL, type Load, STAGED, stepsIn } from '../../wire/import-steps.ts';
+import type { CommandContext } from '../database/context.ts';
+import type { Sliced } from '../pace.ts';
+import { DEFERRED, importConflict, journalOf } from './journal.ts';
+import { type Inserter, insertRows } from './rows.ts';
+
+/** What a row of deferred steps has beside them, at most. */
+const PIECE_EXTRA_BYTES = 64;
+
+/** See the file's comment. */
+export function* load(context: CommandContext, sql: Trusted, request: Load): Sliced<void> {
+  const { id, slice, checksum, staged, deferred } = request;
+  const { slices, state } = journalOf(sql, id);
+  if (slice <= slices) return;
+  if (slice > slices + 1 || state !== 'loading')
+    throw importConflict(`slice ${slice} does not follow ${slices}`);
+  yield* stage(context, sql, staged);
+  const most = context.settings.valueBytes - PIECE_EXTRA_BYTES;
+  for (let at = 0; at < deferred.length; at += most) {
+    sql.run(
+      `INSERT INTO ${DEFERRED} VALUES (?, ?, ?)`,
+      slice,
+      at,
+      deferred.subarray(at, at + most),
+    );
+  }
+  sql.run(`UPDATE ${JOURNAL} SET slices = ?, checksum = ?`, slice, checksum);
+}
+
+function* stage({ pace }: CommandContext, sql: Trusted, steps: Uint8Array): Sliced<void> {
+  const statements = new Map<string, Statement>();
+  const into: Inserter = {
+    prefix: STAGED,
+    prepare(text) {
+      if (!statements.has(text)) statements.set(text, sql.prepare(text));
+      return statements.get(text)!;
+    },
+    run(statement) {
+      statement.step();
+      statement.reset();
+      return 1;
+    },
+  };
+  try {
+    for (const step of stepsIn(steps)) {
+      if (step.type !== 'rows') throw malformed('a statement among staged rows');
+      yield* insertRows(pace, into, step);
+    }
+  } finally {
+    for (const statement of statements.values()) statement.finalize();
+  }
+}

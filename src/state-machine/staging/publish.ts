@@ -1,0 +1,92 @@
+/**
+ * How an import becomes visible, in one command: staged tables get their names and texts, those that they replace are put aside. No row
+ * of either is touched, so their size does not matter. Then the deferred steps run.
+ */
+import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import {
+  JOURNAL,
+  objectKey,
+  type Publish,
+  STAGED,
+  STAGED_SCHEMA,
+} from '../../wire/import-steps.ts';
+import type { CommandContext } from '../database/context.ts';
+import type { Sliced } from '../pace.ts';
+import { nameAside, rowAside, type SchemaRow } from './aside.ts';
+import { runDeferred } from './deferred.ts';
+import { ADD_TO_SCHEMA, importConflict, journalOf, REPLACED } from './journal.ts';
+import { forgetTable, raiseCounters, takeSystemRows } from './system-rows.ts';
+
+/** See the file's comment. Counts deferred rows by their tables; the same request again answers the same. */
+export function* publish(
+  context: CommandContext,
+  sql: Trusted,
+  request: Publish,
+): Sliced<Map<string, number>> {
+  const { state, slices } = journalOf(sql, request.id);
+  if (state === 'published')
+    return new Map(JSON.parse(sql.run<[string]>(`SELECT counts FROM ${JOURNAL}`)[0]![0]));
+  if (slices !== request.slices)
+    throw importConflict(`${slices} of ${request.slices} slices have come`);
+  const live = sql.run<SchemaRow>('SELECT * FROM sqlite_schema');
+  const isReplaced = isAmong(request.replaced);
+  const isWithheld = isAmong(request.withheld);
+  const going = live.filter((row) => isReplaced(row) && !/^(sqlite|quorlite)_/i.test(row[2]));
+  const coming = stagedRows(sql, live).filter((row) => !isWithheld(row));
+
+  for (const table of tablesIn(going)) {
+    context.capture?.tableGoes(table);
+    forgetTable(sql, table);
+  }
+  exchange(sql, live, going, coming);
+  context.schema++;
+  context.tables.schemaChanged(context.index);
+  for (const table of tablesIn(coming)) context.capture?.tableCame(table);
+  takeSystemRows(sql, coming, request);
+  if (context.pace.due()) yield;
+
+  const counts = yield* runDeferred(context, sql, request);
+  if (request.isScript) raiseCounters(sql);
+  sql.run(`UPDATE ${JOURNAL} SET state = 'published', counts = ?`, JSON.stringify([...counts]));
+  return counts;
+}
+
+/** Indexes and triggers go with their tables. */
+function isAmong(keys: readonly string[]): (row: SchemaRow) => boolean {
+  const all = new Set(keys);
+  return ([type, name, table]) =>
+    all.has(objectKey(type, name)) || all.has(objectKey('table', table));
+}
+
+function tablesIn(rows: readonly SchemaRow[]): string[] {
+  return rows.flatMap(([type, name]) => (type === 'table' ? [name] : []));
+}
+
+/** With the pages that they have now: VACUUM may have moved them. */
+function stagedRows(sql: Trusted, live: readonly SchemaRow[]): SchemaRow[] {
+  const roots = new Map(live.map(([, name, , root]) => [name, root]));
+  const rows = sql.run<SchemaRow>(`SELECT type, name, tbl_name, 0, sql FROM ${STAGED_SCHEMA}`);
+  for (const row of rows)
+    if (row[0] !== 'trigger') row[3] = roots.get(nameAside(STAGED, row[1])) ?? 0;
+  return rows;
+}
+
+/** Throws `CONFLICT` when a name was taken meanwhile. */
+function exchange(
+  sql: Trusted,
+  live: readonly SchemaRow[],
+  going: readonly SchemaRow[],
+  coming: readonly SchemaRow[],
+): void {
+  const gone = new Set(going);
+  const moved = new Set(coming.map(([, , , root]) => root));
+  const staying = live.filter((row) => !gone.has(row) && (row[3] === 0 || !moved.has(row[3])));
+  const taken = new Set(staying.map(([type, name]) => objectKey(type, name)));
+  const twice = coming.find(([type, name]) => taken.has(objectKey(type, name)));
+  if (twice) throw importConflict(`the name of ${twice[0]} ${twice[1]} was taken meanwhile`);
+  const aside = going.filter(([, , , root]) => root > 0).map((row) => rowAside(REPLACED, row));
+  sql.editSchema(() => {
+    sql.run('DELETE FROM sqlite_schema');
+    for (const row of [...staying, ...coming, ...aside]) sql.run(ADD_TO_SCHEMA, ...row);
+  });
+}

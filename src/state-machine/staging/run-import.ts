@@ -1,0 +1,57 @@
+/** Runs one request of an import, all of it or nothing: begin, load a slice, publish, sweep (decision 0030). */
+import { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { ByteReader, malformed } from '../../wire/bytes.ts';
+import { IMPORT_REQUEST, type ImportRequest } from '../../wire/import-steps.ts';
+import { readStatement } from '../../wire/operation.ts';
+import type { OperationResult } from '../../wire/result.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import type { CommandContext } from '../database/context.ts';
+import { isCrash, isLimit } from '../database/errors.ts';
+import { slicedSavepoint } from '../database/savepoint.ts';
+import type { Sliced } from '../pace.ts';
+import { begin } from './begin.ts';
+import { load } from './load.ts';
+import { publish } from './publish.ts';
+import { sweep } from './sweep.ts';
+
+const COLUMNS = ['table', 'rows'].map((name) => ({ name, decltype: null }));
+
+/** Runs a transaction with `FLAG_IMPORT`; `input` stands behind its flags. */
+export function* runImport(context: CommandContext): Sliced<OperationResult> {
+  const request = requestOf(context);
+  try {
+    const rows = yield* slicedSavepoint(context, 'import', () => run(context, request));
+    const result = { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
+    return { type: 'statements', results: [result] };
+  } catch (error) {
+    // SQLite does not know that edits of its schema were undone. After a limit the instance is a new one anyway.
+    if (!isCrash(error) && !isLimit(error)) context.writer.reloadSchema();
+    throw error;
+  } finally {
+    if (request.type !== 'load') context.schema++;
+  }
+}
+
+function requestOf(context: CommandContext): ImportRequest {
+  const { params } = context.input.uint() === 1 ? readStatement(context.input) : {};
+  context.finish();
+  const bytes: unknown = Array.isArray(params) ? params[0] : null;
+  if (!(bytes instanceof Uint8Array)) throw malformed('request of an import');
+  return IMPORT_REQUEST.read(new ByteReader(bytes));
+}
+
+function* run(context: CommandContext, request: ImportRequest): Sliced<SqlValue[][]> {
+  const sql = new Trusted(context.writer);
+  switch (request.type) {
+    case 'begin':
+      yield* begin(context, sql, request);
+      return [];
+    case 'load':
+      yield* load(context, sql, request);
+      return [];
+    case 'publish':
+      return [...(yield* publish(context, sql, request))];
+    case 'sweep':
+      return yield* sweep(context, sql, request);
+  }
+}

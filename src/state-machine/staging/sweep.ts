@@ -1,0 +1,58 @@
+/**
+ * How many rows and pages one command deletes of what an import has left or replaced. DROP TABLE would hold all pages of a table in
+ * memory, to be able to undo it.
+ */
+import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { JOURNAL, type Sweep } from '../../wire/import-steps.ts';
+import { quotedName } from '../../wire/sql-names.ts';
+import type { CommandContext } from '../database/context.ts';
+import type { Sliced } from '../pace.ts';
+import { readJournal } from './journal.ts';
+import { rowidName } from './rowid-name.ts';
+
+const ROWS_MAX = 4000;
+const PAGES_MAX = 1000;
+/** One statement deletes as many rows as cannot have more bytes. */
+const STATEMENT_BYTES = 32 * 1024 * 1024;
+const LEFT = `SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '${JOURNAL}*' ORDER BY name DESC`;
+
+/** Answers the table that it has got to, or nothing when all is gone. The journal goes last. */
+export function* sweep(
+  context: CommandContext,
+  sql: Trusted,
+  { id }: Sweep,
+): Sliced<[string, number][]> {
+  if (readJournal(sql)?.id !== id) return [];
+  sql.run(`UPDATE ${JOURNAL} SET state = 'discarded' WHERE state = 'loading'`);
+  const freePages = (): number => sql.run<[number]>('PRAGMA freelist_count')[0]![0];
+  const enough = freePages() + PAGES_MAX;
+  const atOnce = Math.min(ROWS_MAX, Math.ceil(STATEMENT_BYTES / context.settings.valueBytes));
+  let rows = 0;
+  for (const [table] of sql.run<[string]>(LEFT)) {
+    const statement = sql.prepare(deleteSome(sql, table, atOnce));
+    try {
+      for (let deleted = 1; deleted > 0 && table !== JOURNAL; rows += deleted) {
+        if (rows >= ROWS_MAX || freePages() >= enough) return [[table, rows]];
+        statement.step();
+        statement.reset();
+        deleted = context.writer.changes();
+        if (context.pace.due()) yield;
+      }
+    } finally {
+      statement.finalize();
+    }
+    sql.run(`DROP TABLE ${quotedName(table)}`);
+  }
+  return [];
+}
+
+function deleteSome(sql: Trusted, table: string, count: number): string {
+  const namesIn = (pragma: string): string[] =>
+    sql.run<[string]>(`SELECT name FROM pragma_${pragma}(?)`, table).flat();
+  // A table WITHOUT ROWID is its own index.
+  const key = namesIn('index_info').map(quotedName).join() || rowidName(namesIn('table_xinfo'));
+  const all = `DELETE FROM ${quotedName(table)}`;
+  return key
+    ? `${all} WHERE (${key}) IN (SELECT ${key} FROM ${quotedName(table)} NOT INDEXED LIMIT ${count})`
+    : all;
+}

@@ -1,0 +1,86 @@
+/** What an import does to the tables that nobody else may write: AUTOINCREMENT counters, statistics of the planner, applied migrations. */
+import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { objectKey, type Publish, STAGED } from '../../wire/import-steps.ts';
+import { quotedName } from '../../wire/sql-names.ts';
+import { CREATE_MIGRATIONS } from '../database/migrations.ts';
+import type { SchemaRow } from './aside.ts';
+import { hasTable } from './journal.ts';
+import { Tokens } from './tokens.ts';
+
+/** Deletes what DROP TABLE would. */
+export function forgetTable(sql: Trusted, table: string): void {
+  if (hasTable(sql, 'sqlite_sequence'))
+    sql.run('DELETE FROM sqlite_sequence WHERE name = ?', table);
+  if (hasTable(sql, 'sqlite_stat1')) sql.run('DELETE FROM sqlite_stat1 WHERE tbl = ?', table);
+}
+
+/** Takes over the staged rows, for objects that `came` just now. */
+export function takeSystemRows(
+  sql: Trusted,
+  came: readonly SchemaRow[],
+  { replaced, untouched }: Publish,
+): void {
+  const tables = came.filter(([type, , , root]) => type === 'table' && root > 0);
+  for (const table of untouched)
+    sql.run(`DELETE FROM ${STAGED}sqlite_sequence WHERE name = ? COLLATE NOCASE`, table);
+  raiseCounters(sql);
+  for (const [, name, , , text] of tables) if (isCounted(text!)) beginCounter(sql, name);
+  takeStatistics(
+    sql,
+    tables.map(([, name]) => name),
+  );
+  if (!hasRows(sql, 'quorlite_migrations')) return;
+  sql.run(CREATE_MIGRATIONS);
+  if (replaced.includes(objectKey('table', 'quorlite_migrations')))
+    sql.run('DELETE FROM quorlite_migrations');
+  sql.run(`INSERT OR IGNORE INTO quorlite_migrations SELECT * FROM ${STAGED}quorlite_migrations`);
+}
+
+/** No counter goes back. */
+export function raiseCounters(sql: Trusted): void {
+  const counters = sql.run<[string, number | bigint, string]>(
+    `SELECT t.name, CAST(seq AS INTEGER), t.sql FROM ${STAGED}sqlite_sequence AS c
+      CROSS JOIN sqlite_schema AS t ON t.name = c.name COLLATE NOCASE WHERE t.type = 'table' AND rootpage > 0 AND seq NOTNULL`,
+  );
+  for (const [table, counter, text] of counters) {
+    if (!isCounted(text)) continue;
+    const raised = sql.run(
+      'UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = ? RETURNING 1',
+      counter,
+      table,
+    );
+    if (raised.length === 0) sql.run('INSERT INTO sqlite_sequence VALUES (?, ?)', table, counter);
+  }
+}
+
+function isCounted(definition: string): boolean {
+  return new Tokens(definition).pass('AUTOINCREMENT');
+}
+
+/** Where the input names none, the counter is what its rows would have made it. */
+function beginCounter(sql: Trusted, table: string): void {
+  const [[key] = ['rowid']] = sql.run<[string]>(
+    'SELECT name FROM pragma_table_info(?) WHERE pk',
+    table,
+  );
+  sql.run(
+    `INSERT INTO sqlite_sequence SELECT ?1, max(${quotedName(key)}, 0) FROM (SELECT max(${quotedName(key)}) AS ${quotedName(key)} FROM ${quotedName(table)})
+      WHERE ${quotedName(key)} NOTNULL AND ?1 NOT IN (SELECT name FROM sqlite_sequence)`,
+    table,
+  );
+}
+
+function takeStatistics(sql: Trusted, tables: readonly string[]): void {
+  // It looks at no table, but creates that of the statistics.
+  if (hasRows(sql, 'sqlite_stat1')) sql.run('ANALYZE sqlite_schema');
+  if (!hasTable(sql, 'sqlite_stat1')) return;
+  sql.run(`DELETE FROM sqlite_stat1 WHERE tbl GLOB '${STAGED.slice(0, -1)}*'`);
+  sql.run(
+    `INSERT INTO sqlite_stat1 SELECT * FROM ${STAGED}sqlite_stat1 WHERE tbl IN (SELECT value FROM json_each(?))`,
+    JSON.stringify(tables),
+  );
+}
+
+function hasRows(sql: Trusted, table: string): boolean {
+  return sql.run(`SELECT 1 FROM ${STAGED}${table} LIMIT 1`).length > 0;
+}

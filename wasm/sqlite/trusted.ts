@@ -1,0 +1,90 @@
+/**
+ * Statements of ours that take parameters and pass the authorizer, and how rows of `sqlite_schema` are edited. Apart from the writer,
+ * since only imports need it and pages load that late.
+ */
+import type { SqlValue, Statement, Writer } from '../engine.ts';
+import { SQLITE } from './codes.ts';
+import { NO_HEAP_LIMIT, WORD } from './control.ts';
+import { plainError } from './errors.ts';
+import { Script } from './script.ts';
+import type { WriterConnection } from './writer.ts';
+
+const DBCONFIG_DEFENSIVE = 1010;
+
+/** See the file's comment. What these statements do counts towards the budget of the command. */
+export class Trusted {
+  readonly #writer: WriterConnection;
+
+  constructor(writer: Writer) {
+    this.#writer = writer as WriterConnection;
+  }
+
+  /** The caller finalizes it. */
+  prepare(sql: string): Statement {
+    const script = new Script(this.#writer.instance, sql);
+    try {
+      return this.#writer.compile(script, 0, true, false).statement!;
+    } finally {
+      script.free();
+    }
+  }
+
+  /** Runs one statement to its end. */
+  run<Row extends SqlValue[]>(sql: string, ...params: SqlValue[]): Row[] {
+    const statement = this.prepare(sql);
+    try {
+      for (const [at, value] of params.entries()) statement.bind(at + 1, value);
+      const rows: Row[] = [];
+      while (statement.step()) rows.push(statement.row() as Row);
+      return rows;
+    } finally {
+      statement.finalize();
+    }
+  }
+
+  /** Lets `edit` write to `sqlite_schema`; all connections read it anew afterwards. Throws when SQLite cannot read what was written. */
+  editSchema(edit: () => void): void {
+    const writer = this.#writer;
+    const version = writer.schemaVersion();
+    // The writer looks for changes of the schema only in commands with such a statement.
+    this.run('DROP VIEW IF EXISTS quorlite_nothing');
+    this.#defend(false);
+    try {
+      writer.exec('PRAGMA writable_schema = ON');
+      edit();
+      this.run(`PRAGMA schema_version = ${(version + 1) | 0}`);
+    } finally {
+      if (!writer.instance.dead) this.#defend(true);
+    }
+    this.#refuseMalformed();
+    writer.reloadSchema();
+  }
+
+  /** Anywhere else a malformed schema ends the instance, and then the node. Here it is an error of the command, which undoes it. */
+  #refuseMalformed(): void {
+    const { instance, db } = this.#writer;
+    const { x, scratch } = instance;
+    this.#writer.exec('PRAGMA writable_schema = RESET');
+    const [armed, heapLimit] = [instance.word(WORD.armed), instance.word(WORD.heapLimit)];
+    const script = new Script(instance, 'SELECT 1 FROM sqlite_schema');
+    instance.setWord(WORD.armed, 0);
+    instance.setWord(WORD.heapLimit, NO_HEAP_LIMIT);
+    let code: number;
+    try {
+      code = x.sqlite3_prepare_v3(db, script.seek(0), -1, 0, scratch, scratch + 4);
+    } catch (error) {
+      throw instance.crash(error);
+    }
+    if (code === SQLITE.OK) x.sqlite3_finalize(instance.i32[scratch >> 2]!);
+    const message = instance.text(x.sqlite3_errmsg(db)) ?? '';
+    script.free();
+    instance.setWord(WORD.armed, armed);
+    instance.setWord(WORD.heapLimit, heapLimit);
+    if (message.startsWith('malformed database schema')) throw plainError(SQLITE.ERROR, message);
+  }
+
+  #defend(on: boolean): void {
+    const { instance, db } = this.#writer;
+    instance.x.sqlite3__wasm_db_config_ip(db, DBCONFIG_DEFENSIVE, Number(on), 0);
+  }
+}
