@@ -7,6 +7,20 @@ import { expectCode } from './client-support.ts';
 
 export function testClientLocks(fixture: ClientFixture): void {
   describe('locks', () => {
+    test('an option that nobody knows is refused, by listeners too', async () => {
+      const { client } = fixture;
+      const typo = { ttl: 5 } as never;
+      for (const call of [
+        () => client.lock('k', typo),
+        () => client.semaphore('k', 2, typo),
+        () => client.lead('k', () => {}, typo),
+        () => client.consume('t', 'g', typo).next(),
+        () => client.live('SELECT 1', [], typo).next(),
+        async () => client.listen('t', typo),
+      ])
+        await expect(call()).rejects.toThrow('takes the options');
+    });
+
     test('one holder at a time, in the order in which they asked', async () => {
       const key = 'job/1?#%2F <i>😀\n';
       const clients = [fixture.client, fixture.second];

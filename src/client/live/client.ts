@@ -3,7 +3,7 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { type Params, writeParams } from '../../wire/value.ts';
 import { clientClosed } from '../abort.ts';
-import { driverQuery, type FillLimits } from '../call-options.ts';
+import { checkOptions, driverQuery, type FillLimits } from '../call-options.ts';
 import type { Client, IntegerMode, LiveOptions, Sql } from '../contract.ts';
 import type { Dates } from '../dates.ts';
 import type { Driver } from '../driver.ts';
@@ -32,6 +32,16 @@ export function createTracking(
   function live<T>(text: string | Sql, given?: Params, options?: LiveOptions): LiveQuery<T> {
     const stop = new AbortController();
     const results = (async () => {
+      checkOptions('live', options, [
+        'key',
+        'format',
+        'onStale',
+        'consistency',
+        'minIndex',
+        'integers',
+        'timeoutMs',
+        'signal',
+      ]);
       const query = driverQuery(text, given, options);
       const limits = callLimits(options);
       const params = dates.params(query.params, limits);

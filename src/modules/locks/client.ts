@@ -1,15 +1,17 @@
 /** `db.lock(…)`, `db.semaphore(…)`, `db.lead(…)` and `db.locks()`: what applications call. */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { aborted as abortedCall, clientClosed } from '../../client/abort.ts';
+import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { HeldLock } from './held.ts';
 import type { Holding } from './hold.ts';
 
 /** Whoever closes a client waits so long until its locks are free, milliseconds. */
 const CLOSE_MS = 1000;
+const LEAD_OPTIONS = ['ttlMs', 'maxHoldMs', 'owner', 'permits', 'timeoutMs', 'signal'];
 
 /** Options of `lock`. */
 export interface LockOptions extends CallOptions {
@@ -73,12 +75,19 @@ export function createLocks(
   const aborted = (signal: AbortSignal): QuorliteError => abortedCall(signal, 'not-applied');
   const holding: Holding = { calls, clock, held, lost, aborted };
   const late = () => import('./late.ts');
-  const lock: Locks['lock'] = async (...given) => (await late()).hold(holding, ...given);
+  const lock: Locks['lock'] = async (key, options) => {
+    checkOptions('lock', options, [...LEAD_OPTIONS, 'waitMs', 'token']);
+    return (await late()).hold(holding, key, options);
+  };
   return {
     lock,
     // What is no number is refused as 0 is.
     semaphore: (key, permits, options) => lock(key, { ...options, permits: Number(permits) || 0 }),
-    lead: async (...given) => (await late()).lead(holding, ...given),
+    async lead(key, work, options) {
+      checkOptions('lead', options, LEAD_OPTIONS);
+      if (typeof work !== 'function') throw badRequest('lead takes a key and a function');
+      return (await late()).lead(holding, key, work, options);
+    },
     locks: async (options) => (await late()).listLocks(calls, options),
     async close(client) {
       if (held.size > 0) {

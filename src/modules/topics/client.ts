@@ -1,4 +1,6 @@
 /** `db.notify(…)`, `db.listen(…)` and `db.topics()`: what applications call. */
+
+import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
@@ -97,7 +99,9 @@ export function createTopics(
       minIndex = Math.max(minIndex, index);
       return { index };
     },
-    listen(topic, { after, signal } = {}) {
+    listen(topic, options = {}) {
+      checkOptions('listen', options, ['after', 'signal']);
+      const { after, signal } = options;
       const page = (position: string | null, waitMs: number): Promise<Page> =>
         read(
           { operation: EVENTS, params: [topic, position, waitMs] },
@@ -118,6 +122,7 @@ export function createTopics(
       })();
     },
     async *consume(topic, group, options) {
+      checkOptions('consume', options, ['after', 'ttlMs', 'maxHoldMs', 'signal']);
       const client = { calls, clock, readContent, ACK, QuorliteError };
       yield* (await groups()).consume(client, topic, group, options);
     },
