@@ -60,14 +60,16 @@ async function rates(db, kind) {
 async function gets(cache) {
   const keys = Array.from({ length: 1000 }, (_, i) => `${i * 500}`);
   const results = [];
-  for (const [consistency, concurrency, calls] of [
-    ['stale', 1, 1e6],
-    ['linearizable', 1, 3000],
-    ['linearizable', 64, 100_000],
+  for (const [content, consistency, concurrency, calls] of [
+    ['JSON', 'stale', 1, 1e6],
+    ['JSON', 'linearizable', 1, 3000],
+    ['JSON', 'linearizable', 64, 100_000],
+    ['bytes', 'stale', 1, 1e6],
   ]) {
+    if (content === 'bytes') await rateOf(64, 1000, (n) => cache.set(keys[n], new Uint8Array(32)));
     const options = { consistency };
     const rate = await rateOf(concurrency, calls, (n) => cache.get(keys[n % 1000], options));
-    results.push({ name: `get ${consistency}`, concurrency, rate });
+    results.push({ name: `get ${content}, ${consistency}`, concurrency, rate });
   }
   return results;
 }

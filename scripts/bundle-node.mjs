@@ -3,7 +3,7 @@
  * 250 modules, and a runtime that finds, reads and compiles them one by one spends a third of a start on that. All entries
  * are built together, so that an error from one of them is an instance of the class that another one exports.
  */
-import { chmodSync } from 'node:fs';
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -107,10 +107,16 @@ async function bundleThread() {
   return outputFiles[0].contents;
 }
 
+/** esbuild makes a `var` of every constant and class, which V8 then loads and checks at each use. Only those begin with a capital. */
+function withConstants(text) {
+  return text.replace(/^var (?=[A-Z]\w* = |\[[A-Z])/gm, 'const ');
+}
+
 /** Builds the bundles into `folder`, which must be one below `dist`. */
 export async function bundleForNode(folder) {
-  await build({
+  const { outputFiles } = await build({
     absWorkingDir: root,
+    write: false,
     entryPoints: ENTRIES,
     outdir: folder,
     chunkNames: 'part-[hash]',
@@ -123,5 +129,7 @@ export async function bundleForNode(folder) {
     logLevel: 'error',
     plugins: [EMBEDDED, PLACES],
   });
+  mkdirSync(folder, { recursive: true });
+  for (const { path, text } of outputFiles) writeFileSync(path, withConstants(text));
   chmodSync(join(folder, 'quorlite.js'), 0o755);
 }

@@ -62,7 +62,7 @@ class Service implements NodeService {
 
   constructor(node: Node) {
     this.#node = node;
-    this.#applied = new AppliedListeners(node.options, node.watchers, () => this.#machine);
+    this.#applied = new AppliedListeners(node.options, node.watchers, () => this.#machine());
   }
 
   get id(): number {
@@ -81,7 +81,7 @@ class Service implements NodeService {
     return this.#node.backups;
   }
 
-  get #machine(): StateMachine {
+  #machine(): StateMachine {
     return this.#node.replica.stateMachine;
   }
 
@@ -99,7 +99,7 @@ class Service implements NodeService {
       const { operation, code = typeof operation === 'function' ? 0 : operation[0]! } = request;
       if (code >= VOLATILE_CODES) return this.#node.operators.volatile.write(request, done);
       // What is encoded here is looked at only when the engine is not whole.
-      if (this.#machine.mayLackFile) this.#machine.validate(operationBytes(request.operation));
+      if (this.#machine().mayLackFile) this.#machine().validate(operationBytes(request.operation));
       return this.#submit(request, done);
     } catch (thrown) {
       const error = this.#node.features.explain(asQuorliteError(thrown, 'not-applied'));
@@ -179,8 +179,8 @@ class Service implements NodeService {
 
   peek(cache: string, key: string, inMemory: boolean): string | Uint8Array | null | undefined {
     const { replica, volatile } = this.#node;
-    if (replica.stopped || this.#machine.level < GET.since) return undefined;
-    return inMemory ? volatile?.peek(cache, key, true) : this.#machine.acting?.peek(cache, key);
+    if (replica.stopped || this.#machine().level < GET.since) return undefined;
+    return inMemory ? volatile?.peek(cache, key, true) : this.#machine().acting?.peek(cache, key);
   }
 
   /** Throws `NOT_READY` where that code has not come yet. */
@@ -191,8 +191,8 @@ class Service implements NodeService {
       watchers,
       platform: options.platform,
       live: options.seldom,
-      whenAwake: (run) => replica.proposals.whenAwake(this.#machine, run),
-      stateMachine: () => this.#machine,
+      whenAwake: (run) => replica.proposals.whenAwake(this.#machine(), run),
+      stateMachine: () => this.#machine(),
     });
     return this.#moduleReads;
   }
@@ -263,7 +263,7 @@ class Service implements NodeService {
   }
 
   settings(): { readonly [name: string]: number } {
-    return this.#machine.settings();
+    return this.#machine().settings();
   }
 
   admin(request: AdminRequest, timeoutMs: number, done: Callback<ClusterStatus>): void {
@@ -275,19 +275,19 @@ class Service implements NodeService {
   }
 
   openExport(): ReturnType<StateMachine['openExport']> {
-    return this.#machine.openExport();
+    return this.#machine().openExport();
   }
 
   schema(): SchemaSource | undefined {
-    return this.#machine.schema;
+    return this.#machine().schema;
   }
 
   tablesRead(sql: string): readonly string[] {
-    return this.#machine.tablesRead(sql);
+    return this.#machine().tablesRead(sql);
   }
 
   databaseHash(): { readonly index: number; readonly hash: string } {
-    return { index: this.#machine.applied.index, hash: this.#machine.databaseHash() };
+    return { index: this.#machine().applied.index, hash: this.#machine().databaseHash() };
   }
 
   live(): Health {

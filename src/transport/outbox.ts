@@ -73,10 +73,10 @@ export class Outbox {
 
   /** Whether one of them could go now. */
   get ready(): boolean {
-    return this.waiting && this.#hasRoom;
+    return this.waiting && this.#hasRoom();
   }
 
-  get #hasRoom(): boolean {
+  #hasRoom(): boolean {
     return this.#link.bufferedBytes < this.#window;
   }
 
@@ -119,7 +119,7 @@ export class Outbox {
 
   /** Moves as much as the window takes. After a part the others wait for `resume`: making many would hold the loop. */
   drain(): void {
-    while (!this.#rests && this.waiting && this.#hasRoom) {
+    while (!this.#rests && this.waiting && this.#hasRoom()) {
       const message = (this.#bulk.empty ? this.#snapshot : this.#bulk).shift();
       this.#rests = 'make' in message;
       this.#link.send('make' in message ? message.make() : message);

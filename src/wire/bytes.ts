@@ -53,7 +53,7 @@ export class ByteWriter {
     this.bytes = new Uint8Array(capacity);
   }
 
-  get #floats(): DataView {
+  #floats(): DataView {
     return (this.#view ??= new DataView(this.bytes.buffer));
   }
 
@@ -97,13 +97,13 @@ export class ByteWriter {
 
   f64(value: number): void {
     this.reserve(8);
-    this.#floats.setFloat64(this.length, value, true);
+    this.#floats().setFloat64(this.length, value, true);
     this.length += 8;
   }
 
   int64(value: bigint): void {
     this.reserve(8);
-    this.#floats.setBigInt64(this.length, value, true);
+    this.#floats().setBigInt64(this.length, value, true);
     this.length += 8;
   }
 
@@ -254,7 +254,7 @@ export class ByteReader {
     this.end = end;
   }
 
-  get #floats(): DataView {
+  #floats(): DataView {
     const { bytes } = this;
     return (this.#view ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
   }
@@ -292,11 +292,11 @@ export class ByteReader {
   }
 
   f64(): number {
-    return this.#floats.getFloat64(this.#take(8), true);
+    return this.#floats().getFloat64(this.#take(8), true);
   }
 
   int64(): bigint {
-    return this.#floats.getBigInt64(this.#take(8), true);
+    return this.#floats().getBigInt64(this.#take(8), true);
   }
 
   uint(): number {

@@ -51,7 +51,7 @@ export class NodeSession {
     this.#node = node;
   }
 
-  get #proposals(): Proposals {
+  #proposals(): Proposals {
     return this.#node.replica.proposals;
   }
 
@@ -67,7 +67,7 @@ export class NodeSession {
       timeoutMs: limits.requestTimeoutMs,
     };
     try {
-      this.#proposals.submit(operation, NO_SESSION, true, (outcome) => {
+      this.#proposals().submit(operation, NO_SESSION, true, (outcome) => {
         this.#opened(session, outcome);
       });
     } catch (error) {
@@ -139,7 +139,7 @@ export class NodeSession {
     if (handle.abandoned) return;
     handle.abandoned = true;
     if (handle.write) {
-      this.#proposals.abandon(handle.write, error);
+      this.#proposals().abandon(handle.write, error);
       return;
     }
     const at = this.#waiting.findIndex((waiting) => waiting.handle === handle);
@@ -156,7 +156,7 @@ export class NodeSession {
     const session = this.#session;
     const sequence = this.#nextSequence;
     const header = { session, sequence, acknowledged: this.#floor };
-    const write = this.#proposals.submit(request, header, true, (outcome) => {
+    const write = this.#proposals().submit(request, header, true, (outcome) => {
       if (session === this.#session) this.#settle(sequence);
       if (!outcome.ok && outcome.error.code === 'SESSION_EXPIRED') {
         this.#expired(session, request, write, done, handle);

@@ -67,10 +67,10 @@ export class Proposals {
 
   /** Whether a turn of the loop could propose something that the last one had no room for. */
   get canPropose(): boolean {
-    return this.#leading && !this.#held && this.#batches.length > 0 && this.#hasRoom;
+    return this.#leading && !this.#held && this.#batches.length > 0 && this.#hasRoom();
   }
 
-  get #hasRoom(): boolean {
+  #hasRoom(): boolean {
     return this.#inFlight.current < MAX_BATCHES_IN_FLIGHT;
   }
 
@@ -262,7 +262,7 @@ export class Proposals {
   #proposeAll(raft: Raft): void {
     this.#held = false;
     if (this.#unsent.length > 0) this.#rebatch();
-    while (this.#hasRoom) {
+    while (this.#hasRoom()) {
       const batch = this.#batches.next();
       if (!batch) return;
       if (!this.#propose(raft, batch)) {

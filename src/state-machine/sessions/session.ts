@@ -39,7 +39,7 @@ export class Session {
   }
 
   /** Behind the last sequence with a slot. A client chooses them, and counting stands still at 2^53. */
-  get #end(): number {
+  #end(): number {
     return Math.min(this.base + this.#ring.length, 2 ** 53);
   }
 
@@ -59,7 +59,7 @@ export class Session {
   /** The client has every answer below `acknowledged`; `drop` is called for each outcome that goes. */
   acknowledge(acknowledged: number, drop: { drop(outcome: CommandOutcome): void }): void {
     const ring = this.#ring;
-    const end = Math.min(acknowledged, this.#end);
+    const end = Math.min(acknowledged, this.#end());
     for (let sequence = this.base; sequence < end; sequence++) {
       const at = slotOf(sequence, ring.length);
       const slot = ring[at];
@@ -71,7 +71,7 @@ export class Session {
 
   /** Calls `visit` with each kept outcome, ascending by sequence. */
   forEach(visit: (sequence: number, outcome: CommandOutcome) => void): void {
-    for (let sequence = this.base; sequence < this.#end; sequence++) {
+    for (let sequence = this.base; sequence < this.#end(); sequence++) {
       const slot = this.at(sequence);
       if (typeof slot === 'object') visit(sequence, slot);
     }
@@ -82,7 +82,7 @@ export class Session {
     let capacity = Math.max(FIRST_CAPACITY, old.length);
     while (capacity < needed) capacity *= 2;
     const ring = new Array<Slot>(capacity).fill(undefined);
-    for (let sequence = this.base; sequence < this.#end; sequence++) {
+    for (let sequence = this.base; sequence < this.#end(); sequence++) {
       ring[slotOf(sequence, capacity)] = old[slotOf(sequence, old.length)];
     }
     this.#ring = ring;
