@@ -32,6 +32,7 @@ import { liveRoutes } from './routes/live.ts';
 import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { migrateRoutes } from './routes/migrate.ts';
+import { restoreRoutes } from './routes/restore.ts';
 import { settingsRoutes } from './routes/settings.ts';
 import { snapshotRoutes } from './routes/snapshot.ts';
 import { sqlRoutes } from './routes/sql.ts';
@@ -80,6 +81,7 @@ export const ROUTES: readonly AnyRoute[] = [
   ...snapshotRoutes,
   ...backupRoutes,
   ...importRoutes,
+  ...restoreRoutes,
   ...logRoutes,
   ...healthRoutes,
   ...metricsRoutes,

@@ -12,6 +12,7 @@ import { describeChain } from './entries.ts';
 import { listChains, readChain } from './format/catalog.ts';
 import type { Codec } from './format/codec.ts';
 import { checkRequest, forward, leaderBackups } from './requests.ts';
+import { NodeRestores } from './restore/node-restores.ts';
 import type { BackupSetup } from './setup.ts';
 import { BackupLag } from './shipping/lag.ts';
 import { Shipper } from './shipping/shipper.ts';
@@ -38,6 +39,7 @@ export class NodeBackups implements BackupPart {
   readonly #spool: Spool;
   readonly #lag = new BackupLag();
   readonly #downloads = new Downloads();
+  readonly #restores: NodeRestores;
   readonly #timer: ReturnType<typeof setInterval>;
   #codec: Codec | null = null;
   #leading: { term: number; shipper: Shipper; stop: AbortController } | null = null;
@@ -54,6 +56,9 @@ export class NodeBackups implements BackupPart {
     this.#setup = setup;
     this.#store = setup.openStore({ signal: this.#stop.signal, patienceMs: PATIENCE_MS });
     this.#spool = new Spool(setup.config.spoolBytes, raft, stateMachine.applied.index);
+    const flush = async (timeoutMs: number): Promise<LogIndex> =>
+      ((await this.ask({ op: 'flush' }, timeoutMs)) as { index: LogIndex }).index;
+    this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, flush });
     this.#timer = setInterval(() => this.#step(), Math.min(STEP_MS, setup.config.interval));
     node.watchers.watch(() => (node.replica.stopped ? this.#end() : this.#record()));
     setup.codec.then(
@@ -85,6 +90,7 @@ export class NodeBackups implements BackupPart {
     const shipper = this.#shipper();
     if (node.replica.raft.role === 'leader') shipper?.step();
     else if (node.now() >= this.#askAt) void this.#hearLeader();
+    if (this.#safe > 0) this.#restores.step();
   }
 
   /** Of this term, while this node leads. One that has handed over in order to stop keeps it for its last entries. */
@@ -154,6 +160,10 @@ export class NodeBackups implements BackupPart {
     return this.#lag.measure(this.#node.now(), this.#spool.last, this.#safe);
   }
 
+  get isReplaying(): boolean {
+    return this.#restores.isBusy;
+  }
+
   status(): BackupStatus {
     const { continuous, interval } = this.#setup.config;
     const shipper = this.#leading?.shipper;
@@ -175,7 +185,7 @@ export class NodeBackups implements BackupPart {
       copiedAt: timeOf(shipper?.newest?.base?.takenAt),
       nextCopyAt: timeOf(shipper?.copyAt),
       copying: Boolean(shipper?.copy.running),
-      problem: shipper?.failure?.message ?? '',
+      problem: shipper?.failure?.message ?? this.#restores.problem,
     };
   }
 
@@ -187,6 +197,7 @@ export class NodeBackups implements BackupPart {
       backup_index: index,
       backup_lag_ms: lagMs,
       backup_copy_age_ms: copiedAt === null ? -1 : Math.max(0, wallMs - Date.parse(copiedAt)),
+      backup_verified_age_ms: this.#restores.provenAgeMs,
       backup_spool_bytes: this.#spool.bytes,
       backup_failures_total: this.#failures,
     };
@@ -196,7 +207,9 @@ export class NodeBackups implements BackupPart {
     const late = (): Error =>
       new QuorliteError('TIMEOUT', `the backups did not answer within ${timeoutMs} ms`, {
         outcome: 'unknown',
-        hint: 'what was begun goes on: quorlite backup status shows it',
+        hint: /restore|verify/.test(request.op)
+          ? 'it is given up, unless its last step has begun'
+          : 'what was begun goes on: quorlite backup status shows it',
       });
     try {
       checkRequest(request);
@@ -208,13 +221,18 @@ export class NodeBackups implements BackupPart {
 
   /** Without a leader, backups can still be listed and read. */
   async #route(request: BackupRequest, timeoutMs: number, isForwarded: boolean): Promise<unknown> {
+    if (request.op === 'verify') return this.#restores.verify(request, timeoutMs);
+    if (request.op === 'restore') {
+      await this.#catchUp();
+      return this.#restores.restore(request, timeoutMs);
+    }
     if (request.op === 'create' || request.op === 'flush') await this.#catchUp();
     const { role, leader } = this.#node.replica.raft;
     const isOurs = role === 'leader' || leader === 0 || isForwarded;
     return isOurs ? this.#answer(request) : forward(this.#node, request, timeoutMs);
   }
 
-  async #answer(request: BackupRequest): Promise<unknown> {
+  async #answer(request: Exclude<BackupRequest, { op: 'restore' | 'verify' }>): Promise<unknown> {
     switch (request.op) {
       case 'list':
         return (await listChains(this.#store)).map(describeChain);

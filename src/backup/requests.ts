@@ -6,13 +6,17 @@ import type { PeerRequest } from '../node/peers/frames.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 
 const STATUS_MS = 5000;
+const TEXT = 'string or undefined';
+const POINT = { at: TEXT, index: 'number or undefined', cluster: TEXT, key: TEXT };
 
 /** The members of each request, with the types that they may have. */
 const MEMBERS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]: string } } = {
   create: {},
   flush: {},
   list: {},
-  read: { name: 'string', cursor: 'string or undefined' },
+  read: { name: 'string', cursor: TEXT },
+  restore: { ...POINT, dryRun: 'boolean or undefined' },
+  verify: POINT,
   close: { cursor: 'string' },
 };
 

@@ -1,6 +1,6 @@
 /** What a runtime gives the backups of a node. */
 import type { ResolvedBackup } from '../config/backup-config.ts';
-import type { Codec } from './format/codec.ts';
+import type { Codec, CodecKeys } from './format/codec.ts';
 import type { Schedule } from './shipping/schedule.ts';
 import type { BackupStore } from './stores/contract.ts';
 import type { StoreOptions } from './stores/open.ts';
@@ -11,5 +11,7 @@ export interface BackupSetup {
   readonly schedule: Schedule;
   /** With the configured keys. A Durable Object starts within one turn, and cannot wait for it. */
   readonly codec: Promise<Codec>;
+  /** With other keys. */
+  createCodec(keys: CodecKeys): Promise<Codec>;
   openStore(options: Pick<StoreOptions, 'signal' | 'patienceMs'>): BackupStore;
 }

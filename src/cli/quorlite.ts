@@ -39,8 +39,13 @@ export const quorliteCommand: Command = {
     },
     {
       name: 'backup',
-      summary: 'take, list and download backups',
+      summary: 'take, list, verify and download backups',
       load: async () => (await import('./backup/backup.ts')).backupCommand,
+    },
+    {
+      name: 'restore',
+      summary: 'bring back any moment from backups, into a folder or a running cluster',
+      load: async () => (await import('./restore/restore.ts')).restoreCommand,
     },
     {
       name: 'settings',

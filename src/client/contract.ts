@@ -11,6 +11,12 @@ import type { Topics } from '../modules/topics/client.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
 import type { BackupEntry } from '../node/backup-contract.ts';
 import type { ClusterStatus, Consistency, Metric } from '../node/contract.ts';
+import type {
+  RestoreRequest,
+  RestoreResult,
+  Verification,
+  VerifyRequest,
+} from '../node/restore-contract.ts';
 import type { ExportForm } from '../wire/export-form.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
@@ -292,4 +298,15 @@ export interface Backups {
    * await writeFile('backup.tar', db.backups.download(name));
    */
   download(name: string, options?: CallOptions): AsyncIterable<Uint8Array>;
+  /** A node replays a backup and compares its hash with the recorded one. Waits as long as `create`. */
+  verify(options?: VerifyRequest & CallOptions): Promise<Verification>;
+  /**
+   * Replaces the database, counters, durable caches and topics by those of a backup, in one entry. Writes are refused while that is
+   * prepared. Waits as long as `create`.
+   *
+   * @example
+   * const { undo } = await db.backups.restore({ at: '10m ago' });
+   * await db.backups.restore(undo);
+   */
+  restore(options: RestoreRequest & CallOptions): Promise<RestoreResult>;
 }

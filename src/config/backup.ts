@@ -64,6 +64,10 @@ function contradiction(
   if (!accessKeyId !== !secretAccessKey) return 'needs accessKeyId and secretAccessKey together';
   if (accessKeyId && !to.startsWith('s3://'))
     return '.accessKeyId does nothing unless to is s3://…';
+  const reads = (['verifyEvery', 'restoreIfEmpty'] as const).find((name) => backup[name]);
+  if (reads && publicKey.length > 0 && !privateKey) {
+    return `.${reads} needs privateKey; to keep that off the nodes, run quorlite backup verify or restore --if-empty with --key`;
+  }
   return privateKey && publicKey.length === 0
     ? '.privateKey encrypts nothing: set publicKey'
     : null;

@@ -63,6 +63,12 @@ export type { ConsumeOptions, GroupEntry, GroupEvent } from '../modules/topics/c
 export type { TopicNotice, TopicReceipt } from '../modules/topics/operations.ts';
 export type { WebhookEntry, Webhooks, WebhookTarget } from '../modules/webhooks/client.ts';
 export type { BackupEntry, BackupMoment, BackupStatus } from '../node/backup-contract.ts';
+export type {
+  RestoreRequest,
+  RestoreResult,
+  Verification,
+  VerifyRequest,
+} from '../node/restore-contract.ts';
 export type { Constraint, ConstraintKind } from '../wire/constraint.ts';
 export { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';
 export type { Expectation } from '../wire/expectation.ts';

@@ -1,5 +1,6 @@
 /** What a node, its API and its clients know of backups; `src/backup` is loaded only where they are configured. */
 import type { LogIndex } from '../wire/entry.ts';
+import type { RestoreRequest, VerifyRequest } from './restore-contract.ts';
 
 /** How the backups of a cluster are doing. Times are ISO 8601. */
 export interface BackupStatus {
@@ -41,7 +42,7 @@ export interface BackupEntry {
   readonly keys: readonly string[];
 }
 
-/** What is asked about backups, as JSON; any node hands it to the leader. */
+/** What is asked about backups, as JSON; any node hands it to the leader, but restores and verifies itself. */
 export type BackupRequest =
   | { readonly op: 'create' | 'flush' | 'list' }
   | {
@@ -50,6 +51,8 @@ export type BackupRequest =
       /** Of the page before. */
       readonly cursor?: string | undefined;
     }
+  | ({ readonly op: 'restore' } & RestoreRequest)
+  | ({ readonly op: 'verify' } & VerifyRequest)
   | { readonly op: 'close'; readonly cursor: string };
 
 /** The answer to `read`. */
@@ -61,6 +64,8 @@ export interface ArchivePage {
 
 /** The backups of one node. */
 export interface BackupPart {
+  /** A restore or a verification is under way here. */
+  readonly isReplaying: boolean;
   status(): BackupStatus;
   /** Metrics by name. */
   numbers(): { readonly [name: string]: number };

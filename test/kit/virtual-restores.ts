@@ -1,8 +1,9 @@
 /** Restores into virtual clusters. Backups are checkpoints in memory: a store's promises would not keep to virtual time. */
-import type { RestoreResult, Verification } from '../../src/backup/restore/contract.ts';
+
 import { replaceWith } from '../../src/backup/restore/running-cluster.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
 import { openMachine } from '../../src/node/replica/open-machine.ts';
+import type { RestoreResult, Verification } from '../../src/node/restore-contract.ts';
 import * as modules from '../../src/state-machine/modules.ts';
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
 import type { SnapshotStore } from '../../src/storage/contract.ts';
@@ -54,12 +55,13 @@ export class RestoringCluster extends ServedCluster {
 
   /** `paused` is awaited in the place of the backup of the way back. */
   restore({ cluster, snapshots }: Copy, paused?: () => Promise<unknown>): Promise<RestoreResult> {
-    const { options, replica } = this.#leader();
+    const { options, session, replica } = this.#leader();
     const place = { ...options, modules: () => modules, storage: { snapshots } };
     const machine = openMachine(place, snapshots.open()!.content, false);
     const node = {
-      service: this.member(options.node).service,
-      machine: () => replica.stateMachine,
+      session,
+      replica,
+      cluster: this.status(options.node).clusterId,
       async secure(index: number) {
         await paused?.();
         return index;

@@ -4,6 +4,7 @@ import { askBackups } from '../../node/ask-backups.ts';
 import type { BackupRequest } from '../../node/backup-contract.ts';
 import { jsonResponse, timeoutOf, timeoutQuery } from '../answer.ts';
 import type { Call } from '../context.ts';
+import type { Answer } from '../messages.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, object } from '../shape.ts';
 
@@ -63,23 +64,31 @@ async function archive(call: Call): Promise<Response> {
   return new Response(body, { headers });
 }
 
-const SHARED = { access: 'admin', query: { timeoutMs: 'how long to wait, milliseconds' } } as const;
+/** Answers what reads or writes a whole copy. */
+export async function answerSlowly(call: Call<unknown>, request: BackupRequest): Promise<Answer> {
+  return jsonResponse(call.api, JSON.stringify(await ask(call, request, TIMEOUT_FACTOR)));
+}
+
+/** What all routes of backups have. */
+export const BACKUP_ROUTE = {
+  access: 'admin',
+  query: { timeoutMs: 'how long to wait, milliseconds' },
+} as const;
 
 /** See the file's comment. */
 export const backupRoutes: readonly AnyRoute[] = [
   route({
-    ...SHARED,
+    ...BACKUP_ROUTE,
     method: 'POST',
     path: '/v1/backups',
     summary: 'Back up a full copy now',
     body: object<{ readonly [name: string]: never }>({}, []),
     bodyOptional: true,
     answer: described('Backup', ENTRY),
-    handle: async (call) =>
-      jsonResponse(call.api, JSON.stringify(await ask(call, { op: 'create' }, TIMEOUT_FACTOR))),
+    handle: (call) => answerSlowly(call, { op: 'create' }),
   }),
   route({
-    ...SHARED,
+    ...BACKUP_ROUTE,
     method: 'GET',
     path: '/v1/backups',
     summary: 'Backups, and the moments that each can restore',
@@ -92,7 +101,7 @@ export const backupRoutes: readonly AnyRoute[] = [
       jsonResponse(call.api, JSON.stringify({ backups: await ask(call, { op: 'list' }) })),
   }),
   route({
-    ...SHARED,
+    ...BACKUP_ROUTE,
     method: 'GET',
     path: '/v1/backups/:name',
     summary: 'The newest copy of a backup and the log behind it, as a tar file',

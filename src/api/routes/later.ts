@@ -4,7 +4,6 @@ import { type AnyRoute, route } from '../route.ts';
 import type { Method } from '../route-description.ts';
 
 const LATER: readonly (readonly [feature: string, path: string, ...methods: Method[]])[] = [
-  ['restore', '/v1/restore', 'POST'],
   ['tokens', '/v1/tokens', 'GET', 'POST'],
   ['tokens', '/v1/tokens/sse', 'POST'],
   ['tokens', '/v1/tokens/:name', 'DELETE'],

@@ -4,10 +4,10 @@
  */
 import { parseAmount } from '../../config/units.ts';
 import { areRelated } from '../../node/recovery/successor.ts';
+import type { RestorePoint } from '../../node/restore-contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Chain } from '../format/catalog.ts';
-import type { RestorePoint } from './contract.ts';
 
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:\d\d)$/;
 

@@ -3,9 +3,11 @@
  * much memory that takes, what a damaged copy falls back to, and what is said of a damaged log.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import { formatBytes } from '../../config/units.ts';
 import { engineOf } from '../../node/members/engine-name.ts';
 import { settled } from '../../node/recovery/successor.ts';
 import { type MachinePlace, openMachine } from '../../node/replica/open-machine.ts';
+import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import * as modules from '../../state-machine/modules.ts';
@@ -23,7 +25,6 @@ import { baseKey } from '../format/names.ts';
 import { damaged } from '../format/object.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { type Bound, boundOf, chooseChain, isWithin, notHeld, positionText } from './choose.ts';
-import type { RestorePoint, Verification } from './contract.ts';
 
 /** Page memory of a replay, at most; the other pages are in its folder. */
 const CACHE_BYTES = 64 * 1024 * 1024;
@@ -39,6 +40,8 @@ export interface ReplayPlace extends Omit<MachinePlace, 'storage' | 'modules'> {
   /** Its files begin with `prefix`; those that do are removed first. */
   readonly folder: FileFolder;
   readonly prefix: string;
+  /** A node runs on that disk, and stops when it is full: half of its room is left alone. */
+  readonly sharesDisk?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Hears now and then how far it is. */
   readonly progress?: ((text: string) => void) | undefined;
@@ -147,6 +150,7 @@ class Replay {
     const { engine, folder, prefix } = this.#place;
     if (base.engine !== engineOf(engine)) throw otherEngine(base.engine, engineOf(engine));
     this.#clear();
+    requireRoom(folder, base.bytes * (this.#place.sharesDisk ? 2 : 1));
     const snapshots = createSnapshotStore({ folder, prefix });
     snapshots.open();
     this.#snapshots = snapshots;
@@ -261,6 +265,13 @@ class Replay {
     this.#machine = undefined;
     clearReplay(this.#place);
   }
+}
+
+function requireRoom(folder: FileFolder, bytes: number): void {
+  const free = folder.freeBytes?.() ?? Infinity;
+  if (free >= bytes) return;
+  const what = `the backup needs ${formatBytes(bytes)}, ${folder.label} has ${formatBytes(free)} free`;
+  throw new QuorliteError('STORAGE_FAILED', what, { hint: 'nothing was changed: make room there' });
 }
 
 function isDamage(error: unknown): error is QuorliteError {

@@ -5,8 +5,9 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from '../../modules/restore/operations.ts';
 import { PAUSE_MS } from '../../modules/restore/state.ts';
-import type { NodeService } from '../../node/contract.ts';
+import type { NodeParts } from '../../node/parts.ts';
 import { settled } from '../../node/recovery/successor.ts';
+import type { RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
 import { DEFAULT_SETTINGS } from '../../state-machine/settings.ts';
@@ -16,7 +17,6 @@ import { amendError, asQuorliteError, QuorliteError } from '../../wire/error.ts'
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import type { RestoreRequest, RestoreResult } from './contract.ts';
 import { bringToPresent, versionFloor } from './present.ts';
 import { stagedModules } from './records.ts';
 import { clearReplay, pacer, type Replayed, type ReplayPlace, replay } from './replay.ts';
@@ -31,10 +31,8 @@ type Place = Pick<ReplayPlace, 'platform' | 'limits' | 'logger' | 'signal'>;
 type State = Pick<Replayed, 'machine' | 'report'>;
 
 /** The node that restores. */
-export interface RestoringNode {
-  readonly service: Pick<NodeService, 'write' | 'whenFresh' | 'status'>;
-  /** A snapshot replaces it. */
-  machine(): StateMachine;
+export interface RestoringNode extends Pick<NodeParts, 'session' | 'replica'> {
+  readonly cluster: string;
   /** Resolves to an index from `index` on that can be restored from the store. */
   secure(index: LogIndex): Promise<LogIndex>;
 }
@@ -45,9 +43,9 @@ export async function restoreRunning(
   node: RestoringNode,
   request: RestoreRequest,
 ): Promise<RestoreResult> {
-  const replayed = await replay(place, request, node.service.status().clusterId);
+  const replayed = await replay(place, request, node.cluster);
   try {
-    refuseMisfit(replayed.machine, node.machine());
+    refuseMisfit(replayed.machine, node.replica.stateMachine);
     if (request.dryRun) return { ...replayed.report, appliedIndex: null, undo: null };
     return await replaceWith(place, node, replayed);
   } finally {
@@ -94,7 +92,6 @@ class Replacement {
   readonly #node: RestoringNode;
   readonly #replayed: State;
   readonly #restored: FrozenState;
-  readonly #cluster: string;
   /** The own cluster knows what it has given out since the backup; of another one nobody does. */
   readonly #floor: number;
   #since: LogIndex = 0;
@@ -105,13 +102,12 @@ class Replacement {
     this.#node = node;
     this.#replayed = replayed;
     this.#restored = replayed.machine.freeze!([]);
-    this.#cluster = node.service.status().clusterId;
-    this.#floor = replayed.report.cluster === this.#cluster ? 0 : versionFloor(replayed.machine);
+    this.#floor = replayed.report.cluster === node.cluster ? 0 : versionFloor(replayed.machine);
   }
 
   async run(): Promise<RestoreResult> {
     const { report } = this.#replayed;
-    const undo = { cluster: this.#cluster, index: await this.#prepare() };
+    const undo = { cluster: this.#node.cluster, index: await this.#prepare() };
     const { cluster, index } = report;
     // Whoever asked may not get the answer.
     this.#place.logger.warn('restoring a backup', { cluster, index, undoIndex: undo.index });
@@ -129,12 +125,12 @@ class Replacement {
   async #prepare(): Promise<LogIndex> {
     try {
       // A database without pages gets its header, which says where it ends.
-      if (this.#node.machine().stats()['pages'] === 0)
+      if (this.#node.replica.stateMachine.stats()['pages'] === 0)
         await this.#write({ op: 'execute', sql: 'VACUUM' });
       this.#since = await this.#write({ op: 'call', code: PAUSE.code, params: [] });
       this.#renewLater();
       const fresh = { consistency: 'session', minIndex: this.#since, timeoutMs: PAUSE_MS } as const;
-      await settled((done) => this.#node.service.whenFresh(fresh, done));
+      await settled((done) => this.#node.replica.reads.whenFresh(fresh, done));
       const undo = await this.#node.secure(this.#since);
       await this.#stageAll();
       return undo;
@@ -160,7 +156,10 @@ class Replacement {
     const differing = await differingPages(this.#restored, current, pacer(this.#place)).finally(
       () => current.release(),
     );
-    const most = Math.min(STAGE_BYTES, this.#node.machine().settings()['entryBytes']! / 2);
+    const most = Math.min(
+      STAGE_BYTES,
+      this.#node.replica.stateMachine.settings()['entryBytes']! / 2,
+    );
     const out = new ByteWriter(most + PAGE_SIZE);
     let end = current.meta.pageCount;
     const flush = async (): Promise<void> => {
@@ -179,7 +178,7 @@ class Replacement {
   }
 
   #freezeCurrent(): Promise<FrozenState> {
-    const machine = this.#node.machine();
+    const machine = this.#node.replica.stateMachine;
     return new Promise((resolve, reject) => {
       machine.whenStill((isOpen) => {
         if (isOpen && !machine.awaited) resolve(machine.freeze!([]));
@@ -202,7 +201,7 @@ class Replacement {
     if (pageCacheBytes === 0 && peak * PAGE_SIZE > maxPageBytes)
       throw noRoom(peak, 'limits.maxPageBytes');
     const most = Math.max(
-      this.#node.machine().settings()['maxPageCount']!,
+      this.#node.replica.stateMachine.settings()['maxPageCount']!,
       DEFAULT_SETTINGS.maxPageCount,
     );
     if (peak > most) throw noRoom(peak, 'the cluster setting maxPageCount');
@@ -216,7 +215,7 @@ class Replacement {
     const out = new ByteWriter();
     writeOperation(out, operation);
     return new Promise((resolve, reject) => {
-      this.#node.service.write({ operation: out.view(), timeoutMs }, (outcome) =>
+      this.#node.session.write({ operation: out.view(), timeoutMs }, (outcome) =>
         outcome.ok ? resolve(outcome.index) : reject(outcome.error),
       );
     });

@@ -1,7 +1,8 @@
 /** When a backup counts as proven: it was replayed to its end, had the recorded hash, and nothing on the way was damaged. */
+
+import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { writeProof } from '../format/proof.ts';
-import type { RestorePoint, Verification } from './contract.ts';
 import { clearReplay, type ReplayPlace, replay } from './replay.ts';
 
 /** Replays a backup and throws the result away. The proof of the newest one is noted in the store, where the cluster's metric finds it. */

@@ -8,6 +8,8 @@ import { openServerStore } from '../../runtime/servers/backup-store.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type Command, ExitCode, entryOf, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
+import { restoreCommand } from '../restore/restore.ts';
+import { verifyCommand } from '../restore/verify.ts';
 import { UsageError } from '../usage.ts';
 import { writeNewFile } from './new-file.ts';
 import { printBackups, printStatus } from './report.ts';
@@ -80,8 +82,8 @@ const COMMANDS: readonly Command[] = [
 /** `quorlite backup …`. */
 export const backupCommand: Command = {
   name: 'backup',
-  summary: 'take, list and download backups',
-  commands: COMMANDS.map(entryOf),
+  summary: 'take, list, verify and download backups',
+  commands: [...COMMANDS, verifyCommand, restoreCommand].map(entryOf),
 };
 
 async function create(invocation: Invocation): Promise<undefined> {

@@ -4,6 +4,7 @@ import type { PageBacking } from '../../../wasm/page-store.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
 import { randomId } from '../../platform/contract.ts';
+import type { FileFolder } from '../../platform/files.ts';
 import type { RaftStart } from '../../raft/contract.ts';
 import type { ModuleCode, StateMachine } from '../../state-machine/contract.ts';
 import type {
@@ -40,6 +41,8 @@ export interface NodeStorage {
   readonly log: LogStore;
   readonly snapshots: SnapshotStore;
   readonly sync: SyncMode;
+  /** Where its checkpoints are; a restore keeps files beside them. Absent where there are no backups. */
+  readonly folder?: FileFolder | undefined;
   /** The data folder, where `quorlite cluster recover` can read it; absent elsewhere. */
   readonly dataDir?: string | undefined;
   /** Why data that was here before was set aside, and where it is; '' when none was. Absent where that is not done. */

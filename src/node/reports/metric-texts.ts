@@ -41,6 +41,8 @@ const HELP: { readonly [name: string]: string } = {
   backup_index: 'Last index that a restore reaches',
   backup_lag_ms: 'Age of the oldest applied entry that is in no backup',
   backup_copy_age_ms: 'Age of the newest full copy; -1 before the first',
+  backup_verified_age_ms:
+    'Time since the newest backup was last restored and compared; -1 for never',
   backup_spool_bytes: 'Memory of the log that waits to be shipped',
   backup_failures_total: 'Attempts to back up that failed',
   peers_connected: 'Connected peers',

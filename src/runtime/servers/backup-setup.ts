@@ -17,6 +17,7 @@ export async function setUpBackups(
     config,
     schedule: parseSchedule(cron),
     codec: createServerCodec({ recipients: publicKey, identities }),
+    createCodec: createServerCodec,
     openStore: (options) => openServerStore(to, { ...config, ...options }),
   };
   await setup.codec;

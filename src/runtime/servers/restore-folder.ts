@@ -5,12 +5,14 @@
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { listChains } from '../../backup/format/catalog.ts';
-import type { RestorePoint, Verification } from '../../backup/restore/contract.ts';
 import { foundCluster } from '../../backup/restore/new-cluster.ts';
 import { type ReplayPlace, replay } from '../../backup/restore/replay.ts';
+import type { BackupSetup } from '../../backup/setup.ts';
+import { configError } from '../../config/problem.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { askAnyMember } from '../../node/members/any-member.ts';
 import { engineOf } from '../../node/members/engine-name.ts';
+import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { FileError, type FileFolder } from '../../platform/files.ts';
 import { createFileLogStore } from '../../storage/file-log/file-log.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
@@ -18,6 +20,7 @@ import type { Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { openNodeFolder } from './files.ts';
 import { noteRestoreAside } from './move-aside.ts';
+import type { OpenStorage } from './storage.ts';
 import { finishMoving, RESTORED } from './unfinished-move.ts';
 
 /** Where a restore works until it is whole. */
@@ -96,6 +99,33 @@ async function build(
   } finally {
     replayed.machine.close();
   }
+}
+
+/** `backup.restoreIfEmpty`: resolves to the storage to start with. */
+export async function restoreAtStart(
+  node: Omit<FolderRestore, 'store' | 'codec' | 'folder'> & { readonly storage: OpenStorage },
+  backups: BackupSetup,
+  openTransport: () => Promise<Transport>,
+): Promise<OpenStorage> {
+  const { storage, logger } = node;
+  const { disk } = storage;
+  if (disk === undefined) throw configError('backup', '.restoreIfEmpty needs storage "file"');
+  const options = {
+    ...node,
+    folder: disk.folder,
+    store: backups.openStore({}),
+    codec: await backups.codec,
+  };
+  const reason = await whyNotRestore(options, openTransport);
+  if (reason !== null) {
+    logger.info('not restored', { reason });
+    return storage;
+  }
+  logger.warn('restoring the newest backup', { from: options.store.label });
+  const { warnings, cluster, index, at, hash, verifiedIndex } = await restoreFolder(options, {});
+  for (const warning of warnings) logger.warn(warning);
+  logger.warn('restored, with the recorded hash', { cluster, index, at, hash, verifiedIndex });
+  return disk.reopen();
 }
 
 /** Why a node that is to restore only an empty cluster does not; null when it does. A store that does not answer is an error. */

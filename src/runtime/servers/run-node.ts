@@ -2,6 +2,7 @@
 
 import type { Engine } from '../../../wasm/engine.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
+import type { BackupSetup } from '../../backup/setup.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import { provideImporter } from '../../client/importer.ts';
 import { basePathOf } from '../../config/address.ts';
@@ -75,7 +76,7 @@ interface Parts {
   readonly engine: Engine;
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
-  readonly backups: { readonly open: OpenBackups } | null;
+  readonly backups: (BackupSetup & { readonly open: OpenBackups }) | null;
 }
 
 async function compose(parts: Parts): Promise<RunningNode> {
@@ -140,11 +141,20 @@ async function compose(parts: Parts): Promise<RunningNode> {
 }
 
 /** What is below the API: a member of a cluster, or somebody who follows one. */
-async function openCore(parts: Parts, url: string): Promise<Core> {
+async function openCore(given: Parts, url: string): Promise<Core> {
+  const parts = given.backups?.config.restoreIfEmpty ? await restored(given, url) : given;
   await prepared(parts);
   if (parts.resolved.observe === null) return openMember(parts, url);
   const { openNodeObserver } = await import('./open-observer.ts');
   return { ...(await openNodeObserver(parts)), transport: null };
+}
+
+async function restored(parts: Parts, url: string): Promise<Parts> {
+  const { restoreAtStart } = await import('./restore-folder.ts');
+  const storage = await restoreAtStart({ ...parts, url }, parts.backups!, () =>
+    openTransport(parts),
+  );
+  return { ...parts, storage };
 }
 
 /** Checks what is kept, with a turn for whoever asks whether this node is alive. What is damaged is told when it is opened. */

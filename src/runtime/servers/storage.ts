@@ -42,9 +42,14 @@ export async function openStorage(
   platform: Platform,
   checksPages = false,
 ): Promise<OpenStorage> {
+  speedUpBytes();
+  return storageIn({ folder: await lockedFolder(resolved), resolved, platform, checksPages });
+}
+
+/** Checksums and texts take what servers have for them. */
+export function speedUpBytes(): void {
   speedUpCrc32c(createCrc32c());
   speedUpTexts(quickText);
-  return storageIn({ folder: await lockedFolder(resolved), resolved, platform, checksPages });
 }
 
 interface Place {
@@ -61,6 +66,7 @@ function storageIn(place: Place): OpenStorage {
   // A process that was killed leaves its scratch.
   removeFileBacking(folder);
   return {
+    folder,
     identity: createIdentityStore(folder),
     log: logIn(place),
     snapshots: createSnapshotStore({

@@ -35,13 +35,19 @@ export function backups({ bucket, ...given }: WorkerBackupConfig): BackupConfig 
       'needs a binding to R2 as bucket and a path as to, or s3://… as to',
     );
   }
+  if (config.restoreIfEmpty) {
+    throw configError(
+      'backup',
+      '.restoreIfEmpty is for servers: call db.backups.restore({ cluster })',
+    );
+  }
   const openStore: BackupSetup['openStore'] = (options) =>
     bucket
       ? new R2Store(bucket, to, options.signal)
       : openByUrl(to, { ...config, ...options }, () => undefined)!;
   openStore({});
   const identities = privateKey === undefined ? [] : parseIdentities(privateKey);
-  const setup = { config, schedule: parseSchedule(cron), openStore };
+  const setup = { config, schedule: parseSchedule(cron), openStore, createCodec };
   const backup: ObjectBackup = {
     ...config,
     open: (node) =>

@@ -105,6 +105,7 @@ export function openObject(
 function openObjectStorage({ sql }: ObjectStorage): NodeStorage {
   const folder = openRowFolder(sql, { label: 'the rows of this object' });
   return {
+    folder,
     identity: createIdentityStore(folder),
     log: createRowLogStore(sql),
     snapshots: createSnapshotStore({ folder }),

@@ -166,6 +166,7 @@ export class QuorliteNode {
   #isIdle(node: ObjectNode): boolean {
     const now = Date.now();
     if (node.uses > 0 || now - node.lastUse < this.sleepMs) return false;
+    if (node.service.backups?.isReplaying) return false;
     const backup = node.service.backups?.status();
     if (!node.naps) return node.peers === 0 && !(backup?.copying && backup.problem === '');
     return node.caughtUp || now - this.#startedAt >= VAIN_MS;

@@ -1,5 +1,5 @@
 /** What is asked of a restore or a verification, and what they answer. */
-import type { LogIndex } from '../../wire/entry.ts';
+import type { LogIndex } from '../wire/entry.ts';
 
 /** A state in the backups; the newest one when nothing is given. */
 export interface RestorePoint {

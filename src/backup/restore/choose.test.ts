@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { Random } from '../../raft/random.ts';
+import { boundOf } from './choose.ts';
+
+const NOW = Date.UTC(2027, 0, 31, 3);
+
+test('a time means the same in every zone', () => {
+  const random = new Random(1);
+  for (let round = 0; round < 1000; round++) {
+    const wall = NOW - random.below(2 ** 30) * 997;
+    const hours = random.below(25) - 12;
+    const zone = `${hours < 0 ? '-' : '+'}${String(Math.abs(hours)).padStart(2, '0')}:00`;
+    const at = new Date(wall + hours * 3_600_000).toISOString().replace('Z', zone);
+    expect(boundOf({ at }, NOW).wall).toBe(wall);
+  }
+  expect(boundOf({ at: '5m ago' }, NOW)).toEqual(boundOf({ at: '2027-01-31 02:55Z' }, NOW));
+});
+
+test.each([
+  '',
+  '2027-01-31',
+  '2027-01-31T02:55',
+  '2026-02-30T02:55Z',
+  '2027-01-01T25:00Z',
+  '10 ago',
+  '5m',
+  '1MiB ago',
+  '48211',
+])('%j is no time', (at) => expect(() => boundOf({ at }, NOW)).toThrow('is no time'));

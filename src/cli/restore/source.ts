@@ -1,0 +1,163 @@
+/** The flags that say which backup `restore` and `backup verify` read: in a store, or through a cluster. Where a verification keeps its files. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseIdentities } from '../../backup/format/keys.ts';
+import { boundOf } from '../../backup/restore/choose.ts';
+import type { ReplayPlace } from '../../backup/restore/replay.ts';
+import type { Backups, CallOptions } from '../../client/contract.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { RestorePoint, VerifyRequest } from '../../node/restore-contract.ts';
+import { createServerCodec, openServerStore } from '../../runtime/servers/backup-store.ts';
+import { readSecret } from '../../runtime/servers/config.ts';
+import { loadEngine } from '../../runtime/servers/engine.ts';
+import { openNodeFolder } from '../../runtime/servers/files.ts';
+import { createNodePlatform } from '../../runtime/servers/platform.ts';
+import { speedUpBytes } from '../../runtime/servers/storage.ts';
+import { readTextFile } from '../../runtime/servers/text-file.ts';
+import { createLogger } from '../../telemetry/logger.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import type { FlagSpecs, Flags, Invocation } from '../command.ts';
+import { CONNECTION_FLAGS, targetOf, withClient } from '../connection.ts';
+import { loadConfig, NODE_FLAGS } from '../node-flags.ts';
+import { UsageError } from '../usage.ts';
+
+/** How often progress is told, milliseconds. */
+const PROGRESS_MS = 2000;
+/** The flags of a node that help shows here. */
+const SHOWN = ['config', 'data-dir', 'engine'];
+
+/** Flags of both commands. */
+export const SOURCE_FLAGS: FlagSpecs = {
+  from: {
+    type: 'text',
+    shape: 'DIR|s3://…',
+    help: 'where the backups are',
+    fallback: "the node's backup",
+  },
+  at: {
+    type: 'text',
+    shape: 'TIME',
+    help: 'the last state up to 2027-01-31T02:55Z, or "10m ago"',
+    fallback: 'the newest',
+  },
+  index: { type: 'integer', shape: 'INDEX', help: 'the state behind this entry of the log' },
+  cluster: { type: 'text', shape: 'ID', help: 'whose backups, where several clusters keep theirs' },
+  key: { type: 'text', shape: 'FILE|env:NAME', help: 'the private key of encrypted backups' },
+  ...CONNECTION_FLAGS,
+  timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: 'an hour for a cluster' },
+  ...Object.fromEntries(
+    Object.entries(NODE_FLAGS).map(([name, spec]) => [
+      name,
+      { ...spec, hidden: !SHOWN.includes(name) },
+    ]),
+  ),
+};
+
+/** Backups that this process reads itself, and the node that the flags describe. */
+export interface Source extends Omit<ReplayPlace, 'folder' | 'prefix'> {
+  readonly resolved: ResolvedConfig;
+}
+
+/** Throws `UsageError`. */
+export function pointOf(flags: Flags): RestorePoint {
+  const point = {
+    at: flags.text('at'),
+    index: flags.integer('index'),
+    cluster: flags.text('cluster'),
+  };
+  try {
+    boundOf(point, Date.now());
+    return point;
+  } catch (error) {
+    const { message, hint } = error as QuorliteError;
+    throw new UsageError(message, hint);
+  }
+}
+
+function keyOf(flags: Flags): string | undefined {
+  const key = flags.text('key');
+  if (key === undefined) return undefined;
+  // The error about a missing file would repeat it.
+  if (key.includes('AGE-SECRET-KEY-'))
+    throw new UsageError('--key takes a file or env:NAME, not the key itself');
+  return /^(env|file):/.test(key) ? readSecret(key, 'key') : readTextFile(key, 'CONFIG_INVALID');
+}
+
+/** Throws `UsageError`, `CONFIG_INVALID`. */
+export async function openSource({ flags, env, output }: Invocation): Promise<Source> {
+  const { resolved } = loadConfig(flags, env);
+  const { backup, limits } = resolved;
+  const from = flags.text('from') ?? backup?.to;
+  if (from === undefined) {
+    throw new UsageError(
+      'where are the backups?',
+      'name --from DIR, --from s3://BUCKET/PATH, --config FILE, or the URL of a running cluster',
+    );
+  }
+  const key = keyOf(flags) ?? backup?.privateKey;
+  speedUpBytes();
+  let toldAt = Date.now();
+  return {
+    resolved,
+    limits,
+    store: openServerStore(from, { ...backup, patienceMs: flags.integer('timeout') }),
+    codec: await createServerCodec({ identities: key === undefined ? [] : parseIdentities(key) }),
+    engine: await loadEngine(resolved.engine),
+    platform: createNodePlatform(),
+    logger: createLogger({
+      level: 'warn',
+      format: output.json ? 'json' : 'pretty',
+      wallMs: Date.now,
+      write: output.note,
+    }),
+    progress(text) {
+      if (output.json || Date.now() - toldAt < PROGRESS_MS) return;
+      toldAt = Date.now();
+      output.note(text);
+    },
+  };
+}
+
+/** Runs `work` in a temporary folder, which goes also when the process is interrupted: it holds decrypted data. */
+export async function inScratch<T>(
+  source: Source,
+  work: (place: ReplayPlace) => Promise<T>,
+): Promise<T> {
+  const path = mkdtempSync(join(tmpdir(), 'quorlite-verify-'));
+  const remove = (): void => rmSync(path, { recursive: true, force: true });
+  function interrupted(signal: NodeJS.Signals): void {
+    remove();
+    process.kill(process.pid, signal);
+  }
+  process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
+  try {
+    return await work({ ...source, folder: openNodeFolder(path), prefix: 'checkpoint' });
+  } finally {
+    process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
+    remove();
+  }
+}
+
+/** Lets the cluster at the invocation's URLs read its backups. */
+export function askCluster<T>(
+  invocation: Invocation,
+  ask: (backups: Backups, request: VerifyRequest & CallOptions) => Promise<T>,
+): Promise<T> {
+  const { flags, words } = invocation;
+  const local = ['from', 'if-empty', 'move-aside', ...Object.keys(NODE_FLAGS)].find(
+    (name) => flags.text(name) !== undefined,
+  );
+  if (local !== undefined) {
+    throw new UsageError(
+      `name --${local} or a cluster, not both`,
+      'a running cluster reads the backups that it is configured with',
+    );
+  }
+  const request = { ...pointOf(flags), key: keyOf(flags), timeoutMs: flags.integer('timeout') };
+  const target = targetOf(invocation, words);
+  return withClient(target, async (client) => {
+    await client.ready({ timeoutMs: target.timeoutMs });
+    return ask(client.backups, request);
+  });
+}
