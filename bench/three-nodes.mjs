@@ -14,8 +14,11 @@ export function startThree(watched = false) {
   return startNodes([1, 2, 3], { watched });
 }
 
-/** Starts these, but for the `embedded` one, which is left to the caller; `prepare` gets the data folder of each before. */
-export async function startNodes(ids, { watched = false, prepare = () => {}, embedded } = {}) {
+/** Starts these, but for the `embedded` one, which is left to the caller; `prepare` gets the data folder of each before. `more`: flags. */
+export async function startNodes(
+  ids,
+  { watched = false, prepare = () => {}, embedded, more = [] } = {},
+) {
   const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-bench-'));
   const urls = [];
   for (const _ of ids) urls.push(`http://127.0.0.1:${await freePort()}`);
@@ -24,7 +27,7 @@ export async function startNodes(ids, { watched = false, prepare = () => {}, emb
 
   function start(id) {
     const flags = ['--id', id, '--nodes', nodes, '--data-dir', join(folder, `node-${id}`)];
-    const args = [MAIN, 'serve', ...flags.map(String), '--log', 'warn'];
+    const args = [MAIN, 'serve', ...flags.map(String), '--log', 'warn', ...more];
     const stdio = ['ignore', 'ignore', 'inherit'];
     if (watched) {
       args.unshift('--import', new URL('watch-loop.mjs', import.meta.url).href);

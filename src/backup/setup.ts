@@ -13,5 +13,7 @@ export interface BackupSetup {
   readonly codec: Promise<Codec>;
   /** With other keys. */
   createCodec(keys: CodecKeys): Promise<Codec>;
+  /** Of the parts of a copy, of which a few are in memory at a time. */
+  readonly partBytes?: number;
   openStore(options: Pick<StoreOptions, 'signal' | 'patienceMs'>): BackupStore;
 }

@@ -59,6 +59,7 @@ function contradiction(
   backup: ResolvedBackup,
 ): string | null {
   const { to, continuous, accessKeyId, secretAccessKey, privateKey, publicKey } = backup;
+  if (/,\s*(s3:|\.*\/|age1)/.test(to)) return '.to is one place, and options follow as NAME=VALUE';
   const idle = ['interval', 'spoolBytes'].find((name) => !continuous && given[name] !== undefined);
   if (idle !== undefined) return `.${idle} does nothing while continuous is false`;
   if (!accessKeyId !== !secretAccessKey) return 'needs accessKeyId and secretAccessKey together';

@@ -15,6 +15,7 @@ export const MISSING_MINIFLARE: string = existsSync(
 
 interface Miniflare {
   readonly ready: Promise<URL>;
+  getR2Bucket(binding: string): Promise<unknown>;
   dispose(): Promise<void>;
 }
 
@@ -72,10 +73,17 @@ export class MiniflareWorker implements WorkerHost {
       durableObjects: {
         QUORLITE: { className: this.#options.className ?? 'QuorliteNode', useSQLite: true },
       },
+      r2Buckets: this.#options.buckets,
+      r2Persist: join(folder, 'buckets'),
       durableObjectsPersist: join(folder, 'data'),
     });
     await this.#running.ready;
     this.pid = workerdOf(new URL(this.url).host);
+  }
+
+  /** One of its `buckets`, while it runs. */
+  bucket(binding: string): Promise<unknown> {
+    return this.#running!.getR2Bucket(binding);
   }
 
   /** Ends it as a crash does: an object is never told. */

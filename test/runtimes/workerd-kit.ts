@@ -39,6 +39,7 @@ const WASM = [
 /** What names of the package stand for: Workers under test import them as their authors do. */
 const PACKAGE = {
   'quorlite/worker': join(ROOT, 'src/exports/worker.ts'),
+  'quorlite/backup': join(ROOT, 'src/exports/backup.ts'),
   'quorlite/sqljs': join(ROOT, 'src/exports/sqljs-modules.ts'),
 };
 
@@ -101,6 +102,8 @@ export interface WorkerOptions {
   readonly variables?: (url: string) => { readonly [name: string]: string };
   /** workerd puts objects out of memory only when told so; miniflare always does when nobody asks them. */
   readonly evicts?: boolean;
+  /** Bindings to R2, which miniflare alone has. They outlive `wipe`. */
+  readonly buckets?: readonly string[];
 }
 
 /** A Worker with a disk of its own, on whatever runs it. */

@@ -34,6 +34,8 @@ export interface BaseSource extends Pick<BaseHeader, 'takenAt' | 'crc' | 'piece'
   readonly snapshot: SnapshotReader;
   /** `databaseHash()` at its index. */
   readonly hash: string;
+  /** Smaller parts, where memory is scarce. */
+  readonly partBytes?: number | undefined;
   /** Awaited between two reads: gives way to the node, and throws to end the writing. */
   rest?(): Promise<void>;
 }
@@ -56,10 +58,11 @@ export async function writeBase(
   name: string = newBaseName(source.snapshot.meta.index),
 ): Promise<Base> {
   const { meta, files, manifest } = source.snapshot;
+  const { partBytes = PART_BYTES } = source;
   const sizes = { parts: 0, bytes: 0, storedBytes: 0 };
-  const buffer = new Uint8Array(Math.min(PART_BYTES, Math.max(...files.map(({ bytes }) => bytes))));
+  const buffer = new Uint8Array(Math.min(partBytes, Math.max(...files.map(({ bytes }) => bytes))));
   for (const [file, { bytes }] of files.entries()) {
-    for (let offset = 0; offset < bytes; offset += PART_BYTES) {
+    for (let offset = 0; offset < bytes; offset += partBytes) {
       const part = buffer.subarray(0, bytes - offset);
       await readPart(source, { file, offset }, part);
       const body = await codec.seal(part);

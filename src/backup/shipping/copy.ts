@@ -5,7 +5,7 @@
 import type { NodeParts } from '../../node/parts.ts';
 import { must } from '../../wire/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
 import { type Base, type BaseSource, writeBase } from '../format/base.ts';
 import type { Codec } from '../format/codec.ts';
 import { newBaseName } from '../format/names.ts';
@@ -29,6 +29,7 @@ export interface CopyTools {
   readonly store: BackupStore;
   readonly codec: Codec;
   readonly signal: AbortSignal;
+  readonly partBytes?: number;
 }
 
 /** Takes a checkpoint that holds all that is applied now. */
@@ -64,7 +65,7 @@ export function cutCheckpoint({
 
 /** Stores a base in `chain`; `stalled` hears of failures that are outlasted. */
 export async function writeCopy(
-  { node, store, codec, signal }: CopyTools,
+  { node, store, codec, signal, partBytes }: CopyTools,
   chain: string,
   source: BaseSource,
   stalled: (error: QuorliteError) => void,
@@ -76,14 +77,21 @@ export async function writeCopy(
       } catch (error) {
         if (!(error instanceof QuorliteError && error.retryable) || attempt === ATTEMPTS)
           throw error;
-        stalled(error);
+        const message = `${error.message}; the copy goes on trying`;
+        stalled(amendError(error, { message, outcome: 'unknown' }));
         await pause(AGAIN_MS, signal);
       }
     }
   };
   const name = newBaseName(source.snapshot.meta.index);
   try {
-    return await writeBase({ put }, codec, chain, { ...source, rest: resting(node, signal) }, name);
+    return await writeBase(
+      { put },
+      codec,
+      chain,
+      { ...source, partBytes, rest: resting(node, signal) },
+      name,
+    );
   } catch (error) {
     // On a full disk the log needs the room. What stays is removed with old backups.
     await deleteBase(store, chain, name).catch(() => {});

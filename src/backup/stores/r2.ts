@@ -37,7 +37,7 @@ export class R2Store implements BackupStore {
   }
 
   async create(key: string, bytes: Bytes): Promise<boolean> {
-    const onlyIf = new Headers({ 'if-none-match': '*' });
+    const onlyIf = { etagDoesNotMatch: '*' };
     return (await this.#at(key, (path) => this.#bucket.put(path, bytes, { onlyIf }))) !== null;
   }
 

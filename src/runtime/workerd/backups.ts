@@ -1,4 +1,4 @@
-/** Backups of a node in a Durable Object, to R2 or S3, and how much log it spools. Their code comes by an import of the user's. */
+/** Backups of a node in a Durable Object, to R2 or S3, with the sizes of its spool and parts. Their code comes by an import of the user's. */
 import { createCodec } from '../../backup/format/codec.ts';
 import { parseIdentities } from '../../backup/format/keys.ts';
 import { NodeBackups } from '../../backup/node-backups.ts';
@@ -13,6 +13,7 @@ import type { ObjectBackup } from './config.ts';
 
 /** An object shares 128 MB with its engine. */
 const SPOOL_BYTES = 4 * 1024 * 1024;
+const PART_BYTES = 1024 * 1024;
 
 /** With `bucket`, `to` is a path in it, one for each database; else it is `s3://…`. */
 export interface WorkerBackupConfig extends BackupConfig {
@@ -47,7 +48,13 @@ export function backups({ bucket, ...given }: WorkerBackupConfig): BackupConfig 
       : openByUrl(to, { ...config, ...options }, () => undefined)!;
   openStore({});
   const identities = privateKey === undefined ? [] : parseIdentities(privateKey);
-  const setup = { config, schedule: parseSchedule(cron), openStore, createCodec };
+  const setup = {
+    config,
+    schedule: parseSchedule(cron),
+    partBytes: PART_BYTES,
+    openStore,
+    createCodec,
+  };
   const backup: ObjectBackup = {
     ...config,
     open: (node) =>

@@ -1,0 +1,100 @@
+/** How `backup` is written, that no option of it is ignored, and what `doctor` says. */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { parseSchedule } from '../../src/backup/shipping/schedule.ts';
+import { checkBackups } from '../../src/cli/doctor/backups.ts';
+import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from '../../src/config/layers.ts';
+import { resolveConfig } from '../../src/config/resolve.ts';
+import { resolveNodeConfig } from '../../src/runtime/servers/config.ts';
+import { resolveObjectConfig } from '../../src/runtime/workerd/config.ts';
+import { runHere } from '../support/cli.ts';
+import { FaultyS3 } from './faulty-s3.ts';
+import { scratch } from './kit.ts';
+
+test('flag, variable and file are merged option by option', () => {
+  const { config } = mergeLayers([
+    flagLayer({ backup: 's3://b/p?region=x,cron=0 3,15 * * MON,FRI,continuous=false' }),
+    environmentLayer({ QUORLITE_BACKUP: 'keep=7d' }),
+    tomlLayer('[backup]\nto = "x"\nkeep = "1d"\npublicKey = ["age1a", "age1b"]', 'q.toml'),
+  ]);
+  expect(resolveNodeConfig(config).backup).toMatchObject({
+    to: 's3://b/p?region=x',
+    cron: '0 3,15 * * MON,FRI',
+    continuous: false,
+    keep: 7 * 86_400_000,
+    publicKey: ['age1a', 'age1b'],
+  });
+});
+
+test('schedules are in UTC', () => {
+  expect(parseSchedule('0 3 * * *')(Date.UTC(2027, 2, 27, 3))).toBe(Date.UTC(2027, 2, 28, 3));
+});
+
+test.each([
+  ['keep=7d', 'backup.to is missing'],
+  ['b,publickey=age1a', 'did you mean publicKey'],
+  ['b,publicKey=', 'public keys'],
+  ['b,publicKey=age1cutoff', 'cut off'],
+  ['b,publicKey=AGE-SECRET-KEY-1HIDDEN', 'public keys'],
+  ['b,privateKey=AGE-SECRET-KEY-1HIDDEN', 'encrypts nothing'],
+  ['b,publicKey=age1a,privateKey=AGE-SECRET-KEY-1HIDDEN', 'cut off'],
+  ['b,keep=30', 'from 1h'],
+  ['b,cron=nightly', 'no schedule'],
+  ['b,cron=0 0 31 2 *', 'no schedule'],
+  ['b,continuous=false,interval=5s', 'does nothing'],
+  ['b,accessKeyId=a,secretAccessKey=HIDDEN', 'does nothing'],
+  ['b,s3://other', 'one place'],
+  ['gs://b/p', 'cannot be kept at gs:'],
+])('--backup %s is refused', async (value, said) => {
+  const { code, stderr } = await runHere(['config', 'check', '--backup', value]);
+  expect([code, stderr]).toEqual([2, expect.stringContaining(said)]);
+  expect(stderr).not.toContain('HIDDEN');
+});
+
+test('where nobody would write backups the key is refused', () => {
+  expect(() => resolveConfig({ backup: 'b' })).toThrow('for servers and Workers');
+  expect(() => resolveObjectConfig({ backup: 'b' }, 1)).toThrow('needs its code');
+  expect(() => resolveNodeConfig({ backup: 'b', observe: ['http://db.example'] })).toThrow(
+    'is for members',
+  );
+});
+
+test('config show has no secret', async () => {
+  const backup = 's3://b,accessKeyId=HIDDEN,secretAccessKey=HIDDEN';
+  const { stdout } = await runHere(['config', 'show', '--json', '--backup', backup]);
+  expect(JSON.parse(stdout)['backup.secretAccessKey'].value).toBe('(set)');
+  expect(stdout).not.toContain('HIDDEN');
+});
+
+test('keygen overwrites no key; doctor warns of what would burn with the data', async () => {
+  const folder = scratch();
+  const file = join(folder, 'backup.key');
+  const { publicKey, fingerprint } = JSON.parse(
+    (await runHere(['backup', 'keygen', file, '--json'])).stdout,
+  );
+  expect((await runHere(['backup', 'keygen', file])).stderr).toContain('exists');
+  expect(readFileSync(file, 'utf8')).toContain(fingerprint);
+  expect(statSync(file).mode & 0o77).toBe(0);
+  const backup = { to: scratch(), publicKey };
+  expect(
+    await checkBackups(resolveNodeConfig({ backup, dataDir: join(folder, 'data') })),
+  ).toMatchObject([
+    { status: 'warn', detail: expect.stringContaining('on the disk of the data') },
+    {
+      status: 'warn',
+      detail: `encrypted to ${fingerprint}; the private key is on this machine (${file})`,
+    },
+  ]);
+  expect(readdirSync(backup.to)).toEqual([]);
+  const s3 = await FaultyS3.start();
+  const far = resolveNodeConfig({
+    backup: { to: s3.to('p'), ...s3.keys, publicKey },
+    dataDir: join(scratch(), 'data'),
+  });
+  expect(await checkBackups(far)).toMatchObject([{ status: 'ok' }, { status: 'ok' }]);
+  s3.keys.secretAccessKey = 'rotated';
+  expect(await checkBackups(far)).toMatchObject([
+    { status: 'fail', detail: expect.stringContaining('secret key') },
+  ]);
+});

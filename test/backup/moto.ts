@@ -1,0 +1,79 @@
+/** Starts moto, an S3 server from PyPI, which checks signatures and rights. It is installed when first needed. */
+import { execFile, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { works } from '../kit/small-disk.ts';
+import { lineOf } from '../support/cli.ts';
+
+/** Whether its tests are skipped; never in CI. */
+export const NO_PYTHON: boolean = !process.env['CI'] && !works('python3', ['-c', 'import pip']);
+/** For the hook that starts it. */
+export const INSTALL_MS = 600_000;
+
+const REQUIREMENTS = join(import.meta.dirname, 'requirements.txt');
+
+/** Makes a bucket, and a key with the rights that the guide names. Ends with its standard input. */
+const SERVER = `
+import boto3, json, logging, sys
+from moto.server import ThreadedMotoServer
+logging.disable(logging.INFO)
+server = ThreadedMotoServer('127.0.0.1', 0, verbose=False)
+server.start()
+url = 'http://127.0.0.1:%d' % server.get_host_and_port()[1]
+at = dict(endpoint_url=url, region_name='us-east-1', aws_access_key_id='setup', aws_secret_access_key='setup')
+boto3.client('s3', **at).create_bucket(Bucket='backups')
+iam = boto3.client('iam', **at)
+iam.create_user(UserName='node')
+rights = dict(Effect='Allow', Resource='*', Action=['s3:GetObject', 's3:PutObject', 's3:DeleteObject', 's3:ListBucket'])
+iam.put_user_policy(UserName='node', PolicyName='backups', PolicyDocument=json.dumps(dict(Version='2012-10-17', Statement=[rights])))
+key = iam.create_access_key(UserName='node')['AccessKey']
+print('ready', url, key['AccessKeyId'], key['SecretAccessKey'], flush=True)
+sys.stdin.read()
+`;
+
+/** A running server with the bucket `backups`. */
+export interface Moto {
+  /** The address of a path in it. */
+  to(path: string): string;
+  readonly keys: { readonly accessKeyId: string; readonly secretAccessKey: string };
+  /** The same, for processes. */
+  readonly env: { readonly [name: string]: string };
+  close(): void;
+}
+
+/** The environment in which `python3` finds the packages of `requirements.txt`. */
+export async function pythonEnvironment(): Promise<NodeJS.ProcessEnv> {
+  const hash = createHash('sha256').update(readFileSync(REQUIREMENTS)).digest('hex').slice(0, 8);
+  const folder = join(import.meta.dirname, '../runtimes/node_modules', `.python-${hash}`);
+  if (!existsSync(folder)) {
+    const own = `${folder}-${process.pid}`;
+    const flags = ['--quiet', '--no-compile', '--target', own, '-r', REQUIREMENTS];
+    await promisify(execFile)('python3', ['-m', 'pip', 'install', ...flags]);
+    // Another test file may have been faster.
+    await rename(own, folder).catch(() => rm(own, { recursive: true }));
+  }
+  return { PATH: process.env['PATH'], PYTHONPATH: folder, AWS_EC2_METADATA_DISABLED: 'true' };
+}
+
+/** On a free port of this machine. */
+export async function startMoto(): Promise<Moto> {
+  const env = { ...(await pythonEnvironment()), INITIAL_NO_AUTH_ACTION_COUNT: '4' };
+  const child = spawn('python3', ['-c', SERVER], { env });
+  const [, url, accessKeyId = '', secretAccessKey = ''] = await lineOf(
+    child,
+    /^ready (\S+) (\S+) (\S+)/,
+  );
+  return {
+    to: (path) => `s3://backups/${path}?endpoint=${url}&region=us-east-1`,
+    keys: { accessKeyId, secretAccessKey },
+    env: {
+      AWS_ACCESS_KEY_ID: accessKeyId,
+      AWS_SECRET_ACCESS_KEY: secretAccessKey,
+      AWS_SESSION_TOKEN: '',
+    },
+    close: () => void child.kill('SIGKILL'),
+  };
+}

@@ -1,0 +1,127 @@
+/** What is deleted and what never is; what damage to a backup looks like. */
+import fc from 'fast-check';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { listChains } from '../../src/backup/format/catalog.ts';
+import { newBaseName, newChainName, partKey } from '../../src/backup/format/names.ts';
+import { encodeObject, getObject } from '../../src/backup/format/object.ts';
+import { prune } from '../../src/backup/shipping/retention.ts';
+import type { BackupStore } from '../../src/backup/stores/contract.ts';
+import { collect } from '../../src/backup/waiting.ts';
+import { openServerStore } from '../../src/runtime/servers/backup-store.ts';
+import { eventually } from '../kit/process-cluster.ts';
+import { INSERT, nodeWith, replayed, scratch } from './kit.ts';
+
+const VALUES = [1, 2, 3, 4];
+
+/** A cluster that has taken a copy behind each value, and has stopped. */
+async function history(to: string = scratch(), continuous = true) {
+  const node = await nodeWith({ to, cron: 'off', continuous });
+  for (const value of VALUES) {
+    await node.client.execute(INSERT, [value]);
+    await node.client.backups.create();
+  }
+  const { clusterId, backup } = await node.client.status();
+  await node.shutdown();
+  const store = openServerStore(to);
+  const bases = async () => (await listChains(store, clusterId)).flatMap((chain) => chain.bases);
+  return { to, store, clusterId, name: backup!.name!, bases, all: await bases() };
+}
+
+test('the copy that the oldest kept moment builds on stays, wherever deleting is interrupted', async () => {
+  const { store, name, bases, all } = await history();
+  const pieces = await collect(store.list(`${name}/log`));
+  const remove = store.delete.bind(store);
+  for (let isDone = false; !isDone; ) {
+    let deleting: Promise<void> | undefined;
+    store.delete = async (key) => {
+      if ((await store.get(key)) === null) return;
+      if (deleting !== undefined) throw new Error('away');
+      await (deleting = remove(key));
+    };
+    isDone = await prune(store, name, all.at(-2)!.takenAt - 1).then(
+      () => true,
+      () => false,
+    );
+    await deleting;
+    for (const base of await bases()) expect(await replayed(store, { base })).toEqual(VALUES);
+  }
+  expect(await bases()).toEqual(all.slice(-3));
+  expect((await collect(store.list(`${name}/log`))).length).toBeLessThan(pieces.length);
+});
+
+test('the leader prunes by itself, and keeps two copies whatever its clock says', async () => {
+  const { client: db } = await nodeWith({ to: scratch(), cron: 'off', keep: '1h' });
+  for (const _ of VALUES) await db.backups.create();
+  const now = Date.now;
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 7_200_000);
+  onTestFinished(() => clock.mockRestore());
+  await db.backups.create();
+  await eventually(async () => (await db.backups.list())[0]!.copies.length === 2);
+});
+
+test('a new cluster on the path of an old one neither overwrites nor prunes it', async () => {
+  const old = await history();
+  const { store, name, bases, all } = await history(old.to, false);
+  await prune(store, name, Number.POSITIVE_INFINITY);
+  expect(await bases()).toEqual(all.slice(-2));
+  expect((await store.folders()).length).toBe(3);
+  expect(await old.bases()).toEqual(old.all);
+  expect(await replayed(store, { base: old.all[0] })).toEqual(VALUES);
+});
+
+test.each([true, false])(
+  'nothing goes when the copy that would be left is damaged (continuous: %s)',
+  async (continuous) => {
+    const { store, name, bases, all } = await history(scratch(), continuous);
+    const heir = all.at(-2)!;
+    const key = partKey(heir.chain, heir.name, 0);
+    await store.put(key, (await store.get(key))!.subarray(0, -1));
+    await expect(prune(store, name, heir.takenAt)).rejects.toThrow(`${key} fails its checksum`);
+    expect(await bases()).toEqual(all);
+  },
+);
+
+test('what dead writers left goes; a copy that is under way and files of others stay', async () => {
+  const { store, name, clusterId } = await history();
+  const left = [partKey(name, newBaseName(1), 0), `${newChainName(clusterId, 0)}/log/0/1`];
+  const kept = [
+    partKey(name, newBaseName(1e6), 0),
+    `${newChainName(clusterId, Date.now())}/log/0/1`,
+    'photos/1',
+  ];
+  for (const key of [...left, ...kept]) await store.put(key, Uint8Array.of(1));
+  await prune(store, name, Date.now());
+  for (const key of left) expect(await store.get(key)).toBe(null);
+  for (const key of kept) expect(await store.get(key)).not.toBe(null);
+});
+
+test('a piece that is missing, cut off or misplaced is named', async () => {
+  const { store, name } = await history();
+  const keys = await collect(store.list(`${name}/log`));
+  for (const key of keys.slice(-2)) {
+    const bytes = (await store.get(key))!;
+    await store.delete(key);
+    await expect(replayed(store)).rejects.toThrow(`${key} is missing`);
+    await store.put(key, bytes.subarray(0, -1));
+    await expect(replayed(store)).rejects.toThrow(`${key} fails its checksum`);
+    await store.put(key, (await store.get(keys[0]!))!);
+    await expect(replayed(store)).rejects.toThrow(`${key} was written under another name`);
+    await store.put(key, bytes);
+  }
+});
+
+test('no changed byte and no cut of an object goes unnoticed', async () => {
+  const read = (bytes: Uint8Array) =>
+    getObject({ get: async () => bytes } as unknown as BackupStore, 'k');
+  const damage = [fc.uint8Array(), fc.nat(), fc.integer({ min: 1, max: 255 })] as const;
+  const property = fc.asyncProperty(...damage, async (body, place, bits) => {
+    const bytes = await encodeObject('k', { index: place }, body);
+    expect(await read(bytes)).toMatchObject({ header: { index: place }, body });
+    const at = place % bytes.length;
+    await expect(read(bytes.subarray(0, at))).rejects.toThrow('is damaged: k');
+    await expect(read(bytes.with(at, bytes[at]! ^ bits))).rejects.toThrow(
+      /is damaged: k|backup format/,
+    );
+  });
+  await fc.assert(property, { seed: 32, numRuns: 300 });
+});

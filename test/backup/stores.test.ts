@@ -1,0 +1,169 @@
+/** The stores, and the ways in which services that resemble S3 differ and fail. */
+import { randomBytes } from 'node:crypto';
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { findCredentials, S3Store } from '../../src/backup/stores/s3.ts';
+import { parseS3Address } from '../../src/backup/stores/s3-address.ts';
+import type { S3Options } from '../../src/backup/stores/s3-requests.ts';
+import { openServerStore } from '../../src/runtime/servers/backup-store.ts';
+import { FaultyS3 } from './faulty-s3.ts';
+import { scratch } from './kit.ts';
+import { expectStore } from './store-contract.ts';
+
+const LARGE = new Uint8Array(randomBytes(4_000_000));
+const SMALL = Uint8Array.of(1, 2, 3);
+const addressOf = (text: string) => parseS3Address(text, () => undefined);
+
+async function open(options: Partial<S3Options> = {}): Promise<[FaultyS3, S3Store]> {
+  const s3 = await FaultyS3.start();
+  return [s3, new S3Store({ address: addressOf(s3.to('p')), credentials: s3.keys, ...options })];
+}
+
+test('a folder keeps the contract, and its files to their owner', async () => {
+  const folder = join(scratch(), 'new', 'backups');
+  await expectStore(openServerStore(folder));
+  expect(statSync(join(folder, 'top')).mode & 0o77).toBe(0);
+  await expect(openServerStore(folder).get('../x')).rejects.toThrow('outside of the folder');
+});
+
+test.each(['honoured', 'ignored', 'refused'] as const)(
+  'S3 keeps it where conditions are %s',
+  async (conditions) => {
+    const s3 = await FaultyS3.start();
+    s3.conditions = conditions;
+    await expectStore(openServerStore(s3.to("my shop+ä/<&'%41>"), s3.keys));
+    expect(s3.objects.has("my shop+ä/<&'%41>/top")).toBe(true);
+    const signed = s3.seen.map(
+      ({ headers }) => /SignedHeaders=(\S+),/.exec(headers.authorization!)![1],
+    );
+    expect([...new Set(signed)]).toEqual(['host;x-amz-content-sha256;x-amz-date']);
+  },
+);
+
+describe('addresses, of which nothing is asked', () => {
+  test.each([
+    ['region=eu-west-1', 'https://b.s3.eu-west-1.amazonaws.com', 'eu-west-1'],
+    ['endpoint=id.r2.cloudflarestorage.com', 'https://id.r2.cloudflarestorage.com/b', 'auto'],
+    ['endpoint=fly.storage.tigris.dev', 'https://fly.storage.tigris.dev/b', 'auto'],
+    [
+      'endpoint=s3.us-west-004.backblazeb2.com',
+      'https://s3.us-west-004.backblazeb2.com/b',
+      'us-west-004',
+    ],
+    ['endpoint=s3.wasabisys.com', 'https://s3.wasabisys.com/b', 'us-east-1'],
+    ['endpoint=s3.fr-par.scw.cloud/', 'https://s3.fr-par.scw.cloud/b', 'fr-par'],
+    [
+      'endpoint=ams3.digitaloceanspaces.com&style=host',
+      'https://b.ams3.digitaloceanspaces.com',
+      'ams3',
+    ],
+    [
+      'endpoint=http://s3.example:9000/storage/v1',
+      'http://s3.example:9000/storage/v1/b',
+      'us-east-1',
+    ],
+  ])('%s', (query, url, region) => {
+    const address = addressOf(`s3://b//p/?${query}`);
+    expect(address).toMatchObject({ url, region, prefix: 'p/' });
+    expect(address.label).toMatch(new RegExp(`^s3://b/p at https?://.* \\(region ${region}\\)$`));
+  });
+
+  test.each([
+    ['s3://id:hidden@b/p', 'without keys in it'],
+    ['s3://b?endpoint=https://id:hidden@s3.example', 'without keys in it'],
+    ['s3://b?regoin=hidden', 'did you mean region'],
+    ['s3://b?endpoint=', 'one word'],
+    ['s3://b/../c', 'in its path'],
+    ['s3://b?style=virtual', 'style=path'],
+  ])('%s is refused', (text, said) => {
+    expect(() => addressOf(text)).toThrow(new RegExp(`^(?!.*hidden).*${said}`));
+  });
+
+  test('keys come from the configuration or two variables', () => {
+    expect(() => findCredentials({}, () => undefined)).toThrow('need an access key');
+  });
+});
+
+describe('bad luck', () => {
+  test.each(['500', '429', 'SlowDown', 'cut', 'answer lost'] as const)(
+    '%s passes',
+    async (fault) => {
+      const [s3, store] = await open();
+      s3.failNext(fault);
+      await store.put('k', LARGE);
+      s3.failNext(fault);
+      expect(Buffer.compare((await store.get('k'))!, LARGE)).toBe(0);
+      expect(s3.seen.map(({ method }) => method)).toEqual(['PUT', 'PUT', 'GET', 'GET']);
+    },
+  );
+
+  test('so does silence; what lasts is given up, and a signal ends it', async () => {
+    const stop = new AbortController();
+    const [s3, store] = await open({ silenceMs: 300, signal: stop.signal });
+    s3.failNext('hang');
+    await store.put('k', SMALL);
+    s3.fault = () => 'SlowDown';
+    const waiting = store.get('k');
+    const hasty = openServerStore(s3.to('p'), { ...s3.keys, patienceMs: 200 });
+    await expect(hasty.get('k')).rejects.toThrow('GET k failed: 503 SlowDown');
+    stop.abort(new Error('enough'));
+    await expect(waiting).rejects.toThrow('enough');
+  });
+
+  test('a broken download goes on by range, unless the object has changed', async () => {
+    const [s3, store] = await open();
+    await store.put('k', LARGE);
+    s3.failNext('half', '500', 'half');
+    expect(Buffer.compare((await store.get('k'))!, LARGE)).toBe(0);
+    expect(s3.seen.at(-1)!.headers.range).toMatch(/^bytes=[1-9]\d*-$/);
+    s3.fault = () => {
+      s3.fault = () => void s3.objects.set('p/k', Buffer.from(LARGE.toReversed()));
+      return 'half';
+    };
+    expect(Buffer.compare((await store.get('k'))!, LARGE.toReversed())).toBe(0);
+  });
+
+  test('a slow service gets two uploads at a time', async () => {
+    const [s3, store] = await open();
+    s3.fault = () => 'slow';
+    await Promise.all([...'abcdef'].map((key) => store.put(key, SMALL)));
+    expect(s3.objects.size).toBe(6);
+    expect(s3.mostUploads).toBeLessThanOrEqual(2);
+  });
+
+  test.each([20, -20])('a clock that is %i minutes off costs one request', async (minutes) => {
+    const [s3, store] = await open();
+    s3.clockOffMs = minutes * 60_000;
+    await store.put('k', SMALL);
+    expect(await store.get('k')).toEqual(SMALL);
+    expect(s3.seen.length).toBe(3);
+  });
+
+  test('a wrong region, key or bucket is named at once', async () => {
+    const s3 = await FaultyS3.start();
+    const to = s3.to('p');
+    const ask = (at: string, keys = {}) =>
+      expect(openServerStore(at, { ...s3.keys, ...keys }).get('k')).rejects;
+    await ask(to.replace('test-1', 'eu-9')).toThrow(/region eu-9.*put region=test-1/);
+    await ask(to, { secretAccessKey: 'other' }).toThrow(
+      'the secret key is wrong, or the region test-1',
+    );
+    await ask(to, { accessKeyId: 'other' }).toThrow('does not know this access key');
+    await ask(to.replace('backups', 'other')).toThrow('create the bucket');
+    expect(s3.seen.length).toBe(4);
+  });
+
+  test('a server that says yes to everything is found out', async () => {
+    const [s3, store] = await open();
+    s3.fault = () => 'not stored';
+    await expect(store.put('k', SMALL)).rejects.toThrow('is this S3?');
+    await expect(store.folders()).rejects.toThrow('is this S3?');
+  });
+
+  test('a storage class goes with each upload', async () => {
+    const s3 = await FaultyS3.start();
+    await openServerStore(`${s3.to('p')}&storageClass=STANDARD_IA`, s3.keys).put('k', SMALL);
+    expect(s3.seen[0]!.headers['x-amz-storage-class']).toBe('STANDARD_IA');
+  });
+});

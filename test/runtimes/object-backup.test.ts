@@ -1,0 +1,60 @@
+/** A database in a Durable Object is backed up to R2, in workerd. */
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { listChains } from '../../src/backup/format/catalog.ts';
+import { type BackupBucket, R2Store } from '../../src/backup/stores/r2.ts';
+import { CREATE, INSERT, replayed } from '../backup/kit.ts';
+import { expectStore } from '../backup/store-contract.ts';
+import { eventually, patientClient } from '../kit/process-cluster.ts';
+import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
+
+async function started(options: object) {
+  const worker = await MiniflareWorker.create({
+    entry: 'test/runtimes/backup-worker.ts',
+    className: 'BackedUp',
+    buckets: ['BACKUPS'],
+    variables: () => ({ OPTIONS: JSON.stringify(options) }),
+  });
+  const db = patientClient(`${worker.url}/nodes/1`);
+  onTestFinished(() => db.close().finally(() => worker.destroy()));
+  await worker.start();
+  await db.execute(CREATE);
+  const storeAt = async (path: string) =>
+    new R2Store((await worker.bucket('BACKUPS')) as BackupBucket, path);
+  return { worker, db, storeAt };
+}
+
+describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
+  test('go on after a crash, are complete before the object sleeps, and outlive its storage', async () => {
+    const identities = [await generateX25519Identity()];
+    const publicKey = await identityToRecipient(identities[0]!);
+    const { worker, db, storeAt } = await started({ publicKey, interval: '1h', cron: 'off' });
+    await db.execute('INSERT INTO t (a, luck) VALUES (1, randomblob(1500000))');
+    const { name } = await db.backups.create();
+    await db.execute(INSERT, [2]);
+    await worker.kill();
+    await worker.start();
+    expect(await db.backups.flush()).toMatchObject({ name });
+    const { index } = await db.execute(INSERT, [3]);
+    await db.close();
+    const store = await storeAt('shop');
+    await eventually(async () => (await listChains(store))[0]!.end.index >= index);
+    await worker.kill();
+    worker.wipe();
+    await worker.start();
+    const left = await storeAt('shop');
+    const base = (await listChains(left))[0]!.bases.at(-1);
+    expect(await replayed(left, { base, identities })).toEqual([1, 2, 3]);
+    await expectStore(await storeAt('/contract/'));
+  }, 90_000);
+
+  test('by cron wake an object that sleeps with writes', async () => {
+    const { worker, db } = await started({ continuous: false, cron: '0 0 29 2 *' });
+    await db.backups.create();
+    await db.execute(INSERT, [1]);
+    const { backup } = await db.status();
+    await db.close();
+    const alarm = await eventually(async () => (await fetch(`${worker.url}/nodes/1/alarm`)).json());
+    expect(alarm).toBe(Date.parse(backup!.nextCopyAt!));
+  }, 60_000);
+});
