@@ -18,10 +18,9 @@ export function requireProgram(program, remedy) {
   if (spawnSync(program, ['--version']).error) throw new Missing(`no ${program}: ${remedy}`);
 }
 
-/** In a process group of its own, so that its children end with it. */
 export function launch(program, args, options) {
   const stdio = ['pipe', 'pipe', 'inherit'];
-  const child = spawn(program, args.map(String), { stdio, detached: true, ...options });
+  const child = spawn(program, args.map(String), { stdio, ...options });
   children.push(child);
   return child;
 }
@@ -47,14 +46,11 @@ export async function untilOk(url) {
 
 /** Ends all that was launched, and deletes the folders. */
 export function endAll() {
-  for (const { pid } of children.splice(0)) {
-    try {
-      process.kill(-pid, 'SIGKILL');
-    } catch {
-      // It has ended by itself.
-    }
-  }
+  for (const child of children.splice(0)) child.kill('SIGKILL');
   for (const folder of folders.splice(0)) {
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   }
 }
+
+process.on('exit', endAll);
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));

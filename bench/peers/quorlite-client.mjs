@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { takeOrders } from './orders.mjs';
-import { CACHE_KEYS, CREATE, INSERT, nextRow, nextTransaction } from './workload.mjs';
+import { CACHE_KEYS, CREATE, INSERT, nextRow, nextTransaction, SCAN } from './workload.mjs';
 
 const { root, config, url, token } = JSON.parse(process.argv[2]);
 const { connect, startNode } = await import(pathToFileURL(join(root, 'dist/node/index.js')));
@@ -12,6 +12,8 @@ const cache = db.cache('bench', { volatile: true });
 await takeOrders({
   insert: () => db.execute(INSERT, nextRow()),
   transaction: () => db.txn([{ sql: INSERT, many: nextTransaction() }], { slow: true }),
+  shortScan: () => db.query(SCAN, [20_000]),
+  longScan: () => db.query(SCAN, [400_000]),
   put() {
     const row = nextRow();
     return cache.set(`${row[0] % CACHE_KEYS}`, row);

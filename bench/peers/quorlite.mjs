@@ -1,5 +1,6 @@
 /** Three Quorlite processes of the checkout at `root`, durable and with secrets, of which node 1 leads; and ways to them. */
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { join } from 'node:path';
 import { connect } from '../../dist/node/client.js';
 import { giveOrders } from './orders.mjs';
@@ -7,13 +8,20 @@ import { freePorts, launch, newFolder, untilOk } from './processes.mjs';
 import { CREATE, HTTP_INSERT, HTTP_SELECT } from './workload.mjs';
 import { post, requireWrk, wrk } from './wrk.mjs';
 
-const token = randomUUID();
+export const token = randomUUID();
 
 /** The client inside the leader. */
 export async function embedded(root) {
   const { nodes, configOf } = await serve(root, [2, 3]);
   const measure = await client({ root, config: configOf(1) });
   await letFirstLead(nodes);
+  return measure;
+}
+
+/** The client inside a single node with these `limits`, and 400,000 rows. */
+export async function alone(root, limits) {
+  const measure = await client({ root, config: { dataDir: newFolder(), limits, log: 'error' } });
+  for (let i = 0; i < 4; i++) await measure('transaction', 4, 0);
   return measure;
 }
 
@@ -40,7 +48,8 @@ export async function overHttp(root, id) {
   return Object.assign(wrk(requests), { requests });
 }
 
-async function serve(root, ids) {
+/** Starts these of the three. `restart(id, signal)` resolves when that node is ready again. */
+export async function serve(root, ids) {
   const folder = newFolder();
   const ports = await freePorts(3);
   const nodes = Object.fromEntries(ports.map((port, i) => [i + 1, `http://127.0.0.1:${port}`]));
@@ -52,7 +61,8 @@ async function serve(root, ids) {
     QUORLITE_SECRET_RAFT: shared.secretRaft,
   };
   const list = Object.entries(nodes).map(([id, url]) => `${id}=${url}`);
-  for (const id of ids) {
+  const running = new Map();
+  function start(id) {
     const flags = [
       '--id',
       id,
@@ -63,9 +73,17 @@ async function serve(root, ids) {
       '--log',
       'error',
     ];
-    launch(process.execPath, [join(root, 'dist/node/quorlite.js'), 'serve', ...flags], { env });
+    const args = [join(root, 'dist/node/quorlite.js'), 'serve', ...flags];
+    running.set(id, launch(process.execPath, args, { env }));
   }
-  return { nodes, configOf };
+  async function restart(id, signal) {
+    running.get(id).kill(signal);
+    await once(running.get(id), 'exit');
+    start(id);
+    await untilOk(`${nodes[id]}/readyz`);
+  }
+  for (const id of ids) start(id);
+  return { nodes, configOf, restart };
 }
 
 async function letFirstLead(nodes) {

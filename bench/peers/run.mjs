@@ -3,7 +3,7 @@
  *
  *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 700] [--against OTHER]…
  *
- * Sections: inserts, transactions, cache, http, websocket, follower. `--ms`: how long one side runs in a round. `--against`: another
+ * Sections: inserts, transactions, cache, http, websocket, follower, cores. `--ms`: how long one side runs in a round. `--against`: another
  * checkout, built, is one more side. `README.md` beside this file says what is needed and what is measured.
  */
 import { resolve } from 'node:path';
@@ -14,8 +14,8 @@ import { endAll, Missing } from './processes.mjs';
 import { SECTIONS } from './sections.mjs';
 
 const ROOT = resolve(import.meta.dirname, '../..');
-/** Unmeasured, for each line and side: compilers are done by then. */
-const WARM_UP_MS = 1000;
+/** Unmeasured, with few outstanding: code that runs once for each log entry is optimized only after thousands of them. */
+const WARM_UP = { outstanding: 4, ms: 3000 };
 /** Between two sides: followers apply what is left. */
 const SETTLE_MS = 100;
 const COLUMNS = [
@@ -65,9 +65,7 @@ async function compare(name, { ours, others, lines }) {
     ...flags.against.map((root) => start(root, () => ours(resolve(root)))),
   ]);
   const sides = [first, ...rest.filter(Boolean)];
-  for (const { load, outstanding, ms = WARM_UP_MS } of lines.toReversed()) {
-    for (const { measure } of sides) await measure(load, outstanding, ms);
-  }
+  for (const { measure } of sides) await warmUp(lines, measure);
   for (const line of lines) printLine(line, await measureInTurns(line, sides));
 }
 
@@ -78,6 +76,14 @@ async function start(name, begin) {
     if (!(error instanceof Missing)) throw error;
     missing.add(`Not measured: ${name} (${error.message}).`);
     return null;
+  }
+}
+
+/** Each load, also as its last line has it. */
+async function warmUp(lines, measure) {
+  for (const [load, { outstanding, ms }] of new Map(lines.map((line) => [line.load, line]))) {
+    await measure(load, WARM_UP.outstanding, ms ?? WARM_UP.ms);
+    await measure(load, outstanding, ms ?? Number(flags.ms));
   }
 }
 
@@ -118,6 +124,4 @@ function printRow(cells) {
   process.stdout.write(`| ${cells.join(' | ')} |\n`);
 }
 
-process.on('exit', endAll);
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 await main();

@@ -1,6 +1,6 @@
 /** What is compared with what. Writes are synced on a majority of three processes, unless a name says otherwise. */
 import { bareServer, hiqlite, prototype, rqlite } from './peers.mjs';
-import { embedded, overHttp, overWebSocket } from './quorlite.mjs';
+import { alone, embedded, overHttp, overWebSocket } from './quorlite.mjs';
 import { TRANSACTION_ROWS } from './workload.mjs';
 
 function lines(what, load, counts, rest) {
@@ -49,5 +49,13 @@ export const SECTIONS = {
     ours: (root) => overWebSocket(root, 2),
     others: { 'Quorlite, to the leader': (root) => overWebSocket(root, 1) },
     lines: lines('INSERT, WebSocket to a follower', 'insert', [1, 64, 256]),
+  },
+  cores: {
+    ours: (root) => alone(root, { readerThreads: 64 }),
+    others: { 'Quorlite, one thread': (root) => alone(root, { readerThreads: 0 }) },
+    lines: [
+      ...lines('scan of 20,000 rows, all cores', 'shortScan', [16], { ms: 1000 }),
+      ...lines('scan of 400,000 rows, all cores', 'longScan', [4], { ms: 1000 }),
+    ],
   },
 };

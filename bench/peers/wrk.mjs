@@ -23,11 +23,11 @@ export function wrk(requests) {
   return async (load, outstanding, ms) => {
     const { url, body, token } = requests[load];
     const script = join(import.meta.dirname, 'wrk.lua');
-    const args = ['-t1', `-c${outstanding}`, `-d${Math.ceil(ms / 1000)}`, '-s', script];
+    const args = ['-t1', '-T10', `-c${outstanding}`, `-d${Math.ceil(ms / 1000)}`, '-s', script];
     if (token) args.push('-H', `authorization: Bearer ${token}`);
     const { stdout } = await promisify(execFile)('wrk', [...args, url, '--', JSON.stringify(body)]);
-    const { failed, ...result } = JSON.parse(stdout.trim().split('\n').at(-1));
-    if (failed > 0) throw new Error(`${failed} requests to ${url} failed`);
+    const { refused, lost, ...result } = JSON.parse(stdout.trim().split('\n').at(-1));
+    if (refused + lost > 0) throw new Error(`${url}: ${refused} requests refused, ${lost} lost`);
     await post(requests[load]);
     return result;
   };
