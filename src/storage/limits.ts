@@ -31,7 +31,7 @@ export const CHECKPOINT_BLOCK_BYTES: number = 256 * 1024;
 /** Bytes of the newest checkpoint files that a start reads as a whole, where it may leave the others for later. */
 export const CHECKPOINT_START_BYTES: number = 64 * 1024 * 1024;
 /** Bytes of a checkpoint file written between two syncs: bounds what one sync has to move. */
-export const CHECKPOINT_SYNC_BYTES: number = 16 * 1024 * 1024;
+export const CHECKPOINT_SYNC_BYTES: number = 2 * 1024 * 1024;
 /** Share of the base's bytes that the deltas may reach before they are merged into it. */
 export const CHECKPOINT_DELTA_SHARE: number = 0.5;
 /** Files of like size that become one. A power of it lies between the sizes of two levels. */

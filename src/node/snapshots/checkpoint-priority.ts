@@ -1,5 +1,6 @@
 /**
- * How much writes slow down for a checkpoint that is overdue. Applying, a checkpoint that is written and a merge beside
+ * How long a checkpoint pauses for writes, and how much writes slow down for a checkpoint that is overdue.
+ * Applying, a checkpoint that is written and a merge beside
  * it share one loop: who gives way to whom. It depends on what a start would have to apply, which a checkpoint ends.
  */
 import type { Timers } from '../../platform/contract.ts';
@@ -12,6 +13,10 @@ import type { Replica } from '../replica/replica.ts';
 const OVERDUE_MS = 2000;
 /** How long a merge then leaves it alone between two slices, milliseconds. */
 const GIVE_WAY_MS = 10;
+/** Between two slices while writes come and nothing is overdue, milliseconds: a write meets one slice, not one in each of its turns. */
+const PAUSE_MS = 3;
+/** Slices that pause behind an applied entry: followers apply only now and then. */
+const PAUSES = 4;
 
 /** See the file's comment. */
 export class CheckpointPriority {
@@ -21,6 +26,9 @@ export class CheckpointPriority {
   #appliedMsThen = 0;
   /** Whether a checkpoint was written on since the last piece of a merge. */
   #advances = false;
+  /** What was applied at the last slice; 0 before the first one of a checkpoint. */
+  #seen = 0;
+  #pauses = 0;
 
   constructor(timers: Timers, replica: () => Replica) {
     this.#timers = timers;
@@ -39,13 +47,15 @@ export class CheckpointPriority {
   /** A checkpoint is the newest that was cut when this node had applied entries for `appliedMs`. */
   taken(appliedMs: number): void {
     this.#appliedMsThen = appliedMs;
+    this.#seen = 0;
+    this.#pauses = 0;
   }
 
   /** Schedules the next piece of a checkpoint. */
   slice(work: () => void): void {
     this.#advances = true;
     this.#giveWay();
-    this.#timers.soon(work);
+    this.#pace(work);
   }
 
   /** The same of a merge, while a checkpoint `isRunning` or not. It leaves one alone that is overdue, unless that waits for it. */
@@ -54,6 +64,16 @@ export class CheckpointPriority {
     this.#advances = false;
     if (isRunning) this.#giveWay();
     if (isSecond) this.#timers.after(GIVE_WAY_MS, work);
+    else this.#pace(work);
+  }
+
+  #pace(work: () => void): void {
+    const { stateMachine, replay } = this.#replica();
+    const { index } = stateMachine.applied;
+    if (this.#seen > 0 && index > this.#seen) this.#pauses = PAUSES;
+    this.#seen = index;
+    if (this.#pauses-- > 0 && !this.isOverdue && replay === null)
+      this.#timers.after(PAUSE_MS, work);
     else this.#timers.soon(work);
   }
 

@@ -8,6 +8,7 @@ import {
   fstatSync,
   fsyncSync,
   ftruncateSync,
+  lstatSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -55,6 +56,30 @@ function createFolder(path: string): void {
   syncDirectory(parent);
 }
 
+/** Freeing a file of more bytes takes the system milliseconds. */
+const LARGE_FILE_BYTES = 1024 * 1024;
+
+/** The name is gone at once. The blocks of a large file go with its last descriptor, which a thread closes. */
+function removeFile(path: string): void {
+  const fd = holdIfLarge(path);
+  try {
+    rmSync(path);
+  } finally {
+    if (fd !== null) close(fd, ignore);
+  }
+}
+
+function holdIfLarge(path: string): number | null {
+  // There the name of an open file may stay.
+  if (process.platform === 'win32') return null;
+  try {
+    return lstatSync(path).size > LARGE_FILE_BYTES ? openSync(path, 'r') : null;
+  } catch {
+    // What cannot be opened may still be removed.
+    return null;
+  }
+}
+
 class NodeFolder implements FileFolder {
   readonly label: string;
   #lock: FolderLock | null = null;
@@ -91,7 +116,7 @@ class NodeFolder implements FileFolder {
   }
 
   remove(name: string): void {
-    guard(this.#path(name), () => rmSync(this.#path(name)));
+    guard(this.#path(name), () => removeFile(this.#path(name)));
   }
 
   freeBytes(): number | null {
