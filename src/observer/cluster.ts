@@ -167,6 +167,8 @@ function readBody(request: QueryRequest, stream: boolean): ReadBody {
     maxRows: finite(maxRows),
     maxBytes: finite(maxBytes),
     credit: 0,
+    timeoutMs: 0,
+    history: '',
   };
   return { query, statement };
 }

@@ -145,7 +145,8 @@ export class WriteCall extends Call {
 
 /** What a read asks for, its statement encoded. */
 export interface ReadBody {
-  readonly query: Omit<StreamQuery, 'timeoutMs' | 'history'>;
+  /** `timeoutMs` and `history` are those of each attempt; a copy that added them would be several times slower. */
+  readonly query: StreamQuery;
   readonly statement: Uint8Array;
 }
 
