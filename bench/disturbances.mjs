@@ -1,7 +1,7 @@
 /**
  * What clients that write all the time feel of a checkpoint and of a restart, on three processes.
  *
- *     npm run build && node bench/disturbances.mjs [checkpoint] [restart] [--rounds 5] [--mib 32] [--checkout OTHER]
+ *     npm run build && node bench/disturbances.mjs [checkpoint] [restart] [--rounds 5] [--mib 16] [--checkout OTHER]
  *
  * `checkpoint`: p99 while all three nodes write `--mib` of changed pages, beside p99 just before. `restart`: the longest write from
  * the signal until the node is ready again. `--checkout`: the nodes are those of another one, built.
@@ -24,7 +24,7 @@ const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     rounds: { type: 'string', default: '5' },
-    mib: { type: 'string', default: '32' },
+    mib: { type: 'string', default: '16' },
     checkout: { type: 'string', default: resolve(import.meta.dirname, '..') },
   },
 });

@@ -6,6 +6,8 @@ import { createInterface } from 'node:readline';
 import { closedLoop } from '../closed-loop.mjs';
 import { launch } from './processes.mjs';
 
+const SILENCE_MS = 120_000;
+
 /** Runs `loads` as it is told, until its input ends. */
 export async function takeOrders(loads) {
   process.stdout.write('{}\n');
@@ -22,8 +24,11 @@ export async function giveOrders(program, args) {
   const child = launch(program, args);
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   async function next() {
+    const timer = setTimeout(() => child.kill('SIGKILL'), SILENCE_MS);
     const { done, value } = await lines.next();
-    if (done) throw new Error(`${program} ${args.join(' ')} has ended`);
+    clearTimeout(timer);
+    if (done)
+      throw new Error(`${program} ${args[0]} has ended, or was silent for ${SILENCE_MS} ms`);
     return JSON.parse(value);
   }
   await next();

@@ -2,7 +2,7 @@
 export const CREATE =
   'CREATE TABLE _bench (id INTEGER PRIMARY KEY, ts INTEGER NOT NULL, name TEXT NOT NULL)';
 export const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
-export const SCAN = 'SELECT sum(length(upper(name))) FROM _bench WHERE id < ?';
+export const SCAN = 'SELECT sum(length(name)) FROM _bench WHERE id < ?';
 export const TRANSACTION_ROWS = 25_000;
 /** Puts go round so many keys: a faster cache does not get a larger map for it. */
 export const CACHE_KEYS = 100_000;

@@ -52,6 +52,8 @@ export function openInspectedNode(options: NodeOptions): {
 
 class Service implements NodeService {
   readonly #node: Node;
+  /** Every answer over HTTP names the cluster, and 53 bits are slow to spell. */
+  #cluster = { id: 0, text: '' };
   /** Whoever waits for the end of a shutdown. */
   readonly #ending: ((error: Error | null) => void)[] = [];
   /** How the shutdown ended; undefined before. */
@@ -239,7 +241,9 @@ class Service implements NodeService {
   summary(): ClusterSummary {
     const { raft } = this.#node.replica;
     const leader = raft.membership.members.find(({ replica }) => replica === raft.leader);
-    return { clusterId: idText(this.#node.identity.cluster), leader: leader?.node ?? null };
+    const { cluster: id } = this.#node.identity;
+    if (id !== this.#cluster.id) this.#cluster = { id, text: idText(id) };
+    return { clusterId: this.#cluster.text, leader: leader?.node ?? null };
   }
 
   leaderStatus(timeoutMs: number, done: (status: ClusterStatus | null) => void): void {

@@ -60,6 +60,10 @@ describe('tokens', () => {
   test.each([
     ['Bearer x', 'not valid'],
     [`Bearer ${SECRET}x`, 'not valid'],
+    [`Bearer ${SECRET}${SECRET}`, 'not valid'],
+    [`Bearer ${SECRET.slice(0, -1)}`, 'not valid'],
+    [`Bearer ${SECRET.slice(0, -1)}x`, 'not valid'],
+    [`Bearer x${SECRET.slice(1)}`, 'not valid'],
     [`Basic ${SECRET}`, 'must be: Bearer TOKEN'],
     ['Bearer ', 'must be: Bearer TOKEN'],
     [SECRET, 'must be: Bearer TOKEN'],

@@ -2,7 +2,6 @@
  * Whether a bearer token is let in, and after how many bad ones callers get `RATE_LIMITED`. Other kinds of token join
  * behind the same contract.
  */
-import { sha256 } from '@noble/hashes/sha2.js';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Role } from '../../wire/module-operation.ts';
 
@@ -45,7 +44,6 @@ export function createSecretAuth(options: {
   /** Told of failures, at most at the rate above. */
   failed?(): void;
 }): Authenticator {
-  const expected = digest(options.secret);
   const identity: Identity = { name: 'api', role: 'admin' };
   let allowance = FAILURE_BURST;
   let countedAt = options.monotonicMs();
@@ -70,7 +68,7 @@ export function createSecretAuth(options: {
       }
       const token = bearerToken(authorization);
       if (token === null) fail('the Authorization header must be: Bearer TOKEN');
-      if (!equalDigests(digest(token), expected)) fail('the token is not valid');
+      if (!isSecret(token, options.secret)) fail('the token is not valid');
       return identity;
     },
   };
@@ -84,16 +82,11 @@ function bearerToken(header: string): string | null {
   return token === '' ? null : token;
 }
 
-const encoder = new TextEncoder();
-
-/** Digests have one length whatever the token's, so that comparing them tells nothing about it. */
-function digest(token: string): Uint8Array {
-  return sha256(encoder.encode(token));
-}
-
-/** Compares in constant time. */
-function equalDigests(a: Uint8Array, b: Uint8Array): boolean {
-  let difference = a.length ^ b.length;
-  for (let i = 0; i < a.length; i++) difference |= a[i]! ^ b[i]!;
+/** Takes as many steps as the token is long, wherever it differs and however long the secret is. */
+function isSecret(token: string, secret: string): boolean {
+  let difference = token.length ^ secret.length;
+  for (let i = 0; i < token.length; i++) {
+    difference |= token.charCodeAt(i) ^ secret.charCodeAt(i % secret.length);
+  }
   return difference === 0;
 }

@@ -21,7 +21,7 @@ export function serveRequests(
   environmentOf: (incoming: IncomingMessage) => RequestEnvironment,
 ): RequestListener {
   // The program around this node keeps its own globals.
-  const options = { hostname, errorHandler: explain, overrideGlobalObjects: false };
+  const options = { hostname, errorHandler: refuseMalformed, overrideGlobalObjects: false };
   const adapter = getRequestListener(
     (request, { incoming }) => app.fetch(request, environmentOf(incoming as IncomingMessage)),
     options,
@@ -50,7 +50,9 @@ export function serveRequests(
   }
 
   return (_, outgoing) => {
-    if (gathering === null || gathering.length === TOGETHER) {
+    // Begun together with the one before it on its connection, it could overtake that.
+    const isPipelined = outgoing.socket === null;
+    if (gathering === null || isPipelined || gathering.length === TOGETHER) {
       gathering = [];
       setImmediate(serveAll, gathering);
     }
@@ -59,7 +61,7 @@ export function serveRequests(
 }
 
 /** A request whose line or Host header is no URL never reaches the API. */
-function explain(error: unknown): Response {
+export function refuseMalformed(error: unknown): Response {
   const message = error instanceof Error ? error.message : String(error);
   return problemResponse(new QuorliteError('BAD_REQUEST', `the request is malformed: ${message}`));
 }

@@ -1,0 +1,173 @@
+/** Requests that reach the API without a `Request` get what Hono's adapter would have given them. */
+import { once } from 'node:events';
+import { createServer, type RequestListener, type Server } from 'node:http';
+import { type AddressInfo, connect } from 'node:net';
+import { getRequestListener } from '@hono/node-server';
+import fc from 'fast-check';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { createRecorder } from '../../../test/support/recorder-service.ts';
+import { createSecretAuth } from '../../api/access/auth.ts';
+import { createOriginPolicy } from '../../api/access/origins.ts';
+import { type Api, createApi } from '../../api/app.ts';
+import type { ApiRequest } from '../../api/messages.ts';
+import { DEFAULT_LIMITS } from '../../config/limits.ts';
+import { refuseMalformed, serveRequests } from './requests.ts';
+
+const SECRET = 'sixteen characters';
+const CLOSE = 'connection: close';
+
+async function listen(listener: RequestListener): Promise<Server> {
+  const server = createServer(listener).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  return server;
+}
+
+function serve(app: Api): Promise<Server> {
+  return listen(serveRequests(app, 'localhost', () => ({})));
+}
+
+function serveBy(answer: (request: ApiRequest) => Promise<Response>): Promise<Server> {
+  return serve({ fetch: answer, answer });
+}
+
+function send(server: Server, text: string): ReturnType<typeof connect> {
+  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
+  socket.write(text);
+  return socket;
+}
+
+async function exchange(server: Server, text: string): Promise<string> {
+  return Buffer.concat(await send(server, text).toArray()).toString();
+}
+
+function requestText(line: string, headers: string[], body: string, chunked = false): string {
+  const bytes = Buffer.byteLength(body);
+  const rest =
+    chunked && bytes > 0
+      ? `transfer-encoding: chunked\r\n\r\n${bytes.toString(16)}\r\n${body}\r\n0\r\n\r\n`
+      : `content-length: ${bytes}\r\n\r\n${body}`;
+  return [`${line} HTTP/1.1`, ...headers.filter(Boolean), rest].join('\r\n');
+}
+
+function api(authenticated: boolean): Api {
+  let now = 0;
+  const auth = createSecretAuth({ secret: SECRET, monotonicMs: () => (now += 1000) });
+  return createApi({
+    service: createRecorder(),
+    about: { version: '1' },
+    auth: authenticated ? auth : undefined,
+    origins: createOriginPolicy({ origins: ['https://app.example'], url: '', authenticated }),
+    limits: { ...DEFAULT_LIMITS, maxBodyBytes: 1000 },
+  });
+}
+
+function mostly(usual: string, ...others: string[]): fc.Arbitrary<string> {
+  return fc.oneof({ arbitrary: fc.constant(usual), weight: 3 }, fc.constantFrom(...others));
+}
+
+const requests = fc
+  .tuple(
+    mostly('POST', 'GET', 'HEAD', 'PUT', 'OPTIONS'),
+    mostly(
+      '/v1/query',
+      '/v1/execute',
+      '/v1/x/../query',
+      '/v1/%71uery',
+      '/v1\\query',
+      '/v1/query?a=1',
+      '/v1/query#a',
+      '//v1/query',
+      '*',
+      '/livez',
+    ),
+    mostly(
+      'localhost:4001',
+      'LOCALHOST',
+      'localhost:80',
+      'a@localhost',
+      'localhost/v1',
+      '[::1]:1',
+      '127.1',
+      'other.example',
+      '',
+    ),
+    mostly(`Authorization: Bearer ${SECRET}`, '', 'authorization: Bearer no'),
+    mostly('Content-Type: application/json ', '', 'content-type: text/plain'),
+    mostly(
+      '',
+      'origin: https://app.example',
+      'origin: https://other.example',
+      'host: other.example',
+      'authorization: Bearer no',
+      'content-type: text/plain',
+      'content-encoding: gzip',
+    ),
+    mostly('{"sql":"SELECT \'ä\'"}', '', 'null', '{', '{"sq":1}', `{"sql":"${'x'.repeat(1000)}"}`),
+    fc.boolean(),
+  )
+  .map(([method, target, host, token, type, more, body, chunked]) =>
+    requestText(`${method} ${target}`, [`host: ${host}`, token, type, more, CLOSE], body, chunked),
+  );
+
+/** Status, headers and body, whatever the order of headers and the time. */
+function linesOf(answer: string): string[] {
+  return answer
+    .split('\r\n')
+    .filter((line) => !line.startsWith('Date:'))
+    .sort();
+}
+
+test.each([true, false])('the same answers as through the adapter; token: %s', async (token) => {
+  const [app, other] = [api(token), api(token)];
+  const direct = vi.spyOn(app, 'answer');
+  const ours = await serve(app);
+  const adapter = await listen(
+    getRequestListener((request) => other.fetch(request), {
+      hostname: 'localhost',
+      overrideGlobalObjects: false,
+      errorHandler: refuseMalformed,
+    }),
+  );
+  const statuses = new Set<string>();
+  const property = fc.asyncProperty(requests, async (text) => {
+    const [got, wanted] = await Promise.all([exchange(ours, text), exchange(adapter, text)]);
+    expect(linesOf(got)).toEqual(linesOf(wanted));
+    expect(got.slice(0, 12)).toBe(wanted.slice(0, 12));
+    statuses.add(got.slice(9, 12));
+  });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
+  expect(direct.mock.calls.length).toBeGreaterThan(100);
+  expect([...statuses]).toEqual(expect.arrayContaining(['200', '400', '403', '405', '413']));
+});
+
+test('pipelined writes keep their order, whichever way each takes', async () => {
+  const service = createRecorder();
+  const write = vi.spyOn(service, 'write');
+  const server = await serve(createApi({ service, about: { version: '1' } }));
+  const numbers = Array.from({ length: 100 }, (_, i) => i + 1);
+  const texts = numbers.map((n) => {
+    const host = n % 7 === 0 ? 'host: LOCALHOST' : 'host: localhost';
+    const headers = [host, 'content-type: application/json', n === 100 ? CLOSE : ''];
+    return requestText('POST /v1/execute', headers, `{"sql":"x","timeoutMs":${n}}`);
+  });
+  expect((await exchange(server, texts.join(''))).match(/200 OK/g)).toHaveLength(100);
+  expect(write.mock.calls.map(([{ timeoutMs }]) => timeoutMs)).toEqual(numbers);
+});
+
+test('a body that has arrived can be read as a stream, and a caller that hangs up is a signal', async () => {
+  const seen: ApiRequest[] = [];
+  const server = await serveBy((request) => new Promise(() => seen.push(request)));
+  const socket = send(server, requestText('POST /', ['host: localhost'], 'ä'));
+  const { arrived, body, signal } = await vi.waitUntil(() => seen[0], 10_000);
+  expect(arrived).toHaveLength(2);
+  expect(await new Response(body).text()).toBe('ä');
+  expect(signal.aborted).toBe(false);
+  socket.destroy();
+  await once(signal, 'abort');
+});
+
+test('a caller that closes its side behind the request gets what is answered at once', async () => {
+  const socket = send(await serve(api(false)), requestText('GET /livez', ['host: localhost'], ''));
+  expect(String(await socket.end().toArray())).toContain('200 OK');
+});
