@@ -15,13 +15,15 @@
  */
 import { ByteReader, ByteWriter, malformed } from './bytes.ts';
 import { ENTRY_HEADER_BYTES } from './entry.ts';
-import { FLAG_TEXT_ABOVE } from './operation.ts';
+import { FLAG_TEXT_ABOVE, Op } from './operation.ts';
 import { TextAbove } from './text-above.ts';
 
 /** Bytes of an entry's seed. */
 export const SEED_BYTES = 32;
 const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
 const FIRST_COMMAND = ENTRY_HEADER_BYTES + BATCH_HEADER_BYTES;
+/** In an `execute`: behind its code and its flags. */
+const TEXT_AT = 2;
 const FLAG_KEY = 1;
 /** Bytes of the hash of a keyed request's body. */
 export const KEY_HASH_BYTES = 16;
@@ -97,6 +99,23 @@ export class BatchBuilder {
   }
 
   #commandAt = 0;
+
+  /** Writes a well-formed operation that was encoded elsewhere, without its text where that stands above. */
+  writeEncoded(operation: Uint8Array): void {
+    const { writer } = this;
+    if (operation[0] === Op.execute) {
+      if (this.#above.repeatsEncoded(writer.bytes, operation, TEXT_AT)) {
+        writer.u8(Op.execute);
+        writer.u8(operation[1]! | FLAG_TEXT_ABOVE);
+        writer.raw(operation.subarray(TEXT_AT + this.textBytes));
+        return;
+      }
+      const input = new ByteReader(operation, TEXT_AT);
+      input.skip(input.uint());
+      this.#above.wrote(true, writer.length + TEXT_AT, writer.length + input.at);
+    }
+    writer.raw(operation);
+  }
 
   /** Ends the command; returns where it begins in the record, header and all. It ends where the record does by now. */
   end(): number {

@@ -4,13 +4,14 @@
  * halves the log and what goes over the network.
  */
 export class TextAbove {
-  #sql: string | null = null;
+  /** True for a text that came encoded. */
+  #sql: string | true | null = null;
   /** Where it stands, length and all. */
   at = 0;
   end = 0;
   /** Whether the command that is being written refers to it. */
   used = false;
-  #nextSql: string | null = null;
+  #nextSql: string | true | null = null;
   #nextAt = 0;
   #nextEnd = 0;
 
@@ -26,8 +27,16 @@ export class TextAbove {
     return this.used;
   }
 
+  /** The same of a text that stands, length and all, in `operation` at `from`. `record` is what was written. */
+  repeatsEncoded(record: Uint8Array, operation: Uint8Array, from: number): boolean {
+    let { at } = this;
+    while (at < this.end && record[at] === operation[from++]) at++;
+    this.used = this.#sql !== null && at === this.end;
+    return this.used;
+  }
+
   /** `sql` was written to `[at, end)`. */
-  wrote(sql: string, at: number, end: number): void {
+  wrote(sql: string | true, at: number, end: number): void {
     this.#nextSql = sql;
     this.#nextAt = at;
     this.#nextEnd = end;

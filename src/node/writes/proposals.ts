@@ -87,14 +87,17 @@ export class Proposals {
     builder.begin(header.session, header.sequence, header.acknowledged, header.key);
     const bodyAt = builder.writer.length;
     try {
-      const encodedHere = typeof request.operation === 'function';
-      if (encodedHere) request.operation(builder.writer);
-      else builder.writer.raw(request.operation);
+      const { operation } = request;
       // Bytes from elsewhere may be malformed, and their sender should hear of it at once. Looking at what was just encoded
       // here would cost a third of a write.
-      if (!encodedHere) this.#host.validate(request.operation as Uint8Array);
-      else if (this.#wantsLook(builder.writer.bytes, bodyAt)) {
-        this.#host.validate(builder.writer.bytes.subarray(bodyAt, builder.writer.length));
+      if (typeof operation === 'function') {
+        operation(builder.writer);
+        if (this.#wantsLook(builder.writer.bytes, bodyAt)) {
+          this.#host.validate(builder.writer.bytes.subarray(bodyAt, builder.writer.length));
+        }
+      } else {
+        this.#host.validate(operation);
+        builder.writeEncoded(operation);
       }
       const bytes = builder.writer.length - bodyAt + builder.textBytes;
       if (bytes + 1024 > this.#host.maxEntryBytes()) throw tooLarge(bytes);
