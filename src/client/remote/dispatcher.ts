@@ -102,10 +102,7 @@ export class Dispatcher implements Dispatching {
     this.#calls.set(call.id, call);
     this.#bytes += call.bytes;
     this.#deadlines.watch(call.deadline);
-    const { active } = this.#router;
-    const isNext = !this.isWanted() && active?.hasRoom && this.#sessions.id !== null;
-    if (isNext && (!isKeyed(call) || this.#sessions.prepare(call))) this.#send(call, active);
-    else this.#wait(call);
+    this.#wait(call);
     this.#router.expect(call.listens);
     this.#pump();
   }

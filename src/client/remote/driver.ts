@@ -12,9 +12,6 @@ import type { Dispatching } from './dispatcher.ts';
 import { type ClientClock, randomFraction } from './runtime.ts';
 import { ExportCall, RowsCall } from './stream-calls.ts';
 
-/** Short calls share buffers of this size: one for each costs more than encoding it. */
-const SLAB_BYTES = 4096;
-
 /** A driver over connections to nodes, which a dispatcher has. `streamCreditBytes` may be on their way to one stream. */
 export function createRemoteDriver(
   dispatcher: Dispatching,
@@ -22,22 +19,12 @@ export function createRemoteDriver(
   streamCreditBytes: number,
 ): Driver {
   const scratch = new ByteWriter(1024);
-  let slab = new Uint8Array(0);
-  let used = 0;
 
   /** What a call holds is encoded when it is made: what the caller changes later does not matter. */
   function encode(write: (out: ByteWriter) => void): Uint8Array {
     scratch.length = 0;
     write(scratch);
-    const { length } = scratch;
-    if (length > SLAB_BYTES / 8) return scratch.take();
-    if (used + length > slab.length) {
-      slab = new Uint8Array(SLAB_BYTES);
-      used = 0;
-    }
-    slab.set(scratch.view(), used);
-    used += length;
-    return slab.subarray(used - length, used);
+    return scratch.take();
   }
 
   function readBody(query: DriverQuery, stream: boolean): ReadBody {

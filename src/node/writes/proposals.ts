@@ -97,7 +97,9 @@ export class Proposals {
         }
       } else {
         this.#host.validate(operation);
-        builder.writeEncoded(operation);
+        // What is forwarded needs its own text.
+        if (this.#leading) builder.writeEncoded(operation);
+        else builder.writer.raw(operation);
       }
       const bytes = builder.writer.length - bodyAt + builder.textBytes;
       if (bytes + 1024 > this.#host.maxEntryBytes()) throw tooLarge(bytes);
