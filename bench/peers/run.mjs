@@ -1,7 +1,7 @@
 /**
  * Quorlite beside its prototype, hiqlite, rqlite and a bare HTTP server, in alternating rounds: one table of medians.
  *
- *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 700] [--against OTHER]…
+ *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500] [--against OTHER]…
  *
  * Sections: inserts, transactions, cache, http, websocket, follower, cores. `--ms`: how long one side runs in a round. `--against`: another
  * checkout, built, is one more side. `README.md` beside this file says what is needed and what is measured.
@@ -33,7 +33,7 @@ const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     rounds: { type: 'string', default: '3' },
-    ms: { type: 'string', default: '700' },
+    ms: { type: 'string', default: '500' },
     against: { type: 'string', multiple: true, default: [] },
   },
 });
