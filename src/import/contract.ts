@@ -51,6 +51,8 @@ export interface ImportOptions extends CsvOptions {
   readonly format?: ImportFormat | undefined;
   /** The `-wal` file that lies beside a SQLite file. */
   readonly wal?: ImportInput | undefined;
+  /** The CSV or TSV files of an exported folder, whose `schema.sql` is the input. */
+  readonly tableFiles?: readonly ImportFile[] | undefined;
   /** What becomes of a table that the input creates and the database has already. Default `refuse`. */
   readonly existing?: 'refuse' | 'replace' | 'append' | undefined;
   /** Takes these tables and views alone. */

@@ -29,6 +29,7 @@ export async function runImport(
     return await importFile(cluster, inTurns(cluster, file), wal && inTurns(cluster, wal), {
       ...options,
       name: file.name,
+      tableFiles: options.tableFiles?.map((one) => inTurns(cluster, one)),
     });
   } catch (error) {
     throw asQuorliteError(error, 'not-applied');
@@ -55,7 +56,7 @@ async function importFile(
   options: ImportOptions,
 ): Promise<ImportResult> {
   const found = await cluster.unfinished();
-  const id = await identify(wal ? [file, wal] : [file]);
+  const id = await identify(wal ? [file, wal] : [file, ...(options.tableFiles ?? [])]);
   const reading = await openReading(cluster, file, wal, options);
   const earlier = options.dryRun ? null : await makeWay(cluster, found, id, options);
   if (earlier?.state === 'published') {

@@ -48,7 +48,7 @@ export class Job {
       survey.take(part);
       options.onProgress?.({ phase: 'reading', rows: survey.rows, totalRows: null });
     }
-    survey.end();
+    survey.end(reading.preview !== undefined);
     const plan = new Plan(survey, await cluster.schema(), options);
     // Most of the pages in use may be those of the earlier attempt.
     const usedPages = earlier
@@ -197,8 +197,9 @@ export class Job {
   }
 
   #placeOf(line: number): string {
-    const { name, format } = this.#parts.reading;
+    const { name, format, placeOf } = this.#parts.reading;
     if (line === 0) return name;
+    if (placeOf !== undefined) return placeOf(line);
     return format === 'sqlite' ? `${name}, row ${line}` : `${name}:${line}`;
   }
 

@@ -8,6 +8,7 @@ import { CSV_OPTIONS, type OptionText, TEXT_OPTIONS } from './option-texts.ts';
 const OTHERS: { readonly [name: string]: string } = {
   name: 'string',
   wal: 'object',
+  tableFiles: 'object',
   signal: 'object',
   timeoutMs: 'number',
   onPlan: 'function',

@@ -1,9 +1,11 @@
 /** Which format an input is taken for, what it is known by when an import goes on, and how a change between two readings is noticed. */
+
 import { crc32c } from '../wire/crc32c.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import { blocksOf, type Part } from './blocks.ts';
 import type { Cluster } from './cluster.ts';
 import type { ImportFile, ImportFormat, ImportOptions } from './contract.ts';
+import { openFolder } from './csv/folder.ts';
 import { openCsv } from './csv/source.ts';
 import { csvOptionIn } from './options.ts';
 import { piecesOf, type Source, type SourceRows } from './source.ts';
@@ -65,6 +67,8 @@ export async function openReading(
   }
   if (wal?.size && format !== 'sqlite')
     throw badRequest(`${name} is no SQLite file, and has no write-ahead log`);
+  if (options.tableFiles)
+    return readingOf(cluster, name, 'csv', openFolder(file, options.tableFiles));
   if (isCsv)
     return readingOf(cluster, name, format, await openCsv(file, { ...options, format }, cluster));
   return readingOf(
@@ -110,6 +114,7 @@ function readingOf(
     name,
     format,
     parts,
+    placeOf: source.placeOf,
     preview: source.preview,
     get notes() {
       return source.notes;

@@ -30,6 +30,8 @@ export type SourcePart = SourceStatement | SourceRows;
 export interface Source<Part = SourcePart> {
   /** From the beginning. Throws `BAD_REQUEST`, with file and line, for what cannot be read. */
   parts(): AsyncIterable<Part>;
+  /** File and line, where the lines of several files are counted through. */
+  readonly placeOf?: ((line: number) => string) | undefined;
   readonly notes?: readonly string[] | undefined;
   readonly preview?: ImportPreview | undefined;
 }
@@ -39,7 +41,7 @@ export interface Target {
   /** The columns that can be written, null when there is no such table. */
   columnsOf(table: string): Promise<ImportPreview['columns'] | null>;
   /** Names of its generated columns. */
-  generatedOf?(table: string): Promise<readonly string[]>;
+  generatedOf(table: string): Promise<readonly string[]>;
 }
 
 /** Opens a file in one format; `options.format` is filled in. */

@@ -23,6 +23,8 @@ export interface Console {
   open(view: string, node?: number): Promise<Page>;
   /** Opens the page and leaves it at that. */
   visit(view: string, node?: number): Promise<Page>;
+  /** Opens a page that is no console. */
+  browse(url: string): Promise<Page>;
   /** Resolves when every node shows what was written before: pages ask their own node, which may be behind. */
   caughtUp(): Promise<void>;
   /** Ends a node as a crash does. */
@@ -30,9 +32,9 @@ export interface Console {
   close(): Promise<void>;
 }
 
-/** Starts them. */
-export async function startConsole(): Promise<Console> {
-  const cluster = await ProcessCluster.create(3, ['--secret-api', TOKEN]);
+/** Starts them; `flags` go to the nodes. */
+export async function startConsole(flags: readonly string[] = []): Promise<Console> {
+  const cluster = await ProcessCluster.create(3, ['--secret-api', TOKEN, ...flags]);
   const [browser] = await Promise.all([launchBrowser(), cluster.start()]);
   const client = patientClient(cluster.urls, { token: TOKEN });
   const complaints: string[] = [];
@@ -42,6 +44,7 @@ export async function startConsole(): Promise<Console> {
     client,
     complaints,
     visit,
+    browse: (url) => openPage(browser, url, complaints),
     async open(view, node) {
       const page = await visit(view, node);
       await signIn(page, TOKEN);

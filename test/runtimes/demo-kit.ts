@@ -23,6 +23,7 @@ export interface Locator {
   press(key: string): Promise<void>;
   focus(): Promise<void>;
   selectOption(value: string): Promise<unknown>;
+  setInputFiles(path: string): Promise<void>;
   textContent(): Promise<string | null>;
   allTextContents(): Promise<string[]>;
   inputValue(): Promise<string>;

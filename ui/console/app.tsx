@@ -8,7 +8,6 @@ import { termStyle } from './logic/terms.ts';
 import { cluster, self, version } from './state/live.ts';
 import { linkTo, route, VIEWS, type View } from './state/route.ts';
 import { answering, canSignOut, signedIn, signOut } from './state/session.ts';
-import { BackupView } from './views/backup-view.tsx';
 import { ClusterView } from './views/cluster-view.tsx';
 import { CountersView } from './views/counters-view.tsx';
 import { LateView } from './views/late-view.tsx';
@@ -88,7 +87,7 @@ function Main(): JSX.Element {
       {view === 'topics' && <LateView name="TopicsView" />}
       {view === 'log' && <LogView />}
       {view === 'metrics' && <MetricsView />}
-      {view === 'backup' && <BackupView />}
+      {view === 'backup' && <LateView name="BackupView" />}
     </main>
   );
 }

@@ -30,9 +30,11 @@ export function optionsOfFlags(flags: Flags): ImportOptions {
 
 /** A message with flags in the place of the options that it names. */
 export function withFlags(message: string): string {
-  return message.replace(/`(\w+)(?:: '(\w+)')?`/g, (whole, name: string, value?: string) =>
-    Object.hasOwn(TEXT_OPTIONS, name) ? `--${flagOf(name)} ${value ?? ''}`.trim() : whole,
-  );
+  return message.replace(/`(\w+)(?:: '?([\w.,]+)'?)?`/g, (whole, name: string, value = 'true') => {
+    if (!Object.hasOwn(TEXT_OPTIONS, name)) return whole;
+    if (value === 'false') return `--no-${flagOf(name)}`;
+    return value === 'true' ? `--${flagOf(name)}` : `--${flagOf(name)} ${value}`;
+  });
 }
 
 function flagOf(option: string): string {

@@ -1,10 +1,13 @@
 /** Imports a path for the command line and the shell: which files beside it count, and how failures are worded. */
-import { existsSync, realpathSync } from 'node:fs';
+
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import type { Client } from '../../client/contract.ts';
 import type { ImportFile, ImportOptions } from '../../import/contract.ts';
 import { type OpenFile, openFile, spool } from '../../runtime/servers/import-files.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
+import { SCHEMA_FILE } from '../../wire/export-form.ts';
 import type { Output } from '../output.ts';
 import { quoted, UsageError } from '../usage.ts';
 import { forTerminal, Report } from './report.ts';
@@ -28,6 +31,7 @@ export async function importPath(
     const piped = await spool(process.stdin, 'standard input');
     return importFile(importing, piped, options).finally(piped.close);
   }
+  if (existsSync(join(path, SCHEMA_FILE))) return importFolder(importing, path, options);
   const file = await readable(path);
   let wal: OpenFile | undefined;
   try {
@@ -45,7 +49,7 @@ export async function importFile(
   file: ImportFile,
   options: ImportOptions,
 ): Promise<void> {
-  const report = new Report(output, file.name, options);
+  const report = new Report(output, options.tableFiles ? dirname(file.name) : file.name, options);
   try {
     report.result(
       await client.import(file, {
@@ -61,6 +65,23 @@ export async function importFile(
       message: forTerminal(error.message),
       hint: error.hint && forTerminal(error.hint),
     });
+  }
+}
+
+/** What `quorlite export FOLDER/` wrote. */
+async function importFolder(
+  importing: Importing,
+  path: string,
+  options: ImportOptions,
+): Promise<void> {
+  const tables = readdirSync(path).filter((name) => /^[^.].*\.[ct]sv$/s.test(name));
+  const files: OpenFile[] = [];
+  try {
+    for (const name of [SCHEMA_FILE, ...tables.sort()])
+      files.push(await readable(join(path, name)));
+    await importFile(importing, files[0]!, { ...options, tableFiles: files.slice(1) });
+  } finally {
+    await Promise.all(files.map((file) => file.close()));
   }
 }
 

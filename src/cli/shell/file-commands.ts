@@ -1,15 +1,23 @@
 /** `.dump`, `.backup` and `.import` in the SQL shell, with the words that `sqlite3` has for them. */
+
 import type { ExportOptions } from '../../client/contract.ts';
 import { printExport, saveExport } from '../export-files.ts';
+import { IMPORT_FLAGS, optionsOfFlags } from '../import/flags.ts';
+import { importPath } from '../import/run.ts';
 import { parseFlags } from '../parse-flags.ts';
 import { UsageError } from '../usage.ts';
 import type { DotCommand } from './dot-command.ts';
-import type { Shell } from './runner.ts';
+import { readRows, type Shell } from './runner.ts';
 
 /** By their names. */
 export const FILE_COMMANDS: { readonly [name: string]: DotCommand } = {
   '.dump': { usage: '.dump [TABLE…]', help: 'schema and rows as SQL', run: dump },
   '.backup': { usage: '.backup [--force] FILE', help: 'save as a SQLite file', run: backup },
+  '.import': {
+    usage: '.import FILE [TABLE]',
+    help: 'CSV, SQL or a SQLite file, with the flags of quorlite import',
+    run: bringIn,
+  },
 };
 
 async function dump(
@@ -34,6 +42,37 @@ async function backup(
     throw new UsageError('.backup takes one file', 'names with spaces need quotes');
   }
   await saveExport(exported(shell, { signal }), { path, replace: flags.on('force') }, shell.output);
+}
+
+async function bringIn(
+  shell: Shell,
+  args: readonly string[],
+  signal?: AbortSignal,
+): Promise<undefined> {
+  const { words, flags } = parseFlags(args, {
+    ...IMPORT_FLAGS,
+    csv: { type: 'boolean', help: 'it is CSV' },
+  });
+  let options = optionsOfFlags(flags);
+  const [path, table = options.table, surplus] = words;
+  if (!path || path === '-' || surplus !== undefined) {
+    throw new UsageError(
+      '.import takes a file, and for CSV a table',
+      'names with spaces need quotes',
+    );
+  }
+  if (flags.on('csv')) options = { format: 'csv', ...options };
+  if (table !== undefined && /^\d+$/.test(flags.text('skip') ?? '')) {
+    // `sqlite3` skips lines, and reads no header for a table that is there.
+    const { rows } = await readRows(shell, 'SELECT 1 FROM pragma_table_info(?)', [table], signal);
+    options = {
+      header: rows.length === 0,
+      ...options,
+      skip: undefined,
+      skipLines: Number(flags.text('skip')),
+    };
+  }
+  await importPath(shell, path, { ...options, table, signal });
 }
 
 function exported(

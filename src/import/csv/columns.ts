@@ -44,7 +44,7 @@ export function newColumns(
     if (wrong === undefined) return { name, type, field };
     const what = `${wrong.shown} in column ${JSON.stringify(name)} is no ${type}`;
     const hint =
-      'mend it, give --null or --decimal, or the type NUMERIC, which keeps what is no number';
+      'mend it, give `null` or `decimal`, or the type NUMERIC, which keeps what is no number';
     throw wrongAt(layout.file.name, wrong.line, what, hint);
   });
 }
@@ -70,7 +70,7 @@ export function matchedColumns(
       name,
       table.map((one) => one.name),
     );
-    const hint = 'rename or add the column; give --no-header if this line is a row';
+    const hint = 'rename or add the column; give `header: false` if this line is a row';
     throw wrongAt(
       file.name,
       header.line,
@@ -94,7 +94,7 @@ function namedFields({ file, header }: Layout, seen: readonly Seen[]): Omit<CsvC
         file.name,
         header!.line,
         what,
-        'rename one; give --no-header if this line is a row',
+        'rename one; give `header: false` if this line is a row',
       );
     }
     taken.add(folded(name));
@@ -142,16 +142,16 @@ export function doubtsOf(
   // Semicolons come from countries where a point groups thousands.
   if (grouped && !real && !keepsText && delimiter === ';' && decimal === undefined) {
     const what = `the point of ${grouped.shown} in ${column} may mark decimals or thousands`;
-    throw wrongAt(file.name, grouped.line, what, 'give --decimal . or --decimal ,');
+    throw wrongAt(file.name, grouped.line, what, "give `decimal: '.'` or `decimal: ','`");
   }
   if (text === undefined) return [];
   const hasComma = /^"-?[\d.]+,[\d.,]+"$/.test(text.shown) && decimal === undefined;
   if (!(integer || real || grouped || hasComma || /int|real|floa|doub/i.test(type))) return [];
   const isNull = /^"(?:null|n\/?a|nan|none|-|\\\\N)"$/i.test(text.shown);
   const advice = hasComma
-    ? '; if that is a number, name its decimal mark with --decimal'
+    ? '; if that is a number, name its decimal mark with `decimal`'
     : isNull
-      ? `; if that is NULL, give --null ${text.shown}`
+      ? `; if that is NULL, name it with \`null\``
       : '';
   return [`${column} (${type}) has the text ${text.shown} in line ${text.line}${advice}`];
 }

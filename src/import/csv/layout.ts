@@ -96,14 +96,15 @@ function checkHeader(name: string, sample: readonly CsvRecord[]): void {
   const widest = Math.max(...filled);
   if (2 * filled[0]! <= widest && !(fields.length === 2 && fields[0] === '')) {
     const next = sample[filled.findIndex((count) => 2 * count > widest)]!.line;
-    const hint = `--skip-lines ${next - 1} begins at line ${next}; --header takes it as it is`;
+    const hint = `\`skipLines: ${next - 1}\` begins at line ${next}; \`header: true\` takes it as it is`;
     throw wrongAt(name, line, 'this looks like a title, not like the names of columns', hint);
   }
   const number = fields.find(
     (field) => typeof field === 'string' && /^ *-?\d[\d.,/: -]*$/.test(field),
   );
   if (number !== undefined) {
-    const hint = 'give --no-header if this line is a row, --header if it names the columns';
+    const hint =
+      'give `header: false` if this line is a row, `header: true` if it names the columns';
     throw wrongAt(name, line, `${number} does not look like the name of a column`, hint);
   }
 }
@@ -116,7 +117,7 @@ function hasWidth(name: string, { fields, line }: CsvRecord, first: CsvRecord): 
   const begin = JSON.stringify(textOf(fields[0]!).slice(0, 30));
   const what = `the row that begins with ${begin} has ${fields.length} fields, line ${first.line} has ${width}`;
   const hint =
-    'mend or remove the line: a field with the delimiter in it needs quotes; or give --delimiter';
+    'mend or remove the line: a field with the delimiter in it needs quotes; or give `delimiter`';
   throw wrongAt(name, line, what, hint);
 }
 

@@ -4,7 +4,8 @@ import { QuorliteError } from '../../wire/error.ts';
 /** Characters. A quote that is never closed would take the whole file into memory. */
 const MAX_RECORD = 64 * 1024 * 1024;
 const [LF, CR, SPACE, QUOTE] = [10, 13, 32, 34];
-const QUOTE_HINT = 'a quote within quotes is doubled; where quotes mean nothing, give --no-quotes';
+const QUOTE_HINT =
+  'a quote within quotes is doubled; where quotes mean nothing, give `quotes: false`';
 
 /** How a file is written. */
 export interface Dialect {

@@ -33,7 +33,7 @@ export async function openCsv(
   const columns =
     existing === null
       ? newColumns(layout, seen, options)
-      : matchedColumns(layout, seen, existing, (await target.generatedOf?.(table)) ?? []);
+      : matchedColumns(layout, seen, existing, await target.generatedOf(table));
   if (columns.length === 0) throw badRequest(`${file.name} has no column that can be written`);
   const rows = (): AsyncGenerator<SourceRows> => rowsOf(layout, table, columns, notation);
   return {
@@ -70,7 +70,7 @@ export async function* rowsOf(
 function tableOf(path: string): string {
   const stem = /([^\\/]+)\.\w+$/.exec(path)?.[1];
   if (stem !== undefined) return stem;
-  throw badRequest(`name the table that gets the rows of ${path}: --table NAME`);
+  throw badRequest(`\`table\` has to name the table that gets the rows of ${path}`);
 }
 
 function createTable(table: string, columns: readonly CsvColumn[]): string {

@@ -9,7 +9,7 @@ import { wrongAt } from './records.ts';
 const MARKS = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' } as const;
 /** How .xlsx and .ods, .xls, and .gz begin. */
 const PACKED = /^(?:504b0304|d0cf11e0|1f8b)/;
-const HINT = 'save it as UTF-8, or name its encoding, such as --encoding windows-1252 or utf-16le';
+const HINT = 'save it as UTF-8, or give `encoding`, such as windows-1252 or utf-16le';
 
 /** The text of a file in pieces, each with whether it is the last. Unlike SQL it may hold a NUL. Throws `BAD_REQUEST`. */
 export async function* textPieces(

@@ -9,6 +9,8 @@ export interface Notation {
   readonly decimal: '.' | ',' | undefined;
   /** Every field has quotes, so they say nothing of its type. */
   readonly quotesAll: boolean;
+  /** The types of the columns are not known: what an export would write otherwise, such as 1.10, is left to SQLite. */
+  readonly exact?: boolean;
 }
 
 /** What a column makes of a field that looks like a number, as SQLite's affinity does. */
@@ -38,7 +40,7 @@ export function fieldValue(field: Field, affinity: Affinity, notation: Notation)
   if (text === notation.null && (text !== '' || field === '')) return null;
   if (text[1] === "'" && text.length % 2 === 1 && /^X'[\da-fA-F]*'$/.test(text))
     return blobOf(text);
-  if (affinity === 'text') return text;
+  if (affinity === 'text' || (notation.exact && /^\s|\s$|^-?\.|\.\d+0$/.test(text))) return text;
   const bare = notation.decimal === undefined ? text.trim() : plain(text.trim(), notation.decimal);
   if (bare === '') return affinity === 'number' ? null : text;
   return (INTEGER.test(bare) ? integerOf(bare) : realOf(bare)) ?? text;

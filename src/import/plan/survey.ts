@@ -78,8 +78,8 @@ export class Survey {
   }
 
   /** Throws `BAD_REQUEST` for an input that is empty or was cut off. */
-  end(): void {
-    if (this.#parts === 0)
+  end(hasHeader: boolean = false): void {
+    if (this.#parts === 0 && !hasHeader)
       throw new QuorliteError('BAD_REQUEST', `${this.#name} holds nothing to import`);
     if (this.#open === null) return;
     throw this.#refusal(

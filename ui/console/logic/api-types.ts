@@ -1,4 +1,5 @@
 /** What the API answers, as far as the console reads it. */
+import type { BackupStatus } from '../../../src/node/backup-contract.ts';
 import type { JsonValue } from '../../kit/values.ts';
 
 /** One member in `GET /v1/cluster`. */
@@ -26,6 +27,7 @@ export interface ClusterStatus {
   readonly role: MemberStatus['role'];
   readonly members: readonly MemberStatus[];
   readonly waiting: string;
+  readonly backup?: BackupStatus;
   readonly features?: { readonly level: number; readonly newest: number; readonly waiting: string };
 }
 

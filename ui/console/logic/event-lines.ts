@@ -9,14 +9,22 @@ export interface StreamEvent {
 
 /** The events of a body, as many at a time as have come. */
 export async function* eventsIn(body: ReadableStream<Uint8Array>): AsyncGenerator<StreamEvent[]> {
+  for await (const blocks of blocksIn(body, '\n\n')) yield blocks.map(eventOf);
+}
+
+/** The parts of a body that `end` stands behind, as many at a time as have come. */
+export async function* blocksIn(
+  body: ReadableStream<Uint8Array>,
+  end: string,
+): AsyncGenerator<string[]> {
   const reader = body.getReader();
   const decoder = new TextDecoder();
   for (let rest = ''; ; ) {
     const { done, value } = await reader.read();
     if (done) return;
-    const blocks = (rest + decoder.decode(value, { stream: true })).split('\n\n');
+    const blocks = (rest + decoder.decode(value, { stream: true })).split(end);
     rest = blocks.pop()!;
-    yield blocks.map(eventOf);
+    yield blocks;
   }
 }
 

@@ -1,4 +1,4 @@
-/** Which files can be downloaded from the console, and how: texts, and the database. */
+/** Which files can be downloaded from the console, and how: texts, exports and backups. */
 import { type Signal, signal } from '@preact/signals';
 import type { Problem } from '../logic/api-types.ts';
 import { call, problemIn } from './session.ts';
@@ -17,20 +17,23 @@ function saveBlob(name: string, blob: Blob): void {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
-/** How far an export is. */
-export interface ExportProgress {
+/** How far a download is. */
+export interface DownloadProgress {
   readonly received: number;
+  /** 0 where it is not known. */
   readonly total: number;
   readonly cancel: () => void;
 }
 
-/** The export that runs; null when none does. */
-export const exporting: Signal<ExportProgress | null> = signal(null);
-/** What became of the last one. */
-export const exported: Signal<{ readonly name: string; readonly bytes: number } | null> =
-  signal(null);
-/** Why it failed; null. */
-export const exportProblem: Signal<Problem | null> = signal(null);
+/** Downloads of one kind, one at a time. */
+export class Download {
+  /** The one that runs; null when none does. */
+  readonly going: Signal<DownloadProgress | null> = signal(null);
+  /** What became of the last one. */
+  readonly done: Signal<{ readonly name: string; readonly bytes: number } | null> = signal(null);
+  /** Why it failed; null. */
+  readonly problem: Signal<Problem | null> = signal(null);
+}
 
 interface FilePicker {
   showSaveFilePicker?(options: {
@@ -39,38 +42,42 @@ interface FilePicker {
 }
 
 /**
- * Downloads the database. Where the browser lets a page write to a file it goes there piece by piece; elsewhere it is
+ * Downloads what a route answers. Where the browser lets a page write to a file it goes there piece by piece; elsewhere it is
  * held as a whole first, since a link could not carry the token.
  */
-export async function exportDatabase(suggested: string): Promise<void> {
-  if (exporting.peek() !== null) return;
-  exported.value = null;
-  exportProblem.value = null;
+export async function download(
+  path: string,
+  suggested: string,
+  { going, done, problem }: Download,
+): Promise<void> {
+  if (going.peek() !== null) return;
+  done.value = null;
+  problem.value = null;
   const controller = new AbortController();
   try {
     const picker = (globalThis as FilePicker).showSaveFilePicker;
     const file = await picker?.call(globalThis, { suggestedName: suggested });
-    const response = await call('v1/export', { signal: controller.signal });
+    going.value = { received: 0, total: 0, cancel: () => controller.abort() };
+    const response = await call(path, { signal: controller.signal });
     const total = Number(response.headers.get('content-length') ?? 0);
-    const index = response.headers.get('quorlite-index');
-    const name = file?.name ?? (index === null ? suggested : `quorlite-${index}.db`);
+    const given = /filename="(.+)"/.exec(response.headers.get('content-disposition') ?? '')?.[1];
+    const name = file?.name ?? given ?? suggested;
     let received = 0;
     const counting = new TransformStream<Uint8Array, Uint8Array>({
       transform(chunk, out) {
         received += chunk.length;
-        exporting.value = { received, total, cancel: () => controller.abort() };
+        going.value = { received, total, cancel: () => controller.abort() };
         out.enqueue(chunk);
       },
     });
-    exporting.value = { received, total, cancel: () => controller.abort() };
     const body = response.body!.pipeThrough(counting);
     if (file !== undefined) await body.pipeTo(await file.createWritable());
     else saveBlob(name, await new Response(body).blob());
-    exported.value = { name, bytes: received };
+    done.value = { name, bytes: received };
   } catch (error) {
     const aborted = error instanceof DOMException && error.name === 'AbortError';
-    if (!aborted) exportProblem.value = problemIn(error);
+    if (!aborted) problem.value = problemIn(error);
   } finally {
-    exporting.value = null;
+    going.value = null;
   }
 }

@@ -45,7 +45,7 @@ export const completion: ReadonlySignal<Record<string, string[]>> = computed(() 
   ),
 );
 
-const SHOW_TABLES: ReadonlySet<View> = new Set(['sql', 'tables']);
+const SHOW_TABLES: ReadonlySet<View> = new Set(['sql', 'tables', 'backup']);
 
 const LIST = `SELECT l.type, l.wr, m.name, m.sql, x.name, x.type, x."notnull", x.dflt_value, x.pk, x.hidden
 FROM pragma_table_list l JOIN sqlite_schema m ON m.name = l.name

@@ -1,14 +1,17 @@
-/** The backup view: a checkpoint on this node's disk, or the database as a file to take away. */
+/** The backup view: backups, export and import, and a checkpoint on this node's disk. */
+
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
-import { Icon } from '../../icons.tsx';
-import { bytes, count } from '../../kit/format.ts';
-import type { Problem } from '../logic/api-types.ts';
-import { sampleOf } from '../logic/prometheus.ts';
-import { cluster, reading, refreshMetrics, self } from '../state/live.ts';
-import { exportDatabase, exported, exporting, exportProblem } from '../state/save.ts';
-import { problemIn, send } from '../state/session.ts';
-import { ProblemNote } from './problem.tsx';
+import { Icon } from '../../../icons.tsx';
+import { bytes, count } from '../../../kit/format.ts';
+import type { Problem } from '../../logic/api-types.ts';
+import { sampleOf } from '../../logic/prometheus.ts';
+import { reading, refreshMetrics, self } from '../../state/live.ts';
+import { problemIn, send } from '../../state/session.ts';
+import { ProblemNote } from '../problem.tsx';
+import { BackupsCard } from './backups-card.tsx';
+import { ExportCard } from './export-card.tsx';
+import { ImportCard } from './import-card.tsx';
 
 const taking: Signal<boolean> = signal(false);
 const taken: Signal<{ readonly index: number; readonly bytes: number } | null> = signal(null);
@@ -33,7 +36,9 @@ async function takeSnapshot(): Promise<void> {
 export function BackupView(): JSX.Element {
   return (
     <section class="view backup" aria-label="Backup">
-      <Export />
+      <ImportCard />
+      <BackupsCard />
+      <ExportCard />
       <Snapshot />
     </section>
   );
@@ -41,61 +46,6 @@ export function BackupView(): JSX.Element {
 
 function number(name: string): number | null {
   return reading.value === null ? null : sampleOf(reading.value, name);
-}
-
-function Export(): JSX.Element {
-  const going = exporting.value;
-  const pages = number('quorlite_pages');
-  const done = exported.value;
-  const index = cluster.value?.index ?? 0;
-  return (
-    <article class="card">
-      <h2>Export</h2>
-      <p>
-        The whole database as a plain SQLite file, consistent at one index of the log, from this
-        node. Any SQLite opens it; <code class="mono">PRAGMA integrity_check</code> tells whether it
-        is whole.
-      </p>
-      <dl class="fact-list">
-        <dt>Size</dt>
-        <dd class="mono">{pages === null ? '—' : bytes(pages * 4096)}</dd>
-        <dt>Applied index</dt>
-        <dd class="mono">{count(index)}</dd>
-      </dl>
-      {exportProblem.value !== null && <ProblemNote problem={exportProblem.value} />}
-      {going !== null ? (
-        <div class="row">
-          <progress
-            class="progress"
-            aria-label="Export"
-            max={Math.max(1, going.total)}
-            value={going.received}
-          />
-          <span class="soft mono">
-            {bytes(going.received)} of {bytes(going.total)}
-          </span>
-          <button type="button" class="button push" onClick={going.cancel}>
-            Cancel
-          </button>
-        </div>
-      ) : (
-        <div class="row">
-          <button
-            type="button"
-            class="button primary"
-            onClick={() => void exportDatabase(`quorlite-${index}.db`)}
-          >
-            <Icon name="export" /> Export
-          </button>
-          {done !== null && (
-            <span class="soft" role="status">
-              {done.name}, {bytes(done.bytes)}
-            </span>
-          )}
-        </div>
-      )}
-    </article>
-  );
 }
 
 function Snapshot(): JSX.Element {

@@ -1,0 +1,86 @@
+/** How an exported folder is imported: its `schema.sql`, and behind each CREATE TABLE the rows of that table's file. */
+import { QuorliteError } from '../../wire/error.ts';
+import { fileNameOf } from '../../wire/export-form.ts';
+import type { Part } from '../blocks.ts';
+import type { ImportFile } from '../contract.ts';
+import type { Source, SourceRows } from '../source.ts';
+import { openSql } from '../sql/source.ts';
+import { meaningOf } from '../sql/statements.ts';
+import { readLayout } from './layout.ts';
+import { textOf } from './records.ts';
+import { rowsOf } from './source.ts';
+import type { Notation } from './values.ts';
+
+const EXPORTED: Notation = { null: '', decimal: undefined, quotesAll: false, exact: true };
+/** Ends the names of the tables that FTS5 and R-Tree keep. */
+const SHADOW = /_(?:data|idx|content|docsize|config|node|parent|rowid)$/;
+
+/** Its parts throw `BAD_REQUEST` unless tables and files match one to one. */
+export function openFolder(
+  schema: ImportFile,
+  files: readonly ImportFile[],
+): Source<Part | SourceRows> {
+  /** The lines of all files are counted through: for each file, those before it. */
+  const starts = new Map([[schema.name, 0]]);
+  async function* parts(): AsyncGenerator<Part | SourceRows> {
+    let counted = schema.size;
+    const left = new Map(files.map((file) => [file.name.replace(/^.*[\\/]/s, ''), file]));
+    const virtual = new Set<string>();
+    const without: string[] = [];
+    for await (const part of openSql(schema).parts()) {
+      yield part;
+      const meaning = part.kind === 'statement' ? meaningOf(part.sql) : null;
+      if (meaning?.verb !== 'create' || meaning.type !== 'table') continue;
+      const { name, module } = meaning;
+      const key = ['.csv', '.tsv']
+        .map((end) => fileNameOf(name) + end)
+        .find((one) => left.has(one));
+      if (module !== null) virtual.add(name);
+      else if (key === undefined) without.push(name);
+      else {
+        const file = left.get(key)!;
+        starts.set(file.name, counted);
+        counted = yield* tableRows(name, file, counted);
+        left.delete(key);
+      }
+    }
+    const lost = without.find(
+      (name) => !/^quorlite_/.test(name) && !virtual.has(name.replace(SHADOW, '')),
+    );
+    if (lost !== undefined)
+      throw mismatch(`${fileNameOf(lost)}.csv is missing beside ${schema.name}`);
+    const [surplus] = left.values();
+    if (surplus !== undefined) throw mismatch(`${surplus.name} has no table in ${schema.name}`);
+  }
+  function placeOf(line: number): string {
+    const [name, start] = [...starts].findLast(([, before]) => before < line)!;
+    return `${name}:${line - start}`;
+  }
+  return { parts, placeOf };
+}
+
+/** Counts lines on from `start`, and returns the last. */
+async function* tableRows(
+  table: string,
+  file: ImportFile,
+  start: number,
+): AsyncGenerator<SourceRows, number> {
+  const delimiter = file.name.endsWith('.tsv') ? '\t' : ',';
+  const layout = await readLayout(file, { header: true, delimiter });
+  const columns = layout.header!.fields.map((title, field) => ({
+    name: textOf(title),
+    type: '',
+    field,
+  }));
+  let lines = [start];
+  for await (const rows of rowsOf(layout, table, columns, EXPORTED)) {
+    lines = rows.lines.map((line) => start + line);
+    yield { ...rows, lines };
+  }
+  return lines.at(-1)!;
+}
+
+function mismatch(message: string): QuorliteError {
+  const hint = 'a folder has one CSV or TSV file for each table; import other files one by one';
+  return new QuorliteError('BAD_REQUEST', message, { hint });
+}

@@ -1,0 +1,86 @@
+/**
+ * Databases go in and out equal, by file, dump and CSV, as `sqlite3` sees it. `SAMPLE_DATABASES` names a folder with further
+ * ones as `*.db`, such as Northwind, Chinook and Sakila.
+ */
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { AWKWARD, contentOf, NO_SQLITE, nodeWith, scratch, sqlite3 } from './kit.ts';
+
+const FOLDER = process.env['SAMPLE_DATABASES'];
+const SAMPLES = FOLDER ? readdirSync(FOLDER).filter((name) => name.endsWith('.db')) : [];
+
+/** Imports into a new node; gives the folder of its exports, which has `out.db` among them. */
+async function through(input: string, ...outputs: string[]): Promise<ReturnType<typeof scratch>> {
+  const { ok } = await nodeWith();
+  const path = scratch();
+  await ok('import', input);
+  for (const output of ['out.db', ...outputs]) await ok('export', path(output));
+  return path;
+}
+
+async function expectEqualByAll(original: string): Promise<void> {
+  const expected = contentOf(original);
+  const path = await through(original, 'out.sql', 'csv/');
+  expect(contentOf(path('out.db')), 'by file').toEqual(expected);
+  sqlite3(path('loaded.db'), readFileSync(path('out.sql')));
+  expect(contentOf(path('loaded.db')), 'our dump in sqlite3').toEqual(expected);
+  for (const input of ['out.sql', 'csv/']) {
+    expect(contentOf((await through(path(input)))('out.db')), input).toEqual(expected);
+  }
+}
+
+describe.skipIf(NO_SQLITE)('in and out (needs sqlite3)', { timeout: 120_000 }, () => {
+  test('awkward names, values and tables', async () => {
+    const original = scratch()('awkward.db');
+    sqlite3(original, AWKWARD);
+    await expectEqualByAll(original);
+  });
+
+  test.each(SAMPLES)('%s', async (name) => {
+    const original = join(FOLDER!, name);
+    await expectEqualByAll(original);
+    const dump = scratch()('native.sql');
+    writeFileSync(dump, sqlite3(original, '.dump'));
+    expect(contentOf((await through(dump))('out.db')), 'by its dump').toEqual(contentOf(original));
+  });
+});
+
+test('single CSV files come back equal into their tables', async () => {
+  const { ok, db } = await nodeWith(
+    `${AWKWARD} DROP TRIGGER stamp; UPDATE parent SET favourite = NULL`,
+  );
+  const file = scratch()('rows.csv');
+  const before = await ok('export', '-');
+  for (const table of ['../odd "name", 1', 'single', 'child', 'empty']) {
+    const quoted = `"${table.replaceAll('"', '""')}"`;
+    await ok('export', file, '--table', quoted, '--force');
+    await db.execute(`DELETE FROM ${quoted}`);
+    await ok('import', file, '--table', table);
+  }
+  expect(await ok('export', '-')).toBe(before);
+});
+
+test('a folder that lacks a table is refused; a whole one brings the migrations along', async () => {
+  const [from, to] = [
+    await nodeWith('CREATE TABLE a (x); CREATE TABLE b (y UNIQUE)'),
+    await nodeWith(),
+  ];
+  const path = scratch();
+  for (const folder of ['cut/', 'whole/']) await from.ok('export', path(folder), '--format', 'tsv');
+  rmSync(path('cut/b.tsv'));
+  expect((await to.cli('import', path('cut'))).stderr).toContain('b.csv');
+  writeFileSync(path('cut/b.csv'), 'y\n1\n1\n');
+  expect((await to.cli('import', path('cut'))).stderr).toContain('b.csv:3: ');
+  await to.ok('import', path('whole'));
+  expect(await to.db.query('SELECT name FROM quorlite_migrations')).toEqual([{ name: 'first' }]);
+});
+
+test('.import takes the words of sqlite3, and shows the types that it guessed', async () => {
+  const { ok, db } = await nodeWith();
+  const file = scratch()('some rows');
+  writeFileSync(file, 'id,zip\n1,01067\n');
+  expect(await ok('sql', '-c', `.import "${file}" t`)).toMatch(/id INTEGER.*zip TEXT/);
+  await ok('sql', '-c', `.import --csv --skip 1 "${file}" t`);
+  expect(await db.query('SELECT * FROM t')).toEqual(Array(2).fill({ id: 1, zip: '01067' }));
+});

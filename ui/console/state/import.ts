@@ -1,0 +1,66 @@
+/** An import from the console: the node reads the file and tells its plan first, and writes when somebody has seen that. */
+import { type Signal, signal } from '@preact/signals';
+import type { ImportProgress, ImportResult } from '../../../src/import/contract.ts';
+import type { Problem } from '../logic/api-types.ts';
+import { blocksIn } from '../logic/event-lines.ts';
+import { refreshSchema } from './schema.ts';
+import { call, problemIn } from './session.ts';
+
+/** Parameters of the route; '' leaves one out. */
+export type ImportChoices = { readonly [name: string]: string };
+
+/** The file that was chosen, and what has become of it. */
+export interface ImportState {
+  readonly file: File;
+  readonly choices: ImportChoices;
+  readonly dryRun: boolean;
+  readonly progress?: ImportProgress;
+  readonly result?: ImportResult;
+  readonly error?: Problem;
+}
+
+/** It goes on while other views are shown. */
+export const importing: Signal<ImportState | null> = signal(null);
+
+let running: AbortController | undefined;
+
+/** Stops what runs. */
+export function cancelImport(): void {
+  running?.abort();
+}
+
+/** Sends the file, in place of what was sent before. */
+export async function sendImport(
+  file: File,
+  choices: ImportChoices,
+  dryRun: boolean,
+): Promise<void> {
+  cancelImport();
+  const controller = new AbortController();
+  running = controller;
+  let state: ImportState = { file, choices, dryRun };
+  function show(news: Partial<ImportState>): void {
+    state = { ...state, ...news };
+    if (running === controller) importing.value = state;
+  }
+  show({});
+  const given = Object.entries({ ...choices, name: file.name, dryRun: String(dryRun) });
+  try {
+    const response = await call(
+      `v1/import?${new URLSearchParams(given.filter(([, text]) => text))}`,
+      {
+        method: 'POST',
+        headers: { 'content-type': 'application/octet-stream', accept: 'application/x-ndjson' },
+        body: file,
+        signal: controller.signal,
+      },
+    );
+    for await (const lines of blocksIn(response.body!, '\n')) {
+      for (const line of lines) if (line !== '') show(JSON.parse(line));
+    }
+    if (!state.result && !state.error) throw new Error('the answer broke off');
+  } catch (error) {
+    show({ error: problemIn(error) });
+  }
+  if (!dryRun) await refreshSchema();
+}

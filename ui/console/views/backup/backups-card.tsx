@@ -1,0 +1,134 @@
+/** What the console shows of backups: how they are doing, which there are, and how often the store is asked for that. */
+
+import { type Signal, signal } from '@preact/signals';
+import type { JSX } from 'preact';
+import type { BackupEntry, BackupStatus } from '../../../../src/node/backup-contract.ts';
+import { Icon } from '../../../icons.tsx';
+import { bytes, count, duration } from '../../../kit/format.ts';
+import type { Problem } from '../../logic/api-types.ts';
+import { sampleOf } from '../../logic/prometheus.ts';
+import { cluster, reading } from '../../state/live.ts';
+import { Download, download } from '../../state/save.ts';
+import { problemIn, send } from '../../state/session.ts';
+import { useAnswer } from '../../state/watch.ts';
+import { Table } from '../modules/lists.tsx';
+import { ProblemNote } from '../problem.tsx';
+import { DownloadRow } from './parts.tsx';
+
+/** Listing is paid for at most stores. */
+const LIST_MS = 60_000;
+
+const archives = new Download();
+const asked: Signal<boolean> = signal(false);
+const failure: Signal<Problem | null> = signal(null);
+
+async function backUp(): Promise<void> {
+  asked.value = true;
+  failure.value = null;
+  failure.value = await send('v1/backups', {}).then(() => null, problemIn);
+  asked.value = false;
+}
+
+/** The card. */
+export function BackupsCard(): JSX.Element {
+  const status = cluster.value?.backup;
+  return (
+    <article class="card broad">
+      <h2>Backups</h2>
+      {status && <State {...status} />}
+      {status && <Stored {...status} />}
+      {cluster.value && !status && (
+        <p>
+          None are configured on this node. Set <code class="mono">backup</code> to a folder or an
+          S3 bucket in the configuration of each node.
+        </p>
+      )}
+    </article>
+  );
+}
+
+function State(status: BackupStatus): JSX.Element {
+  const { to, node, continuous, keys, name, index, lagMs, copiedAt, nextCopyAt, problem } = status;
+  const provenMs = reading.value && sampleOf(reading.value, 'quorlite_backup_verified_age_ms');
+  const lag = lagMs === 0 ? 'up to date' : `${duration(lagMs)} behind`;
+  return (
+    <>
+      {problem !== '' && (
+        <p class="notice-box broken" role="alert">
+          {problem}
+        </p>
+      )}
+      <dl class="fact-list">
+        <dt>State</dt>
+        <dd>{name === null ? 'no backup yet' : `backed up to index ${count(index)}, ${lag}`}</dd>
+        <dt>Place</dt>
+        <dd class="mono">{to}</dd>
+        <dt>Written</dt>
+        <dd>
+          {continuous ? 'continuously' : 'as full copies only'}
+          {node !== null && `, by node ${node}`}
+        </dd>
+        <dt>Key</dt>
+        <dd>{keys.join(', ') || 'not encrypted'}</dd>
+        <dt>Last copy</dt>
+        <dd>{moment(copiedAt)}</dd>
+        <dt>Next copy</dt>
+        <dd>{moment(nextCopyAt)}</dd>
+        {provenMs !== null && (
+          <>
+            <dt>Verified</dt>
+            <dd>{provenMs < 0 ? 'never' : `${duration(provenMs)} ago`}</dd>
+          </>
+        )}
+      </dl>
+    </>
+  );
+}
+
+function Stored({ copiedAt, copying }: BackupStatus): JSX.Element {
+  const version = copiedAt === null ? 0 : Date.parse(copiedAt);
+  const { value, problem } = useAnswer<{ backups: BackupEntry[] }>('v1/backups', version, LIST_MS);
+  const isBusy = asked.value || copying;
+  return (
+    <>
+      <Table<BackupEntry>
+        label="Backups"
+        none="There is none yet."
+        value={value && [...value.backups].reverse()}
+        problem={problem}
+        keyOf={({ name }) => name}
+        columns={{
+          Name: ({ name }) => <span class="mono name">{name}</span>,
+          'Restores from': ({ from }) => moment(from.time),
+          Until: ({ to }) => moment(to.time),
+          Copies: ({ copies }) => copies.length,
+          Newest: ({ copies }) => bytes(copies.at(-1)?.bytes ?? 0),
+          '': ({ name }) => (
+            <button
+              type="button"
+              class="button"
+              aria-label={`Download ${name}`}
+              onClick={() =>
+                void download(`v1/backups/${encodeURIComponent(name)}`, `${name}.tar`, archives)
+              }
+            >
+              Download
+            </button>
+          ),
+        }}
+      />
+      {failure.value && <ProblemNote problem={failure.value} />}
+      <DownloadRow of={archives}>
+        <button type="button" class="button" disabled={isBusy} onClick={() => void backUp()}>
+          <Icon name="disk" /> {isBusy ? 'Copying…' : 'Back up now'}
+        </button>
+      </DownloadRow>
+    </>
+  );
+}
+
+/** In UTC, as schedules are. */
+function moment(time: string | null): JSX.Element {
+  if (time === null) return <span class="soft">none</span>;
+  return <time dateTime={time}>{time.slice(0, 19).replace('T', ' ')} UTC</time>;
+}

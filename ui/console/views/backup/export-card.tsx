@@ -1,0 +1,61 @@
+/** Which exports the console offers as downloads, and what it says of each format. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { fileNameOf, holdsOneTable } from '../../../../src/wire/export-form.ts';
+import { Icon } from '../../../icons.tsx';
+import { Download, download } from '../../state/save.ts';
+import { tables } from '../../state/schema.ts';
+import { Choice, DownloadRow } from './parts.tsx';
+
+const FORMS = {
+  sqlite: ['SQLite file', 'Any SQLite opens it.'],
+  sql: ['SQL', 'A dump, as sqlite3 writes and reads it.'],
+  csv: ['CSV', 'It comes back equal, NULL and empty texts too. Not for spreadsheets.'],
+  spreadsheet: ['CSV for spreadsheets', 'An apostrophe keeps texts from becoming formulas.'],
+  jsonl: ['JSON lines', 'An object for each row.'],
+} as const;
+
+const exports = new Download();
+
+/** The card. */
+export function ExportCard(): JSX.Element {
+  const [form, setForm] = useState<keyof typeof FORMS>('sqlite');
+  const [chosen, setChosen] = useState('');
+  const format = form === 'spreadsheet' ? 'csv' : form;
+  const names = tables.value.filter(({ kind }) => kind !== 'view').map(({ name }) => name);
+  if (!holdsOneTable(format)) names.unshift('');
+  const table = names.includes(chosen) ? chosen : names[0];
+  function start(): void {
+    const query = new URLSearchParams({ format });
+    if (table) query.set('table', table);
+    if (form === 'spreadsheet') query.set('spreadsheet', 'true');
+    const ending = format === 'sqlite' ? 'db' : format;
+    void download(`v1/export?${query}`, `${fileNameOf(table || 'quorlite')}.${ending}`, exports);
+  }
+  return (
+    <article class="card">
+      <h2>Export</h2>
+      <p>The database or a table as it is at one moment, while writes go on.</p>
+      <div class="fields">
+        <Choice
+          label="Format"
+          value={form}
+          options={Object.entries(FORMS).map(([name, [words]]) => [name, words])}
+          set={(name) => setForm(name as typeof form)}
+        />
+        <Choice
+          label="Table"
+          value={table ?? ''}
+          options={names.map((name) => [name, name || 'All tables'])}
+          set={setChosen}
+        />
+      </div>
+      <p class="soft">{FORMS[form][1]}</p>
+      <DownloadRow of={exports}>
+        <button type="button" class="button" disabled={table === undefined} onClick={start}>
+          <Icon name="export" /> Export
+        </button>
+      </DownloadRow>
+    </article>
+  );
+}

@@ -1,0 +1,222 @@
+/** The console's import button: which options it offers, and how plan, preview and counted rows are shown. */
+import type { JSX } from 'preact';
+import { useRef } from 'preact/hooks';
+import type { ImportResult, ImportTable } from '../../../../src/import/contract.ts';
+import { Icon } from '../../../icons.tsx';
+import { bytes, count, plural } from '../../../kit/format.ts';
+import { RowsTable } from '../../../kit/rows-table.tsx';
+import { cancelImport, type ImportState, importing, sendImport } from '../../state/import.ts';
+import { Table } from '../modules/lists.tsx';
+import { ProblemNote } from '../problem.tsx';
+import { Choice, UnderWay } from './parts.tsx';
+
+/** A parameter of the route: what can be chosen, or what an empty field means. */
+type Option = readonly [name: string, label: string, values: string | { [value: string]: string }];
+
+const CSV_OPTIONS: readonly Option[] = [
+  ['table', 'Into the table', 'named as the file'],
+  ['existing', 'If it is there', { '': 'Append', replace: 'Replace it' }],
+  ['header', 'Header', { '': 'Find out', true: 'The first line', false: 'No header' }],
+  ['skipLines', 'Skip lines', '0'],
+  ['types', 'Types', 'guessed, or zip=TEXT,…'],
+  ['null', 'NULL is', 'an empty field'],
+  [
+    'delimiter',
+    'Delimiter',
+    { '': 'Find out', ',': 'Comma', ';': 'Semicolon', '\t': 'Tab', '|': 'Bar' },
+  ],
+  ['decimal', 'Decimal mark', { '': '1234.5', '.': '1,234.5', ',': '1.234,5' }],
+  ['encoding', 'Encoding', 'utf-8'],
+  ['quotes', 'Quotes', { '': 'Enclose fields', false: 'Mean nothing' }],
+];
+const SQL_OPTIONS: readonly Option[] = [
+  ['existing', 'Existing tables', { '': 'Refuse', append: 'Append', replace: 'Replace them' }],
+  ['allowDangling', 'Dangling foreign keys', { '': 'Refuse', true: 'Allow' }],
+];
+const RESTART: Option = [
+  'restart',
+  'An unfinished import',
+  { '': 'Go on with it', true: 'Restart' },
+];
+
+/** The card. */
+export function ImportCard(): JSX.Element {
+  const picker = useRef<HTMLInputElement>(null);
+  const state = importing.value;
+  const isWriting = state !== null && !state.dryRun && !state.result && !state.error;
+  const isDone = state?.dryRun === false && state.result !== undefined;
+  return (
+    <article class="card broad">
+      <h2>Import</h2>
+      <p>
+        A SQLite file, a dump or other SQL, CSV or TSV. You see what it holds before anything is
+        written.
+      </p>
+      <div class="row">
+        <input
+          ref={picker}
+          type="file"
+          hidden
+          onChange={({ currentTarget }) => {
+            const file = currentTarget.files?.[0];
+            // The same file can be chosen again when it was mended.
+            currentTarget.value = '';
+            if (file) void sendImport(file, {}, true);
+          }}
+        />
+        <button
+          type="button"
+          class="button"
+          disabled={isWriting}
+          onClick={() => picker.current!.click()}
+        >
+          <Icon name="import" /> Import a file…
+        </button>
+        {state && (
+          <span class="soft">
+            {state.file.name}, {bytes(state.file.size)}
+          </span>
+        )}
+      </div>
+      {state && !isWriting && !isDone && <Options {...state} />}
+      {state && <Outcome {...state} />}
+    </article>
+  );
+}
+
+function Options({ file, choices, result, error }: ImportState): JSX.Element {
+  const isCsv = result?.preview !== undefined || /\.(csv|tsv|tab|txt)$/i.test(file.name);
+  const set = (name: string, value: string): void =>
+    void sendImport(file, { ...choices, [name]: value }, true);
+  return (
+    <details open={error !== undefined || Object.keys(choices).length > 0}>
+      <summary>Options</summary>
+      <div class="fields">
+        {[...(isCsv ? CSV_OPTIONS : SQL_OPTIONS), RESTART].map(([name, label, values]) =>
+          typeof values === 'string' ? (
+            <label class="labelled" key={`${name} ${file.name} ${choices[name]}`}>
+              <span>{label}</span>
+              <input
+                class="field"
+                placeholder={values}
+                spellcheck={false}
+                autocapitalize="off"
+                defaultValue={choices[name] ?? ''}
+                onChange={(event) => set(name, event.currentTarget.value)}
+              />
+            </label>
+          ) : (
+            <Choice
+              key={name}
+              label={label}
+              value={choices[name] ?? ''}
+              options={Object.entries(values)}
+              set={(value) => set(name, value)}
+            />
+          ),
+        )}
+      </div>
+    </details>
+  );
+}
+
+function Outcome({ file, choices, dryRun, progress, result, error }: ImportState): JSX.Element {
+  if (error) {
+    return (
+      <ProblemNote problem={error} write={!dryRun}>
+        <div class="row">
+          <button type="button" class="button" onClick={() => void sendImport(file, choices, true)}>
+            Try again
+          </button>
+        </div>
+      </ProblemNote>
+    );
+  }
+  if (!result) {
+    return (
+      <UnderWay
+        label="Import"
+        done={progress?.rows ?? 0}
+        total={progress?.totalRows ?? 0}
+        cancel={cancelImport}
+      >
+        {progress ? `${progress.phase}, ${plural(progress.rows, 'row')}` : 'sending'}
+      </UnderWay>
+    );
+  }
+  const rows = plural(
+    result.tables.reduce((sum, table) => sum + table.rows, 0),
+    'row',
+  );
+  const replaced = result.tables.filter(({ action }) => action === 'replace').length;
+  const raises = result.limits.length > 0;
+  return (
+    <>
+      <Plan {...result} />
+      {dryRun ? (
+        <div class="row">
+          <button
+            type="button"
+            class={replaced > 0 ? 'button danger' : 'button primary'}
+            onClick={() =>
+              void sendImport(file, { ...choices, raiseLimits: String(raises) }, false)
+            }
+          >
+            {replaced > 0 ? `Replace ${plural(replaced, 'table')} with ${rows}` : `Import ${rows}`}
+          </button>
+          {raises && <span class="soft">and raise these settings</span>}
+        </div>
+      ) : (
+        <p class="strong" role="status">
+          Imported {rows}, at index {count(result.index ?? 0)}.
+        </p>
+      )}
+    </>
+  );
+}
+
+function Plan({ tables, limits, notes, preview, index }: ImportResult): JSX.Element {
+  const remarks = [
+    ...limits.map(
+      ({ setting, is, needs, why }) =>
+        `${setting}: from ${count(is)} to ${count(needs)}, for ${why}`,
+    ),
+    ...notes,
+  ];
+  return (
+    <>
+      <Table<ImportTable>
+        label="Tables of the file"
+        none="The file has no tables."
+        value={tables}
+        problem={null}
+        keyOf={({ name }) => name}
+        columns={{
+          Table: ({ name }) => <span class="mono strong name">{name}</span>,
+          Action: ({ action }) => action,
+          'Rows in the file': ({ rows }) => count(rows),
+          ...(index !== null && { 'Rows loaded': ({ loaded }: ImportTable) => count(loaded ?? 0) }),
+        }}
+      />
+      {preview && index === null && (
+        <RowsTable
+          label="The first rows"
+          columns={preview.columns.map(({ name }) => name)}
+          rows={preview.rows}
+          head={(name, i) => (
+            <>
+              {name} <span class="soft">{preview.columns[i]!.type}</span>
+            </>
+          )}
+        />
+      )}
+      {remarks.length > 0 && (
+        <div class="notice-box">
+          {remarks.map((remark) => (
+            <p key={remark}>{remark}</p>
+          ))}
+        </div>
+      )}
+    </>
+  );
+}

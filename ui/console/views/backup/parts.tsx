@@ -1,0 +1,85 @@
+/** What the cards of the backup view share: a choice among some words, and work that is under way. */
+
+import type { ComponentChildren, JSX } from 'preact';
+import { bytes } from '../../../kit/format.ts';
+import type { Download } from '../../state/save.ts';
+import { ProblemNote } from '../problem.tsx';
+
+/** A list to choose from. */
+export function Choice(props: {
+  readonly label: string;
+  readonly value: string;
+  readonly options: readonly (readonly [value: string, words: string])[];
+  readonly set: (value: string) => void;
+}): JSX.Element {
+  const { label, value, options, set } = props;
+  return (
+    <label class="labelled">
+      <span>{label}</span>
+      <select class="field" value={value} onChange={(event) => set(event.currentTarget.value)}>
+        {options.map(([option, words]) => (
+          <option key={option} value={option}>
+            {words}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+/** How far something is; `total` is 0 where that is not known. */
+export function UnderWay(props: {
+  readonly label: string;
+  readonly done: number;
+  readonly total: number;
+  readonly cancel: () => void;
+  readonly children: ComponentChildren;
+}): JSX.Element {
+  const { label, done, total, cancel, children } = props;
+  return (
+    <div class="row">
+      <progress
+        class="progress"
+        aria-label={label}
+        {...(total > 0 && { max: total, value: done })}
+      />
+      <span class="soft mono">{children}</span>
+      <button type="button" class="button push" onClick={cancel}>
+        Cancel
+      </button>
+    </div>
+  );
+}
+
+/** Buttons and what became of the last download; while one runs, how far it is. */
+export function DownloadRow(props: {
+  readonly of: Download;
+  readonly children: ComponentChildren;
+}): JSX.Element {
+  const [going, done, problem] = [
+    props.of.going.value,
+    props.of.done.value,
+    props.of.problem.value,
+  ];
+  if (going !== null) {
+    return (
+      <UnderWay label="Download" done={going.received} total={going.total} cancel={going.cancel}>
+        {bytes(going.received)}
+        {going.total > 0 && ` of ${bytes(going.total)}`}
+      </UnderWay>
+    );
+  }
+  return (
+    <>
+      {problem && <ProblemNote problem={problem} />}
+      <div class="row">
+        {props.children}
+        {done && (
+          <span class="soft" role="status">
+            {done.name}, {bytes(done.bytes)}
+          </span>
+        )}
+      </div>
+    </>
+  );
+}
