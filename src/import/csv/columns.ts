@@ -134,7 +134,7 @@ function pairsOf(types: string, names: readonly string[]): [name: string, type: 
 export function doubtsOf(
   { file, delimiter }: Layout,
   { name, type }: CsvColumn,
-  { integer, real, grouped, text }: Seen,
+  { integer, real, grouped, numeral, text: word }: Seen,
   { decimal }: CsvOptions,
 ): string[] {
   const column = `column ${JSON.stringify(name)}`;
@@ -144,8 +144,12 @@ export function doubtsOf(
     const what = `the point of ${grouped.shown} in ${column} may mark decimals or thousands`;
     throw wrongAt(file.name, grouped.line, what, "give `decimal: '.'` or `decimal: ','`");
   }
+  const text = word ?? numeral;
   if (text === undefined) return [];
-  const hasComma = /^"-?[\d.]+,[\d.,]+"$/.test(text.shown) && decimal === undefined;
+  if (word === undefined && affinityOf(type) === 'number') {
+    return [`${column} (${type}) makes a number of ${text.shown} in line ${text.line}`];
+  }
+  const hasComma = /^"-?[\d.'\s]+,[\d.,]+"$/.test(text.shown) && decimal === undefined;
   if (!(integer || real || grouped || hasComma || /int|real|floa|doub/i.test(type))) return [];
   const isNull = /^"(?:null|n\/?a|nan|none|-|\\\\N)"$/i.test(text.shown);
   const advice = hasComma

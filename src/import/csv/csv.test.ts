@@ -69,6 +69,8 @@ test.each<[string, Input, ImportOptions?]>([
   ['Windows', Buffer.from(PLAIN.replace('€', '\x80'), 'latin1'), { encoding: 'windows-1252' }],
   ['empty lines and a last delimiter', `\n${PLAIN.replaceAll('\n', ',\n\n')}`],
   ['quotes everywhere', '"id","name","price"\n"1","Zoë €","1200.5"\n"2",,""\n'],
+  ['spaces behind commas', PLAIN.replaceAll(',', ', ')],
+  ['quotes around NULL', PLAIN.replace(/(?<=^|[,\n])[^,\n]*(?=[,\n])/g, '"$&"'), { null: '' }],
   ['German', 'sep=;\nid;name;price\n1;Zoë €;1.200,5\n2;;\n', { decimal: ',' }],
   ['thousands', PLAIN.replace('1200.5', '"1,200.50"'), { decimal: '.' }],
   ['a title', `"Prices\n\n${PLAIN}`, { skipLines: 2 }],
@@ -92,6 +94,16 @@ test.each(['007', '+49', '12e3', '9223372036854775808', '0.12345678901234567891'
     expect(notes).toEqual([expect.stringContaining(`"${last}" in line 7002`)]);
   },
 );
+
+test.each<[string, string, ImportOptions?]>([
+  ['a,b\nx,1\nTotal,1', 'line 3 looks like a total'],
+  ['a,b\n,\nx,1', 'the first is in line 2'],
+  ['a,b\nx,y\na,b', 'line 3 repeats the header'],
+  ['a;b\nx;1 234,5', 'decimal mark'],
+  ['a\n007', 'makes a number of "007"', { types: 'INTEGER' }],
+])('%j is read with a note', async (input, note, options) => {
+  expect((await read(input, options)).notes).toEqual([expect.stringContaining(note)]);
+});
 
 test('types can be given, and a table that is there has its own', async () => {
   expect(await read('1.10,2', { header: false, types: 'c1=text' })).toMatchObject({

@@ -46,10 +46,15 @@ export async function readLayout(file: ImportFile, options: ImportOptions): Prom
   if (options.header === undefined) checkHeader(file.name, sample);
   const header = options.header === false ? null : first;
   const width = first.fields.length;
+  // `a, b, c`: the spaces belong to the delimiter.
+  const isPadded =
+    width > 1 &&
+    first.fields.slice(1).every((field) => typeof field === 'string' && field[0] === ' ');
   const isRow = (record: CsvRecord): boolean =>
     record.line > (header?.line ?? 0) && hasWidth(file.name, record, first);
   async function* records(): AsyncGenerator<CsvRecord[]> {
-    for await (const batch of batches()) yield batch.filter(isRow);
+    for await (const batch of batches())
+      yield (isPadded ? batch.map(trimmed) : batch).filter(isRow);
   }
   return { file, delimiter: dialect.delimiter, width, header, records };
 }
@@ -119,6 +124,13 @@ function hasWidth(name: string, { fields, line }: CsvRecord, first: CsvRecord): 
   const hint =
     'mend or remove the line: a field with the delimiter in it needs quotes; or give `delimiter`';
   throw wrongAt(name, line, what, hint);
+}
+
+function trimmed({ fields, line }: CsvRecord): CsvRecord {
+  return {
+    fields: fields.map((field) => (typeof field === 'string' ? field.trim() : field)),
+    line,
+  };
 }
 
 function isBlank(field: Field): boolean {

@@ -19,13 +19,14 @@ export async function openCsv(
   target: Target,
 ): Promise<Source> {
   const table = options.table ?? tableOf(file.name);
-  const existing = options.existing === 'replace' ? null : await target.columnsOf(table);
+  const appends = (options.existing ?? 'append') === 'append';
+  const existing = appends ? await target.columnsOf(table) : null;
   if (existing !== null && options.types !== undefined) {
     throw badRequest(`types are for a new table, and ${JSON.stringify(table)} is there already`);
   }
   const layout = await readLayout(file, options);
   const notation: Notation = {
-    null: options.null ?? '',
+    null: options.null,
     decimal: options.decimal,
     quotesAll: await quotesAll(layout),
   };

@@ -1,8 +1,10 @@
 /** How the types of a CSV file's columns are guessed: by all of its rows, so that the last one is no surprise. */
 import type { BoundValue } from '../../wire/value.ts';
 import type { Layout } from './layout.ts';
-import { type Field, textOf } from './records.ts';
+import { type CsvRecord, type Field, textOf } from './records.ts';
 import { fieldValue, type Notation } from './values.ts';
+
+const NUMERAL = /^ *[-+]?\d+(?:\.\d*)?(?:e[-+]?\d+)? *$/i;
 
 /** A field, as messages show it, and where it stands. */
 export interface Example {
@@ -10,8 +12,11 @@ export interface Example {
   readonly line: number;
 }
 
-/** `large` is an integer that a REAL cannot hold; `grouped` a real such as 1.234, which may mean a thousand times as much. */
-export type Kind = 'integer' | 'large' | 'real' | 'grouped' | 'blob' | 'text';
+/**
+ * `large` is an integer that a REAL cannot hold; `grouped` a real such as 1.234, which may mean a thousand times as much;
+ * `numeral` a text such as 007, which becomes a number only in a column of numbers.
+ */
+export type Kind = 'integer' | 'large' | 'real' | 'grouped' | 'blob' | 'numeral' | 'text';
 
 /** The first field of each kind in a column. */
 export type Seen = { [K in Kind]?: Example };
@@ -38,8 +43,10 @@ export async function survey(layout: Layout, notation: Notation): Promise<Survey
   const columns = Array.from({ length: layout.width }, (): Seen => ({}));
   const names = layout.header?.fields.map(textOf);
   let empty: string | undefined;
+  let last: CsvRecord | undefined;
   let repeated: string | undefined;
   for await (const batch of layout.records()) {
+    last = batch.at(-1) ?? last;
     for (const { fields, line } of batch) {
       for (let i = 0; i < fields.length; i++) {
         const text = textOf(fields[i]!);
@@ -53,12 +60,14 @@ export async function survey(layout: Layout, notation: Notation): Promise<Survey
       }
     }
   }
-  return { columns, notes: [empty, repeated].filter((note) => note !== undefined) };
+  const isSum = last?.fields.some((field) => /^(?:(?:grand )?total|sum):?$/i.test(textOf(field)));
+  const sum = isSum ? `line ${last!.line} looks like a total, and is imported as a row` : undefined;
+  return { columns, notes: [empty, repeated, sum].filter((note) => note !== undefined) };
 }
 
 function kindOf(value: BoundValue, text: string): Kind | null {
   if (value === null) return null;
-  if (typeof value === 'string') return 'text';
+  if (typeof value === 'string') return NUMERAL.test(value) ? 'numeral' : 'text';
   if (typeof value === 'number') return 'integer';
   if (typeof value === 'bigint') return 'large';
   if (value instanceof Uint8Array) return 'blob';
@@ -66,8 +75,8 @@ function kindOf(value: BoundValue, text: string): Kind | null {
 }
 
 /** The narrowest type that loses nothing. */
-export function guessType({ integer, large, real, grouped, blob, text }: Seen): string {
-  if (text) return 'TEXT';
+export function guessType({ integer, large, real, grouped, blob, numeral, text }: Seen): string {
+  if (text || numeral) return 'TEXT';
   if (blob) return 'BLOB';
   if (real || grouped) return large ? 'NUMERIC' : 'REAL';
   return integer || large ? 'INTEGER' : 'TEXT';

@@ -4,7 +4,8 @@ import { type Field, textOf } from './records.ts';
 
 /** How a file writes values. */
 export interface Notation {
-  readonly null: string;
+  /** Unless it is given, nothing at all. */
+  readonly null: string | undefined;
   /** Where it is given, thousands may be marked, too. */
   readonly decimal: '.' | ',' | undefined;
   /** Every field has quotes, so they say nothing of its type. */
@@ -37,7 +38,7 @@ export function fieldValue(field: Field, affinity: Affinity, notation: Notation)
   // Between commas a number with a comma has to have quotes.
   const mayBeNumber = notation.quotesAll || (notation.decimal !== undefined && text.includes(','));
   if (typeof field !== 'string' && !mayBeNumber) return text;
-  if (text === notation.null && (text !== '' || field === '')) return null;
+  if (notation.null === undefined ? field === '' : text === notation.null) return null;
   if (text[1] === "'" && text.length % 2 === 1 && /^X'[\da-fA-F]*'$/.test(text))
     return blobOf(text);
   if (affinity === 'text' || (notation.exact && /^\s|\s$|^-?\.|\.\d+0$/.test(text))) return text;

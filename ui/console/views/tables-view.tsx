@@ -66,7 +66,8 @@ export function TablesView(): JSX.Element {
             <p>
               <a href={linkTo('sql')} onClick={offerFirstTable}>
                 Make one with SQL
-              </a>
+              </a>{' '}
+              or <a href={linkTo('backup')}>import a file</a>
             </p>
           </div>
         )
