@@ -120,9 +120,9 @@ async function copy() {
   for (let filled = 0; filled < megabytes; filled += 4)
     await db.execute(FILL, [], { timeoutMs: 60_000 });
   await db.snapshot({ timeoutMs: 600_000 });
-  const ms = Math.max(4000, 30 * megabytes);
-  // Until checkpoints are merged, and the code is warm.
-  await beside(db, sleep(ms));
+  // Until the code is warm, checkpoints are merged, and the disk has written them.
+  const ms = Math.max(8000, 30 * megabytes);
+  await beside(db, sleep(2 * ms));
   const before = await beside(db, sleep(ms));
   const during = await beside(db, db.backups.create());
   const after = await beside(db, sleep(ms));

@@ -1,18 +1,32 @@
 /** How backups wait: pauses that end with a signal, a few things at a time, and reading ahead. */
 
+const listeners = new WeakMap<AbortSignal, Set<() => void>>();
+
+/** Calls `run` when the signal fires, and throws if it has; returns how to withdraw. Node warns of more than ten listeners, so they share one. */
+export function whenAborted(signal: AbortSignal | undefined, run: () => void): () => void {
+  if (signal === undefined) return () => {};
+  signal.throwIfAborted();
+  const all = listeners.get(signal) ?? new Set();
+  if (!listeners.has(signal)) {
+    signal.addEventListener('abort', () => {
+      for (const each of all) each();
+    });
+  }
+  listeners.set(signal, all.add(run));
+  return () => void all.delete(run);
+}
+
 /** Resolves after `ms`; rejects with the signal's reason. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    signal?.throwIfAborted();
-    const timer = setTimeout(() => {
-      signal?.removeEventListener('abort', abort);
-      resolve();
-    }, ms);
-    function abort(): void {
+    const withdraw = whenAborted(signal, () => {
       clearTimeout(timer);
       reject(signal?.reason);
-    }
-    signal?.addEventListener('abort', abort, { once: true });
+    });
+    const timer = setTimeout(() => {
+      withdraw();
+      resolve();
+    }, ms);
   });
 }
 

@@ -9,7 +9,7 @@ import { putObject } from '../../src/backup/format/object.ts';
 import { BackupLag } from '../../src/backup/shipping/lag.ts';
 import { collect } from '../../src/backup/waiting.ts';
 import { type BackupConfig, type Client, startNode } from '../../src/exports/index.ts';
-import { openServerStore } from '../../src/runtime/servers/backup-store.ts';
+import { createServerCodec, openServerStore } from '../../src/runtime/servers/backup-store.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { FaultyS3 } from './faulty-s3.ts';
 import { INSERT, nodeWith, replayed, scratch } from './kit.ts';
@@ -226,4 +226,25 @@ test('the lag of a day is never told too small', () => {
   expect(lag.measure(86_401_000, 86_400, 0)).toBe(86_400_000);
   expect(lag.measure(86_401_000, 86_400, 86_000)).toBeGreaterThanOrEqual(400_000);
   expect(lag.measure(86_401_000, 86_400, 86_400)).toBe(0);
+});
+
+test('a late upload that replaces a piece is noticed', async () => {
+  const { db, store } = await onS3({ interval: 10 });
+  await shipped(db, 1);
+  const { name, bases } = (await listChains(store))[0]!;
+  const first = bases[0]!.piece;
+  await putObject(store, pieceKey(name, first), { first, index: first, wall: 0, crc: 1 });
+  expect((await db.backups.create()).name).not.toBe(name);
+  expect(await replayed(store)).toEqual([1]);
+});
+
+test('a disk that fails amid a part fails the part, which is not stored cut off', async () => {
+  const recipients = [await identityToRecipient(await generateX25519Identity())];
+  async function* failing() {
+    yield new Uint8Array(randomBytes(200_000));
+    throw new Error('unreadable');
+  }
+  await expect((await createServerCodec({ recipients })).seal(failing())).rejects.toThrow(
+    'unreadable',
+  );
 });

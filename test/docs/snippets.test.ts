@@ -44,7 +44,7 @@ describe('blocks that are run', () => {
     const command = join(bin, 'quorlite');
     writeFileSync(command, `#!/bin/sh\nexec "${process.execPath}" "${COMMAND}" "$@"\n`);
     chmodSync(command, 0o755);
-    await cluster.start();
+    await cluster.start({ args: ['--backup', join(folder, 'backups')] });
   }, 60_000);
   afterAll(async () => {
     await cluster?.dispose();

@@ -64,6 +64,7 @@ describe('the HTTP API', () => {
       'DELETE /v1/topics/:topic/groups/:group',
     ]);
     expect(paths('admin')).toContain('PATCH /v1/settings');
+    expect(paths('read').filter((path) => path.includes('backups'))).toEqual([]);
   });
 
   test('refuses before anything is done', async () => {

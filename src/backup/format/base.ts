@@ -12,8 +12,8 @@ import { baseKey, newBaseName, partKey } from './names.ts';
 import { type BaseHeader, damaged, getObject, putObject, type StoredObject } from './object.ts';
 
 const PART_BYTES = 8 * 1024 * 1024;
-/** Bytes that are read from the disk in one turn of the loop. */
-const READ_BYTES = 256 * 1024;
+/** Bytes that are read from the disk and packed in one turn of the loop. */
+const READ_BYTES = 128 * 1024;
 /** Parts that are fetched and unpacked at a time. */
 const PARTS_AHEAD = 3;
 
@@ -60,14 +60,12 @@ export async function writeBase(
   const { meta, files, manifest } = source.snapshot;
   const { partBytes = PART_BYTES } = source;
   const sizes = { parts: 0, bytes: 0, storedBytes: 0 };
-  const buffer = new Uint8Array(Math.min(partBytes, Math.max(...files.map(({ bytes }) => bytes))));
   for (const [file, { bytes }] of files.entries()) {
     for (let offset = 0; offset < bytes; offset += partBytes) {
-      const part = buffer.subarray(0, bytes - offset);
-      await readPart(source, { file, offset }, part);
-      const body = await codec.seal(part);
+      const end = Math.min(offset + partBytes, bytes);
+      const body = await codec.seal(readPart(source, { file, offset }, end));
       await putObject(store, partKey(chain, name, sizes.parts++), { file, offset }, body);
-      sizes.bytes += part.length;
+      sizes.bytes += end - offset;
       sizes.storedBytes += body.length;
     }
   }
@@ -81,14 +79,14 @@ export async function writeBase(
   return { ...header, chain, name };
 }
 
-async function readPart(
+async function* readPart(
   source: BaseSource,
   { file, offset }: PartHeader,
-  into: Bytes,
-): Promise<void> {
-  for (let at = 0; at < into.length; at += READ_BYTES) {
+  end: number,
+): AsyncGenerator<Bytes> {
+  for (let at = offset; at < end; at += READ_BYTES) {
     await source.rest?.();
-    into.set(source.snapshot.read(file, offset + at, Math.min(READ_BYTES, into.length - at)), at);
+    yield source.snapshot.read(file, at, Math.min(READ_BYTES, end - at)) as Bytes;
   }
 }
 

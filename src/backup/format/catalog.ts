@@ -15,7 +15,7 @@ import {
 } from './object.ts';
 
 /** Chains, and manifests of each, that are asked for at a time. */
-const WIDTH = 3;
+const WIDTH = 12;
 
 /** A log without gaps and its bases: any moment from the first base to `end` can be restored. */
 export interface Chain {
@@ -39,7 +39,15 @@ export async function listChains(
   cluster?: string,
   problems?: string[],
 ): Promise<Chain[]> {
-  const names = await chainNames(store, cluster);
+  return readChains(store, await chainNames(store, cluster), problems);
+}
+
+/** The same of those that are named. */
+export async function readChains(
+  store: BackupStore,
+  names: readonly string[],
+  problems?: string[],
+): Promise<Chain[]> {
   const chains = await collect(readAhead(names, WIDTH, (name) => readChain(store, name, problems)));
   return chains.filter((chain) => chain !== null).sort((a, b) => a.writtenAt - b.writtenAt);
 }

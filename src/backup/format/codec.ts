@@ -13,7 +13,7 @@ const GZIP_MAGIC = 0x1f;
 
 /** What a runtime may do better than the web's own functions. */
 export interface CodecRuntime {
-  gzip(bytes: Bytes): Promise<Bytes>;
+  gzip(): ReadableWritablePair<Bytes, Bytes>;
   gunzip(bytes: Bytes): Promise<Bytes>;
   /** Lets the loop turn. */
   turn(): Promise<void>;
@@ -32,13 +32,14 @@ export interface Codec {
   /** Fingerprints of the public keys, sorted, and of the private ones. */
   readonly sealsFor: readonly string[];
   readonly opensFor: readonly string[];
-  seal(bytes: Bytes): Promise<Bytes>;
+  /** Chunks are packed as they come: who gives them sets the pace. */
+  seal(content: Bytes | AsyncIterator<Bytes>): Promise<Bytes>;
   /** Throws `CORRUPT`, which names `key`. */
   open(key: string, body: Bytes): Promise<Bytes>;
 }
 
 const WEB: CodecRuntime = {
-  gzip: (bytes) => whole(inSteps(bytes, WEB).pipeThrough(new CompressionStream('gzip'))),
+  gzip: () => new CompressionStream('gzip'),
   gunzip: (bytes) => whole(inSteps(bytes, WEB).pipeThrough(new DecompressionStream('gzip'))),
   turn: () => pause(0),
 };
@@ -54,9 +55,10 @@ export async function createCodec(
   return {
     sealsFor: (await Promise.all(recipients.map(fingerprintOf))).sort(),
     opensFor: await Promise.all(own.map(fingerprintOf)),
-    async seal(bytes) {
-      const packed = await runtime.gzip(bytes);
-      return encrypter === null ? packed : whole(await encrypter.encrypt(inSteps(packed, runtime)));
+    async seal(content) {
+      const chunks = content instanceof Uint8Array ? inSteps(content, runtime) : streamOf(content);
+      const packed = chunks.pipeThrough(runtime.gzip());
+      return whole(encrypter === null ? packed : await encrypter.encrypt(packed));
     },
     async open(key, body) {
       try {
@@ -103,6 +105,16 @@ function inSteps(bytes: Bytes, { turn }: CodecRuntime): ReadableStream<Bytes> {
       controller.enqueue(bytes.subarray(at, at + STEP_BYTES));
       at += STEP_BYTES;
       if (at >= bytes.length) controller.close();
+    },
+  });
+}
+
+function streamOf(chunks: AsyncIterator<Bytes>): ReadableStream<Bytes> {
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done) controller.close();
+      else controller.enqueue(value);
     },
   });
 }

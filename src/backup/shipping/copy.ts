@@ -13,8 +13,8 @@ import type { BackupStore } from '../stores/contract.ts';
 import { pause } from '../waiting.ts';
 import { deleteBase } from './retention.ts';
 
-/** Pause before each read from the disk, while an entry was applied within `BUSY_MS`. */
-const REST_MS = 4;
+/** Pause before each read from the disk, which makes about 14 MB/s, while an entry was committed within `BUSY_MS`. */
+const REST_MS = 8;
 const BUSY_MS = 100;
 /** Times that a part is uploaded before the copy is given up, and the pause between them. */
 const ATTEMPTS = 60;
@@ -63,17 +63,19 @@ export function cutCheckpoint({
   });
 }
 
-/** Stores a base in `chain`; `stalled` hears of failures that are outlasted. */
+/** Stores a base in `chain`; `stalled` hears of failures that are outlasted, and null when they are. */
 export async function writeCopy(
   { node, store, codec, signal, partBytes }: CopyTools,
   chain: string,
   source: BaseSource,
-  stalled: (error: QuorliteError) => void,
+  stalled: (error: QuorliteError | null) => void,
 ): Promise<Base> {
   const put: BackupStore['put'] = async (key, bytes) => {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await store.put(key, bytes);
+        await store.put(key, bytes);
+        if (attempt > 1) stalled(null);
+        return;
       } catch (error) {
         if (!(error instanceof QuorliteError && error.retryable) || attempt === ATTEMPTS)
           throw error;

@@ -47,10 +47,12 @@ export class Job {
     });
   }
 
-  /** Tells of a failure, also of one that the run outlasts. */
-  fail(error: QuorliteError): void {
-    this.#failed(error, this.failure === null);
+  /** Tells of a failure, also of one that the run outlasts; null when it has. */
+  report(error: QuorliteError | null): void {
+    const isFirst = this.failure === null;
     this.failure = error;
+    if (error === null) return;
+    this.#failed(error, isFirst);
     for (const reject of this.#waiting) reject(error);
     this.#waiting.clear();
   }
@@ -73,6 +75,6 @@ export class Job {
     }
     const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** this.#failures++, this.#lastPauseMs);
     this.#notBefore = performance.now() + pauseMs;
-    this.fail(error);
+    this.report(error);
   }
 }

@@ -3,7 +3,7 @@
  * The copy that takes their place is read back whole before. A manifest goes first, so what is listed is always complete.
  */
 import { type Base, storedBase } from '../format/base.ts';
-import { type Chain, chainNames, listChains } from '../format/catalog.ts';
+import { type Chain, chainNames, readChains } from '../format/catalog.ts';
 import { baseKey, isBaseName, parseChainName, pieceKey } from '../format/names.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { readAhead } from '../waiting.ts';
@@ -17,7 +17,10 @@ const ABANDONED_MS = 86_400_000;
 export async function prune(store: BackupStore, current: string, cutoff: number): Promise<void> {
   const { cluster } = parseChainName(current)!;
   const problems: string[] = [];
-  const chains = await listChains(store, cluster, problems);
+  const names = (await chainNames(store, cluster)).filter(
+    (name) => name === current || parseChainName(name)!.begunAt <= cutoff,
+  );
+  const chains = await readChains(store, names, problems);
   const aged = chains
     .flatMap(({ bases }) => bases)
     .sort((a, b) => a.takenAt - b.takenAt)
@@ -44,7 +47,7 @@ export async function prune(store: BackupStore, current: string, cutoff: number)
   }
   // A chain whose manifest is damaged only looks as if it never had a base.
   if (problems.length > 0) return;
-  for (const name of await chainNames(store, cluster)) {
+  for (const name of names) {
     if (name === current || chains.some((chain) => chain.name === name)) continue;
     if (parseChainName(name)!.begunAt < cutoff - ABANDONED_MS) await deleteChain(store, name);
   }

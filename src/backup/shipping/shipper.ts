@@ -6,7 +6,7 @@ import type { ResolvedBackup } from '../../config/backup-config.ts';
 import { idText } from '../../node/reports/id-text.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import { type Chain, chainNames, readChain } from '../format/catalog.ts';
+import { type Chain, chainNames, readChains } from '../format/catalog.ts';
 import { newChainName } from '../format/names.ts';
 import { semaphore } from '../waiting.ts';
 import { type ChainTools, ChainWriter } from './chain-writer.ts';
@@ -111,10 +111,9 @@ export class Shipper {
     const { node, store, schedule, catchUp } = this.#tools;
     const names = await chainNames(store);
     const own = names.filter((name) => name.startsWith(idText(node.identity.cluster)));
-    const chains = await Promise.all(own.slice(-CANDIDATES).map((name) => readChain(store, name)));
+    const chains = await readChains(store, own.slice(-CANDIDATES));
     await catchUp();
     const found = chains
-      .filter((chain) => chain !== null)
       .sort((a, b) => a.end.index - b.end.index)
       .findLast((chain) => this.#isOurs(chain));
     this.#hasLooked = true;
@@ -142,7 +141,7 @@ export class Shipper {
     try {
       const crc = this.#tools.spool.crcAt(cut.snapshot.meta.index) ?? 0;
       const { chain, piece } = await this.#exclusively(() => this.#placeFor(cut, crc));
-      const stalled = (error: QuorliteError): void => this.copy.fail(error);
+      const stalled = (error: QuorliteError | null): void => this.copy.report(error);
       const base = await writeCopy(this.#tools, chain.name, { ...cut, crc, piece }, stalled);
       await this.#exclusively(() => chain.addBase(base));
       this.copyAt = schedule(base.takenAt);

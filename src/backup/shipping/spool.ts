@@ -10,7 +10,7 @@ import { crcOf, type LogRecord, type Piece, skipRecord, writeRecord } from '../f
 import type { Position } from '../format/object.ts';
 import type { Bytes } from '../stores/contract.ts';
 
-/** A piece ends when it has so many bytes before compression. */
+/** Bytes of a piece before compression, unless it is a single entry. */
 export const PIECE_BYTES: number = 2 * 1024 * 1024;
 const CHUNK_BYTES = 64 * 1024;
 /** More than a record has beside its entry and hash. */
@@ -92,12 +92,15 @@ export class Spool {
     let bytes = 0;
     let reached = end;
     for (const chunk of this.#chunksFrom(first)) {
+      if (bytes > 0 && bytes + chunk.out.length > PIECE_BYTES) break;
       parts.push(recordsFrom(chunk, first));
       reached = chunk.end;
       bytes += chunk.out.length;
-      if (bytes >= PIECE_BYTES) break;
     }
-    return { header: { first, ...reached }, bytes: join(parts) };
+    return {
+      header: { first, ...reached },
+      bytes: parts.length > 1 ? join(parts) : (parts[0] as Bytes),
+    };
   }
 
   get #first(): LogIndex {

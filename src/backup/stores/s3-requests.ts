@@ -5,7 +5,7 @@
 import { AwsV4Signer } from 'aws4fetch';
 import { QuorliteError } from '../../wire/error.ts';
 import { drain, join, sha256 } from '../bytes.ts';
-import { pause } from '../waiting.ts';
+import { pause, whenAborted } from '../waiting.ts';
 import type { Bytes } from './contract.ts';
 import type { S3Address } from './s3-address.ts';
 
@@ -125,11 +125,10 @@ export class S3Requests {
 
   #watchdog(extraMs: number): { signal: AbortSignal; feed(): void; end(): void } {
     const { signal, silenceMs = SILENCE_MS } = this.#options;
-    signal?.throwIfAborted();
     const controller = new AbortController();
     const abort = (): void => controller.abort(new Error('no answer in time'));
+    const withdraw = whenAborted(signal, abort);
     let timer = setTimeout(abort, silenceMs + extraMs);
-    signal?.addEventListener('abort', abort);
     return {
       signal: controller.signal,
       feed() {
@@ -138,7 +137,7 @@ export class S3Requests {
       },
       end() {
         clearTimeout(timer);
-        signal?.removeEventListener('abort', abort);
+        withdraw();
       },
     };
   }

@@ -14,7 +14,8 @@ export function printBackups(backups: readonly BackupEntry[], output: Output): v
     momentText(to),
     String(copies.length),
     formatBytes(copies.at(-1)!.bytes),
-    keys.join(' ') || 'not encrypted',
+    // Whoever writes to the store chooses them.
+    keys.join(' ').replace(/[^\w ]/g, '?') || 'not encrypted',
   ]);
   const columns = TITLES.map((title) => ({ title }));
   const lines = renderTable(columns, rows, (text) => output.paint('strong', text));
@@ -22,7 +23,7 @@ export function printBackups(backups: readonly BackupEntry[], output: Output): v
 }
 
 function momentText({ index, time }: BackupMoment): string {
-  return `${time} #${index}`;
+  return `${time} #${Number(index)}`;
 }
 
 /** One line, which `cluster status` has too. */
