@@ -78,6 +78,17 @@ test('contents, publint and attw', () => {
   expect(code, stderr).toBe(0);
 });
 
+/** The folder of a dependency. npm runs `prepare` in a folder, as it never does in what a registry sends: such a one is copied without it. */
+function installed(name: string): string {
+  const folder = join(ROOT, 'node_modules', name);
+  const { scripts, ...rest } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+  if (scripts?.prepare === undefined) return folder;
+  const without = join(scratch, 'dependencies', name);
+  cpSync(folder, without, { recursive: true });
+  writeFileSync(join(without, 'package.json'), JSON.stringify(rest));
+  return without;
+}
+
 describe('installed by npm in another folder', () => {
   beforeAll(async () => {
     user = join(scratch, 'user');
@@ -87,9 +98,7 @@ describe('installed by npm in another folder', () => {
       dependencies: { readonly [name: string]: string };
     };
     const names = Object.keys(dependencies);
-    const overrides = Object.fromEntries(
-      names.map((name) => [name, `file:${join(ROOT, 'node_modules', name)}`]),
-    );
+    const overrides = Object.fromEntries(names.map((name) => [name, `file:${installed(name)}`]));
     const own = { private: true, type: 'module', dependencies: { quorlite: `file:${tarball}` } };
     writeFileSync(join(user, 'package.json'), JSON.stringify({ ...own, overrides }));
     await must('npm', ['install', '--offline', '--no-audit', '--no-fund'], user);
