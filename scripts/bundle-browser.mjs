@@ -40,6 +40,24 @@ const NEIGHBOURS = {
   },
 };
 
+/** An import, which a page runs, has copies of what else only the worker has: sharing it would cut the worker's script into more parts. */
+const OWN_COPIES = {
+  name: 'own copies',
+  setup({ onResolve, onLoad }) {
+    onResolve(
+      { filter: /\/(sql-text|pragmas|tokens|crc32c)\.ts$/ },
+      ({ path, importer, resolveDir, pluginData }) => {
+        if (!pluginData?.isCopy && !importer.startsWith(join(root, 'src', 'import'))) return;
+        return { path: join(resolveDir, path), suffix: '?copy' };
+      },
+    );
+    onLoad({ filter: /\.ts$/ }, async ({ path, suffix }) => {
+      if (suffix === '?copy')
+        return { contents: await readFile(path), loader: 'ts', pluginData: { isCopy: true } };
+    });
+  },
+};
+
 /** A plain script has no address of its own but the one of its element. */
 const SCRIPT_URL = {
   define: { 'import.meta.url': 'QUORLITE_SCRIPT_URL' },
@@ -78,7 +96,7 @@ export const BROWSER_OPTIONS = {
   target: 'es2022',
   platform: 'browser',
   logLevel: 'error',
-  plugins: [NEIGHBOURS],
+  plugins: [OWN_COPIES, NEIGHBOURS],
 };
 
 /** A part of a page's bundle, minified once more: with these names it is 2 % smaller after gzip. */

@@ -1,10 +1,13 @@
 /** How many rows and bytes a block has. Rows are encoded once, where they are read, as the state machine binds them. */
+
 import { ByteWriter } from '../wire/bytes.ts';
-import { PARAMS_POSITIONAL, writeValue } from '../wire/value.ts';
+import { GROUP_ROWS } from '../wire/import-steps.ts';
+import { writeValue } from '../wire/value.ts';
 import type { SourceRows, SourceStatement } from './source.ts';
 
-const BLOCK_BYTES = 16 * 1024;
-const BLOCK_ROWS = 500;
+/** From half of it on a block ends with a whole group of rows. */
+const BLOCK_BYTES = 28 * 1024;
+const BLOCK_ROWS = 16 * GROUP_ROWS;
 
 /** Whose rows they are. */
 export interface RowsHead {
@@ -39,7 +42,6 @@ export class Blocks {
   /** Behind the last whole row. */
   #end = 0;
   #line = 0;
-  #widthAt = 0;
 
   /** Whether `take` has something. */
   get hasReady(): boolean {
@@ -51,26 +53,20 @@ export class Blocks {
     const { out } = this;
     out.length = this.#end;
     out.uint(line);
-    out.u8(PARAMS_POSITIONAL);
     this.#line = line;
-    this.#widthAt = out.length;
-    out.u8(0);
-    out.u8(0);
   }
 
   /** Rows go on in one block while `head` is the same object. */
   endRow(head: RowsHead, width: number): void {
     const { out } = this;
-    // A varint of two bytes, whatever its value: more than any table has columns.
-    out.bytes[this.#widthAt] = (width & 127) | 128;
-    out.bytes[this.#widthAt + 1] = (width >> 7) & 127;
     if (head !== this.#head || width !== this.#width) this.#seal();
     this.#head = head;
     this.#width = width;
     const bytes = out.length - this.#end;
     if (bytes > this.#largest.bytes) this.#largest = { bytes, line: this.#line };
     this.#end = out.length;
-    if (++this.#count === BLOCK_ROWS || out.length >= BLOCK_BYTES) this.#seal();
+    const most = ++this.#count % GROUP_ROWS === 0 ? BLOCK_BYTES / 2 : BLOCK_BYTES;
+    if (this.#count === BLOCK_ROWS || out.length >= most) this.#seal();
   }
 
   /** The blocks that are full. */

@@ -117,6 +117,16 @@ export class Cluster implements Target {
     );
   }
 
+  async usedPages(): Promise<number> {
+    try {
+      return (
+        (await this.number('PRAGMA page_count')) - (await this.number('PRAGMA freelist_count'))
+      );
+    } catch (error) {
+      throw (error as QuorliteError).code === 'SQL_NOT_ALLOWED' ? tooOld() : error;
+    }
+  }
+
   /** Deletes all that is left of an import, and gives it up unless it is published. Resolves to the index behind that. */
   async sweep(id: string): Promise<number> {
     for (;;) {
@@ -147,6 +157,7 @@ export class Cluster implements Target {
   async #patiently<T>(ask: () => Promise<T>): Promise<T> {
     const { signal, timeoutMs } = this.#limits;
     let isInDoubt = false;
+    let reason: QuorliteError | undefined;
     for (
       const until = this.#driver.monotonicMs() + timeoutMs;
       ;
@@ -157,8 +168,9 @@ export class Cluster implements Target {
       } catch (error) {
         if (!mayPass(error)) throw error;
         isInDoubt ||= error.outcome !== 'not-applied';
-        if (this.#driver.monotonicMs() >= until)
-          throw isInDoubt ? amendError(error, { outcome: 'unknown' }) : error;
+        // The next leader may have room; where there is none, this says why.
+        if (reason?.code !== 'STORAGE_FAILED') reason = error;
+        if (this.#driver.monotonicMs() >= until) throw isInDoubt ? amendError(reason, { outcome: 'unknown' }) : reason;
       }
     }
   }
@@ -167,11 +179,11 @@ export class Cluster implements Target {
 function mayPass(error: unknown): error is QuorliteError {
   return (
     error instanceof QuorliteError &&
-    (error.retryable || /^(SESSION_EXPIRED|RESULT_NOT_KEPT)$/.test(error.code))
+    (error.retryable || /^(SESSION_EXPIRED|RESULT_NOT_KEPT|STORAGE_FAILED)$/.test(error.code))
   );
 }
 
-/** Nodes of 0.1 take the request for a statement of SQL. */
+/** Nodes of 0.1 do not tell their pages, and take a request for a statement of SQL. */
 function tooOld(): QuorliteError {
   return new QuorliteError('NOT_SUPPORTED', `import needs ${releaseOf(2)} on all nodes`);
 }

@@ -51,10 +51,7 @@ export class Job {
     survey.end(reading.preview !== undefined);
     const plan = new Plan(survey, await cluster.schema(), options);
     // Most of the pages in use may be those of the earlier attempt.
-    const usedPages = earlier
-      ? 0
-      : (await cluster.number('PRAGMA page_count')) -
-        (await cluster.number('PRAGMA freelist_count'));
+    const usedPages = earlier ? 0 : await cluster.usedPages();
     return new Job(parts, plan, await pragmasOf(parts, plan), {
       settings: await cluster.settings(),
       usedPages,

@@ -75,7 +75,9 @@ export async function openReading(
     cluster,
     name,
     format,
-    format === 'sql' ? openSql(file) : await openSqlite(file, wal, options.skip),
+    format === 'sql'
+      ? openSql(file, () => cluster.giveWay())
+      : await openSqlite(file, wal, options.skip),
   );
 }
 

@@ -18,6 +18,8 @@ export const SYSTEM_TABLES: ReadonlyMap<string, string> = new Map([
 ]);
 /** What an INSERT may say of conflicts. Append only. */
 export const CONFLICTS: readonly string[] = ['', 'OR IGNORE', 'OR REPLACE', 'OR ABORT'];
+/** So many rows are staged by one statement. */
+export const GROUP_ROWS = 32;
 
 /** After `loading` what is left of an import is swept away. */
 export type ImportState = 'loading' | 'published' | 'discarded';
@@ -40,7 +42,8 @@ export interface RowsStep {
   /** Values in each row, and the positions of those that are not inserted. */
   readonly width: number;
   readonly unused: readonly number[];
-  /** Of each row its line, then its values as parameters. */
+  readonly count: number;
+  /** Of each row its line, then its values. */
   readonly bytes: Uint8Array;
 }
 
@@ -114,6 +117,7 @@ export const STEP: Layout<Step> = oneOf<Step>('step of an import', {
     columns: NAMES,
     width: UINT,
     unused: list(UINT),
+    count: UINT,
     bytes: BYTES,
   }),
 });

@@ -80,6 +80,9 @@ export async function runWorkload(client: Client): Promise<WorkloadResult> {
     { counter: 'deletions é 漢', add: 2n ** 62n },
   ]);
   answers.push(await client.counter('deletions é 漢').get());
+  const dump =
+    "CREATE TABLE brought (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE); INSERT INTO brought VALUES (7, 'é');";
+  answers.push((await client.import(new TextEncoder().encode(dump))).tables);
   answers.push(await readAll(client));
   return { answers, hash: await exportHash(client) };
 }

@@ -57,6 +57,16 @@ describe.skipIf(NO_SQLITE)('as sqlite3 has it', () => {
     await expectEqual(db, fileWith(`.dbconfig dqs_dml on\n${script}`));
   });
 
+  test('with the rows of a virtual table and of its own tables, as rqlite has it', async () => {
+    const sql = "CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('once');";
+    const file = fileWith(sql);
+    const { db } = await nodeWith();
+    await db.import(
+      bytes(sqlite3(file, '.dump').replace(/^INSERT INTO sqlite_(schema|master).*/m, sql)),
+    );
+    await expectEqual(db, file);
+  });
+
   test('saved on Windows, and compressed', async () => {
     const script = SCRIPTS["D1's dump, children first"];
     const { db } = await nodeWith();
@@ -73,6 +83,7 @@ test('values are those that SQLite reads, wherever the text is cut', async () =>
     text,
     text.map((one) => `replace(${one}, 'a', char(36, 38))||unistr('\\u000d\\\\\\+01F600')`),
     fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).map(String),
+    fc.nat().map(String),
     fc.integer().map((one) => (one / 8).toExponential()),
     fc.uint8Array().map((one) => `X'${Buffer.from(one).toString('hex')}'`),
     fc.constantFrom(
@@ -124,7 +135,9 @@ test('what fails is named by its line, and leaves nothing', async () => {
     'SET NAMES utf8;': 'x.sql:3: an import cannot run "SET NAMES',
     '.mode csv': 'quorlite sql -f',
     'INSERT INTO t VALUES (2),\n(1);': 'x.sql:4: table t: UNIQUE constraint failed: t.a',
-    'INSERT INTO t VALUES (2, 3);': 'x.sql:3: table t: table t has 1 columns but 2 values',
+    'INSERT INTO t VALUES (2, 3);': 'x.sql:3: table t has 1 columns but 2 values',
+    [`INSERT INTO t VALUES ${Array.from({ length: 99 }, (_, i) => `(${i === 40 ? 1 : -i})\n`)}`]:
+      'x.sql:43: table t: UNIQUE',
     'INSERT INTO other VALUES (2);': 'x.sql:3: there is no table other',
     'UPDATE t SET b = 1;': 'x.sql:3: no such column: b',
     'CREATE TABLE r (a UNIQUE ON CONFLICT ROLLBACK); INSERT INTO r VALUES (1), (1);': 'UNIQUE',

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import type { Client } from '../../client/contract.ts';
 import type { ImportFile, ImportOptions } from '../../import/contract.ts';
 import { type OpenFile, openFile, spool } from '../../runtime/servers/import-files.ts';
+import { speedUpBytes } from '../../runtime/servers/storage.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
 import { SCHEMA_FILE } from '../../wire/export-form.ts';
@@ -50,6 +51,7 @@ export async function importFile(
   options: ImportOptions,
 ): Promise<void> {
   const report = new Report(output, options.tableFiles ? dirname(file.name) : file.name, options);
+  speedUpBytes();
   try {
     report.result(
       await client.import(file, {

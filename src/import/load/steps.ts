@@ -54,7 +54,7 @@ export async function* stepsOf(
     yield {
       route,
       rows: count,
-      step: { type: 'rows', table, conflict, width, bytes, ...(await columnsOf(part)) },
+      step: { type: 'rows', table, conflict, width, count, bytes, ...(await columnsOf(part)) },
     };
   }
 }

@@ -39,8 +39,8 @@ export function limitsOf(
   const rowBytes = widest?.largest.bytes ?? 0;
   const row = `${placeOf(widest?.largest.line ?? 0)}: a row of table ${widest?.name} has ${rowBytes} bytes`;
   const statement = `${placeOf(longestStatement.line)}: a statement has ${longestStatement.bytes} bytes`;
-  const largest = Math.max(rowBytes, longestStatement.bytes + SLACK_BYTES);
-  const why = largest === rowBytes ? row : statement;
+  const largest = Math.max(rowBytes, longestStatement.bytes) + SLACK_BYTES;
+  const why = rowBytes > longestStatement.bytes ? row : statement;
   const schemaBytes = plan.schema.reduce(
     (sum, { sql }) => sum + new TextEncoder().encode(sql).length + 8,
     0,

@@ -4,7 +4,7 @@
  */
 import { skipBlank } from '../../state-machine/sql-text.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
-import { type BoundValue, TAG_TEXT, writeValue } from '../../wire/value.ts';
+import { type BoundValue, TAG_POSITIVE, TAG_TEXT, writeValue } from '../../wire/value.ts';
 
 const NUMBER = /[-+]?(?:(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?|Inf\b)/iy;
 const WORD = /[a-z]+\b/iy;
@@ -16,6 +16,8 @@ const CONSTANTS = new Map([
   ['FALSE', 0],
 ]);
 const DEPTH_MAX = 8;
+const SAFE_DIGITS = 15;
+const ZERO = 0x30;
 const encoder = new TextEncoder();
 
 /** Undefined for what is not understood, or not there yet. */
@@ -40,11 +42,30 @@ export class Literals {
   copyRow(out: ByteWriter): number {
     if (!this.take('(')) return 0;
     for (let count = 1; ; count++) {
-      const value = this.#value(0);
-      if (value === undefined) return 0;
-      write(out, value);
+      if (!this.#copyShortInteger(out)) {
+        const value = this.#value(0);
+        if (value === undefined) return 0;
+        write(out, value);
+      }
       if (!this.take(',')) return this.take(')') ? count : 0;
     }
+  }
+
+  /** The most frequent value, without making a text of it. */
+  #copyShortInteger(out: ByteWriter): boolean {
+    const { text, at } = this;
+    let value = 0;
+    let end = at;
+    for (; end < text.length && end < at + SAFE_DIGITS; end++) {
+      const digit = text.charCodeAt(end) - ZERO;
+      if (digit < 0 || digit > 9) break;
+      value = 10 * value + digit;
+    }
+    if (end === at || (text[end] !== ',' && text[end] !== ')')) return false;
+    this.at = end;
+    out.u8(TAG_POSITIVE);
+    out.uint(value);
+    return true;
   }
 
   #value(depth: number): Literal {

@@ -1,5 +1,5 @@
 /** A dump or script as a source, and how long one of its statements may be. INSERTs of plain values become rows, which nobody compiles. */
-import { endOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
+import { findEndOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
 import { TextDecoding } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { LineEnds } from '../../wire/line-ends.ts';
@@ -12,15 +12,28 @@ import { insertHead, withoutSchemaRow } from './statements.ts';
 /** Characters of one statement, which is held as a whole: twice those of the longest blob. */
 const STATEMENT_MAX = 2 ** 27;
 
-/** See the file's comment. */
-export function openSql(file: ImportFile): Source<Part> {
+/** The end of a statement is looked for in so many characters at a time. */
+const SEARCH_SLICE = 2 ** 18;
+
+/** Parts, and undefined where others may have their turn. */
+type Reading<T = void> = Generator<Part | undefined, T>;
+
+/** `giveWay` is awaited now and then within a long statement. */
+export function openSql(file: ImportFile, giveWay?: () => Promise<void>): Source<Part> {
+  async function* partsOf(reading: Reading): AsyncGenerator<Part> {
+    for (const part of reading) {
+      if (part === undefined) await giveWay?.();
+      else yield part;
+    }
+  }
   return {
     async *parts() {
       const decoding = new TextDecoding(file.name);
       const ends = new LineEnds();
       const script = new Script(file.name);
-      for await (const piece of piecesOf(file)) yield* script.push(ends.push(decoding.push(piece)));
-      yield* script.end(ends.push(decoding.push(new Uint8Array(0), true), true));
+      for await (const piece of piecesOf(file))
+        yield* partsOf(script.push(ends.push(decoding.push(piece))));
+      yield* partsOf(script.end(ends.push(decoding.push(new Uint8Array(0), true), true)));
     },
   };
 }
@@ -46,7 +59,7 @@ class Script {
     this.#name = name;
   }
 
-  *push(piece: string): Generator<Part> {
+  *push(piece: string): Reading {
     this.#rest += piece;
     if (this.#rest.length < this.#wanted) return;
     yield* this.#read();
@@ -56,7 +69,7 @@ class Script {
   }
 
   /** The last statement needs no semicolon. */
-  *end(piece: string): Generator<Part> {
+  *end(piece: string): Reading {
     this.#rest += `${piece}\n;\n`;
     yield* this.#read();
     const rest = `${this.#rest}?`;
@@ -65,7 +78,7 @@ class Script {
     yield* this.#blocks.finish();
   }
 
-  *#read(): Generator<Part> {
+  *#read(): Reading {
     const text = this.#rest;
     this.#input.text = text;
     this.#lineEnd = text.indexOf('\n');
@@ -81,14 +94,21 @@ class Script {
         if (this.#blocks.hasReady) yield* this.#blocks.take();
         continue;
       }
-      const end = endOfStatement(text, from);
+      const end = yield* findEndOfStatement(text, from, SEARCH_SLICE) as Reading<number>;
       if (end >= text.length) break;
       const line = this.#lineAt(from);
       yield* this.#blocks.finish();
-      yield* this.#severalRows(from) ?? [
+      const rows = yield* this.#severalRows(from);
+      yield* rows ?? [
         { kind: 'statement', sql: withoutSchemaRow(text.slice(from, end)), line } as const,
       ];
       done = end;
+    }
+    // Of comments behind the last statement only the last one may go on.
+    for (let next = done; next < text.length - 1; ) {
+      done = next;
+      next = skipBlank(text, done, true, done + 1);
+      if (next === done) break;
     }
     this.#lineAt(done);
     this.#rest = text.slice(done);
@@ -106,17 +126,21 @@ class Script {
   }
 
   /** Null unless the statement at `from`, which is whole, inserts plain rows and does nothing else. */
-  #severalRows(from: number): RowBlock[] | null {
+  *#severalRows(from: number): Reading<RowBlock[] | null> {
     const [input, blocks] = [this.#input, this.#several];
     const head = this.#headAt(from);
     if (head === null) return null;
+    const rows: RowBlock[] = [];
     let width: number;
     do {
       blocks.beginRow(this.#lineAt(skipBlank(input.text, input.at)));
       width = input.copyRow(blocks.out);
       blocks.endRow(head, width);
+      if (!blocks.hasReady) continue;
+      rows.push(...blocks.take());
+      yield;
     } while (width > 0 && input.take(','));
-    const rows = blocks.finish();
+    rows.push(...blocks.finish());
     return width > 0 && input.take(';') ? rows : null;
   }
 

@@ -5,6 +5,9 @@ import { join } from 'node:path';
 import type { ImportFile } from '../../import/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
+/** Who reads on where the last read ended gets so much at once. */
+const AHEAD_BYTES = 512 * 1024;
+
 /** A file that somebody has to close. */
 export interface OpenFile extends ImportFile {
   close(): Promise<void>;
@@ -50,12 +53,19 @@ export async function spool(chunks: AsyncIterable<Uint8Array>, name: string): Pr
 }
 
 function fileOf(handle: FileHandle, name: string, size: number): OpenFile {
+  let held = new Uint8Array(0);
+  let heldAt = 0;
   return {
     name,
     size,
     async read(offset, length) {
-      const bytes = new Uint8Array(length);
-      return bytes.subarray(0, (await handle.read(bytes, 0, length, offset)).bytesRead);
+      const end = heldAt + held.length;
+      if (offset < heldAt || offset + length > end) {
+        const bytes = new Uint8Array(offset === end ? Math.max(length, AHEAD_BYTES) : length);
+        held = bytes.subarray(0, (await handle.read(bytes, 0, bytes.length, offset)).bytesRead);
+        heldAt = offset;
+      }
+      return held.subarray(offset - heldAt, offset - heldAt + length);
     },
     close: () => handle.close(),
   };

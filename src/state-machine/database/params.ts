@@ -252,7 +252,7 @@ function bindTargets(
 }
 
 /** Binds the value at `input` to parameter `index`. */
-function bindOne(
+export function bindOne(
   statement: Statement,
   index: number,
   input: ByteReader,

@@ -2,6 +2,7 @@
  * How an import gets its schema. Its statements run with the rights of any other, on a schema that is empty for the moment, so their
  * names may be taken. What they create is written down as it is, and put aside.
  */
+
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
 import { type Begin, STAGED, STAGED_SCHEMA, type StatementStep } from '../../wire/import-steps.ts';
@@ -13,6 +14,7 @@ import type { Sliced } from '../pace.ts';
 import { firstTokens } from '../sql-text.ts';
 import { rowAside, type SchemaRow } from './aside.ts';
 import { ADD_TO_SCHEMA, createJournal, importConflict, readJournal } from './journal.ts';
+import { leaveIfLarge } from './large-schema.ts';
 
 /** So many statements that fail are named at once. */
 const FAILURES_MAX = 10;
@@ -27,6 +29,7 @@ export function* begin(context: CommandContext, sql: Trusted, request: Begin): S
   if (journal?.id === request.id) return;
   if (journal !== null) throw importConflict('another import is under way');
   const live = sql.run<SchemaRow>(`SELECT * FROM ${OBJECTS}`);
+  leaveIfLarge(context, live.length + request.schema.length);
   sql.editSchema(() => sql.run(`DELETE FROM ${OBJECTS}`));
   yield* createAll(context, request.schema);
   if (request.isTrial) {

@@ -45,6 +45,7 @@ function* runSteps(context: CommandContext, steps: Iterable<Step>): Sliced<Map<s
   const counts = new Map<string, number>();
   const into: Inserter = {
     prefix: '',
+    takesGroups: () => false,
     prepare: (text) => context.writer.prepare(text)!,
     run: (statement) => context.run(statement, null, 0, 'inserts').rowsAffected,
   };
@@ -52,7 +53,7 @@ function* runSteps(context: CommandContext, steps: Iterable<Step>): Sliced<Map<s
     if (step.type === 'statement') yield* runStatement(context, step);
     else {
       const table = folded(step.table);
-      counts.set(table, (counts.get(table) ?? 0) + (yield* insertRows(context.pace, into, step)));
+      counts.set(table, (counts.get(table) ?? 0) + (yield* insertRows(context, into, step)));
     }
     if (context.pace.due()) yield;
   }

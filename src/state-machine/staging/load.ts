@@ -10,6 +10,8 @@ import { type Inserter, insertRows } from './rows.ts';
 
 /** What a row of deferred steps has beside them, at most. */
 const PIECE_EXTRA_BYTES = 64;
+const HAS_CONFLICT_CLAUSE =
+  "SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE AND sql LIKE '%conflict%'";
 
 /** See the file's comment. */
 export function* load(context: CommandContext, sql: Trusted, request: Load): Sliced<void> {
@@ -31,10 +33,16 @@ export function* load(context: CommandContext, sql: Trusted, request: Load): Sli
   sql.run(`UPDATE ${JOURNAL} SET slices = ?, checksum = ?`, slice, checksum);
 }
 
-function* stage({ pace }: CommandContext, sql: Trusted, steps: Uint8Array): Sliced<void> {
+function* stage(context: CommandContext, sql: Trusted, steps: Uint8Array): Sliced<void> {
   const statements = new Map<string, Statement>();
+  const aborts = new Map<string, boolean>();
   const into: Inserter = {
     prefix: STAGED,
+    takesGroups(table) {
+      if (!aborts.has(table))
+        aborts.set(table, sql.run(HAS_CONFLICT_CLAUSE, STAGED + table).length === 0);
+      return aborts.get(table)!;
+    },
     prepare(text) {
       if (!statements.has(text)) statements.set(text, sql.prepare(text));
       return statements.get(text)!;
@@ -42,13 +50,13 @@ function* stage({ pace }: CommandContext, sql: Trusted, steps: Uint8Array): Slic
     run(statement) {
       statement.step();
       statement.reset();
-      return 1;
+      return context.writer.changes();
     },
   };
   try {
     for (const step of stepsIn(steps)) {
       if (step.type !== 'rows') throw malformed('a statement among staged rows');
-      yield* insertRows(pace, into, step);
+      yield* insertRows(context, into, step);
     }
   } finally {
     for (const statement of statements.values()) statement.finalize();

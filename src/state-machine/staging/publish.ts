@@ -2,6 +2,7 @@
  * How an import becomes visible, in one command: staged tables get their names and texts, those that they replace are put aside. No row
  * of either is touched, so their size does not matter. Then the deferred steps run.
  */
+
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import {
   JOURNAL,
@@ -15,6 +16,7 @@ import type { Sliced } from '../pace.ts';
 import { nameAside, rowAside, type SchemaRow } from './aside.ts';
 import { runDeferred } from './deferred.ts';
 import { ADD_TO_SCHEMA, importConflict, journalOf, REPLACED } from './journal.ts';
+import { leaveIfLarge } from './large-schema.ts';
 import { forgetTable, raiseCounters, takeSystemRows } from './system-rows.ts';
 
 /** See the file's comment. Counts deferred rows by their tables; the same request again answers the same. */
@@ -33,6 +35,7 @@ export function* publish(
   const isWithheld = isAmong(request.withheld);
   const going = live.filter((row) => isReplaced(row) && !/^(sqlite|quorlite)_/i.test(row[2]));
   const coming = stagedRows(sql, live).filter((row) => !isWithheld(row));
+  leaveIfLarge(context, live.length + coming.length);
 
   for (const table of tablesIn(going)) {
     context.capture?.tableGoes(table);

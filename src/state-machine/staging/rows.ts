@@ -3,49 +3,46 @@ import type { Statement } from '../../../wasm/engine.ts';
 import { COLUMNS_MAX } from '../../../wasm/limits.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { amendError, badRequest } from '../../wire/error.ts';
-import { CONFLICTS, type RowsStep } from '../../wire/import-steps.ts';
+import { CONFLICTS, GROUP_ROWS, type RowsStep } from '../../wire/import-steps.ts';
 import { quotedName } from '../../wire/sql-names.ts';
+import { readValue, TAG_TEXT } from '../../wire/value.ts';
+import type { CommandContext } from '../database/context.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
-import { bindEncoded, shapeOf } from '../database/params.ts';
-import type { Pace, Sliced } from '../pace.ts';
+import { bindOne } from '../database/params.ts';
+import type { Sliced } from '../pace.ts';
 
-/** Rows between two looks at the clock. */
-const ROWS_PER_LOOK = 16;
+/** Statements between two looks at the clock. */
+const RUNS_PER_LOOK = 8;
 
 /** Where rows go. */
 export interface Inserter {
   /** Stands before the name of the table. */
   readonly prefix: string;
+  /** Whether a statement that fails in this table leaves nothing, so that one may have several rows. */
+  takesGroups(table: string): boolean;
   prepare(sql: string): Statement;
-  /** Runs the statement for one row, and tells how many it has inserted. */
+  /** Runs it, and tells how many rows it has inserted. */
   run(statement: Statement): number;
 }
 
 /** Inserts the rows of a step, and counts those that were. */
-export function* insertRows(pace: Pace, into: Inserter, step: RowsStep): Sliced<number> {
-  const input = new ByteReader(step.bytes);
-  let line = new ByteReader(step.bytes).uint();
-  let inserted = 0;
+export function* insertRows(
+  context: CommandContext,
+  into: Inserter,
+  step: RowsStep,
+): Sliced<number> {
+  const rows = new Rows(step);
   try {
-    const targets = targetsOf(step);
-    const sql = insertText(into.prefix, step, targets.flat().length);
-    const statement = into.prepare(sql);
-    const shape = {
-      ...shapeOf(statement, sql),
-      arity: step.width,
-      direct: step.unused.length === 0,
-      targets,
-    };
-    for (let row = 0; input.remaining > 0; row++) {
-      line = input.uint();
-      bindEncoded(statement, shape, input, null);
-      inserted += into.run(statement);
-      if (row % ROWS_PER_LOOK === 0 && pace.due()) yield;
+    try {
+      if (into.takesGroups(step.table)) yield* rows.insert(context, into, GROUP_ROWS);
+    } catch (error) {
+      // Else the group runs again row by row, which shows the one that fails.
+      if (isCrash(error) || isLimit(error) || context.writer.autocommit()) throw error;
     }
-    statement.clearBindings();
-    return inserted;
+    yield* rows.insert(context, into, 1);
+    return rows.inserted;
   } catch (error) {
-    throw atLine(error, line, `table ${step.table}: `);
+    throw atLine(error, rows.line, `table ${step.table}: `);
   }
 }
 
@@ -53,19 +50,84 @@ export function* insertRows(pace: Pace, into: Inserter, step: RowsStep): Sliced<
 export function atLine(error: unknown, line: number, before: string = ''): unknown {
   if (isCrash(error) || isLimit(error)) return error;
   const failure = publicError(error);
-  return amendError(failure, { message: before + failure.message, offset: line });
+  const message = failure.message.startsWith('table ') ? failure.message : before + failure.message;
+  return amendError(failure, { message, offset: line });
 }
 
-/** The parameter that each value goes to, if any. */
-function targetsOf({ width, unused }: RowsStep): number[][] {
+/** The rows of a step that are not inserted yet. */
+class Rows {
+  inserted = 0;
+  readonly #step: RowsStep;
+  #at = 0;
+  #left: number;
+
+  constructor(step: RowsStep) {
+    this.#step = step;
+    this.#left = step.count;
+  }
+
+  /** Of the first one. */
+  get line(): number {
+    return new ByteReader(this.#step.bytes, this.#at).uint();
+  }
+
+  /** Inserts groups of `size` for as long as so many are left. */
+  *insert({ pace }: CommandContext, into: Inserter, size: number): Sliced<void> {
+    if (this.#left < size) return;
+    const used = usedOf(this.#step);
+    const statement = into.prepare(insertText(into.prefix, this.#step, used, size));
+    const input = new ByteReader(this.#step.bytes, this.#at);
+    for (let run = 0; this.#left >= size; run++) {
+      bindRows(statement, input, used, size);
+      this.inserted += into.run(statement);
+      this.#at = input.at;
+      this.#left -= size;
+      if (run % RUNS_PER_LOOK === 0 && pace.due()) yield;
+    }
+    statement.clearBindings();
+  }
+}
+
+function bindRows(
+  statement: Statement,
+  input: ByteReader,
+  used: readonly boolean[],
+  count: number,
+): void {
+  let parameter = 0;
+  for (let row = 0; row < count; row++) {
+    input.uint();
+    for (let at = 0; at < used.length; at++) {
+      if (used[at]) bindOne(statement, ++parameter, input, null);
+      else skipValue(input);
+    }
+  }
+}
+
+/** A text need not be UTF-8. */
+function skipValue(input: ByteReader): void {
+  if (input.bytes[input.at] !== TAG_TEXT) readValue(input);
+  else {
+    input.u8();
+    input.skip(input.uint());
+  }
+}
+
+/** Whether each value of a row is inserted. */
+function usedOf({ width, unused }: RowsStep): boolean[] {
   if (width > COLUMNS_MAX + 1)
     throw badRequest(`a row has ${width} values, a table ${COLUMNS_MAX} columns at most`);
-  let parameter = 0;
-  return Array.from({ length: width }, (_, at) => (unused.includes(at) ? [] : [++parameter]));
+  return new Array(width).fill(true).map((_, at) => !unused.includes(at));
 }
 
-function insertText(prefix: string, { table, conflict, columns }: RowsStep, count: number): string {
+function insertText(
+  prefix: string,
+  { table, conflict, columns }: RowsStep,
+  used: readonly boolean[],
+  rows: number,
+): string {
   if (conflict >= CONFLICTS.length) throw malformed('conflict clause');
   const names = columns.length === 0 ? '' : `(${columns.map(quotedName)})`;
-  return `INSERT ${CONFLICTS[conflict]} INTO ${quotedName(prefix + table)}${names} VALUES (${new Array(count).fill('?')})`;
+  const row = `(${used.filter(Boolean).map(() => '?')})`;
+  return `INSERT ${CONFLICTS[conflict]} INTO ${quotedName(prefix + table)}${names} VALUES ${row}${`,${row}`.repeat(rows - 1)}`;
 }

@@ -11,6 +11,8 @@ import { readJournal } from './journal.ts';
 import { rowidName } from './rowid-name.ts';
 
 const ROWS_MAX = 4000;
+/** Dropping a table counts as so many rows. */
+const TABLE_ROWS = 100;
 const PAGES_MAX = 1000;
 /** One statement deletes as many rows as cannot have more bytes. */
 const STATEMENT_BYTES = 32 * 1024 * 1024;
@@ -42,6 +44,7 @@ export function* sweep(
       statement.finalize();
     }
     sql.run(`DROP TABLE ${quotedName(table)}`);
+    rows += TABLE_ROWS;
   }
   return [];
 }

@@ -1,0 +1,122 @@
+/**
+ * How fast `quorlite import` is, how much memory it takes, and what a writer beside it feels. Rows have about 100 bytes; `sqlite3` makes
+ * the inputs, and its own time for the dump is the yardstick. Memory is the largest resident size, in the first half and in all of it (Linux).
+ *
+ *     node bench/import.mjs [--rows 20000000] [--nodes 3] [--formats db,sql,csv] [--index]
+ *
+ * `--index` adds an index whose keys come in no order.
+ */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { connect } from '../dist/node/client.js';
+import { startNodes } from './three-nodes.mjs';
+
+const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
+const { values } = parseArgs({
+  options: {
+    rows: { type: 'string', default: '2000000' },
+    nodes: { type: 'string', default: '3' },
+    formats: { type: 'string', default: 'db,sql,csv' },
+    index: { type: 'boolean', default: false },
+  },
+});
+const rows = Number(values.rows);
+const ids = Array.from({ length: Number(values.nodes) }, (_, at) => at + 1);
+const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-import-'));
+const WRITE = {
+  sql: '.output events.sql\n.dump',
+  csv: '.headers on\n.mode csv\n.output events.csv\nSELECT * FROM events;',
+};
+
+try {
+  sqlite3(
+    'events.db',
+    `CREATE TABLE events (id INTEGER PRIMARY KEY, user INTEGER, amount REAL, at TEXT, note TEXT);
+    INSERT INTO events SELECT value, value * 7919 % 100003, value % 9973 / 100.0, datetime(1.7e9 + value, 'unixepoch'),
+      'note ' || hex(randomblob(28)) FROM generate_series(1, ${rows});
+    ${values.index ? 'CREATE INDEX by_user ON events (user);' : ''}`,
+  );
+  for (const format of values.formats.split(',')) {
+    if (format in WRITE) sqlite3('events.db', WRITE[format]);
+    print(`${format}: ${await measure(join(folder, `events.${format}`))}`);
+    if (format === 'sql')
+      print(
+        `sqlite3 reads that dump at ${Math.round(rows / sqlite3('copy.db', '.read events.sql'))} rows/s`,
+      );
+    if (format in WRITE)
+      for (const name of [`events.${format}`, 'copy.db'])
+        rmSync(join(folder, name), { force: true });
+  }
+} finally {
+  rmSync(folder, { recursive: true, force: true });
+}
+
+async function measure(file) {
+  const cluster = await startNodes(ids, { watched: true });
+  const db = connect(cluster.urls, { timeoutMs: 60_000 });
+  try {
+    await db.execute('CREATE TABLE beside (a)');
+    for (const id of ids) await cluster.longestPause(id);
+    const began = performance.now();
+    const command = spawn(process.execPath, [MAIN, 'import', file, ...cluster.urls, '--json'], {
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+    const ended = once(command, 'exit');
+    const looks = [];
+    while (command.exitCode === null && command.signalCode === null) {
+      const sent = performance.now();
+      await db.execute('INSERT INTO beside VALUES (1)');
+      looks.push({
+        ms: performance.now() - sent,
+        command: megabytes(command.pid),
+        node: megabytes(cluster.pid(1)),
+        at: sent,
+      });
+      await sleep(20);
+    }
+    const seconds = (performance.now() - began) / 1000;
+    const [code] = await ended;
+    if (code !== 0 || (await db.queryOne('SELECT max(rowid) AS n FROM events')).n !== rows)
+      throw new Error('the import failed');
+    const waits = looks.map(({ ms }) => Math.round(ms)).sort((a, b) => a - b);
+    const early = looks.filter(({ at }) => at < began + 500 * seconds);
+    const memory = (who) =>
+      [early, looks]
+        .map((some) => some.reduce((most, look) => Math.max(most, look[who]), 0))
+        .join(' → ');
+    const pauses = await Promise.all(ids.map(cluster.longestPause));
+    return [
+      `${Math.round(statSync(file).size / 1e6)} MB in ${seconds.toFixed(1)} s, ${Math.round(rows / seconds)} rows/s`,
+      `command ${memory('command')} MB, node ${memory('node')} MB`,
+      `writes beside it: p50 ${waits[waits.length >> 1]}, p99 ${waits[Math.floor(waits.length * 0.99)]}, most ${waits.at(-1)} ms`,
+      `longest pause of a loop ${Math.round(Math.max(...pauses))} ms`,
+    ].join('; ');
+  } finally {
+    await db.close();
+    await cluster.end();
+  }
+}
+
+/** Runs a script, and tells its seconds. */
+function sqlite3(file, input) {
+  const began = performance.now();
+  execFileSync('sqlite3', ['-bail', file], { cwd: folder, input });
+  return (performance.now() - began) / 1000;
+}
+
+function megabytes(pid) {
+  const path = `/proc/${pid}/status`;
+  return existsSync(path)
+    ? Math.round((/VmRSS:\s*(\d+)/.exec(readFileSync(path, 'utf8'))?.[1] ?? 0) / 1024)
+    : 0;
+}
+
+function print(line) {
+  process.stdout.write(`${line}\n`);
+}

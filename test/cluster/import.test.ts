@@ -1,0 +1,105 @@
+/** The doors of an import: HTTP, pipes, and `quorlite sql < dump.sql`. */
+import { writeFileSync } from 'node:fs';
+import { beforeAll, expect, test } from 'vitest';
+import { requireRoleFor } from '../../src/api/access/operation-roles.ts';
+import { AWKWARD, NO_SQLITE, nodeWith, scratch, sqlite3 } from '../export/kit.ts';
+import {
+  bigDump,
+  breakOff,
+  bytes,
+  expectEqual,
+  fileWith,
+  names,
+  refusal,
+  values,
+} from '../import/kit.ts';
+import { operationBytes } from '../kit/entries.ts';
+import { ensureBuilt } from '../support/build.ts';
+import { run } from '../support/cli.ts';
+
+beforeAll(ensureBuilt, 120_000);
+
+test('POST /v1/import answers its result, or lines as it goes', async () => {
+  const { db, url } = await nodeWith();
+  const post = (query: string, body: Uint8Array, accept: string = '*/*'): Promise<Response> =>
+    fetch(`${url}/v1/import?${query}`, {
+      method: 'POST',
+      body: new Uint8Array(body),
+      headers: { accept },
+    });
+  const lines = async (query: string): Promise<unknown[]> =>
+    (await (await post(query, bigDump(5), 'application/x-ndjson')).text())
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+
+  expect(await (await post('dryRun', bigDump(5))).json()).toMatchObject({
+    index: null,
+    tables: [{ rows: 5 }],
+  });
+  expect(await names(db)).toEqual([]);
+  expect(await lines('')).toMatchObject([
+    { progress: { phase: 'reading' } },
+    { plan: { format: 'sql' } },
+    ...['loading', 'checking', 'publishing'].map((phase) => ({ progress: { phase } })),
+    { result: { tables: [{ loaded: 5 }] } },
+  ]);
+  expect((await lines('')).at(-1)).toMatchObject({ error: { code: 'CONFLICT' } });
+  expect(await lines('dryRun=maybe')).toMatchObject([{ status: 400 }]);
+  // More than any other body may have.
+  const long = bytes(`-- ${'x'.repeat(1000)}\n`.repeat(34_000).concat('CREATE TABLE long (a)'));
+  expect((await post('', long)).status).toBe(200);
+
+  await breakOff(db, bigDump(9000), 0.1, { existing: 'replace' });
+  expect(await (await fetch(`${url}/v1/import`, { method: 'DELETE' })).json()).toEqual({
+    discarded: true,
+  });
+  expect(await names(db)).toEqual(['big', 'long']);
+});
+
+test('it is for admins', () => {
+  const request = operationBytes({ op: 'txn', statements: [], calls: true, imports: true });
+  expect(() => requireRoleFor('write', request)).toThrow(/admin/);
+});
+
+test('wrong options, and streams that break, are refused', async () => {
+  const { db, cli } = await nodeWith();
+  async function* breaking(): AsyncGenerator<Uint8Array> {
+    yield bytes('CREATE TABLE t (a);');
+    throw new Error('reset');
+  }
+  expect(await refusal(db.import(breaking()))).toContain('broke off before its end: reset');
+  expect(await refusal(db.import('app.db' as never))).toContain('openAsBlob');
+  expect(await refusal(db.import(bytes('')))).toContain('holds nothing');
+  expect(await refusal(db.import(bigDump(1), { dryrun: true } as never))).toContain(
+    'did you mean dryRun',
+  );
+  expect(await refusal(db.import(bigDump(1), { name: 'a.sql', table: 't' }))).toContain(
+    'is for CSV',
+  );
+  expect(await cli('import', 'nowhere.db')).toMatchObject({ code: 2 });
+  expect(await names(db)).toEqual([]);
+});
+
+test('CSV from a pipe is shown before it is written, without its control characters', async () => {
+  const { db, url } = await nodeWith();
+  const input = '\ufeffid,name\r\n1,"a, \u001b[2J"\r\n2,\r\n3,NA\r\n';
+  const { stderr } = await run(['import', '-', url, '--table', 't', '--null', 'NA'], { input });
+  expect(stderr).toMatch(/id INTEGER.*name TEXT.*a, \\u001b/s);
+  expect(await values(db, 'SELECT name FROM t')).toEqual(['a, \u001b[2J', '', null]);
+});
+
+test.skipIf(NO_SQLITE)('quorlite sql takes a dump with virtual tables from a pipe', async () => {
+  const input = sqlite3(fileWith(AWKWARD), '.dump');
+  const { db, url } = await nodeWith();
+  expect(await run(['sql', url], { input })).toMatchObject({ code: 0 });
+  await expectEqual(db, fileWith(`.dbconfig defensive off\n${input}`));
+});
+
+test('quorlite sql takes a dump that no log entry holds', async () => {
+  const inputFile = scratch()('dump.sql');
+  writeFileSync(inputFile, bigDump(2000, 600));
+  const { db, url } = await nodeWith();
+  await db.settings.set({ entryBytes: 2 ** 20, valueBytes: 2 ** 19, sqlBytes: 2 ** 19 });
+  expect((await run(['sql', url], { inputFile })).stdout).toContain('imported 2,000 rows');
+});

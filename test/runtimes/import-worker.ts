@@ -1,0 +1,9 @@
+/** A Worker that takes imports, as in docs/guides/import.md. */
+import { enableImport } from '../../src/exports/import.ts';
+import { createWorker } from '../../src/exports/worker.ts';
+
+export { QuorliteNode } from '../../src/exports/worker.ts';
+
+enableImport();
+
+export default createWorker();

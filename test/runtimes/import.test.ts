@@ -1,0 +1,63 @@
+/** Each runtime reads a compressed SQLite file by itself: from the body of a request, or in a page from a stream. */
+import { readFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { AWKWARD, NO_SQLITE } from '../export/kit.ts';
+import { expectEqual, fileWith } from '../import/kit.ts';
+import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
+import { quorliteOn, serverRuntime } from '../kit/runtimes.ts';
+import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { browserNode } from './browser-kit.ts';
+import { NO_CHROMIUM, serveFiles } from './chromium.ts';
+import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
+
+const SQL = `PRAGMA encoding = 'UTF-16be'; ${AWKWARD}`;
+
+async function importsOverHttp(url: string): Promise<void> {
+  const file = fileWith(SQL);
+  const db = patientClient(url);
+  onTestFinished(() => db.close());
+  const headers = { accept: 'application/x-ndjson' };
+  const response = await fetch(`${url}/v1/import`, {
+    method: 'POST',
+    headers,
+    body: new Uint8Array(gzipSync(readFileSync(file))),
+  });
+  expect(await response.text()).toMatch(/\n\{"result":.*\n$/);
+  await expectEqual(db, file);
+}
+
+describe.skipIf(NO_SQLITE)('import', { timeout: 120_000 }, () => {
+  for (const name of ['deno', 'bun'] as const) {
+    const runtime = serverRuntime(name);
+    test.skipIf(runtime.missing !== '')(`on ${name}`, async () => {
+      const cluster = await ProcessCluster.create(1, [], [quorliteOn(runtime)]);
+      onTestFinished(() => cluster.dispose());
+      await cluster.start();
+      await importsOverHttp(cluster.urls[0]!);
+    });
+  }
+
+  test.skipIf(MISSING_WORKERD !== '')('in a Worker that asks for it', async () => {
+    const worker = await WorkerdProcess.create({ entry: 'test/runtimes/import-worker.ts' });
+    onTestFinished(() => worker.destroy());
+    await worker.start();
+    await importsOverHttp(worker.url);
+  });
+
+  test.skipIf(NO_CHROMIUM !== null)('in a page', async () => {
+    ensureBuilt();
+    const files = await serveFiles(BROWSER_FOLDER);
+    onTestFinished(() => files.close());
+    const node = browserNode(files.url, { storage: "opfs('import')", inWorker: true });
+    onTestFinished(() => node.dispose());
+    await node.start();
+    const file = fileWith(SQL);
+    await node
+      .page()
+      .evaluate(
+        `node.client.import(new Blob([Uint8Array.of(${[...gzipSync(readFileSync(file))]})]).stream())`,
+      );
+    await expectEqual(node.connect(), file);
+  });
+});
