@@ -170,7 +170,8 @@ export class Cluster implements Target {
         isInDoubt ||= error.outcome !== 'not-applied';
         // The next leader may have room; where there is none, this says why.
         if (reason?.code !== 'STORAGE_FAILED') reason = error;
-        if (this.#driver.monotonicMs() >= until) throw isInDoubt ? amendError(reason, { outcome: 'unknown' }) : reason;
+        if (this.#driver.monotonicMs() >= until)
+          throw isInDoubt ? amendError(reason, { outcome: 'unknown' }) : reason;
       }
     }
   }
