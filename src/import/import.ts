@@ -56,7 +56,7 @@ async function importFile(
   options: ImportOptions,
 ): Promise<ImportResult> {
   const found = await cluster.unfinished();
-  const id = await identify(wal ? [file, wal] : [file, ...(options.tableFiles ?? [])]);
+  const id = await identify(wal ? [file, wal] : [file, ...(options.tableFiles ?? [])], options);
   const reading = await openReading(cluster, file, wal, options);
   const earlier = options.dryRun ? null : await makeWay(cluster, found, id, options);
   if (earlier?.state === 'published') {
@@ -101,7 +101,7 @@ async function makeWay(
   if (found.state === 'loading' && !restart) {
     throw new QuorliteError(
       'CONFLICT',
-      `the import of ${found.name}, which has other bytes, is unfinished`,
+      `the import of ${found.name}, which has other bytes or other options, is unfinished`,
       {
         retryable: false,
         hint: 'let it end or run it again; `restart` discards it',

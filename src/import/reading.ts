@@ -35,9 +35,14 @@ export function inTurns(cluster: Cluster, { name, size, read }: ImportFile): Imp
   };
 }
 
-/** The same for the same bytes. */
-export async function identify(files: readonly ImportFile[]): Promise<string> {
-  let [size, checksum] = [0, 0];
+/** The same for the same bytes that go into the same tables. */
+export async function identify(
+  files: readonly ImportFile[],
+  options: ImportOptions,
+): Promise<string> {
+  const { only, skip, table = /[^\\/]*\.(csv|tsv|tab)$/i.exec(files[0]!.name)?.[0] } = options;
+  let checksum = crc32c(new TextEncoder().encode(JSON.stringify([only, skip, table])));
+  let size = 0;
   for (const file of files) {
     size += file.size;
     for await (const piece of piecesOf(file)) {

@@ -133,6 +133,7 @@ test('what fails is named by its line, and leaves nothing', async () => {
     'INSERT INTO t VALUES (2': 'x.sql:3: near ";": syntax error',
     'ROLLBACK; -- due to errors': 'x.sql:3: the file undoes',
     'SET NAMES utf8;': 'x.sql:3: an import cannot run "SET NAMES',
+    'CREATE\u00a0TABLE u (a);': 'U+00A0',
     '.mode csv': 'quorlite sql -f',
     'INSERT INTO t VALUES (2),\n(1);': 'x.sql:4: table t: UNIQUE constraint failed: t.a',
     'INSERT INTO t VALUES (2, 3);': 'x.sql:3: table t has 1 columns but 2 values',

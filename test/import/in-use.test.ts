@@ -122,6 +122,9 @@ describe('an import that broke off', () => {
     await breakOff(db, BIG, 0.1, { name: 'big.sql' });
     expect(await refusal(db.import(bigDump(3)))).toMatch(/^CONFLICT the import of big.sql/);
     expect(await refusal(db.import(BIG, { skip: ['big'] }))).toContain('other options');
+    await db.execute('CREATE TABLE big (id, v)');
+    expect(await refusal(db.import(BIG, { existing: 'append' }))).toContain('began with other');
+    await db.execute('DROP TABLE big');
     await breakOff(db, bigDump(9000), 0.1, { restart: true });
     expect(await ok('import', '--discard')).toContain('is discarded');
     expect(await names(db)).toEqual(OWN);

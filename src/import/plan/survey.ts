@@ -2,8 +2,10 @@
  * The first reading of an input: what it creates, how many rows it has, and how far it is plain. A dump is plain to its end: it
  * creates objects and gives them rows, so their order does not matter. From the first statement that depends on rows it is a script.
  */
+
 import { QuorliteError } from '../../wire/error.ts';
 import { JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
+import { lookalikeIn } from '../../wire/lookalikes.ts';
 import { folded } from '../../wire/sql-names.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { SourceStatement } from '../source.ts';
@@ -135,7 +137,8 @@ export class Survey {
       const hint =
         sql[0] === '.'
           ? 'lines with a dot are for the shell: quorlite sql -f'
-          : "it takes SQLite's SQL; for CSV and TSV give `format`";
+          : (lookalikeIn(sql.slice(0, 20)) ??
+            "it takes SQLite's SQL; for CSV and TSV give `format`");
       throw this.#refusal(
         line,
         `an import cannot run ${JSON.stringify(/^.{0,40}/.exec(sql)![0])}`,
