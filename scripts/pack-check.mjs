@@ -27,6 +27,7 @@ const NEEDED = [
   'dist/browser/quorlite.js',
   'dist/browser/sql-wasm.wasm',
   'dist/wasm/sqlite/sqlite3.wasm',
+  'dist/wasm/fast/sqlite3-fast.wasm',
   'dist/wasm/sqlite/trampolines.wasm',
   'dist/wasm/sqljs/bridge.wasm',
   'dist/wasm/sqljs/LICENSE',

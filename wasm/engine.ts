@@ -186,6 +186,8 @@ export interface Writer extends Connection {
 export interface ReaderHost {
   /** A connection that sees the newest commit at the start of each statement and keeps that view until `reset`. */
   openReader(): Reader;
+  /** Whether an instance that is opened now would read faster. It never changes while code runs. */
+  isOutdated?(): boolean;
   memoryBytes(): number;
   close(): void;
 }

@@ -21,12 +21,13 @@ export function splitSqlite(isHot = isHotByFile()) {
 }
 
 /** The exports that the host uses, which its types name, and those that the trampolines import. */
-function namesAsked() {
+export function namesAsked() {
   const file = (name) => readFileSync(new URL(`../../wasm/sqlite/${name}`, import.meta.url));
   const [, members] = /interface SqliteExports {([^}]*)}/.exec(file('exports.ts'));
   const named = [...members.matchAll(/^ {2}(?:readonly )?(\w+)/gm)].map(([, name]) => name);
   const imports = WebAssembly.Module.imports(new WebAssembly.Module(file('trampolines.wasm')));
-  return new Set([...named, ...imports.map(({ name }) => name)]);
+  const ofSqlite = imports.filter(({ module }) => module === 'sqlite');
+  return new Set([...named, ...ofSqlite.map(({ name }) => name)]);
 }
 
 /** Writes `sqlite3-hot.wasm` and `sqlite3-cold.wasm` into `folder`. */

@@ -170,6 +170,15 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       expect((await client.queryRaw(LONG)).rows).toEqual(LONG_ROWS);
     });
 
+    test('each long read sees the rows and columns of its own moment', async () => {
+      const ask = () => client.queryRaw(`SELECT * FROM moment WHERE ${AFTER_LONG}`);
+      await client.batch('CREATE TABLE moment (a); INSERT INTO moment VALUES (1)');
+      expect((await ask()).rows).toEqual([[1]]);
+      expect((await ask()).rows).toEqual([[1]]);
+      await client.batch('UPDATE moment SET a = 2; ALTER TABLE moment ADD b DEFAULT 3');
+      expect((await ask()).rows).toEqual([[2, 3]]);
+    });
+
     test('a long write is applied in a thread, and is there for whoever reads next', async () => {
       const before = await node.metric('entries_in_thread_total');
       const { rowsAffected } = await client.execute(

@@ -147,6 +147,8 @@ test('only so many run at once; the next ones wait, and beyond maxPendingReads a
 
 test('a read that has no thread in time is told so; one that runs ends at its timeout', async () => {
   await start({ readerThreads: 1 });
+  // Starts the thread, which may take longer than the reads below have.
+  await node.client.queryRaw(ROWS, [], STALE);
   const first = node.client.queryRaw(ENDLESS, [], { ...STALE, timeoutMs: 700 });
   first.catch(() => {});
   await until(() => inThreads() === 1);

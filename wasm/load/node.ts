@@ -1,12 +1,14 @@
 /** Loads the default engine from files, on runtimes that read files with Node's interface. */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { createRequire as requireFrom } from 'node:module';
 import type { Engine } from '../engine.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
 
 let cached: Engine | undefined;
+let fast: Promise<WebAssembly.Module | null> | undefined;
 
 /** What the default engine is compiled from. */
 export interface SqliteFiles {
@@ -27,6 +29,24 @@ export async function loadAnySqliteEngine(files?: SqliteFiles): Promise<Engine> 
     cached ??= createSqliteEngine(options);
   }
   return cached;
+}
+
+/**
+ * Our own build, for reads, compiled at the first call and shared afterwards. Null where its file is missing, as in a program that
+ * a bundler made one file of, or where the runtime cannot compile it: the official build gives the same answers.
+ */
+export function loadFastModule(): Promise<WebAssembly.Module | null> {
+  fast ??= compileFast().catch(() => null);
+  return fast;
+}
+
+async function compileFast(): Promise<WebAssembly.Module> {
+  return WebAssembly.compile(await readFile(fastPath()));
+}
+
+/** Where our own build is, in the sources as in the build. */
+export function fastPath(): URL {
+  return new URL('../fast/sqlite3-fast.wasm', import.meta.url);
 }
 
 /** The file beside the engine's code, in the sources as in the build, without which there is none. */

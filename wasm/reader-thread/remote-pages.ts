@@ -35,6 +35,7 @@ export class RemotePages implements PageStore {
   /** The page behind the last answer, and how many that was asked for. */
   #expected = 0;
   #window = FEWEST;
+  readonly #listeners = new Set<() => void>();
 
   constructor(slot: SharedArrayBuffer, sleeper: Sleeper, ask: PageAsker, cachePages: number) {
     assert(cachePages > SLOT_PAGES, 'a cache for less than one answer');
@@ -69,6 +70,11 @@ export class RemotePages implements PageStore {
     this.#expected = 0;
   }
 
+  /** Tells instances that are open of the pin that is shown now. They read of it, which may throw `PagesGone`. */
+  announce(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
   /** Asks for `page` again when it is read next. */
   protected forget(page: PageNumber): void {
     if (page >= this.#frameOf.length) return;
@@ -82,6 +88,9 @@ export class RemotePages implements PageStore {
 
   read(epoch: number, offset: number, out: Uint8Array): boolean {
     assert(epoch === this.epoch, () => `epoch ${epoch} was read, ${this.epoch} is here`);
+    if (out.length === PAGE_SIZE && offset % PAGE_SIZE === 0) {
+      return this.#readWithin(offset / PAGE_SIZE + 1, 0, out);
+    }
     let complete = true;
     for (let done = 0; done < out.length; ) {
       const start = (offset + done) % PAGE_SIZE;
@@ -184,8 +193,9 @@ export class RemotePages implements PageStore {
     return () => {};
   }
 
-  onCommit(): () => void {
-    return () => {};
+  onCommit(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   close(): void {}

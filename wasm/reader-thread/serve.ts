@@ -1,11 +1,9 @@
-/**
- * How a thread runs reads, one after the other, and how many pages it keeps in memory. Each read has an instance of the
- * engine to itself, which goes with it: what one read took of memory, or broke, is nothing to the next.
- */
+/** How a thread runs reads, one after the other, and how many pages it keeps in memory. */
 import { assert } from '../../src/wire/assert.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
-import { type Engine, type EngineHost, type Reader, SqlError, type Statement } from '../engine.ts';
+import { type Engine, type Reader, SqlError, type Statement } from '../engine.ts';
 import { engineOfParts } from './engine-of-parts.ts';
+import { KeptReader } from './kept-reader.ts';
 import type { FromThread, LoadMessage, ReadMessage, ThreadError, ToThread } from './protocol.ts';
 import { PagesGone, RemotePages } from './remote-pages.ts';
 import { RowSender } from './row-sender.ts';
@@ -22,6 +20,8 @@ export interface ThreadHost {
   monotonicMs(): number;
   random(out: Uint8Array): void;
   send(message: FromThread): void;
+  /** Gives an engine that reads the same, but faster. */
+  speedUp?(engine: Engine): Promise<Engine>;
 }
 
 /**
@@ -39,14 +39,16 @@ export function createReaderThread(host: ThreadHost): (message: ToThread) => voi
       reading.run(message);
       return;
     }
-    engineOfParts(message.engine).then(
-      (engine) => {
-        reading = new ReadingThread(host, engine, message);
-        host.send({ op: 'ready' });
-      },
-      // Owners hear what a thread throws, and not of promises that were rejected.
-      (error) => setTimeout(() => fail(error)),
-    );
+    engineOfParts(message.engine)
+      .then((engine) => host.speedUp?.(engine) ?? engine)
+      .then(
+        (engine) => {
+          reading = new ReadingThread(host, engine, message);
+          host.send({ op: 'ready' });
+        },
+        // Owners hear what a thread throws, and not of promises that were rejected.
+        (error) => setTimeout(() => fail(error)),
+      );
   };
 }
 
@@ -56,41 +58,38 @@ function fail(error: unknown): never {
 
 class ReadingThread {
   readonly #host: ThreadHost;
-  readonly #engine: Engine;
   readonly #sleeper: Sleeper;
   readonly #pages: RemotePages;
-  readonly #engineHost: EngineHost;
+  readonly #kept: KeptReader;
 
   constructor(host: ThreadHost, engine: Engine, { control, slot }: LoadMessage) {
     this.#host = host;
-    this.#engine = engine;
     const sleeper = new Sleeper(control, () => host.monotonicMs());
     this.#sleeper = sleeper;
     const ask = (first: number, count: number): void => host.send({ op: 'pages', first, count });
     this.#pages = new RemotePages(slot, sleeper, ask, CACHE_PAGES);
-    this.#engineHost = {
+    this.#kept = new KeptReader(engine, this.#pages, {
       wallMs: () => host.wallMs(),
       random: (out) => host.random(out),
       monotonicMs: () => sleeper.engineMs(),
-    };
+    });
   }
 
   run(read: ReadMessage): void {
-    const { id, epoch, pageCount, stale, limits } = read;
+    const { id, epoch, pageCount, stale } = read;
     this.#sleeper.begin(id);
     this.#pages.become(epoch, pageCount, stale);
     const rows = new RowSender(id, this.#sleeper, this.#host);
-    const readers = this.#engine.openReaders(this.#pages, this.#engineHost, limits);
     let statement: Statement | null = null;
     let error: ThreadError | null = null;
     try {
-      statement = prepare(readers.openReader(), read);
+      statement = prepare(this.#kept.take(read), read);
       this.#step(statement, read, rows);
     } catch (thrown) {
       error = this.#errorOf(thrown);
     }
     const columns = columnsOf(statement);
-    readers.close();
+    this.#kept.give(error !== null);
     rows.flush();
     this.#host.send({ op: 'end', id, columns, error });
   }

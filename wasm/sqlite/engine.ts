@@ -20,7 +20,7 @@ import { LinkedInstance } from './linked.ts';
 import { createPageHasher } from './page-hash.ts';
 import { SQLITE_PLACES } from './places.ts';
 import type { Probed } from './probe.ts';
-import { Readers } from './readers.ts';
+import { ReaderConnection, Readers } from './readers.ts';
 import { installRowidFunction } from './rowid.ts';
 import { WriterConnection } from './writer.ts';
 
@@ -142,7 +142,8 @@ export class HostedEngine implements Engine {
   }
 
   openReaders(store: PageStore, host: EngineHost, limits: EngineLimits): ReaderHost {
-    return new Readers(this.#link(store, host, false), limits);
+    const linked = this.#link(store, host, false);
+    return new Readers(linked, () => new ReaderConnection(linked, limits));
   }
 
   #takeSpare(): WebAssembly.Memory | undefined {

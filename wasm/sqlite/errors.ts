@@ -17,6 +17,10 @@ const FATAL: ReadonlySet<number> = new Set([
   SQLITE.NOTADB,
 ]);
 
+/** Why a statement is refused that takes too much of SQLite's stack. */
+export const TOO_DEEP =
+  'the statement is nested too deep and not allowed: use fewer triggers that set off triggers, cascading foreign keys, views of views or nested queries';
+
 /** Where an error came from, beyond the code. */
 export interface ErrorContext {
   /** What the authorizer or the text rules refused, if they did. */
@@ -58,7 +62,7 @@ export function readError(
 function refusalByDepth(instance: Instance): string | null {
   if (instance.word(WORD.tooDeep) === 0) return null;
   instance.setWord(WORD.tooDeep, 0);
-  return 'the statement is nested too deep and not allowed: use fewer triggers that set off triggers, cascading foreign keys, views of views or nested queries';
+  return TOO_DEEP;
 }
 
 /** What SQLite refuses by itself before the authorizer is asked, in our words; null for any other message. */

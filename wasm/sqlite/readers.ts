@@ -10,17 +10,13 @@ import { ReadTimer } from './read-timer.ts';
 
 /** An instance for readers. */
 export class Readers implements ReaderHost {
+  readonly openReader: () => Reader;
   readonly #linked: LinkedInstance;
-  readonly #limits: EngineLimits;
   #closed = false;
 
-  constructor(linked: LinkedInstance, limits: EngineLimits) {
+  constructor(linked: LinkedInstance, openReader: () => Reader) {
     this.#linked = linked;
-    this.#limits = limits;
-  }
-
-  openReader(): Reader {
-    return new ReaderConnection(this.#linked, this.#limits);
+    this.openReader = openReader;
   }
 
   memoryBytes(): number {
@@ -34,18 +30,23 @@ export class Readers implements ReaderHost {
   }
 }
 
-class ReaderConnection extends Connection implements Reader {
+/** One connection of such an instance. */
+export class ReaderConnection extends Connection implements Reader {
   readonly interruptKind = 'timeout' as const;
   readonly #file: Pointer;
   readonly #timer: ReadTimer;
   #heapLimit = NO_HEAP_LIMIT;
 
-  constructor(linked: LinkedInstance, limits: EngineLimits) {
+  constructor(
+    linked: LinkedInstance,
+    limits: EngineLimits,
+    cachePages: number = READER_CACHE_PAGES,
+  ) {
     super(linked, 'reader');
     this.#file = linked.files.lastOpened;
     this.#timer = new ReadTimer(linked.host);
     this.applyTextLimits(limits);
-    this.exec(`PRAGMA cache_size = ${READER_CACHE_PAGES}`);
+    this.exec(`PRAGMA cache_size = ${cachePages}`);
   }
 
   protected override compileLimit(used: number): number {

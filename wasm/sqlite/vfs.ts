@@ -42,9 +42,10 @@ export class PageFiles {
     this.#writable = writable;
     this.#ioMethods = this.#register();
     if (writable) return;
+    // First: a store that throws here must not keep this instance.
+    this.#publish();
     this.#unsubscribe.push(store.onBeforeCommit(() => this.#pinReaders()));
     this.#unsubscribe.push(store.onCommit(() => this.#publish()));
-    this.#publish();
   }
 
   /** The trampolines' imports that concern files. `files` is asked late, since the instance is made first. */

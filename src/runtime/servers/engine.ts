@@ -1,7 +1,13 @@
 /** Loads the SQL engine that a configuration names: `sqlite`, `sqljs` or an object. */
 import { existsSync } from 'node:fs';
 import type { Engine } from '../../../wasm/engine.ts';
-import { loadAnySqliteEngine, type SqliteFiles, trampolinesPath } from '../../../wasm/load/node.ts';
+import { withFastReadsWhenWarm } from '../../../wasm/fast/engine.ts';
+import {
+  loadAnySqliteEngine,
+  loadFastModule,
+  type SqliteFiles,
+  trampolinesPath,
+} from '../../../wasm/load/node.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
 /**
@@ -14,7 +20,8 @@ import { QuorliteError } from '../../wire/error.ts';
 export async function loadEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<Engine> {
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') {
-    return loadAnySqliteEngine(existsSync(trampolinesPath()) ? undefined : await embeddedSqlite());
+    const files = existsSync(trampolinesPath()) ? undefined : await embeddedSqlite();
+    return withFastReadsWhenWarm(await loadAnySqliteEngine(files), loadFastModule);
   }
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
   const address = new URL(`../../../wasm/load/sqljs-node.${extension}`, import.meta.url).href;

@@ -1,5 +1,7 @@
 /** What the threads of a node run on Node, Deno and Bun: long reads, or entries that take long. */
 import { parentPort } from 'node:worker_threads';
+import { withFastReads } from '../../../wasm/fast/engine.ts';
+import { loadFastModule } from '../../../wasm/load/node.ts';
 import type { ToThread } from '../../../wasm/reader-thread/protocol.ts';
 import { createReaderThread } from '../../../wasm/reader-thread/serve.ts';
 import type { ToApplier } from '../../node/replica/apply-protocol.ts';
@@ -14,6 +16,7 @@ const read = createReaderThread({
   monotonicMs: () => performance.now(),
   random: (out) => entropy.fill(out),
   send: (message) => port.postMessage(message),
+  speedUp: (engine) => withFastReads(engine, loadFastModule),
 });
 let apply: Awaited<ReturnType<typeof openApplier>>;
 

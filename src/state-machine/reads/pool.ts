@@ -1,6 +1,6 @@
 /**
  * Reader connections: one for reads that finish at once, one for each open cursor, and how many idle ones are kept.
- * They share an instance, apart from the writer's; when it dies, or its limits are out of date, the next read gets a
+ * They share an instance, apart from the writer's; when it dies, or it or its limits are out of date, the next read gets a
  * new one.
  */
 import type { Engine, EngineHost, EngineLimits, Reader, ReaderHost } from '../../../wasm/engine.ts';
@@ -91,6 +91,7 @@ export class ReaderPool {
   }
 
   #current(): Lease {
+    if (this.#lease?.host.isOutdated?.()) this.retire();
     if (this.#lease === null) {
       const { host: readHost, limits } = this.#options;
       const host = this.#engine.openReaders(this.#store, readHost, limits());

@@ -17,6 +17,8 @@ const NO_COLUMNS: readonly Column[] = [];
 /** A text that was read with. */
 export class ReadText {
   readonly shape: ParamShape;
+  /** Reads in a row that were not answered at once. */
+  misses = 0;
   #columns: readonly Column[] = NO_COLUMNS;
   #schema = -1;
 

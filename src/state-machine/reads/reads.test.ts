@@ -91,6 +91,13 @@ describe('readNow', () => {
     expect(machine.readNow(read('SELECT n FROM t'))?.rows).toEqual([[1]]);
   });
 
+  it('gives up early on a text that keeps missing its slice, and tries it again', () => {
+    const sql = `${ENDLESS} count(*) FROM (SELECT i FROM n LIMIT ?)`;
+    const fits = (rows: number): boolean => machine.readNow(read(sql, { params: [rows] })) !== null;
+    expect([300, -1, 300, -1, -1].map(fits)).toEqual([true, false, true, false, false]);
+    expect(new Array(32).fill(300).map(fits)).toEqual([...new Array(30).fill(false), true, true]);
+  });
+
   it('bounds rows and bytes', () => {
     expect(() => machine.readNow(read(ROWS, { maxRows: 5, deadlineMs: Infinity }))).toThrow(
       expect.objectContaining({ code: 'RESULT_TOO_LARGE' }),

@@ -25,10 +25,17 @@ import { valuesOf } from './detached.ts';
 import { ReaderPool } from './pool.ts';
 import { endedTwice, readError, tooLarge } from './read-errors.ts';
 import { readTables } from './read-tables.ts';
-import { prepareRead, ReadTexts } from './read-text.ts';
+import { prepareRead, type ReadText, ReadTexts } from './read-text.ts';
 
 /** Engine time that a read may take before others have their turn, milliseconds. */
 export const READ_SLICE_MS = 20;
+
+/**
+ * What does not fit into its slice starts anew, so the slice is lost. A text that missed twice in a row gets only this, milliseconds,
+ * until it fits again; every `RETRY_EVERY` misses it gets the whole slice.
+ */
+const GLANCE_MS = 0.5;
+const RETRY_EVERY = 32;
 
 /** A finished read. */
 export interface ReadResult {
@@ -84,14 +91,15 @@ export class Reads {
 
   #run(reader: Reader, request: ReadRequest): ReadResult | null {
     const { sql, params, deadlineMs, maxRows, maxBytes } = request;
-    const patience = Math.min(deadlineMs, READ_SLICE_MS);
+    const mayGoOn = deadlineMs > READ_SLICE_MS;
+    let text: ReadText | undefined;
     let statement: Statement | undefined;
     let bound = 0;
     try {
       statement = prepareRead(reader, sql, this.#limits);
-      const text = this.#texts.of(statement, sql);
+      text = this.#texts.of(statement, sql);
       bound = bindValues(statement, text.shape, params);
-      reader.setDeadline(patience);
+      reader.setDeadline(mayGoOn ? patienceWith(text) : deadlineMs);
       const rows: SqlValue[][] = [];
       let bytes = 0;
       while (statement.step()) {
@@ -99,11 +107,14 @@ export class Reads {
         if (rows.length >= maxRows || bytes > maxBytes) throw tooLarge(request);
         rows.push(statement.row());
       }
+      text.misses = 0;
       const columns = text.columns(statement, this.#database.schema);
       return { columns, rows, index: this.#applied() };
     } catch (error) {
-      if (error instanceof SqlError && error.kind === 'timeout' && patience < deadlineMs)
+      if (error instanceof SqlError && error.kind === 'timeout' && mayGoOn) {
+        if (text) text.misses++;
         return null;
+      }
       throw this.#publicError(error);
     } finally {
       statement?.reset();
@@ -237,4 +248,8 @@ export class Reads {
   close(): void {
     this.pool.retire();
   }
+}
+
+function patienceWith({ misses }: ReadText): number {
+  return misses < 2 || misses % RETRY_EVERY === 0 ? READ_SLICE_MS : GLANCE_MS;
 }

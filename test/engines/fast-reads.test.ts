@@ -1,0 +1,246 @@
+/**
+ * The same reads on SQLite's official build and on ours, over the same pages: rows to the last bit, columns, errors with their
+ * messages and offsets, and where limits set in. `SEEDS=100` tries more random SQL.
+ */
+import { describe, expect, test } from 'vitest';
+import { type Reader, SqlError, type SqlValue } from '../../wasm/engine.ts';
+import { withFastReads } from '../../wasm/fast/engine.ts';
+import { loadFastModule, loadSqliteEngine } from '../../wasm/load/node.ts';
+import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
+import { TOO_DEEP } from '../../wasm/sqlite/errors.ts';
+import { ALLOWED, list, REFUSED } from '../conformance/engine-limits-cases.ts';
+import { all, CommandHost, generator, limits } from '../conformance/engine-support.ts';
+import { PARAMETERS, RandomSql, TABLES } from './random-sql.ts';
+
+const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 2) }, (_, i) => i + 1);
+const official = loadSqliteEngine();
+const fast = await withFastReads(official, loadFastModule);
+
+interface Outcome {
+  readonly rows?: SqlValue[][];
+  readonly shape?: unknown;
+  readonly writes?: boolean;
+  readonly error?: readonly unknown[];
+}
+
+function numbers(count: number): string {
+  return `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`;
+}
+
+function outcome(reader: Reader, sql: string): Outcome {
+  try {
+    const statement = reader.prepare(sql)!;
+    if (!statement.readonly && !statement.explain) return { writes: true };
+    const params = Array.from(
+      { length: statement.parameterCount },
+      (_, i) => PARAMETERS[(sql.length + i) % PARAMETERS.length]!,
+    );
+    const rows = all({ prepare: () => statement }, sql, params);
+    return { rows, shape: [statement.columnNames(), statement.columnTypes(), statement.tables()] };
+  } catch (error) {
+    if (!(error instanceof SqlError) || error.kind === 'crash') throw error;
+    return { error: [error.kind, error.codeName, error.message, error.offset] };
+  }
+}
+
+/** A database with a reader of each build. `same` asks both; their clocks count the steps. */
+function open(setup: readonly string[]) {
+  const store = createMemoryPageStore({ maxBytes: 256 * 1024 * 1024 });
+  const writer = official.openWriter(store, new CommandHost(), limits());
+  for (const sql of setup) writer.exec(sql);
+  const sides = [official, fast].map((engine) => {
+    const host = new CommandHost();
+    host.tickMs = 1;
+    const readers = engine.openReaders(store, host, limits());
+    return { host, readers, reader: readers.openReader() };
+  });
+  function same(sql: string): Outcome {
+    const [theirs, ours] = sides.map(({ host, reader }) => {
+      reader.setDeadline(3000);
+      reader.setMemoryLimit(64 * 1024 * 1024);
+      return { ...outcome(reader, sql), steps: host.monotonic };
+    });
+    expect(ours, sql.slice(0, 500)).toEqual(theirs);
+    return theirs!;
+  }
+  function reconnect(): void {
+    for (const side of sides) {
+      side.reader.close();
+      side.reader = side.readers.openReader();
+    }
+  }
+  return { writer, same, reconnect };
+}
+
+describe('both builds', () => {
+  test('are two, and say the same of themselves', () => {
+    expect(fast).not.toBe(official);
+    const { same } = open([]);
+    for (const name of ['compile_options', 'function_list', 'pragma_list', 'module_list']) {
+      expect(same(`PRAGMA ${name}`).rows).toBeDefined();
+    }
+    expect(same('SELECT sqlite_source_id(), fts5_source_id()').rows).toBeDefined();
+  });
+
+  test.each(SEEDS)('answer random SQL alike, seed %i', (seed) => {
+    const { writer, same } = open(TABLES);
+    const functions = all(
+      writer,
+      'SELECT name, type, narg FROM pragma_function_list ORDER BY 1, 3',
+    );
+    const random = new RandomSql(
+      seed,
+      functions.map(([name, type, args]) => ({
+        name: `${name}`,
+        type: `${type}`,
+        args: Number(args),
+      })),
+    );
+    let answered = 0;
+    for (let i = 0; i < 1500; i++) {
+      const sql = random.statement();
+      const { rows, writes } = same(sql);
+      if (rows?.length) answered++;
+      try {
+        if (writes) all(writer, sql);
+      } catch (error) {
+        if (!(error instanceof SqlError)) throw error;
+      }
+    }
+    expect(answered).toBeGreaterThan(300);
+  });
+
+  test.each([
+    ...'ln log2 log10 exp sqrt sin cos tan asin acos atan sinh cosh tanh asinh acosh atanh degrees ceil trunc'
+      .split(' ')
+      .map((name) => `${name}(x)`),
+    ...[
+      'pow(x, y)',
+      'pow(y, x)',
+      'log(x, y)',
+      'mod(x, y)',
+      'atan2(x, y)',
+      'round(x, 7)',
+      'sum(y / 3) OVER (ROWS 9 PRECEDING)',
+    ],
+    ...['CAST(x AS INTEGER)', "CAST(x || '1' AS REAL)", "printf('%!.20e %f', x, y)"],
+    ...["datetime(x, 'unixepoch', 'localtime')", "datetime(x * 1e9, 'unixepoch', 'utc')"],
+  ])('compute %s to the same bits', (expression) => {
+    const { same } = open([]);
+    const scale =
+      'CASE i % 4 WHEN 0 THEN 1 WHEN 1 THEN 30 WHEN 2 THEN pow(10, random() % 20) ELSE pow(2, random() % 1075) END';
+    const pairs = `SELECT random() / 9.2e18 * ${scale} x, random() / 1e18 y FROM n`;
+    const sql = `${numbers(2000)}, p AS MATERIALIZED (${pairs}) SELECT ${expression} FROM p`;
+    for (const _ of SEEDS) expect(same(sql).rows).toHaveLength(2000);
+  });
+
+  test('copy, compare and search texts of every length alike', () => {
+    const { writer, same } = open(['CREATE TABLE t (a)']);
+    const random = generator(5);
+    const letters = (count: number, of: string) => list(count, () => of[random(of.length)]!, '');
+    for (let i = 0; i < 1200; i++) {
+      const text = 'abcdefg'.repeat(30).slice(0, i % 150) + letters(random(12), 'aAbé\x7f\0');
+      all(writer, 'INSERT INTO t VALUES (?)', [i % 7 ? text : new TextEncoder().encode(text)]);
+    }
+    expect(same('SELECT a || a, count(*) FROM t GROUP BY a').rows!.length).toBeGreaterThan(1000);
+    for (let i = 0; i < 200; i++) {
+      const like = `a LIKE '%${letters(random(5), '%_aBé')}'`;
+      const glob = `a GLOB '*${letters(random(5), '*?aAé[]')}'`;
+      expect(
+        same(`SELECT sum(rowid * (${like})), sum(rowid * (${glob})) FROM t`).rows,
+      ).toBeDefined();
+    }
+  });
+
+  test('charge every function alike for the values that it looks at', () => {
+    const { writer, same } = open([
+      `CREATE TABLE t AS ${numbers(9)} SELECT printf('[%30000d]', i) a FROM n`,
+    ]);
+    for (const [name] of all(writer, 'SELECT DISTINCT name FROM pragma_function_list')) {
+      for (const args of ['a', "a, '$'", "'$', a"])
+        same(`SELECT typeof("${name}"(${args})) FROM t`);
+    }
+  });
+
+  test('search full text and boxes alike, and show the same programs', () => {
+    const { same } = open([
+      ...TABLES,
+      "CREATE VIRTUAL TABLE f USING fts5(a, tokenize = 'porter unicode61')",
+      'CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)',
+      `${numbers(2000)} INSERT INTO f SELECT printf('Wörter w%d running x%d', i % 37, i * i % 501) FROM n`,
+      `${numbers(2000)} INSERT INTO r SELECT i, i / 7.0, i / 3.0 FROM n`,
+    ]);
+    for (const sql of [
+      "SELECT rank, snippet(f, 0, '[', ']', '…', 3) FROM f('w1* OR (run AND x4*)') ORDER BY rank",
+      'SELECT * FROM r WHERE x0 > 10.1 AND x1 < 400',
+      'SELECT median(x0), percentile(x1, 33.3) FROM r',
+      'EXPLAIN SELECT * FROM v JOIN e ON k = t',
+      'PRAGMA integrity_check',
+    ]) {
+      expect(same(sql).rows?.length, sql).toBeGreaterThan(0);
+    }
+  });
+
+  test.each([
+    'UPDATE d SET i = 1 LIMIT 1',
+    'EXPLAIN DELETE FROM d ORDER BY i LIMIT 1',
+    'DELETE FROM d ORDER i',
+    'SELECT zeroblob(3000000)',
+    `${numbers(-1)} SELECT count(*) FROM n`,
+    // Large rows: cached pages count only in the official build, so ours has up to 300 KB more room.
+    `${numbers(-1)} SELECT printf('%1900000d', i) FROM n ORDER BY 1`,
+  ])('refuse %s alike', (sql) => {
+    expect(open(TABLES).same(sql).error).toBeDefined();
+  });
+
+  test.each([...REFUSED, ...ALLOWED].map(([name, setup, sql]) => ({ name, setup, sql })))(
+    'meet a limit alike: $name',
+    ({ setup, sql }) => void open(setup).same(sql),
+  );
+
+  test.each([
+    'SELECT a FROM $',
+    'SELECT DISTINCT a FROM $ LIMIT 5',
+    'SELECT max(a) a FROM $ GROUP BY a',
+    'SELECT a FROM $ UNION SELECT 1 ORDER BY 1',
+    'SELECT sum(a) OVER () a FROM $',
+    'SELECT (SELECT a FROM $) a',
+    'SELECT a FROM v0 WHERE a IN $',
+  ])('allow %s inside itself to the same depth', (select) => {
+    const level = (i: number) => `v${i + 1} AS (${select.replace('$', `v${i}`)})`;
+    const { same } = open(['CREATE TABLE v0 AS SELECT 1 a']);
+    firstRefusal(1200, (depth) => same(`WITH ${list(depth, level)} SELECT * FROM v${depth}`));
+  });
+
+  test('allow views of views to the same depth', () => {
+    const views = list(400, (i) => `CREATE VIEW v${i + 1} AS SELECT DISTINCT a FROM v${i}`, ';');
+    const { same, reconnect } = open(['CREATE TABLE v0 AS SELECT 1 a', views]);
+    firstRefusal(400, (depth) => {
+      // SQLite itself allows more on a connection that knows the inner views already.
+      reconnect();
+      return same(`SELECT * FROM v${depth}`);
+    });
+  });
+
+  test('come to the end of the stack at the same depth', () => {
+    const table = (i: number) =>
+      `CREATE TABLE t${i} (a PRIMARY KEY REFERENCES t${i + 1} ON UPDATE CASCADE)`;
+    const { same } = open([list(400, table, ';')]);
+    expect(
+      firstRefusal(399, (depth) => same(`EXPLAIN QUERY PLAN UPDATE t${depth} SET a = 1`)),
+    ).toContain(TOO_DEEP);
+  });
+});
+
+/** Searches for the least depth below `most` that is refused; gives its error. */
+function firstRefusal(most: number, ask: (depth: number) => Outcome): Outcome['error'] {
+  let [allowed, refused] = [0, most];
+  while (refused - allowed > 1) {
+    const depth = (allowed + refused) >> 1;
+    if (ask(depth).error) refused = depth;
+    else allowed = depth;
+  }
+  expect(allowed).toBeGreaterThan(10);
+  expect(refused).toBeLessThan(most);
+  return ask(refused).error;
+}

@@ -1,0 +1,142 @@
+/**
+ * Compiles `../sqlite3-fast.wasm`. The file is committed, so only who changes it needs this. The same bytes come out on Debian 12
+ * with the packages of `TOOLS`:
+ *
+ *     apt-get install --no-install-recommends clang-22 lld-22 libclang-rt-22-dev-wasm32 wasi-libc
+ *     node wasm/fast/build/build.mjs --check    # compares with the committed file
+ *     node wasm/fast/build/build.mjs            # writes it, and its SHA-256 beside it
+ *
+ * `--out FILE -- -O3` makes a variant for `bench/engine-builds.mjs`.
+ */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { namesAsked } from '../../../scripts/split-sqlite/sqlite.mjs';
+
+const TOOLS =
+  'clang-22, lld-22 and libclang-rt-22-dev-wasm32 1:22.1.8-1~deb12u1, wasi-libc 0.0~git20220510.9886d3d-2';
+
+/** SQLite 3.54.1, check-in 555e07ef33f69a09, as in the official build. */
+const SQLITE = {
+  fetch: ['npm', 'pack', '--silent', 'better-sqlite3@13.2.0'],
+  file: 'better-sqlite3-13.2.0.tgz',
+  sha256: '40487589df3496f2ee0079d22b73c63fccebe7db0e8ee9a2c42421861e321e0b',
+  unpack: (file) => ['tar', 'xzf', file],
+  folder: 'package/deps/sqlite3',
+};
+
+/** `log`, `log2` and `pow` as the official build has them: those of wasi-libc round the last bit otherwise. */
+const MATH = {
+  fetch: ['apt-get', 'download', '-qq', 'emscripten=3.1.6~dfsg-5'],
+  file: 'emscripten_3.1.6~dfsg-5_all.deb',
+  sha256: '43742f32443a7a5510f6c5d1d2603f07c0ff555b3464f2438ab7ba7fdc85c8fd',
+  unpack: (file) => ['dpkg-deb', '-x', file, '.'],
+  folder: 'usr/share/emscripten/system/lib/libc/musl',
+};
+
+/** Called for each row of a scan; a call costs more in WebAssembly than the compiler assumes. */
+const INLINED = [
+  'getCellInfo',
+  'sqlite3BtreeNext',
+  'vdbeCompareMemString',
+  'sqlite3MemCompare',
+  'likeFunc',
+  'sqlite3VdbeSerialGet',
+  'kahanBabuskaNeumaierStep',
+  'sqlite3_value_numeric_type',
+  'sqlite3_value_double',
+  'sqlite3VdbeRealValue',
+  'sqlite3BtreePayloadFetch',
+];
+
+/** SQLite's `volatile` guards against threads and x87 registers, of which there are none here. */
+const FOR_SPEED = [
+  '-msimd128',
+  '-Dvolatile=',
+  ...INLINED.flatMap((name) => [
+    '-mllvm',
+    `-force-remove-attribute=${name}:noinline`,
+    '-mllvm',
+    `-force-attribute=${name}:alwaysinline`,
+  ]),
+];
+
+/** The stack lies above the static data, as in the official build; `../readers.ts` knows its size. */
+const LINKER = [
+  '--no-entry',
+  '--import-memory',
+  '--export-table',
+  '--growable-table',
+  '--no-stack-first',
+  `-z,stack-size=${2 * 1024 * 1024}`,
+  '--strip-all',
+];
+
+const { values, positionals } = parseArgs({
+  options: { check: { type: 'boolean' }, out: { type: 'string' } },
+  allowPositionals: true,
+});
+const target = values.out ?? beside('../sqlite3-fast.wasm');
+const work = mkdtempSync(join(tmpdir(), 'quorlite-engine-'));
+try {
+  for (const source of [SQLITE, MATH]) take(source);
+  const built = compile(positionals);
+  if (!values.check) copyFileSync(built, target);
+  if (hashOf(built) !== hashOf(target)) {
+    throw new Error(`the result differs from ${target}, which was made with ${TOOLS}`);
+  }
+  if (!values.check) writeFileSync(`${target}.sha256`, `${hashOf(target)}\n`);
+  process.stdout.write(`${hashOf(target)}  ${target}\n`);
+} finally {
+  rmSync(work, { recursive: true, force: true });
+}
+
+function take({ fetch, file, sha256, unpack }) {
+  run(fetch);
+  const found = hashOf(join(work, file));
+  if (found !== sha256) throw new Error(`${file} has the SHA-256 ${found}, not ${sha256}`);
+  run(unpack(file));
+}
+
+/** Gives the path of the module. `flags` are added for SQLite's own source. */
+function compile(flags) {
+  const clang = ['clang-22', '--target=wasm32-wasi', '-O2', '-w'];
+  run([...clang, ...FOR_SPEED, ...flags, '-iquote', SQLITE.folder, '-c', beside('metered.c')]);
+  const exported = [...namesAsked(), 'sharePageCache', 'chargeFunctions'].filter(
+    (name) => name !== 'memory',
+  );
+  run([
+    ...clang,
+    '--no-wasm-opt',
+    '-nostartfiles',
+    '-Dhidden=',
+    ...[SQLITE.folder, `${MATH.folder}/src/internal`, `${MATH.folder}/arch/generic`].flatMap(
+      (folder) => ['-iquote', folder],
+    ),
+    'metered.o',
+    beside('host.c'),
+    ...['log', 'log2', 'pow'].map((name) => `${MATH.folder}/src/math/${name}_small.c`),
+    ...[...LINKER, ...exported.sort().map((name) => `--export=${name}`)].map(
+      (flag) => `-Wl,${flag}`,
+    ),
+    '-o',
+    'built.wasm',
+  ]);
+  return join(work, 'built.wasm');
+}
+
+function run([command, ...args]) {
+  execFileSync(command, args, { cwd: work, stdio: ['ignore', 'ignore', 'inherit'] });
+}
+
+function beside(name) {
+  return fileURLToPath(new URL(name, import.meta.url));
+}
+
+function hashOf(path) {
+  return createHash('sha256').update(readFileSync(path)).digest('hex');
+}

@@ -1,0 +1,52 @@
+/* What our host expects of a build beside SQLite's interface, under the names that the official build has for it. */
+#include <stdint.h>
+#include <stdlib.h>
+
+#undef hidden /* Defined for the header of musl. */
+#include "sqlite3.h"
+
+#define WASM_PAGE 65536
+/* See `blockAt` in bytes.h. */
+#define OVERREAD_BYTES 16
+
+__attribute__((import_name("emscripten_resize_heap"))) int growTo(uintptr_t bytes);
+
+/* `malloc` gets memory from the host, which grows it in large steps and up to its bound. */
+void *sbrk(intptr_t more) {
+  static uintptr_t end;
+  if (end == 0) end = __builtin_wasm_memory_size(0) * WASM_PAGE;
+  uintptr_t start = end;
+  if (more < 0 || !growTo(start + more + OVERREAD_BYTES)) return (void *)-1;
+  end += more;
+  return (void *)start;
+}
+
+static int noRandomness(sqlite3_vfs *vfs, int bytes, char *out) {
+  return 0;
+}
+
+/* The host registers its file system after SQLite has started, which wants one to be there. */
+int sqlite3_os_init(void) {
+  static sqlite3_vfs none = {.iVersion = 1, .mxPathname = 64, .zName = "none", .xRandomness = noRandomness};
+  return sqlite3_vfs_register(&none, 1);
+}
+
+int sqlite3__wasm_config_i(int option, int value) {
+  return sqlite3_config(option, value);
+}
+
+int sqlite3__wasm_db_config_ip(sqlite3 *db, int option, int value, int *out) {
+  return sqlite3_db_config(db, option, value, out);
+}
+
+void *emscripten_stack_get_current(void) {
+  return __builtin_frame_address(0);
+}
+
+/* Gives all connections one page cache outside the counted heap. Called before SQLite starts. */
+int sharePageCache(int pageBytes, int pages) {
+  int headerBytes;
+  sqlite3_config(SQLITE_CONFIG_PCACHE_HDRSZ, &headerBytes);
+  int slotBytes = pageBytes + headerBytes;
+  return sqlite3_config(SQLITE_CONFIG_PAGECACHE, malloc(slotBytes * pages), slotBytes, pages);
+}

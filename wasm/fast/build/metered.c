@@ -1,0 +1,60 @@
+/*
+ * SQLite's unchanged source, with the functions that look at large values charged as `../../sqlite/trampolines.wat` charges
+ * them in the official build. Here that takes no call into another module, and no addresses found by probing.
+ */
+#include "options.h"
+#include "bytes.h"
+#include "sqlite3.c"
+
+#define UNIT_BITS 16
+
+/* The host's progress handler: whether the running read is over its deadline. */
+static int (*isOver)(void *);
+/* Bytes that do not make a unit yet. */
+static u32 rest;
+
+/* Other values than texts and blobs are not looked at, which would change them. */
+INLINE u64 sizeOf(sqlite3_value *value) {
+  int type = sqlite3_value_type(value);
+  return type == SQLITE_TEXT || type == SQLITE_BLOB ? sqlite3_value_bytes(value) : 0;
+}
+
+INLINE int mayLookAt(u64 bytes) {
+  bytes += rest;
+  rest = bytes & ((1 << UNIT_BITS) - 1);
+  return bytes >> UNIT_BITS == 0 || !isOver(0);
+}
+
+#define FIRST (argc > 0 ? sizeOf(argv[0]) : 0)
+#define CHARGED(each)                               \
+  each(likeFunc, sizeOf(argv[0]) * sizeOf(argv[1])) \
+  each(lengthFunc, FIRST)                           \
+  each(substrFunc, FIRST)                           \
+  each(jsonExtractFunc, FIRST)                      \
+  each(jsonTypeFunc, FIRST)                         \
+  each(jsonArrayLengthFunc, FIRST)                  \
+  each(jsonValidFunc, FIRST)
+
+#define DEFINE(original, bytes)                                                             \
+  static void original##Charged(sqlite3_context *context, int argc, sqlite3_value **argv) { \
+    if (mayLookAt(bytes)) original(context, argc, argv);                                    \
+    else sqlite3_result_error_code(context, SQLITE_INTERRUPT);                              \
+  }
+CHARGED(DEFINE)
+
+#define REPLACE(original, bytes) \
+  if (function->xSFunc == original) function->xSFunc = original##Charged;
+
+/* Called once SQLite has started, by instances that read. */
+void chargeFunctions(int (*progress)(void *)) {
+  isOver = progress;
+  for (int i = 0; i < SQLITE_FUNC_HASH_SZ; i++) {
+    for (FuncDef *named = sqlite3BuiltinFunctions.a[i]; named; named = named->u.pHash) {
+      /* It shares its code with json_extract, and is not charged in the official build. */
+      if (strcmp(named->zName, "jsonb_extract") == 0) continue;
+      for (FuncDef *function = named; function; function = function->pNext) {
+        CHARGED(REPLACE)
+      }
+    }
+  }
+}

@@ -1,0 +1,96 @@
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { ReaderPool } from '../../src/state-machine/reads/pool.ts';
+import { testEngineReaders } from '../../test/conformance/engine-readers.ts';
+import { all, CommandHost, limits } from '../../test/conformance/engine-support.ts';
+import { fastPath, loadFastModule, loadSqliteEngine } from '../load/node.ts';
+import { loadSqljsEngine } from '../load/sqljs-node.ts';
+import { createMemoryPageStore, restoreMemoryPageStore } from '../page-store/memory.ts';
+import { type LoadFast, withFastReads, withFastReadsWhenWarm } from './engine.ts';
+
+const ROOM = { maxBytes: 512 * 1024 * 1024 };
+const LONG =
+  'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200000) SELECT count(*) FROM n';
+const official = loadSqliteEngine();
+const engine = await withFastReads(official, loadFastModule);
+
+describe('our own build', () => {
+  testEngineReaders({
+    engine,
+    createStore: () => createMemoryPageStore(ROOM),
+    restoreStore: (source) => restoreMemoryPageStore(source, ROOM),
+  });
+
+  test('is the file that its script made', () => {
+    const hash = createHash('sha256').update(readFileSync(fastPath())).digest('hex');
+    expect(readFileSync(new URL(`${fastPath()}.sha256`), 'utf8').trim()).toBe(hash);
+  });
+
+  test('stands in for the official build of this release, and for no other engine', async () => {
+    expect(engine).not.toBe(official);
+    expect(engine.id).toBe(official.id);
+    const sqljs = loadSqljsEngine();
+    expect(await withFastReads(sqljs, loadFastModule)).toBe(sqljs);
+  });
+
+  test('reads more pages than it caches, under a memory limit below its cache', () => {
+    const store = createMemoryPageStore(ROOM);
+    const writer = engine.openWriter(store, new CommandHost(), limits());
+    writer.exec(`CREATE TABLE t AS ${LONG.replace('count(*)', 'i, zeroblob(3000)')} LIMIT 6000`);
+    const readers = engine.openReaders(store, new CommandHost(), limits());
+    const before = readers.memoryBytes();
+    for (let i = 0; i < 3; i++) {
+      const reader = readers.openReader();
+      reader.setMemoryLimit(1024 * 1024);
+      expect(all(reader, 'SELECT sum(i) FROM t')).toEqual([[18_003_000]]);
+    }
+    expect(readers.memoryBytes()).toBeLessThanOrEqual(before + 4 * 1024 * 1024);
+  });
+});
+
+describe('reads that grow warm', () => {
+  function open(load: LoadFast) {
+    const store = createMemoryPageStore(ROOM);
+    const host = new CommandHost();
+    const warming = withFastReadsWhenWarm(official, load);
+    const writer = warming.openWriter(store, host, limits());
+    writer.exec('CREATE TABLE t (a); INSERT INTO t VALUES (1)');
+    const pool = new ReaderPool(warming, store, { host, limits, memoryBytes: Infinity });
+    async function read(sql: string): Promise<unknown> {
+      pool.instant().setDeadline(1000);
+      const rows = all(pool.instant(), sql);
+      await new Promise((resolve) => setTimeout(resolve));
+      return rows;
+    }
+    return { writer, pool, read };
+  }
+
+  test('move once, while an open cursor keeps its snapshot', async () => {
+    let loads = 0;
+    const { writer, pool, read } = open(() => {
+      loads++;
+      return loadFastModule();
+    });
+    const first = pool.instant();
+    const cursor = pool.take();
+    cursor.reader.exec('BEGIN; SELECT * FROM t');
+    await read('SELECT a FROM t');
+    expect(loads).toBe(0);
+    await read(LONG);
+    const second = pool.instant();
+    expect(second === first).toBe(false);
+    writer.exec('UPDATE t SET a = 2');
+    expect(await read('SELECT a FROM t')).toEqual([[2]]);
+    expect(all(cursor.reader, 'SELECT a FROM t')).toEqual([[1]]);
+    await read(LONG);
+    expect([loads, pool.instant() === second]).toEqual([1, true]);
+  });
+
+  test('stay where they are when the build cannot be loaded', async () => {
+    const { pool, read } = open(async () => null);
+    const first = pool.instant();
+    expect(await read(LONG)).toEqual([[200_000]]);
+    expect(pool.instant() === first).toBe(true);
+  });
+});
