@@ -82,9 +82,13 @@ export class Shipper {
   /** Resolves when a restore reaches all that is applied now: by the log where that will do. */
   async flush(): Promise<void> {
     const index = this.#tools.spool.last;
-    const isSafe = (): boolean => this.#chain?.base != null && this.#chain.end.index >= index;
+    const isSafe = (): boolean =>
+      this.#chain?.base != null && this.#chain.broken === '' && this.#chain.end.index >= index;
     await this.log.run();
-    if (!isSafe() && this.copy.failure === null) await this.copy.running;
+    if (!isSafe() && this.copy.failure === null) {
+      await this.copy.running;
+      await this.log.run();
+    }
     if (!isSafe()) await this.copy.run();
   }
 
