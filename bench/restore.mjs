@@ -1,6 +1,6 @@
 /**
  * How long a restore takes from a folder, so without the download: into an empty folder until a node answers on it, a verification, and
- * into the running node after a small and after a total loss. The floor is unpacking the same objects into one synced file.
+ * into a running node after a small loss, and into an empty one. The floor is unpacking the same objects into one synced file.
  *
  *     npm run build && node bench/restore.mjs [--mib 1024] [--writes 2000] [--encrypt]
  *
@@ -132,9 +132,11 @@ async function measure(db) {
   const request = { index, key: values.encrypt ? readFileSync(keyFile, 'utf8') : undefined };
   await db.execute('DELETE FROM t WHERE id <= 1000');
   await timed('running node, 1,000 rows deleted', () => restoreLive(db, request));
-  await db.execute('DROP TABLE t', [], { slow: true });
-  await db.execute('VACUUM', [], { slow: true });
-  await timed('running node, everything deleted', () => restoreLive(db, request));
+  const { clusterId: cluster } = await db.status();
+  await db.snapshot();
+  await withNode('empty', ['--backup', `${backups},continuous=false,cron=off`], (empty) =>
+    timed('running node that is empty', () => restoreLive(empty, { ...request, cluster })),
+  );
 }
 
 try {

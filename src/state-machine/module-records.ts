@@ -146,7 +146,7 @@ export class ModuleRecords<V> implements ModuleState {
   }
 
   /** Sets a record for an entry that nothing can undo any more, just before `commit`. */
-  put(key: string, value: V): void {
+  put(key: string, value: V | null): void {
     this.#changes++;
     this.#over.delete(key);
     this.#put(key, value);

@@ -104,6 +104,33 @@ test('a folder with data is refused, or moved aside whole; one restore at a time
   expect(both.map(({ code }) => code).sort()).toEqual([0, 2]);
 });
 
+test('a copy can leave webhooks out', async () => {
+  const site = new Site();
+  const { client: db, url } = await site.begin({}, { listen: '127.0.0.1:0' });
+  await db.settings.set({ changeMs: 3_600_000 });
+  await db.webhooks.set('hook', { url, secret: 'sixteen characters' });
+  await db.backups.create();
+  await site.restored('whole');
+  await site.restored('copy', '--without-webhooks');
+  expect(await (await site.start('whole')).client.webhooks.list()).toHaveLength(1);
+  expect(await (await site.start('copy')).client.webhooks.list()).toEqual([]);
+});
+
+test('the indexes of a new cluster pass through HTTP, live queries and observers', async () => {
+  const site = new Site();
+  await insert((await site.begin()).client, 1);
+  await site.restored('new');
+  const { client: db, url } = await site.start('new', undefined, { listen: '127.0.0.1:0' });
+  const observer = await site.start('observer', undefined, { observe: [url] });
+  const live = observer.client.live('SELECT n FROM t');
+  await live.next();
+  const { index } = await db.execute('DELETE FROM t');
+  expect((await live.next()).value).toHaveProperty('index', index);
+  const page = await (await fetch(`${url}/v1/log?from=${index}&limit=1`)).json();
+  expect(page).toMatchObject({ entries: [{ index }] });
+  expect((await fetch(`${url}/v1/counters/n?minIndex=${index}`)).status).toBe(200);
+});
+
 test('a start finishes the move of a restore that was killed', async () => {
   const site = new Site();
   await insert((await site.begin()).client, 1);

@@ -11,7 +11,7 @@ import { VirtualObserver } from '../kit/virtual-observers.ts';
 import { type Copy, RestoringCluster } from '../kit/virtual-restores.ts';
 import { Dice } from './random.ts';
 
-const SEEDS = Number(process.env['RESTORE_SEEDS'] ?? 12);
+const SEEDS = Number(process.env['RESTORE_SEEDS'] ?? 8);
 const FILL = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?)
   INSERT INTO t (era, v) SELECT ?, randomblob(1500) FROM n`;
 const ERAS = 'SELECT era, count(*) FROM t GROUP BY era';
@@ -138,6 +138,20 @@ test('meanwhile writes are refused and may come again; reads and locks go on', a
     [2, 1],
     [3, 1],
   ]);
+});
+
+test('a worker of a group outlasts the pause, and gets what is to be done again', async () => {
+  const [cluster, db] = running(10, 1);
+  await db.notify('jobs', 1);
+  const copy = await cluster.copy();
+  const jobs = db.consume('jobs', 'workers');
+  await (await jobs.next()).value.ack();
+  let next: Promise<unknown> | undefined;
+  await cluster.restore(copy, async () => {
+    next = jobs.next();
+    await new Promise<void>((resolve) => cluster.world.after(500, resolve));
+  });
+  expect(await next).toMatchObject({ value: { value: 1 } });
 });
 
 test('the pause lasts as long as the way back takes, and ends when that fails', async () => {

@@ -2,6 +2,7 @@
 import { type RecordsOf, raiseFences, restartFeed } from '../../modules/restore/fences.ts';
 import { RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
 import { epochs, NO_EPOCH } from '../../modules/volatile/state.ts';
+import { webhooks } from '../../modules/webhooks/state.ts';
 import { beginLog, settled, successorIdentity } from '../../node/recovery/successor.ts';
 import { idText } from '../../node/reports/id-text.ts';
 import type { Platform } from '../../platform/contract.ts';
@@ -23,6 +24,8 @@ export interface Founder {
   readonly platform: Platform;
   readonly identity: IdentityStore;
   readonly log: LogStore;
+  /** A copy must not tell the receivers of the original. */
+  readonly withoutWebhooks?: boolean | undefined;
 }
 
 /** Resolves to the id of the new cluster. */
@@ -32,6 +35,7 @@ export async function foundCluster(replayed: Replayed, founder: Founder): Promis
   await bringToPresent(machine, platform.clock.wallMs());
   const first = { index: indexFloor(machine), term: machine.applied.term + 1 };
   if (machine.level > 1) renewModules(machine, first.index);
+  if (founder.withoutWebhooks) dropWebhooks(machine);
   const identity = successorIdentity({ cluster: Number.parseInt(report.cluster, 16) }, platform);
   const membership = soleVoter({ replica: identity.replica, node, url });
   const cut = machine.cut(snapshots.newest!.index, membership);
@@ -42,10 +46,15 @@ export async function foundCluster(replayed: Replayed, founder: Founder): Promis
   return idText(identity.cluster);
 }
 
+function dropWebhooks(machine: StateMachine): void {
+  const records = machine.acting?.recordsIfAny(webhooks);
+  for (const [name] of [...(records?.all() ?? [])]) records?.put(name, null);
+}
+
 function renewModules(machine: StateMachine, index: LogIndex): void {
   const recordsOf: RecordsOf = (module) => {
     const records = recordsIn(machine, module);
-    return { get: (key) => records.get(key), set: (key, value) => records.put(key, value!) };
+    return { get: (key) => records.get(key), set: (key, value) => records.put(key, value) };
   };
   const [, , ceiling] = recordsOf(epochs).get('') ?? NO_EPOCH;
   recordsOf(epochs).set('', [0, 0, ceiling + LOST_RESERVATIONS * RESERVED_VERSIONS]);

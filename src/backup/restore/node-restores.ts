@@ -83,7 +83,8 @@ export class NodeRestores {
     const { session, replica } = node;
     if (this.#running.has('restoring')) throw anotherRestore();
     boundOf(request, this.#wallMs);
-    const secure = (): Promise<LogIndex> => flush(timeoutMs);
+    const until = node.now() + timeoutMs;
+    const secure = (): Promise<LogIndex> => flush(Math.max(1, Math.ceil(until - node.now())));
     const result = await this.#work('restoring', request, timeoutMs, async (place) => {
       // The moment may be one of the last second.
       if (setup.config.continuous) await secure();

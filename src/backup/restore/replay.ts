@@ -30,6 +30,8 @@ import { type Bound, boundOf, chooseChain, isWithin, notHeld, positionText } fro
 const CACHE_BYTES = 64 * 1024 * 1024;
 /** Bytes that go to the disk at a time. */
 const WRITE_BYTES = 1024 * 1024;
+/** Bytes of a file that are given back at a time. */
+const FREE_BYTES = 8 * 1024 * 1024;
 /** Others have their turn after so many milliseconds. */
 const SLICE_MS = 5;
 
@@ -67,13 +69,35 @@ export async function replay(
   const chains = await listChains(place.store, point.cluster, warnings);
   if (chains.length === 0) throw noBackup(place.store, point, warnings);
   const chain = chooseChain(chains, bound, point.cluster === undefined ? own : undefined);
-  const concerning = warnings.filter((warning) => warning.includes(chain.cluster));
-  return new Replay(place, chain, bound, concerning).run();
+  return new Replay(place, chain, bound, warnings).run();
 }
 
 /** Removes the files of a replay. */
 export function clearReplay({ folder, prefix }: Pick<ReplayPlace, 'folder' | 'prefix'>): void {
   for (const name of folder.list()) if (name.startsWith(prefix)) folder.remove(name);
+}
+
+/** The same beside a running node, bit by bit: a file system takes long to free a large file. */
+export async function discardReplay({
+  folder,
+  prefix,
+  platform,
+  signal,
+}: ReplayPlace): Promise<void> {
+  const rest = pacer({ platform });
+  for (const name of folder.list().filter((one) => one.startsWith(prefix))) {
+    if (signal?.aborted) break;
+    const file = folder.open(name, { create: false });
+    try {
+      for (let size = file.size() - FREE_BYTES; size > 0; size -= FREE_BYTES) {
+        file.truncate(size);
+        await rest();
+      }
+    } finally {
+      file.close();
+    }
+  }
+  clearReplay({ folder, prefix });
 }
 
 /** Gives what long work awaits between its steps: it leaves others their turn, and rejects when the work is to end. */
@@ -123,7 +147,7 @@ class Replay {
       }
       return { machine, snapshots: must(this.#snapshots), chain: this.#chain.name, report };
     } catch (error) {
-      this.#clear();
+      await this.#clear();
       throw error instanceof QuorliteError ? amendError(error, { outcome: 'not-applied' }) : error;
     }
   }
@@ -149,7 +173,7 @@ class Replay {
   async #open(base: Base): Promise<void> {
     const { engine, folder, prefix } = this.#place;
     if (base.engine !== engineOf(engine)) throw otherEngine(base.engine, engineOf(engine));
-    this.#clear();
+    await this.#clear();
     requireRoom(folder, base.bytes * (this.#place.sharesDisk ? 2 : 1));
     const snapshots = createSnapshotStore({ folder, prefix });
     snapshots.open();
@@ -162,8 +186,10 @@ class Replay {
       modules: () => modules,
       storage: { snapshots, openPages: () => openFileBacking(folder, `${prefix}.pages`) },
     };
+    await this.#rest();
     const { content } = must(snapshots.open());
     try {
+      await this.#rest();
       this.#machine = openMachine(place, content, true);
     } finally {
       content.close();
@@ -199,7 +225,7 @@ class Replay {
     const state = machine.freeze!([]);
     try {
       for (let page = 1; page <= state.meta.pageCount; page++) {
-        if (page % 256 === 0) await this.#rest();
+        if (page % 256 === 1) await this.#rest();
         state.page(page);
       }
     } catch (error) {
@@ -260,10 +286,10 @@ class Replay {
     };
   }
 
-  #clear(): void {
+  #clear(): Promise<void> {
     this.#machine?.close();
     this.#machine = undefined;
-    clearReplay(this.#place);
+    return discardReplay(this.#place);
   }
 }
 

@@ -19,7 +19,7 @@ import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import { bringToPresent, versionFloor } from './present.ts';
 import { stagedModules } from './records.ts';
-import { clearReplay, pacer, type Replayed, type ReplayPlace, replay } from './replay.ts';
+import { discardReplay, pacer, type Replayed, type ReplayPlace, replay } from './replay.ts';
 import { differingPages, stagedPages } from './staged-bytes.ts';
 
 /** Bytes that are staged by one entry, at most. */
@@ -50,7 +50,7 @@ export async function restoreRunning(
     return await replaceWith(place, node, replayed);
   } finally {
     replayed.machine.close();
-    clearReplay(place);
+    await discardReplay(place);
   }
 }
 

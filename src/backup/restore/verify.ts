@@ -3,7 +3,7 @@
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { writeProof } from '../format/proof.ts';
-import { clearReplay, type ReplayPlace, replay } from './replay.ts';
+import { discardReplay, type ReplayPlace, replay } from './replay.ts';
 
 /** Replays a backup and throws the result away. The proof of the newest one is noted in the store, where the cluster's metric finds it. */
 export async function verifyBackup(
@@ -15,8 +15,8 @@ export async function verifyBackup(
   const { machine, chain, report } = await replay(place, point, own);
   const { wall } = machine;
   machine.close();
-  clearReplay(place);
-  if (report.warnings.length > 0) {
+  await discardReplay(place);
+  if (report.warnings.some((warning) => warning.includes(report.cluster))) {
     throw new QuorliteError('CORRUPT', report.warnings.join('; '), {
       hint: `index ${report.index} can be restored all the same; take a new backup: quorlite backup create`,
     });
@@ -28,6 +28,9 @@ export async function verifyBackup(
     return report;
   } catch (error) {
     // Whoever may only read the store has verified it nevertheless.
-    return { ...report, warnings: [`the proof was not noted: ${asQuorliteError(error).message}`] };
+    return {
+      ...report,
+      warnings: [...report.warnings, `the proof was not noted: ${asQuorliteError(error).message}`],
+    };
   }
 }

@@ -38,6 +38,7 @@ export const restoreCommand: Command = {
       type: 'boolean',
       help: 'keep what the data folder holds in a folder inside it',
     },
+    'without-webhooks': { type: 'boolean', help: 'for a copy, which must not call the receivers' },
     yes: { type: 'boolean', help: 'replace the data of the running cluster at URL' },
   },
   details: `Without URL it fills the data folder of a stopped node, and takes the flags with which quorlite serve starts that node.
@@ -101,7 +102,12 @@ async function intoFolder(invocation: Invocation): Promise<undefined> {
   try {
     if (storage.disk === undefined)
       throw new UsageError('storage "memory" has no folder to restore into');
-    const target = { ...source, folder: storage.disk.folder, url: resolved.advertise };
+    const target = {
+      ...source,
+      folder: storage.disk.folder,
+      url: resolved.advertise,
+      withoutWebhooks: flags.on('without-webhooks'),
+    };
     const reason = flags.on('if-empty')
       ? await whyNotRestore(target, () => openTransport(target))
       : null;

@@ -145,9 +145,13 @@ export function askCluster<T>(
   ask: (backups: Backups, request: VerifyRequest & CallOptions) => Promise<T>,
 ): Promise<T> {
   const { flags, words } = invocation;
-  const local = ['from', 'if-empty', 'move-aside', ...Object.keys(NODE_FLAGS)].find(
-    (name) => flags.text(name) !== undefined,
-  );
+  const local = [
+    'from',
+    'if-empty',
+    'move-aside',
+    'without-webhooks',
+    ...Object.keys(NODE_FLAGS),
+  ].find((name) => flags.text(name) !== undefined);
   if (local !== undefined) {
     throw new UsageError(
       `name --${local} or a cluster, not both`,

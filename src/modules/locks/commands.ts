@@ -46,7 +46,7 @@ export const unlockCommand: DotCommand = {
   usage: UNLOCK_USAGE,
   help: 'release a lock, whoever holds it',
   async run({ client, timeoutMs }, [key, token = '', ...more], signal) {
-    if (key === undefined || !/^\d{1,15}$/.test(token) || more.length > 0) {
+    if (key === undefined || !/^\d{1,16}$/.test(token) || more.length > 0) {
       throw usage(UNLOCK_USAGE);
     }
     const call = { signal, timeoutMs };

@@ -51,10 +51,10 @@ export function keepAside(folder: FileFolder, reason: string): string {
   return join(folder.label, target);
 }
 
-/** Notes that everything goes out of the way of a restore, which `finishMoving` then does. Returns where to. */
-export function noteRestoreAside(folder: FileFolder, reason: string): string {
+/** Notes in the `work` of a restore that everything goes out of its way, which `finishMoving` then does. Returns where to. */
+export function noteRestoreAside(folder: FileFolder, work: FileFolder, reason: string): string {
   const target = newFolder(folder, 'before-restore-', reason);
-  replaceFile(folder, NOTE, new TextEncoder().encode(target));
+  replaceFile(work, NOTE, new TextEncoder().encode(target));
   return join(folder.label, target);
 }
 

@@ -31,6 +31,7 @@ const CHECKPOINTS = 'checkpoint';
 export interface FolderRestore extends Omit<ReplayPlace, 'prefix' | 'limits'> {
   readonly resolved: ResolvedConfig;
   readonly url: string;
+  readonly withoutWebhooks?: boolean | undefined;
 }
 
 /** What came of it. */
@@ -62,9 +63,10 @@ export async function restoreFolder(
   const work = join(folder.label, WORK);
   rmSync(work, { recursive: true, force: true });
   try {
-    const built = await build({ ...options, folder: openNodeFolder(work) }, point);
+    const inner = openNodeFolder(work);
+    const built = await build({ ...options, folder: inner }, point);
     const reason = `replaced by index ${built.index} of cluster ${built.cluster}`;
-    const movedTo = folder.list().length === 0 ? null : noteRestoreAside(folder, reason);
+    const movedTo = folder.list().length === 0 ? null : noteRestoreAside(folder, inner, reason);
     renameSync(work, join(folder.label, RESTORED));
     folder.syncFolder();
     finishMoving(folder);
@@ -78,7 +80,7 @@ async function build(
   options: FolderRestore,
   point: RestorePoint,
 ): Promise<Omit<RestoredFolder, 'movedTo'>> {
-  const { folder, resolved, url, platform } = options;
+  const { folder, resolved, platform } = options;
   const replayed = await replay(
     { ...options, limits: resolved.limits, prefix: CHECKPOINTS },
     point,
@@ -86,9 +88,8 @@ async function build(
   try {
     const log = createFileLogStore({ ...platform, folder, sync: { mode: 'durable' } });
     const founder = {
+      ...options,
       node: resolved.id,
-      url,
-      platform,
       log,
       identity: createIdentityStore(folder),
     };

@@ -26,6 +26,11 @@ export function finishMoving(folder: FileFolder): void {
 
 function moveIn(folder: FileFolder): void {
   const from = join(folder.label, RESTORED);
+  if (existsSync(join(from, NOTE))) {
+    renameSync(join(from, NOTE), join(folder.label, NOTE));
+    folder.syncFolder();
+    moveOut(folder);
+  }
   for (const name of readdirSync(from)) renameSync(join(from, name), join(folder.label, name));
   folder.syncFolder();
   rmdirSync(from);
