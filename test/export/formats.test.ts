@@ -7,7 +7,8 @@ import { AWKWARD, contentOf, NO_SQLITE, nodeWith, numbers, scratch, sqlite3 } fr
 
 describe.skipIf(NO_SQLITE)('as SQLite reads it (needs sqlite3)', () => {
   test('a dump, and a file of all tables by their names, equal the database', async () => {
-    const { db } = await nodeWith(`${AWKWARD} INSERT INTO single VALUES (CAST(x'61ff' AS TEXT))`);
+    const { db } = await nodeWith(`${AWKWARD} INSERT INTO single VALUES (CAST(x'61ff' AS TEXT));
+      CREATE TABLE reals AS ${numbers(20_000)} SELECT sqrt(i) * pow(10, i % 60 - 30) AS r FROM n`);
     const path = scratch();
     await writeFile(path('whole'), db.export());
     sqlite3(path('dumped'), await buffer(db.export({ format: 'sql' })));

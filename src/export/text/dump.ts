@@ -6,7 +6,7 @@ import { quotedName } from '../../wire/sql-names.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { type Columns, columnsOf, counterStatements, type SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
-import { quotedText, rawTextLiteral, sqlLiteral } from './literals.ts';
+import { dumpLiteral, quotedText, rawTextLiteral } from './literals.ts';
 import { type LineFormat, lineOf, selectFrom } from './rows.ts';
 
 /** The lines of a dump. `elsewhere`: tables whose rows are left out. */
@@ -55,7 +55,7 @@ function* inserts(snapshot: Snapshot, table: string, columns: Columns): Generato
   const list = columns.rowid.length > 0 ? `(${names.join(',')})` : '';
   const head = `INSERT INTO ${quotedName(table)}${list} VALUES(`;
   const before = names.map((_, i) => (i === 0 ? head : ','));
-  const format: LineFormat = { before, end: ');\n', value: sqlLiteral };
+  const format: LineFormat = { before, end: ');\n', value: dumpLiteral };
   // Text that is no UTF-8 is rare: a second scan for its bytes catches up only when there is some.
   const casts = names.map((name) => `CAST(${name} AS BLOB)`);
   const raw = snapshot.scan(selectFrom(table, casts));
@@ -74,7 +74,7 @@ function* inserts(snapshot: Snapshot, table: string, columns: Columns): Generato
       }
       const bytes = raw.next().value!.row() as Uint8Array[];
       const value: LineFormat['value'] = (found, isWholeReal, i) =>
-        mayBeMangled(found) ? rawTextLiteral(bytes[i]!) : sqlLiteral(found, isWholeReal);
+        mayBeMangled(found) ? rawTextLiteral(bytes[i]!) : dumpLiteral(found, isWholeReal);
       yield lineOf(row, statement, { ...format, value });
     }
   } finally {

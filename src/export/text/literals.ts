@@ -18,6 +18,15 @@ export function sqlLiteral(value: SqlValue, isWholeReal: boolean): string {
   return realLiteral(value);
 }
 
+/** The same for a dump: of all but the simplest reals an older SQLite may miss the last bit, unless it gets 17 digits. */
+export function dumpLiteral(value: SqlValue, isWholeReal: boolean): string {
+  const text = sqlLiteral(value, isWholeReal);
+  if (typeof value !== 'number' || Number.isSafeInteger(value) || !Number.isFinite(value))
+    return text;
+  if (/^-?\d{1,11}\.\d{1,4}$/.test(text)) return text;
+  return Number.isInteger(value) ? value.toExponential(16) : value.toPrecision(17);
+}
+
 /** A text given by its bytes, which need not be UTF-8. */
 export function rawTextLiteral(bytes: Uint8Array): string {
   return `CAST(${blobLiteral(bytes)} AS TEXT)`;
