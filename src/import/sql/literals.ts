@@ -18,7 +18,6 @@ const CONSTANTS = new Map([
 const DEPTH_MAX = 8;
 const SAFE_DIGITS = 15;
 const ZERO = 0x30;
-const encoder = new TextEncoder();
 
 /** Undefined for what is not understood, or not there yet. */
 type Literal = BoundValue | { readonly utf8: Uint8Array } | undefined;
@@ -131,25 +130,10 @@ export class Literals {
 }
 
 function write(out: ByteWriter, value: Exclude<Literal, undefined>): void {
-  if (typeof value === 'string') writeText(out, value);
-  else if (typeof value === 'object' && value !== null && 'utf8' in value) {
+  if (typeof value === 'object' && value !== null && 'utf8' in value) {
     out.u8(TAG_TEXT);
     out.blob(value.utf8);
   } else writeValue(out, value);
-}
-
-/** Texts of middle length are encoded in their place, behind a varint of two bytes: a buffer for each would take most of the time. */
-function writeText(out: ByteWriter, text: string): void {
-  out.u8(TAG_TEXT);
-  if (text.length < 32 || text.length > 5000) {
-    out.text(text);
-    return;
-  }
-  out.reserve(2 + 3 * text.length);
-  const { written } = encoder.encodeInto(text, out.bytes.subarray(out.length + 2));
-  out.u8((written & 127) | 128);
-  out.u8(written >> 7);
-  out.length += written;
 }
 
 /** An integer beyond 64 bits is a REAL, as in SQLite. */
