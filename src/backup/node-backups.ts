@@ -56,9 +56,8 @@ export class NodeBackups implements BackupPart {
     this.#setup = setup;
     this.#store = setup.openStore({ signal: this.#stop.signal, patienceMs: PATIENCE_MS });
     this.#spool = new Spool(setup.config.spoolBytes, raft, stateMachine.applied.index);
-    const flush = async (timeoutMs: number): Promise<LogIndex> =>
-      ((await this.ask({ op: 'flush' }, timeoutMs)) as { index: LogIndex }).index;
-    this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, flush });
+    const ask = this.ask.bind(this);
+    this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, ask });
     this.#timer = setInterval(() => this.#step(), Math.min(STEP_MS, setup.config.interval));
     node.watchers.watch(() => (node.replica.stopped ? this.#end() : this.#record()));
     setup.codec.then(

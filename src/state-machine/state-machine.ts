@@ -259,28 +259,22 @@ class Replica implements StateMachine {
   *#runCommands(index: LogIndex): Sliced<void> {
     const admission = this.#admission;
     const schemaChanged = yield* this.#database.apply(admission, index);
-    if (this.acting?.pause) yield* this.#restore(index);
+    if (this.acting?.pause) {
+      yield* this.acting.restore(admission, {
+        database: this.#database,
+        reads: this.#reads,
+        checkpoints: this.#checkpoints,
+        engine: this.#engine,
+        pace: this.#pace,
+        store: this.#store,
+      });
+    }
     this.acting?.commit(this.#wall);
     admission.settle();
     const settingsChanged = this.#settings.commit();
     if (settingsChanged) this.#useSettings(index);
     // Readers then start anew: with the limits in force, and with the statistics.
     if (settingsChanged || schemaChanged) this.#reads.pool.retire();
-  }
-
-  #restore(index: LogIndex): Sliced<void> {
-    return this.#modules.restore(this.#admission, {
-      store: this.#store,
-      pace: this.#pace,
-      pageHash: this.#engine.pageHash!,
-      replaced: (isSwitched) => {
-        this.#database.reopen();
-        this.#reads.pool.retire();
-        if (!isSwitched) return;
-        this.#tables.schemaChanged(index);
-        this.#checkpoints.forgetCuts();
-      },
-    });
   }
 
   /** The settings are in force behind the entry `index`. */

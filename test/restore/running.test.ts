@@ -34,6 +34,18 @@ test.each([true, false])(
   },
 );
 
+test.each([-1, -2])('the way back does not lead through a damaged piece, %i', async (at) => {
+  const site = new Site();
+  const { client: db } = await site.begin();
+  const index = await insert(db, 1);
+  await insert(db, 2);
+  await insert(db, 3);
+  site.damage(site.keys('log').at(at)!);
+  const { undo } = await db.backups.restore({ index });
+  await db.backups.restore(undo!);
+  expect(await numbers(db)).toEqual([1, 2, 3]);
+});
+
 test('every moment of a restore can be restored, and long writes go on behind it', async () => {
   const site = new Site();
   const { client: db } = await site.begin();
@@ -72,6 +84,7 @@ test('a new, empty cluster takes the backups of another one over HTTP, and goes 
   const wrong = [
     { source: 'x' },
     { at: 'noon' },
+    { at: '2999-01-01T00:00Z' },
     { at: '1m ago', index: 3 },
     { cluster: '..' },
     { key: 'x' },
@@ -94,6 +107,7 @@ test('what is refused: a second restore, a mistyped option, no --yes, a cluster 
   expect(both).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'CONFLICT' } }]);
   await expect(db.backups.restore({ dryrun: true } as object)).rejects.toThrow('dryrun');
   await expect(db.backups.restore({ at: new Date(Number.NaN) })).rejects.toThrow('at must be');
+  expect((await runHere(['backup', 'verify', url])).stdout).toContain('equal to');
   expect((await runHere(['restore', url])).stderr).toContain('--yes');
   expect((await runHere(['restore', url, '--yes', '--from', 'x'])).stderr).toContain('not both');
   const { client: first } = await new Site().begin({}, { featureLevel: 1 });

@@ -9,6 +9,8 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Chain } from '../format/catalog.ts';
 
+/** By so much the clock of whoever names a time may be ahead, milliseconds. */
+const SKEW_MS = 60_000;
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:\d\d)$/;
 
 /** Where a replay ends, at the latest; `Infinity` for what was not said. */
@@ -34,6 +36,9 @@ export function boundOf({ at, index, cluster }: RestorePoint, now: number): Boun
 
 function timeOf(at: string | Date, now: number): number {
   const wall = typeof at === 'string' ? parseTime(at, now) : at.getTime();
+  if (wall > now + SKEW_MS) {
+    throw badRequest(`that time has not come yet: it is ${new Date(now).toISOString()} now`);
+  }
   if (wall >= 0) return wall;
   throw new QuorliteError('BAD_REQUEST', `${JSON.stringify(String(at).slice(0, 60))} is no time`, {
     hint: 'write it with its zone, as 2027-01-31T02:55Z or 2027-01-31T03:55:30+01:00, or as "10m ago"',

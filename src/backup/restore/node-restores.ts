@@ -15,12 +15,14 @@ import { must } from '../../wire/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { parseIdentities } from '../format/keys.ts';
+import { unlessDamaged } from '../format/object.ts';
 import { readProof } from '../format/proof.ts';
 import type { BackupSetup } from '../setup.ts';
 import { boundOf } from './choose.ts';
 import { clearReplay, type ReplayPlace } from './replay.ts';
 import { restoreRunning } from './running-cluster.ts';
 import { verifyBackup } from './verify.ts';
+import { checkWayBack, type Flushed } from './way-back.ts';
 
 /** How often the proof is read, and the longest wait after a verification has failed, milliseconds. */
 const PROOF_MS = 60_000;
@@ -36,8 +38,8 @@ export interface RestoreTools {
   readonly setup: BackupSetup;
   /** The node has stopped. */
   readonly signal: AbortSignal;
-  /** Resolves to an index that the store can restore, and that holds all acknowledged writes. */
-  flush(timeoutMs: number): Promise<LogIndex>;
+  /** Asks the leader. */
+  ask(request: { readonly op: 'flush' | 'create' }, timeoutMs: number): Promise<unknown>;
 }
 
 /** See the file's comment. */
@@ -79,15 +81,25 @@ export class NodeRestores {
   }
 
   async restore(request: RestoreRequest, timeoutMs: number): Promise<RestoreResult> {
-    const { node, setup, flush } = this.#tools;
+    const { node, setup, ask } = this.#tools;
     const { session, replica } = node;
     if (this.#running.has('restoring')) throw anotherRestore();
     boundOf(request, this.#wallMs);
     const until = node.now() + timeoutMs;
-    const secure = (): Promise<LogIndex> => flush(Math.max(1, Math.ceil(until - node.now())));
+    const leftMs = (): number => Math.max(1, Math.ceil(until - node.now()));
+    const flush = () => ask({ op: 'flush' }, leftMs()) as Promise<Flushed>;
+    const secure = async (): Promise<LogIndex> => (await flush()).index;
     const result = await this.#work('restoring', request, timeoutMs, async (place) => {
-      // The moment may be one of the last second.
-      if (setup.config.continuous) await secure();
+      // The moment may be one of the last second. Without continuous backups the way back is a new copy.
+      const flushed = setup.config.continuous ? await flush() : null;
+      if (
+        flushed &&
+        !request.dryRun &&
+        (await unlessDamaged(checkWayBack(place.store, flushed))) === null
+      ) {
+        await ask({ op: 'create' }, leftMs());
+        await checkWayBack(place.store, await flush());
+      }
       return restoreRunning(place, { session, replica, cluster: this.#cluster, secure }, request);
     });
     // Until then the newest backup has what was replaced. The status of backups tells of a failure.

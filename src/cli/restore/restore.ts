@@ -68,8 +68,10 @@ async function intoCluster(invocation: Invocation): Promise<undefined> {
       'look with --dry-run, then add --yes',
     );
   }
-  const result = await askCluster(invocation, (backups, request) =>
-    backups.restore({ ...request, dryRun }),
+  const result = await askCluster(
+    invocation,
+    (backups, request) => backups.restore({ ...request, dryRun }),
+    ['if-empty', 'move-aside', 'without-webhooks'],
   );
   output.result(result, () => {
     printVerification(result, output);

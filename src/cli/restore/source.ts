@@ -139,19 +139,16 @@ export async function inScratch<T>(
   }
 }
 
-/** Lets the cluster at the invocation's URLs read its backups. */
+/** Lets the cluster at the invocation's URLs read its backups. `ofFolders`: further flags that are refused. */
 export function askCluster<T>(
   invocation: Invocation,
   ask: (backups: Backups, request: VerifyRequest & CallOptions) => Promise<T>,
+  ofFolders: readonly string[] = [],
 ): Promise<T> {
   const { flags, words } = invocation;
-  const local = [
-    'from',
-    'if-empty',
-    'move-aside',
-    'without-webhooks',
-    ...Object.keys(NODE_FLAGS),
-  ].find((name) => flags.text(name) !== undefined);
+  const local = ['from', ...ofFolders, ...Object.keys(NODE_FLAGS)].find(
+    (name) => flags.text(name) !== undefined,
+  );
   if (local !== undefined) {
     throw new UsageError(
       `name --${local} or a cluster, not both`,

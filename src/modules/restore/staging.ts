@@ -5,14 +5,9 @@
  * Pages by which the database grows are staged in their places. Behind them stand frames, each from the start of a page: a u32 for its
  * length, a section's name, and pairs of key and record. The section '' has page numbers instead, and those pages follow its frame.
  */
+import type { Engine } from '../../../wasm/engine.ts';
 import { hashText } from '../../../wasm/page-store/pin.ts';
-import {
-  type HashHalves,
-  PAGE_SIZE,
-  type PageHasher,
-  type PageStore,
-  type Pin,
-} from '../../../wasm/page-store.ts';
+import { type HashHalves, PAGE_SIZE, type PageStore, type Pin } from '../../../wasm/page-store.ts';
 import { type AdmittedEntry, Verdict } from '../../state-machine/admission.ts';
 import type { ActingModule } from '../../state-machine/module.ts';
 import { ModuleRecords } from '../../state-machine/module-records.ts';
@@ -41,9 +36,10 @@ const STEP_PAGES = 4096;
 export interface StagingHost {
   readonly store: PageStore;
   readonly pace: Pace;
-  readonly pageHash: PageHasher;
-  /** The pause has ended: whatever was known of pages, schema and records may be outdated. */
-  replaced(isSwitched: boolean): void;
+  readonly engine: Engine;
+  readonly database: { readonly tables: { schemaChanged(index: LogIndex): void }; reopen(): void };
+  readonly reads: { readonly pool: { retire(): void } };
+  readonly checkpoints: { forgetCuts(): void };
 }
 
 /** What one entry does during a restore, after its commands have run. */
@@ -69,7 +65,7 @@ export class Staging {
   }
 
   *apply(entry: AdmittedEntry): Sliced<void> {
-    const { store, replaced } = this.#host;
+    const { store } = this.#host;
     const pause = this.#pause;
     if (pause.since === this.#index) {
       this.#recordsOf(restore).set('', { ...pause, pages: store.pageCount });
@@ -79,7 +75,17 @@ export class Staging {
     if (pause.endsAt !== OVER) return;
     if (!this.#isSwitched) yield* this.#endAt(pause.pages);
     this.#recordsOf(restore).set('', null);
-    replaced(this.#isSwitched);
+    this.#forgetOutdated();
+  }
+
+  /** Whatever was known of pages, schema and records. */
+  #forgetOutdated(): void {
+    const { database, reads, checkpoints } = this.#host;
+    database.reopen();
+    reads.pool.retire();
+    if (!this.#isSwitched) return;
+    database.tables.schemaChanged(this.#index);
+    checkpoints.forgetCuts();
   }
 
   *#perform({ verdicts, outcomes, starts, input }: AdmittedEntry, ordinal: number): Sliced<void> {
@@ -112,7 +118,7 @@ export class Staging {
   }
 
   #write(page: number, bytes: Uint8Array): HashHalves {
-    const hash = this.#host.pageHash(page, bytes);
+    const hash = this.#host.engine.pageHash!(page, bytes);
     this.#host.store.write(page, bytes, hash.lo, hash.hi);
     return hash;
   }
