@@ -13,6 +13,8 @@ const FIRST_BYTES = 4096;
 export interface Batch {
   readonly builder: BatchBuilder;
   readonly writes: PendingWrite[];
+  /** Bytes of the repeated texts that it leaves out. It has them again when one of its writes is given up. */
+  leftOut: number;
   slow: boolean;
   /** Nothing may join it: it holds a command that wants an entry of its own. */
   sealed: boolean;
@@ -48,7 +50,7 @@ export class Batches {
     if (
       last &&
       !last.sealed &&
-      last.builder.bytes + extra < maxBatchBytes &&
+      last.builder.bytes + last.leftOut + extra < maxBatchBytes &&
       last.writes.length < maxBatchCommands
     ) {
       return last;
@@ -58,7 +60,7 @@ export class Batches {
 
   #add(): Batch {
     const builder = new BatchBuilder(this.#lastBytes);
-    const batch: Batch = { builder, writes: [], slow: false, sealed: false };
+    const batch: Batch = { builder, writes: [], leftOut: 0, slow: false, sealed: false };
     this.#batches.push(batch);
     return batch;
   }
@@ -73,6 +75,7 @@ export class Batches {
       return;
     }
     batch.writes.push(write);
+    batch.leftOut += batch.builder.textBytes;
     batch.slow ||= slow;
     batch.sealed ||= alone;
   }
@@ -111,7 +114,7 @@ export class Batches {
       const live = batch.writes.filter(({ done }) => done !== null);
       const builder = new BatchBuilder(batch.builder.bytes);
       for (const write of live) builder.append(commandBytes(write));
-      this.#batches[at] = { ...batch, builder, writes: live };
+      this.#batches[at] = { ...batch, builder, writes: live, leftOut: 0 };
     }
     this.#batches = this.#batches.filter(({ writes }) => writes.length > 0);
   }

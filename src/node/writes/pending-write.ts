@@ -25,7 +25,7 @@ export interface PendingWrite {
   forwardedAs: number;
   /** When it is forwarded again unless it is answered, monotonic milliseconds. */
   resendAt: number;
-  /** Its size, once it waits. */
+  /** Its size when it stands alone, set before it waits. */
   bytes: number;
   previous: PendingWrite | null;
   next: PendingWrite | null;
@@ -74,7 +74,6 @@ export class PendingList {
   bytes = 0;
 
   push(write: PendingWrite): void {
-    write.bytes = write.command?.length ?? write.end - write.start;
     this.bytes += write.bytes;
     write.previous = this.#tail;
     write.next = null;

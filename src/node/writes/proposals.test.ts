@@ -285,3 +285,20 @@ describe('limits', () => {
     expect(stage.proposals.takeWaiters(1, 1)?.map(({ sequence }) => sequence)).toEqual([1]);
   });
 });
+
+describe('a text that is left out counts, since its write may have to stand alone again', () => {
+  test('towards the size of an entry', () => {
+    const stage = new Stage({ maxBatchBytes: 100_000 });
+    stage.lead();
+    for (let i = 0; i < 7; i++) stage.write(i === 0 ? 100 : 10_000, 30_000);
+    stage.pass(200);
+    expect(stage.proposed[0]).toEqual([2, 3, 4]);
+  });
+
+  test('towards the bytes that may wait', () => {
+    const stage = new Stage({ maxPendingBytes: 100_000 });
+    stage.lead();
+    for (let i = 0; i < 4; i++) stage.write(10_000, 30_000);
+    expect(() => stage.write()).toThrow(expect.objectContaining({ code: 'OVERLOADED' }));
+  });
+});

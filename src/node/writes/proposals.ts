@@ -143,6 +143,7 @@ export class Proposals {
     write.start = builder.end();
     write.end = builder.bytes;
     write.textAt = builder.textAt;
+    write.bytes = write.end - write.start + builder.textBytes;
     this.#waiting.push(write);
     this.#batches.enter(batch, write, manner);
     this.#host.wake();
@@ -199,6 +200,7 @@ export class Proposals {
   ): void {
     const write = pendingWrite(done, Number.POSITIVE_INFINITY, false, sequence);
     write.command = command;
+    write.bytes = command.length;
     this.#waiting.push(write);
     this.#batches.push(write, manner);
     this.#host.wake();
