@@ -6,6 +6,9 @@ import { DueHeap } from '../../../state-machine/due-heap.ts';
 import { KeyIndex } from './key-index.ts';
 import { BODY, roomFor, SEGMENT_BYTES, Segment, type Shelf } from './segment.ts';
 
+/** Most segments that are written anew in one step without writes. */
+const MOST_SWEPT = 16;
+
 /** All segments of a store, in the order of their writing and of their first ends. */
 export class Segments {
   readonly index: KeyIndex = new KeyIndex();
@@ -19,6 +22,8 @@ export class Segments {
   readonly #ends = new DueHeap<number>();
   readonly #sparse = new Set<Segment>();
   #newest: Segment | null = null;
+  /** Segments begun since the last sweep. */
+  #opened = 0;
 
   constructor(changed: Map<number, number> | undefined) {
     this.#changed = changed;
@@ -35,6 +40,7 @@ export class Segments {
   /** Begins a segment, for an entry of so many bytes. */
   open(id: number, bodyBytes: number): Segment {
     const full = this.#newest;
+    this.#opened++;
     const segment = this.#insert(id, Math.max(SEGMENT_BYTES, roomFor(bodyBytes)), full, null);
     if (full !== null) {
       full.seal();
@@ -64,6 +70,8 @@ export class Segments {
   clear(shelf: Shelf): void {
     shelf.clearedIn = this.epoch;
     for (const segment of shelf.segments) {
+      // Spares expiry and eviction a look at each of its entries.
+      if (segment.shelves.length === 1) segment.first = segment.length;
       segment.isEndStale = true;
       this.#touch(segment);
       this.#sparse.add(segment);
@@ -87,10 +95,11 @@ export class Segments {
     return this.#sparse.size === 0;
   }
 
-  /** Writes up to `most` sparse segments anew; empty ones cost nothing. */
-  sweep(most: number): void {
+  /** Writes some sparse segments anew, more than so many writes have begun; empty ones cost nothing. */
+  sweep(writes: number): void {
+    let left = MOST_SWEPT + writes / 16 + 2 * Math.min(this.#opened, writes);
+    this.#opened = 0;
     if (this.isSwept) return;
-    let left = most;
     for (const segment of this.#sparse) {
       if (segment.used > 0 && left-- <= 0) return;
       this.#rewrite(segment);

@@ -126,3 +126,38 @@ test('a few writes all over a cache make a small checkpoint', () => {
   for (let i = 0; i < 20_000; i += 100) node.caches.store.put('c', `${i}`, value, Infinity);
   expect(node.cut()()).toBeLessThan(whole / 25);
 });
+
+test.each([4000, 9000, 20_000])(
+  'a cache that is filled with values of %i bytes and cleared, again and again, does not grow',
+  (bytes) => {
+    const store = new Store(1);
+    const value = EncodedContent.of(new Uint8Array(bytes));
+    for (let round = 0; round < 30; round++) {
+      store.clear('c');
+      for (let i = 0; i < 200; i++) store.put('c', `${i}`, value, Infinity);
+      store.tidy(200, ROOMY);
+    }
+    expect(memoryOf(store)).toBeLessThan(3 * store.bytes);
+  },
+);
+
+test('stores that lay their entries out differently let the same ones go, when more are due than one step takes', () => {
+  const { random } = createVirtualWorld(1);
+  const nodes = [new Checkpointed(), new Checkpointed()] as const;
+  for (let now = 0; now < 50; now++) {
+    const stores = nodes.map(({ caches }) => caches.seenAt(now));
+    for (let i = random.below(3000); i > 0; i--) {
+      const [cache, key] = [random.pick(['a', 'b', '\ufeffc']), `\ufeff${random.below(4000)}`];
+      const value = EncodedContent.of('x'.repeat(random.below(i % 300 ? 99 : 30_000)));
+      const endsAt = random.pick([Infinity, now + 10 - (now % 10), now + 1 + random.below(9)]);
+      for (const store of stores) store.put(cache, key, value, endsAt);
+      stores[1]!.sweep();
+    }
+    for (const store of stores) {
+      if (now % 13 === 12) store.clear('b');
+      store.tidy(0, { ...ROOMY, cacheEntries: now % 7 ? 6000 : 100 });
+    }
+    if (random.chance(0.2)) nodes[1].restart();
+    expect(sums(nodes[1].caches.store)).toEqual(sums(stores[0]!));
+  }
+});

@@ -16,8 +16,6 @@ import { Segments } from './segments.ts';
 
 /** Most entries that go in one step for each reason, beyond one for each write: the next steps go on. */
 const MOST_GONE = 1000;
-/** Most segments that are written anew in one step, beyond one for sixteen writes. */
-const MOST_SWEPT = 16;
 
 /** How much room all caches of a kind have. */
 export interface Room {
@@ -160,7 +158,7 @@ export class Store implements CacheStore {
 
   /** Frees some memory of entries that have gone, which no result depends on. */
   sweep(writes: number = 0): void {
-    this.#segments.sweep(MOST_SWEPT + writes / 16);
+    this.#segments.sweep(writes);
   }
 
   get isSwept(): boolean {
