@@ -15,7 +15,7 @@ import { SECTIONS } from './sections.mjs';
 
 const ROOT = resolve(import.meta.dirname, '../..');
 /** Unmeasured, with few outstanding: code that runs once for each log entry is optimized only after thousands of them. */
-const WARM_UP = { outstanding: 4, ms: 3000 };
+const WARM_UP = { outstanding: 4, ms: 6000 };
 /** Between two sides: followers apply what is left. */
 const SETTLE_MS = 100;
 const COLUMNS = [

@@ -229,3 +229,27 @@ test('without threads, or where they do not start, long reads run in slices', as
   }
   expect(asked).toBe(1);
 });
+
+/** Asks sixteen at a time, each for a sum of its own that fits into a slice, until `isEnough`. */
+async function crowd(isEnough: () => boolean): Promise<void> {
+  const sum =
+    'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ?) SELECT sum(x) FROM c';
+  await Promise.all(
+    Array.from({ length: 16 }, async (_, i) => {
+      const n = 6000 + i;
+      do expect((await node.client.queryRaw(sum, [n], STALE)).rows).toEqual([[(n * (n + 1)) / 2]]);
+      while (!isEnough());
+    }),
+  );
+}
+
+test('costly reads that wait for the loop are shared with the threads', async () => {
+  await start();
+  let [answers, besideThreads] = [0, 0];
+  await crowd(() => {
+    besideThreads += Number(inThreads() > 0);
+    return ++answers > 3000 || besideThreads > 200;
+  });
+  expect(besideThreads).toBeGreaterThan(200);
+  expect(inThreads()).toBe(0);
+});

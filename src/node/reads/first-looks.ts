@@ -21,6 +21,9 @@ export interface Look {
 
 /** Looks between two looks at the clock. */
 const LOOKS_TIMED = 8;
+/** Where there are threads to share the work with, those behind so many looks that took so many milliseconds stand in line. */
+const LOOKS_TIMED_FIRST = 2;
+const COSTLY_MS = 1;
 
 /** Reads without a known client share a queue under this key. */
 const NOBODY: object = {};
@@ -45,7 +48,10 @@ export class FirstLooks {
 
   /** Whether a read of `client` may be looked at now; else it must `wait`. */
   isFree(client: ReadClient | undefined): boolean {
-    if (++this.#looks % LOOKS_TIMED === 0 && this.#isLate()) this.#spent = true;
+    const timed = this.#host.threads ? LOOKS_TIMED_FIRST : LOOKS_TIMED;
+    const isTimed =
+      ++this.#looks === timed || this.#looks === 2 * timed || this.#looks % LOOKS_TIMED === 0;
+    if (isTimed && this.#isLate(timed)) this.#spent = true;
     if (this.#spent) return false;
     return !this.#queues.has(client ?? NOBODY);
   }
@@ -54,9 +60,10 @@ export class FirstLooks {
    * Whether looks have kept the loop from its turn for a whole slice. Who embeds a node and awaits one read after the
    * other would never give it one: answers that are there at once let no timer and no socket in.
    */
-  #isLate(): boolean {
+  #isLate(first: number): boolean {
     const now = this.#host.now();
-    if (this.#looks > LOOKS_TIMED) return now - this.#since >= this.#host.limits.readSliceMs;
+    const mostMs = this.#looks < LOOKS_TIMED ? COSTLY_MS : this.#host.limits.readSliceMs;
+    if (this.#looks > first) return now - this.#since >= mostMs;
     this.#since = now;
     this.#schedule();
     return false;

@@ -79,7 +79,7 @@ export class LongReads {
       }
     };
     const inThread = (): void => {
-      stop = this.#inThread(threads!, request, until, done, inSlices);
+      stop = this.inThread(threads!, request, until, done, inSlices);
     };
     if (threads?.isFree) inThread();
     else inSlices();
@@ -87,7 +87,7 @@ export class LongReads {
   }
 
   /** Runs a read in a thread, or `otherwise`. Returns how to give up. */
-  #inThread(
+  inThread(
     threads: ThreadPool,
     query: QueryRequest,
     until: number,

@@ -19,6 +19,7 @@ import type {
 import { overloaded } from '../overloaded.ts';
 import { FirstLooks } from './first-looks.ts';
 import { LongReads } from './long-reads.ts';
+import type { DueRead } from './overflow.ts';
 import type { ReadPlaces } from './read-places.ts';
 import { ReadStreams } from './read-streams.ts';
 import { Turns } from './read-turns.ts';
@@ -314,17 +315,35 @@ export class ReadGate {
       this.#looks.spent();
       return this.#long.run(request, done);
     }
-    let stop = this.#looks.wait({
-      client,
-      deadline: this.#host.now() + request.timeoutMs,
-      look: () => {
-        if (this.#isAnswered(request, done)) return true;
-        stop = this.#long.run(request, done);
+    return this.#runInTurn(request, done);
+  }
+
+  #runInTurn(request: QueryRequest, done: Callback<QueryResult>): () => void {
+    const { threads } = this.#host;
+    const deadline = this.#host.now() + request.timeoutMs;
+    const read: DueRead = {
+      request,
+      done,
+      here: (answer) => {
+        if (this.#isAnswered(request, answer)) return true;
+        read.stop = this.#long.run(request, answer);
         return false;
       },
-      refuse: (error) => done(error, null),
-    });
-    return () => stop();
+      inThread: (...then) => this.#long.inThread(threads!, request, deadline, ...then),
+      stop: this.#looks.wait({
+        client: request.client,
+        deadline,
+        look: () => {
+          if (!threads?.isUsable || this.#looks.waiting === 0) return read.here(done);
+          if (threads.overflow.run(read, threads)) return true;
+          // Those that come meanwhile stand in line, too.
+          this.#looks.spent();
+          return false;
+        },
+        refuse: (error) => done(error, null),
+      }),
+    };
+    return () => read.stop();
   }
 
   /** Answers a read that fits into a slice, or cannot be. */

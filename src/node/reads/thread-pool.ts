@@ -11,6 +11,7 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { Fifo } from '../../wire/fifo.ts';
 import type { Column } from '../../wire/result.ts';
 import type { overdue } from './overdue.ts';
+import { Overflow } from './overflow.ts';
 import type { PooledHandle, PooledRead } from './pooled-read.ts';
 import { ReaderThread } from './reader-thread.ts';
 import { ThreadRows, type ThreadRowsOptions } from './thread-rows.ts';
@@ -61,6 +62,7 @@ export function threadPoolOver(threads: ReaderThreads | undefined): OpenThreads 
 export class ThreadPool {
   /** Threads that ended by themselves or had to be ended. */
   crashes = 0;
+  readonly overflow: Overflow;
   readonly #threads: ReaderThreads;
   readonly #host: ThreadPoolHost;
   readonly #most: number;
@@ -74,6 +76,7 @@ export class ThreadPool {
   constructor(threads: ReaderThreads, host: ThreadPoolHost) {
     this.#threads = threads;
     this.#host = host;
+    this.overflow = new Overflow(host);
     this.#most = Math.min(host.limits.readerThreads, Math.max(1, threads.processors - 1));
   }
 
