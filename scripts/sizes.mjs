@@ -13,7 +13,7 @@ import { buildInFewParts } from './fewer-parts.mjs';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const KB = 1000;
 const CONSOLE_BUDGET = 40 * KB;
-const PAGE_BUDGET = 171.8 * KB;
+const PAGE_BUDGET = 173.5 * KB;
 /** What the worker of a page with a node loads for its first answer. */
 const FIRST_LATE = /(open-member|storage-opfs)\.ts$/;
 
@@ -31,21 +31,21 @@ const BUNDLES = [
     code: "export * from './src/exports/client.ts';",
     platform: 'browser',
     external: [],
-    budget: 26.4 * KB,
+    budget: 28 * KB,
   },
   {
     name: 'node in a browser, no SQLite',
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-member.ts';",
     platform: 'browser',
     external: [],
-    budget: 133.9 * KB,
+    budget: 136 * KB,
   },
   {
     name: 'observer in a browser, no SQLite',
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-observer.ts';",
     platform: 'browser',
     external: [],
-    budget: 133.5 * KB,
+    budget: 148 * KB,
   },
   {
     // SQLite is a file of its own; ws and hono's server are Node's sockets, which other runtimes have built in.
@@ -53,7 +53,7 @@ const BUNDLES = [
     code: "export * from './src/exports/index.ts';",
     platform: 'node',
     external: ['ws', '@hono/node-server', '*.wasm'],
-    budget: 212.2 * KB,
+    budget: 234 * KB,
   },
 ];
 

@@ -6,3 +6,4 @@
 export { Modules, refuseCalls } from '../state-machine/modules.ts';
 export { Company } from './peers/company.ts';
 export { ModuleReads } from './reads/module-reads.ts';
+export { Pacer } from './replica/pacer.ts';

@@ -110,6 +110,7 @@ export class Node implements NodeParts {
       stateMachine: recovered.stateMachine,
       start: recovered.start,
       threads: threadsOf(options),
+      company: options.company,
       hooks: this.#hooks(),
     });
     this.memory = new NodeMemory(identity, storage.identity, this.peers, this.replica);

@@ -27,7 +27,7 @@ import { newStamper } from '../writes/stamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
 import { Inbox } from './inbox.ts';
-import { Pacer } from './pacer.ts';
+import type { Pacer } from './pacer.ts';
 import type { ReplicaOptions } from './replica-options.ts';
 import { SlowHold } from './slow-hold.ts';
 import { TurnClock } from './turn-clock.ts';
@@ -42,7 +42,7 @@ export class Replica {
   readonly inbox: Inbox;
   stateMachine: StateMachine;
   readonly #options: ReplicaOptions;
-  readonly #pacer: Pacer;
+  #pacer: Pacer | undefined;
   #ticks = 0;
   #scheduled = false;
   #running = false;
@@ -65,24 +65,15 @@ export class Replica {
     this.applyWaiters = new ApplyWaiters(this.stateMachine.applied.index, () => {
       if (this.#toApply.length > 0) this.wake();
     });
-    const isAwaited = (): boolean => this.reads.live.queries > 0 || this.applyWaiters.length > 0;
     this.#toApply = new ApplyQueue({
       clock: platform.clock,
       timers: platform.timers,
       gatherMs: limits.applyGatherMs,
-      hurried: () => this.raft.role === 'leader' || isAwaited(),
+      hurried: () => this.raft.role === 'leader' || this.#isAwaited(),
       apply: (entry, done) => this.#apply(entry, done),
       wake: () => this.wake(),
     });
     const now = (): number => this.clock.now();
-    this.#pacer = new Pacer({
-      limits,
-      now,
-      timers: platform.timers,
-      membership: () => this.raft.membership,
-      isAwaited: () => isAwaited() || this.proposals.pending > 0,
-      send: hooks.send,
-    });
     this.proposals = new Proposals({
       limits,
       now,
@@ -110,6 +101,22 @@ export class Replica {
       history: hooks.history,
       isAlone: hooks.isAlone,
     });
+  }
+
+  #newPacer(): Pacer {
+    const { limits, platform, hooks, company } = this.#options;
+    return new (company().Pacer)({
+      limits,
+      timers: platform.timers,
+      now: () => this.clock.now(),
+      membership: () => this.raft.membership,
+      isAwaited: () => this.#isAwaited() || this.proposals.pending > 0,
+      send: hooks.send,
+    });
+  }
+
+  #isAwaited(): boolean {
+    return this.reads.live.queries > 0 || this.applyWaiters.length > 0;
   }
 
   /** What the first core was started from. */
@@ -207,7 +214,7 @@ export class Replica {
       this.proposals.flush(this.raft);
       this.reads.flush(this.raft);
       this.#drain();
-      if (this.#pacer.endTurn()) this.wake();
+      if (this.#pacer?.endTurn()) this.wake();
     } catch (error) {
       this.fail(error as Error);
     } finally {
@@ -221,7 +228,7 @@ export class Replica {
   #deliver(): void {
     this.inbox.empty((message) => {
       if (message.from === this.raft.leader) this.#slow.leaderSpoke();
-      this.#pacer.heard(message);
+      (this.#pacer ??= this.#newPacer()).heard(message);
       this.raft.step(message);
     });
     const ticks = this.#ticks;
@@ -261,7 +268,7 @@ export class Replica {
   #act(effects: Effects): void {
     const { hooks } = this.#options;
     if (effects.softState) this.#roleChanged(effects.softState);
-    for (const message of effects.messages) this.#pacer.send(message);
+    for (const message of effects.messages) (this.#pacer ?? hooks).send(message);
     for (const write of effects.writes) this.#write(write);
     for (const entry of effects.committed) this.#committed(entry);
     for (const grant of effects.reads) this.reads.granted(grant);
@@ -288,7 +295,7 @@ export class Replica {
     this.#toApply.push(entry);
     if (!entryIsSlow(entry)) return;
     // Followers hold their elections back from its commit on, so they must hear of that before it keeps us busy.
-    if (this.raft.role === 'leader') this.#pacer.flush();
+    if (this.raft.role === 'leader') this.#pacer?.flush();
     else if (this.raft.leader !== 0) this.#slow.begin();
   }
 
@@ -296,7 +303,7 @@ export class Replica {
     const moved = state.leader !== this.#leader || state.term !== this.#term;
     this.#leader = state.leader;
     this.#term = state.term;
-    this.#pacer.flush();
+    this.#pacer?.flush();
     if (moved) this.#slow.end();
     if (moved || state.role !== 'leader') {
       this.proposals.leaderChanged();
@@ -411,7 +418,7 @@ export class Replica {
   stop(error: QuorliteError): void {
     if (this.#stopped) return;
     this.#stopped = true;
-    this.#pacer.drop();
+    this.#pacer?.drop();
     this.proposals.close(error);
     this.reads.close(error);
   }

@@ -3,3 +3,4 @@
 export { callName } from '../../modules/operations.ts';
 export { explain } from './explain.ts';
 export { withTexts } from './metric-texts.ts';
+export { shorten, statementOf } from './statement-text.ts';

@@ -6,11 +6,14 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import type { Metric } from '../contract.ts';
 import type { explain } from './explain.ts';
 import type { withTexts } from './metric-texts.ts';
+import type { shorten, statementOf } from './statement-text.ts';
 
 /** What says more: `for-people.ts`. */
 export interface ForPeople {
   readonly explain: typeof explain;
   readonly withTexts: typeof withTexts;
+  readonly shorten: typeof shorten;
+  readonly statementOf: typeof statementOf;
   callName(code: number): string;
 }
 
@@ -68,8 +71,11 @@ export class Explaining {
     else this.#whenReady(() => tell(mapErrors(outcome, (error) => this.#told(error))));
   }
 
-  /** What people call the operation of a module. */
-  readonly callName = (code: number): string => this.#people?.callName(code) ?? 'write';
+  /** Runs what needs that code as soon as it is here. */
+  withPeople(run: (people: ForPeople) => void): void {
+    if (this.#people) run(this.#people);
+    else void this.load().then(() => this.#people && run(this.#people));
+  }
 
   /** Numbers with their texts, when these are here. */
   metrics(metrics: readonly Metric[]): readonly Metric[] {

@@ -5,9 +5,9 @@
  */
 import type { Logger } from '../../telemetry/logger.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import type { NodeService, QueryStream } from '../contract.ts';
+import type { NodeService, QueryStream, WriteRequest } from '../contract.ts';
 import type { Explaining } from './late-explanations.ts';
-import { type LoggedStatement, shorten, statementOf } from './statement-text.ts';
+import type { LoggedStatement } from './statement-text.ts';
 
 /** What is logged, and how. */
 export interface StatementLogOptions {
@@ -41,14 +41,17 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
   function say(
     ms: number,
     error: QuorliteError | null,
-    statement: LoggedStatement | null,
+    what: LoggedStatement | WriteRequest,
     slow: boolean = ms >= slowQueryMs,
   ): void {
-    if (statement === null) return;
-    const sql = logStatements && statement.sql ? shorten(statement.sql) : undefined;
-    const fields = { op: statement.op, ms: Math.round(ms), code: error?.code, sql };
-    if (slow) logger.warn('slow query', fields);
-    else logger.info('statement', fields);
+    explaining.withPeople(({ statementOf, shorten, callName }) => {
+      const statement = 'operation' in what ? statementOf(what, logStatements, callName) : what;
+      if (statement === null) return;
+      const sql = logStatements && statement.sql ? shorten(statement.sql) : undefined;
+      const fields = { op: statement.op, ms: Math.round(ms), code: error?.code, sql };
+      if (slow) logger.warn('slow query', fields);
+      else logger.info('statement', fields);
+    });
   }
 
   return {
@@ -67,12 +70,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       const begun = now();
       return service.write(request, (outcome) => {
         const ms = now() - begun;
-        if (isSaid(ms))
-          say(
-            ms,
-            outcome.ok ? null : outcome.error,
-            statementOf(request, logStatements, explaining.callName),
-          );
+        if (isSaid(ms)) say(ms, outcome.ok ? null : outcome.error, request);
         explaining.outcome(outcome, done);
       });
     },
