@@ -1,11 +1,9 @@
 /** Opens an export in any format, all of one moment, and says why one ends before it is whole. */
 import type { Callback, NodeService } from '../node/contract.ts';
 import { type ExportRequest, openFreshExport } from '../node/reads/fresh-export.ts';
-import { isCrash, missingFile } from '../state-machine/database/errors.ts';
 import type { DatabaseExport } from '../state-machine/export.ts';
-import { lost, readError } from '../state-machine/reads/read-errors.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
+import { asQuorliteError } from '../wire/error.ts';
 import type { ExportForm } from '../wire/export-form.ts';
 import { readSchema } from './schema.ts';
 import { Snapshot } from './snapshot.ts';
@@ -55,7 +53,7 @@ function convert(open: () => DatabaseExport, form: ExportForm, done: Callback<Ex
   try {
     conversion = new Conversion(open(), form);
   } catch (error) {
-    done(exportError(error), null);
+    done(asQuorliteError(error, 'not-applied'), null);
     return;
   }
   done(null, conversion);
@@ -82,7 +80,7 @@ class Conversion implements Export {
         : textChunks(this.#snapshot, objects, form);
     } catch (error) {
       this.close();
-      throw error;
+      throw pages.explain(error);
     }
   }
 
@@ -93,7 +91,7 @@ class Conversion implements Export {
         if (done) return null;
         this.#rest = value;
       } catch (error) {
-        throw exportError(error);
+        throw asQuorliteError(this.#pages.explain(error), 'not-applied');
       }
     }
     const chunk = this.#rest.slice(0, maxBytes);
@@ -107,9 +105,4 @@ class Conversion implements Export {
     this.#snapshot = undefined;
     this.#pages.close();
   }
-}
-
-function exportError(error: unknown): QuorliteError {
-  if (isCrash(error)) return missingFile(error) ?? lost(error);
-  return asQuorliteError(readError(error), 'not-applied');
 }

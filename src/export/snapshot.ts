@@ -1,6 +1,5 @@
 /** How an export reads schema and rows of one moment, and how long one row of a virtual table may take. */
-import { SqlError, type SqlValue, type Statement } from '../../wasm/engine.ts';
-import { isCrash } from '../state-machine/database/errors.ts';
+import type { SqlError, SqlValue, Statement } from '../../wasm/engine.ts';
 import type { TakenReader } from '../state-machine/reads/pool.ts';
 
 /** The content of a virtual table can be a view that never gives a row. */
@@ -46,7 +45,7 @@ export class Snapshot {
     try {
       this.#taken.reader.exec('ROLLBACK');
     } catch (error) {
-      if (!(error instanceof SqlError)) throw error;
+      if ((error as Error).name !== 'SqlError') throw error;
       broken = true;
     }
     this.#taken.give(broken);
@@ -58,6 +57,6 @@ function finalize(statement: Statement): void {
     statement.finalize();
   } catch (error) {
     // Another read has ended the instance, and the statement with it.
-    if (!isCrash(error)) throw error;
+    if ((error as SqlError).kind !== 'crash') throw error;
   }
 }

@@ -1,8 +1,12 @@
 /** The database as a plain SQLite file: the pages of one moment, in order. */
+
 import type { Engine } from '../../wasm/engine.ts';
+import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import type { PageStore, Pin } from '../../wasm/page-store.ts';
 import type { LogIndex } from '../wire/entry.ts';
+import { isCrash, missingFile } from './database/errors.ts';
 import type { ReaderPool } from './reads/pool.ts';
+import { lost, readError } from './reads/read-errors.ts';
 
 /** An open export; see `StateMachine.openExport`. */
 export interface DatabaseExport {
@@ -14,6 +18,10 @@ export interface DatabaseExport {
   pin: Pin;
   readers: Pick<ReaderPool, 'take'>;
   engine: Engine;
+  /** Handed over, not imported: code that a page loads late would cut its first scripts into more parts. */
+  createStore: typeof createMemoryPageStore;
+  /** What a reader threw, in public terms. */
+  explain(error: unknown): unknown;
 }
 
 /** Pins the database as it is at `index`; a restore may have staged pages behind its `pageCount`. */
@@ -33,6 +41,8 @@ export function exportDatabase(
     pin,
     readers,
     engine,
+    createStore: createMemoryPageStore,
+    explain: (error) => (isCrash(error) ? (missingFile(error) ?? lost(error)) : readError(error)),
     bytes: pageCount * pageSize,
     read(maxBytes: number): Uint8Array | null {
       const pages = Math.min(Math.max(1, Math.floor(maxBytes / pageSize)), pageCount + 1 - next);

@@ -2,7 +2,10 @@
  * How a page of a SQLite b-tree moves into another file: where its links to other pages are, and which bytes are in
  * use. The others are left zero, since they may hold deleted rows of any table.
  */
-import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import type * as store from '../../../wasm/page-store.ts';
+
+/** The type keeps it equal to the store's, whose module stays among the first scripts of a page. */
+export const PAGE_SIZE: typeof store.PAGE_SIZE = 4096;
 
 /** Gives the new number of a page. `overflow`: bytes of payload on it and the pages behind it; 0 for a page of the tree. */
 export type Relink = (page: number, overflow: number) => number;

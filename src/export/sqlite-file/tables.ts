@@ -2,15 +2,14 @@
  * A SQLite file of some tables, made without copying a row or building an index. SQLite writes the empty schema; the
  * trees of the database take the place of the empty ones, and their pages follow under new numbers.
  */
-import type { Engine, EngineHost, Writer } from '../../../wasm/engine.ts';
-import { DEFAULT_ENGINE_LIMITS } from '../../../wasm/limits.ts';
-import { createMemoryPageStore } from '../../../wasm/page-store/memory.ts';
-import { PAGE_SIZE, type Pin } from '../../../wasm/page-store.ts';
+
+import type { EngineHost, Writer } from '../../../wasm/engine.ts';
+import type { Pin } from '../../../wasm/page-store.ts';
 import type { DatabaseExport } from '../../state-machine/export.ts';
 import { assert } from '../../wire/assert.ts';
 import { counterStatements, type SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
-import { movePage } from './btree.ts';
+import { movePage, PAGE_SIZE } from './btree.ts';
 
 /** Pages of one turn of the loop. */
 const CHUNK_PAGES = 64;
@@ -19,7 +18,13 @@ const LOCK_PAGE = 2 ** 30 / PAGE_SIZE + 1;
 /** Where the header says how many pages there are: by that SQLite refuses a file that was cut. */
 const PAGE_COUNT_AT = 28;
 /** The schema was accepted under limits that may be higher than the default. */
-const LIMITS = { ...DEFAULT_ENGINE_LIMITS, sqlBytes: 2 ** 26, valueBytes: 2 ** 26 };
+const LIMITS = {
+  patternBytes: 256,
+  maxPageCount: 2 ** 18,
+  cachePages: 100,
+  sqlBytes: 2 ** 26,
+  valueBytes: 2 ** 26,
+};
 const HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random: () => {} };
 const MAGIC = new TextEncoder().encode('SQLite format 3\0');
 const NOTHING_YET = new Uint8Array(0);
@@ -33,30 +38,30 @@ interface Skeleton {
 
 /** The chunks of a file with `objects`; empty ones while its pages are counted. */
 export function* fileChunks(
-  { engine, pin }: DatabaseExport,
+  pages: DatabaseExport,
   snapshot: Snapshot,
   objects: readonly SchemaObject[],
 ): Generator<Uint8Array> {
   // At once: whoever asked waits only so long for the first bytes.
   yield MAGIC;
-  const skeleton = yield* skeletonOf(engine, objects, counterStatements(snapshot, objects));
+  const skeleton = yield* skeletonOf(pages, objects, counterStatements(snapshot, objects));
   let bytes = 0;
-  for (const chunk of graft(skeleton, pin)) {
+  for (const chunk of graft(skeleton, pages.pin)) {
     bytes += chunk.length;
     yield NOTHING_YET;
   }
   new DataView(skeleton.bytes.buffer).setUint32(PAGE_COUNT_AT, bytes / PAGE_SIZE);
-  const chunks = graft(skeleton, pin);
+  const chunks = graft(skeleton, pages.pin);
   yield chunks.next().value.subarray(MAGIC.length);
   yield* chunks;
 }
 
 function* skeletonOf(
-  engine: Engine,
+  { engine, createStore }: DatabaseExport,
   objects: readonly SchemaObject[],
   counters: readonly string[],
 ): Generator<Uint8Array, Skeleton> {
-  const store = createMemoryPageStore({ maxBytes: 2 ** 30 });
+  const store = createStore({ maxBytes: 2 ** 30 });
   const writer = engine.openWriter(store, HOST, LIMITS);
   try {
     // Shadow tables come with their virtual table.

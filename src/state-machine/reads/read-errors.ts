@@ -4,7 +4,6 @@
  */
 import { SqlError } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { ReadRequest } from '../contract.ts';
 import { publicError } from '../database/errors.ts';
 
 /** A read's error in public terms; a crash is thrown on. */
@@ -49,7 +48,13 @@ export function endedTwice(error: unknown): QuorliteError {
 }
 
 /** The error for a result beyond its bounds. */
-export function tooLarge({ maxRows, maxBytes }: ReadRequest): QuorliteError {
+export function tooLarge({
+  maxRows,
+  maxBytes,
+}: {
+  maxRows: number;
+  maxBytes: number;
+}): QuorliteError {
   return new QuorliteError(
     'RESULT_TOO_LARGE',
     `the result has more than ${maxRows} rows or ${maxBytes} bytes`,
