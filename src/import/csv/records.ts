@@ -84,16 +84,17 @@ export class RecordReader {
         fields.push(text.slice(start, end));
         continue;
       }
-      const close = closingQuote(text, open);
+      const next = text.indexOf('"', open + 1);
+      const close = closingQuote(text, next);
       if (close < 0 && last) throw this.#wrong(line, 'a quote is opened and never closed');
       if (close < 0) return null;
       end = behindSpaces(text, close + 1, delimiter);
       if (fieldEnd(text, end, delimiter) > end) {
         throw this.#wrong(line, `field ${fields.length + 1} goes on behind its closing quote`);
       }
-      const quoted = text.slice(open + 1, close).replaceAll('""', '"');
-      line += quoted.match(/\r\n?|\n/g)?.length ?? 0;
-      fields.push({ quoted });
+      const quoted = text.slice(open + 1, close);
+      if (quoted.includes('\n') || quoted.includes('\r')) line += quoted.match(/\r\n?|\n/g)!.length;
+      fields.push({ quoted: close === next ? quoted : quoted.replaceAll('""', '"') });
     } while (text.charCodeAt(end) === delimiter);
     if (!last && end + 1 >= text.length) return null;
     this.#at = end + (text.charCodeAt(end) === CR && text.charCodeAt(end + 1) === LF ? 2 : 1);
@@ -120,8 +121,8 @@ function fieldEnd(text: string, from: number, delimiter: number): number {
   return text.length;
 }
 
-function closingQuote(text: string, open: number): number {
-  let at = text.indexOf('"', open + 1);
+function closingQuote(text: string, next: number): number {
+  let at = next;
   while (at >= 0 && text.charCodeAt(at + 1) === QUOTE) at = text.indexOf('"', at + 2);
   return at;
 }

@@ -42,9 +42,23 @@ export function fieldValue(field: Field, affinity: Affinity, notation: Notation)
   if (text[1] === "'" && text.length % 2 === 1 && /^X'[\da-fA-F]*'$/.test(text))
     return blobOf(text);
   if (affinity === 'text' || (notation.exact && /^\s|\s$|^-?\.|\.\d+0$/.test(text))) return text;
+  const count = countOf(text);
+  if (count > 0) return count;
   const bare = notation.decimal === undefined ? text.trim() : plain(text.trim(), notation.decimal);
   if (bare === '') return affinity === 'number' ? null : text;
   return (INTEGER.test(bare) ? integerOf(bare) : realOf(bare)) ?? text;
+}
+
+/** Most numbers are up to nine plain digits, which need no pattern; 0 for all else. */
+function countOf(text: string): number {
+  if (text.length > 9) return 0;
+  let count = 0;
+  for (let at = 0; at < text.length; at++) {
+    const digit = text.charCodeAt(at) - 48;
+    count = 10 * count + digit;
+    if (digit < 0 || digit > 9 || count === 0) return 0;
+  }
+  return count;
 }
 
 /** A number as SQL writes it. */
@@ -63,8 +77,9 @@ function integerOf(digits: string): number | bigint | null {
 
 function realOf(text: string): BoundValue {
   if (text.length > 400 || !REAL.test(text)) return null;
-  const digits = text.length > REAL_DIGITS ? text.replace(/e.*|\D/gi, '') : '';
-  if (digits.replace(/^0+|0+$/g, '').length > REAL_DIGITS) return null;
+  const digits =
+    text.length > REAL_DIGITS ? text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '') : '';
+  if (digits.length > REAL_DIGITS) return null;
   return { $real: Number(text) };
 }
 
