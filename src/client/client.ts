@@ -92,7 +92,9 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
       const { consistency, minIndex, signal, timeoutMs, ...form } = options;
       // The node checks the rest. Nodes of 0.1 know the default alone, and not by its name.
       if (form.format === 'sqlite') delete form.format;
-      return driver.export(freshness(options), callLimits(options), form);
+      // Programs for 0.1 may pass options that it ignored.
+      const isPlain = !(form.format || form.tables || form.spreadsheet || form.folder);
+      return driver.export(freshness(options), callLimits(options), isPlain ? {} : form);
     },
     status: async (options) => driver.status(callLimits(options)),
     import: async (input, options) =>

@@ -47,7 +47,9 @@ export function testClientCluster(fixture: ClientFixture): void {
       const { client } = fixture;
       const table = await fixture.table('b');
       await client.execute(`INSERT INTO ${table} VALUES (zeroblob(1500000))`);
-      const chunks = await collect(client.export());
+      // Options that a program shares with its reads do no harm.
+      const shared = { consistency: 'linearizable', integers: 'bigint' } as const;
+      const chunks = await collect(client.export(shared));
       expect(chunks.length).toBeGreaterThan(1);
       const file = join(chunks);
       expect(new TextDecoder().decode(file.subarray(0, 15))).toBe('SQLite format 3');
