@@ -17,6 +17,7 @@ import type { BackupSetup } from './setup.ts';
 import { BackupLag } from './shipping/lag.ts';
 import { Shipper } from './shipping/shipper.ts';
 import { Spool } from './shipping/spool.ts';
+import { Standby } from './shipping/standby.ts';
 import type { BackupStore } from './stores/contract.ts';
 import { within } from './waiting.ts';
 
@@ -37,6 +38,7 @@ export class NodeBackups implements BackupPart {
   readonly #stop = new AbortController();
   readonly #store: BackupStore;
   readonly #spool: Spool;
+  readonly #standby: Standby;
   readonly #lag = new BackupLag();
   readonly #downloads = new Downloads();
   readonly #restores: NodeRestores;
@@ -56,8 +58,10 @@ export class NodeBackups implements BackupPart {
     this.#setup = setup;
     this.#store = setup.openStore({ signal: this.#stop.signal, patienceMs: PATIENCE_MS });
     this.#spool = new Spool(setup.config.spoolBytes, raft, stateMachine.applied.index);
+    this.#standby = new Standby(this.#store);
     const ask = this.ask.bind(this);
-    this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, ask });
+    const writing = this.#writing.bind(this);
+    this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, ask, writing });
     this.#timer = setInterval(() => this.#step(), Math.min(STEP_MS, setup.config.interval));
     node.watchers.watch(() => (node.replica.stopped ? this.#end() : this.#record()));
     setup.codec.then(
@@ -131,7 +135,7 @@ export class NodeBackups implements BackupPart {
     });
   }
 
-  #failed(job: string, { message }: QuorliteError, isFirst: boolean): void {
+  #failed(job: string, { message }: Pick<Error, 'message'>, isFirst: boolean): void {
     this.#failures++;
     if (isFirst) this.#node.options.logger.error('backup failed', { job, error: message });
   }
@@ -141,13 +145,24 @@ export class NodeBackups implements BackupPart {
     try {
       this.#heard = await leaderBackups(this.#node);
       this.#spool.forgetBefore(this.#heard.index);
-      this.#problem = '';
+      this.#noteProblem(this.#standby.problemWith(this.#heard, must(this.#codec).sealsFor));
     } catch (thrown) {
       const error = asQuorliteError(thrown);
-      if (error.code !== 'NOT_SUPPORTED') return;
-      this.#failed('leader', error, this.#problem === '');
-      this.#problem = error.message;
+      if (error.code === 'NOT_SUPPORTED') this.#noteProblem(error.message);
     }
+  }
+
+  /** An answer may come when this node has begun to lead, and nothing would clear it then. */
+  #noteProblem(message: string): void {
+    if (this.#leading !== null) return;
+    if (message !== '') this.#failed('leader', { message }, this.#problem === '');
+    this.#problem = message;
+  }
+
+  async #writing(): Promise<BackupStatus | null> {
+    const { role, leader } = this.#node.replica.raft;
+    if (role === 'leader') return this.status();
+    return leader === 0 ? null : leaderBackups(this.#node).catch(() => null);
   }
 
   /** The last entry that a restore reaches. */
@@ -191,12 +206,14 @@ export class NodeBackups implements BackupPart {
   numbers(): { readonly [name: string]: number } {
     const { index, lagMs, copiedAt, problem } = this.status();
     const wallMs = this.#node.options.platform.clock.wallMs();
+    const { provenAgeMs } = this.#restores;
     return {
       backup_ok: problem === '' ? 1 : 0,
       backup_index: index,
       backup_lag_ms: lagMs,
       backup_copy_age_ms: copiedAt === null ? -1 : Math.max(0, wallMs - Date.parse(copiedAt)),
-      backup_verified_age_ms: this.#restores.provenAgeMs,
+      // Proving an outdated backup again makes it no younger.
+      backup_verified_age_ms: provenAgeMs < 0 ? -1 : Math.max(provenAgeMs, lagMs),
       backup_spool_bytes: this.#spool.bytes,
       backup_failures_total: this.#failures,
     };

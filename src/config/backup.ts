@@ -24,7 +24,9 @@ const MEMBERS: { readonly [K in keyof BackupConfig]-?: Read } = {
   spoolBytes: amount('bytes', '64MiB', '1MiB', '16GiB'),
   publicKey: publicKeys,
   privateKey: text,
-  verifyEvery: amount('ms', '0', '0', '24d'),
+  // Who writes 24 means hours, and would download the backup without a pause.
+  verifyEvery: (value = 0, refuse) =>
+    String(value) === '0' ? 0 : amount('ms', '0', '1s', '24d')(value, refuse),
   restoreIfEmpty: boolean(false),
   accessKeyId: text,
   secretAccessKey: text,

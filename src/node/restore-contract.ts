@@ -7,7 +7,7 @@ export interface RestorePoint {
   readonly at?: string | Date | undefined;
   /** The state behind this entry of the log. */
   readonly index?: LogIndex | undefined;
-  /** Id of the cluster whose backups are meant, or its beginning. */
+  /** Id of the cluster whose backups are meant, or its beginning; or the name of one backup. */
   readonly cluster?: string | undefined;
 }
 

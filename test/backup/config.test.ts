@@ -39,6 +39,7 @@ test.each([
   ['b,publicKey=AGE-SECRET-KEY-1HIDDEN', 'public keys'],
   ['b,privateKey=AGE-SECRET-KEY-1HIDDEN', 'encrypts nothing'],
   ['b,publicKey=age1a,privateKey=AGE-SECRET-KEY-1HIDDEN', 'cut off'],
+  ['b,verifyEvery=24', 'from 1s'],
   ['b,keep=30', 'from 1h'],
   ['b,cron=nightly', 'no schedule'],
   ['b,cron=0 0 31 2 *', 'no schedule'],
@@ -50,6 +51,16 @@ test.each([
   const { code, stderr } = await runHere(['config', 'check', '--backup', value]);
   expect([code, stderr]).toEqual([2, expect.stringContaining(said)]);
   expect(stderr).not.toContain('HIDDEN');
+});
+
+test('a private key that would not open the backups is refused', async () => {
+  const [own, other] = [join(scratch(), 'key'), join(scratch(), 'key')];
+  const publicKey = (await runHere(['backup', 'keygen', own])).stdout.trim();
+  await runHere(['backup', 'keygen', other]);
+  const check = (file: string) =>
+    runHere(['config', 'check', '--backup', `b,publicKey=${publicKey},privateKey=file:${file}`]);
+  expect((await check(own)).code).toBe(0);
+  expect((await check(other)).stderr).toContain('does not open');
 });
 
 test('where nobody would write backups the key is refused', () => {

@@ -141,6 +141,27 @@ test('a leader without backups is an alarm on the others', async () => {
   expect(await runHere(['backup', 'status', nodes[1]!.url])).toMatchObject({ code: 1 });
 });
 
+test('a voter with a folder or a key of its own raises the alarm, and restores nothing outdated', async () => {
+  const [{ nodes }, db] = await clusterOf(3, []);
+  const to = scratch();
+  const places = [to, scratch(), `${to},publicKey=${(await keygen()).publicKey}`];
+  await Promise.all(nodes.map((node, i) => node.start({ args: ['--backup', places[i]!] })));
+  await db.execute(CREATE);
+  await eventually(
+    async () => (await db.status()).members.filter(({ voter }) => voter).length === 3,
+  );
+  for (const leader of [2, 1]) {
+    if ((await db.status()).leader !== leader) await db.cluster.transfer(leader);
+    await db.execute(INSERT, [leader]);
+    await db.backups.flush();
+  }
+  const said = async (i: number) => (await runHere(['backup', 'status', nodes[i]!.url])).stdout;
+  await eventually(async () => (await said(1)).includes('do not share'));
+  await eventually(async () => (await said(2)).includes('another backup.publicKey'));
+  const verified = await fetch(`${nodes[1]!.url}/v1/backups/verify`, { method: 'POST' });
+  expect(await verified.text()).toContain('do not share');
+});
+
 test.skipIf(!canMount())(
   'a disk that fills fails the copy, and neither the node nor the log',
   async () => {

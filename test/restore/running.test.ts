@@ -1,5 +1,5 @@
 /** Restores and verifications by a running node, from real backups. Faults of the cluster are in `sim/restore.test.ts`. */
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { eventually } from '../kit/process-cluster.ts';
@@ -114,7 +114,7 @@ test('what is refused: a second restore, a mistyped option, no --yes, a cluster 
   await expect(first.backups.restore({})).rejects.toThrow('Quorlite 0.2');
 });
 
-test('a proof from elsewhere reaches the metric; the timer finds damage, and that it is mended', async () => {
+test('a proof from elsewhere reaches the metric; the timer finds damage, and takes a new copy', async () => {
   const site = new Site();
   const node = await site.begin();
   await insert(node.client, 1);
@@ -123,11 +123,14 @@ test('a proof from elsewhere reaches the metric; the timer finds damage, and tha
   expect((await runHere(['backup', 'verify', '--from', site.backups])).stdout).toContain(
     'equal to',
   );
+  const again = await site.start('old', {});
+  await eventually(async () => (await metric(again.client, 'backup_verified_age_ms')) > 0);
+  await again.shutdown();
+  rmSync(site.path('backups', 'proofs'), { recursive: true });
   site.damage(site.keys('parts').at(-1)!);
-  const { client: db } = await site.start('old', { verifyEvery: 100 });
+  const { client: db } = await site.start('old', { verifyEvery: '1h' });
   await eventually(async () => (await metric(db, 'backup_ok')) === 0);
   expect((await db.status()).backup!.problem).toContain('verification failed');
-  expect(await metric(db, 'backup_verified_age_ms')).toBeGreaterThan(0);
-  await db.backups.create();
+  await eventually(() => db.backups.verify().then(Boolean, () => false));
   await eventually(async () => (await metric(db, 'backup_ok')) === 1);
 });

@@ -7,6 +7,7 @@ import { listedPieces } from './log.ts';
 import { baseKey, headKey, isBaseName, NEWEST, parseChainName, pieceKey } from './names.ts';
 import {
   type BaseHeader,
+  damaged,
   getHeader,
   type HeadHeader,
   type PieceHeader,
@@ -57,7 +58,7 @@ export async function chainNames(store: BackupStore, cluster: string = ''): Prom
   const names = new Set(await store.folders());
   const newest = await unlessDamaged(getHeader<{ chain: string }>(store, NEWEST));
   if (newest !== null) names.add(newest.chain);
-  return [...names].filter((name) => parseChainName(name)?.cluster.startsWith(cluster)).sort();
+  return [...names].filter((name) => parseChainName(name) && name.startsWith(cluster)).sort();
 }
 
 /** One of them; null when it has no complete base. */
@@ -86,11 +87,14 @@ async function readBases(
 ): Promise<Base[]> {
   const listed = (await collect(store.list(`${chain}/base`))).map((key) => key.split('/')[2]!);
   const names = [...new Set([...listed, head?.base ?? ''])].filter(isBaseName);
+  async function readManifest(name: string): Promise<BaseHeader | null> {
+    const header = await getHeader<BaseHeader>(store, baseKey(chain, name));
+    // Retention may just have taken any other.
+    if (header === null && name === head?.base) throw damaged(baseKey(chain, name), 'is missing');
+    return header;
+  }
   const bases = readAhead(names, WIDTH, async (name) => {
-    const header = await unlessDamaged(
-      getHeader<BaseHeader>(store, baseKey(chain, name)),
-      problems,
-    );
+    const header = await unlessDamaged(readManifest(name), problems);
     return header && { ...header, chain, name };
   });
   return (await collect(bases))

@@ -44,13 +44,22 @@ const WEB: CodecRuntime = {
   turn: () => pause(0),
 };
 
-/** Throws `CONFIG_INVALID` for what is no key. */
+/** Throws `CONFIG_INVALID` for what is no key, and for keys that are no pair. */
 export async function createCodec(
   { recipients = [], identities = [] }: CodecKeys,
   runtime: CodecRuntime = WEB,
 ): Promise<Codec> {
   const own = await Promise.all(identities.map(recipientOf));
   const encrypter = await encrypterTo(recipients);
+  if (encrypter !== null && own.length > 0 && !own.some((key) => recipients.includes(key))) {
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      'backup.privateKey does not open what backup.publicKey encrypts',
+      {
+        hint: `its public key is ${own[0]}`,
+      },
+    );
+  }
   const decrypter = await decrypterWith(identities);
   return {
     sealsFor: (await Promise.all(recipients.map(fingerprintOf))).sort(),

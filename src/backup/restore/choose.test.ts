@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { Random } from '../../raft/random.ts';
-import { boundOf } from './choose.ts';
+import type { Chain } from '../format/catalog.ts';
+import { boundOf, chooseChain } from './choose.ts';
 
 const NOW = Date.UTC(2027, 0, 31, 3);
 
@@ -14,6 +15,21 @@ test('a time means the same in every zone', () => {
     expect(boundOf({ at }, NOW).wall).toBe(wall);
   }
   expect(boundOf({ at: '5m ago' }, NOW)).toEqual(boundOf({ at: '2027-01-31 02:55Z' }, NOW));
+});
+
+test('chains that follow each other, or overlap where the key changed, are one history', () => {
+  const chain = (from: number, to: number, key: string) =>
+    ({
+      name: `c${from}`,
+      cluster: 'c',
+      bases: [{ index: from, wall: from, keys: [key] }],
+      end: { index: to, wall: to },
+      writtenAt: to,
+    }) as unknown as Chain;
+  const behind = (next: Chain) => chooseChain([chain(1, 10, 'a'), next], boundOf({}, NOW)).name;
+  expect(behind(chain(10, 20, 'a'))).toBe('c10');
+  expect(behind(chain(9, 20, 'b'))).toBe('c9');
+  expect(() => behind(chain(9, 20, 'a'))).toThrow('overlap');
 });
 
 test.each([

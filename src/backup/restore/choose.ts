@@ -8,6 +8,7 @@ import type { RestorePoint } from '../../node/restore-contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Chain } from '../format/catalog.ts';
+import { parseChainName } from '../format/names.ts';
 
 /** By so much the clock of whoever names a time may be ahead, milliseconds. */
 const SKEW_MS = 60_000;
@@ -26,9 +27,9 @@ export function boundOf({ at, index, cluster }: RestorePoint, now: number): Boun
   if (index !== undefined && !(Number.isSafeInteger(index) && index > 0)) {
     throw badRequest('index is a whole number from 1 on');
   }
-  if (cluster !== undefined && !/^[\da-f]{1,14}$/.test(cluster)) {
+  if (cluster !== undefined && !/^[\da-f]{1,14}$/.test(cluster) && !parseChainName(cluster)) {
     throw badRequest(
-      'cluster is an id of up to 14 hexadecimal digits, as quorlite backup list shows it',
+      'cluster is an id of up to 14 hexadecimal digits or the name of a backup, as quorlite backup list shows it',
     );
   }
   return { index: index ?? Infinity, wall: at === undefined ? Infinity : timeOf(at, now) };
@@ -64,9 +65,14 @@ export function positionText({ index, wall }: Bound): string {
 
 /**
  * The chain to replay, out of at least one in the order of `listChains`. `own` is the cluster that asks: it means itself, or those that it
- * was restored from. Throws `NOT_FOUND`, `BAD_REQUEST`.
+ * was restored from, and `current` is the chain that it writes. Throws `NOT_FOUND`, `BAD_REQUEST`.
  */
-export function chooseChain(all: readonly Chain[], bound: Bound, own?: string): Chain {
+export function chooseChain(
+  all: readonly Chain[],
+  bound: Bound,
+  own?: string,
+  current?: string | null,
+): Chain {
   const related = all.filter(({ cluster }) => own === undefined || areRelated(cluster, own));
   if (related.length === 0) throw whichCluster('this cluster has no backup yet', all);
   const begun = related.filter(({ bases }) => isWithin(bases[0]!, bound));
@@ -76,7 +82,11 @@ export function chooseChain(all: readonly Chain[], bound: Bound, own?: string): 
   }
   const cluster = begun.some((chain) => chain.cluster === own) ? own : lastCluster(begun);
   const mine = begun.filter((chain) => chain.cluster === cluster);
+  const written = mine.find(({ name }) => name === current);
+  if (written !== undefined) return written;
   const chain = mine.findLast((one) => reaches(one, bound)) ?? mine.at(-1)!;
+  const rivals = mine.filter((one) => one === chain || overlap(one, chain));
+  if (rivals.length > 1) throw whichHistory(rivals);
   const next = related.find((one) => one.cluster === cluster && !begun.includes(one))?.bases[0];
   if (next === undefined || reaches(chain, bound) || next.index <= chain.end.index + 1)
     return chain;
@@ -85,6 +95,24 @@ export function chooseChain(all: readonly Chain[], bound: Bound, own?: string): 
 
 function reaches({ end, writtenAt }: Chain, bound: Bound): boolean {
   return end.index >= bound.index || writtenAt >= bound.wall;
+}
+
+/** One history begins a chain where the one before has ended, or later; unless keys change, when two leaders may ship the same entries. */
+function overlap(a: Chain, b: Chain): boolean {
+  const [fromA, fromB] = [a.bases[0]!, b.bases[0]!];
+  return (
+    fromA.keys.join() === fromB.keys.join() &&
+    fromA.index < b.end.index &&
+    fromB.index < a.end.index
+  );
+}
+
+function whichHistory(chains: readonly Chain[]): QuorliteError {
+  const listed = chains.map(({ name, end }) => `${name} up to ${positionText(end)}`).join(', ');
+  const problem = 'backups of this cluster overlap, as when a disk was cloned or rolled back';
+  return new QuorliteError('BAD_REQUEST', `${problem}: ${listed}`, {
+    hint: 'say which one is meant: --cluster NAME',
+  });
 }
 
 /** The cluster that wrote last, if each of the others is one that it has succeeded. */
@@ -104,7 +132,7 @@ function whichCluster(problem: string, chains: readonly Chain[]): QuorliteError 
     ({ cluster, end }) => `${cluster} up to ${positionText(end)}`,
   );
   return new QuorliteError('BAD_REQUEST', `${problem}; there are: ${listed.join(', ')}`, {
-    hint: 'say which one is meant: --cluster ID',
+    hint: 'say which one is meant: --cluster ID; once the folders of the others are moved away, nobody is asked',
   });
 }
 

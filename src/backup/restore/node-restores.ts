@@ -3,6 +3,7 @@
  * soon it tries again, and how often nodes look in the store for the newest proof.
  */
 import { anotherRestore } from '../../modules/restore/state.ts';
+import type { BackupStatus } from '../../node/backup-contract.ts';
 import type { NodeParts } from '../../node/parts.ts';
 import { idText } from '../../node/reports/id-text.ts';
 import type {
@@ -18,7 +19,7 @@ import { parseIdentities } from '../format/keys.ts';
 import { unlessDamaged } from '../format/object.ts';
 import { readProof } from '../format/proof.ts';
 import type { BackupSetup } from '../setup.ts';
-import { boundOf } from './choose.ts';
+import { boundOf, notHeld } from './choose.ts';
 import { clearReplay, type ReplayPlace } from './replay.ts';
 import { restoreRunning } from './running-cluster.ts';
 import { verifyBackup } from './verify.ts';
@@ -40,6 +41,8 @@ export interface RestoreTools {
   readonly signal: AbortSignal;
   /** Asks the leader. */
   ask(request: { readonly op: 'flush' | 'create' }, timeoutMs: number): Promise<unknown>;
+  /** What the leader says of its backup now; null when none answers. */
+  writing(): Promise<BackupStatus | null>;
 }
 
 /** See the file's comment. */
@@ -84,7 +87,7 @@ export class NodeRestores {
     const { node, setup, ask } = this.#tools;
     const { session, replica } = node;
     if (this.#running.has('restoring')) throw anotherRestore();
-    boundOf(request, this.#wallMs);
+    const { wall } = boundOf(request, this.#wallMs);
     const until = node.now() + timeoutMs;
     const leftMs = (): number => Math.max(1, Math.ceil(until - node.now()));
     const flush = () => ask({ op: 'flush' }, leftMs()) as Promise<Flushed>;
@@ -100,7 +103,18 @@ export class NodeRestores {
         await ask({ op: 'create' }, leftMs());
         await checkWayBack(place.store, await flush());
       }
-      return restoreRunning(place, { session, replica, cluster: this.#cluster, secure }, request);
+      const status = await this.#tools.writing();
+      if (
+        status?.continuous === false &&
+        request.at !== undefined &&
+        this.#cluster.startsWith(request.cluster ?? '')
+      )
+        refuseUncopied(status, wall, replica.stateMachine.applied.index);
+      return restoreRunning(
+        { ...place, current: status?.name },
+        { session, replica, cluster: this.#cluster, secure },
+        request,
+      );
     });
     // Until then the newest backup has what was replaced. The status of backups tells of a failure.
     if (!request.dryRun) secure().catch(() => {});
@@ -111,8 +125,12 @@ export class NodeRestores {
     if (this.#running.has('verifying')) {
       throw new QuorliteError('CONFLICT', 'this node is verifying a backup already');
     }
-    const report = await this.#work('verifying', request, timeoutMs, (place) =>
-      verifyBackup(place, request, this.#cluster),
+    const report = await this.#work('verifying', request, timeoutMs, async (place) =>
+      verifyBackup(
+        { ...place, current: (await this.#tools.writing())?.name },
+        request,
+        this.#cluster,
+      ),
     );
     await this.#readProof();
     return report;
@@ -163,7 +181,7 @@ export class NodeRestores {
   }
 
   async #look(): Promise<void> {
-    const { node, setup, signal } = this.#tools;
+    const { node, setup, signal, ask } = this.#tools;
     const { verifyEvery } = setup.config;
     await this.#readProof();
     if (verifyEvery === 0 || node.replica.raft.role !== 'leader' || this.isBusy) return;
@@ -177,10 +195,12 @@ export class NodeRestores {
       const { index, hash } = await this.verify({});
       node.options.logger.info('backup verified', { index, hash });
     } catch (thrown) {
-      const { message, hint } = asQuorliteError(thrown);
+      const { code, message, hint } = asQuorliteError(thrown);
       this.problem = `the last verification failed: ${message}`;
       if (!signal.aborted)
         node.options.logger.error('backup not verified', { error: message, hint });
+      // Log behind damage is worthless until there is a new copy. The status tells of a failure.
+      if (code === 'CORRUPT') await ask({ op: 'create' }, AGAIN_MS).catch(() => {});
     }
   }
 
@@ -193,4 +213,10 @@ export class NodeRestores {
     this.#provenAt = proof?.provenAt ?? this.#provenAt;
     if (this.#provenAt >= this.#triedAt) this.problem = '';
   }
+}
+
+/** Without the log, "ten minutes ago" must not come to mean last night. */
+function refuseUncopied({ index, copiedAt }: BackupStatus, wall: number, applied: LogIndex): void {
+  if (copiedAt !== null && wall > Date.parse(copiedAt) && index < applied)
+    throw notHeld(`the newest copy is index ${index} (${copiedAt})`);
 }

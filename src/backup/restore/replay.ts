@@ -21,8 +21,9 @@ import { type Base, openBase } from '../format/base.ts';
 import { type Chain, listChains } from '../format/catalog.ts';
 import type { Codec } from '../format/codec.ts';
 import { readLog } from '../format/log.ts';
-import { baseKey } from '../format/names.ts';
+import { baseKey, parseChainName } from '../format/names.ts';
 import { damaged } from '../format/object.ts';
+import { notShared } from '../shipping/standby.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { type Bound, boundOf, chooseChain, isWithin, notHeld, positionText } from './choose.ts';
 
@@ -39,6 +40,8 @@ const SLICE_MS = 5;
 export interface ReplayPlace extends Omit<MachinePlace, 'storage' | 'modules'> {
   readonly store: BackupStore;
   readonly codec: Codec;
+  /** The chain that the cluster which asks is writing. */
+  readonly current?: string | null | undefined;
   /** Its files begin with `prefix`; those that do are removed first. */
   readonly folder: FileFolder;
   readonly prefix: string;
@@ -54,7 +57,7 @@ export interface Replayed {
   readonly machine: StateMachine;
   /** Holds the whole copy that it began with. */
   readonly snapshots: SnapshotStore;
-  readonly chain: string;
+  readonly base: Base;
   readonly report: Verification;
 }
 
@@ -66,9 +69,13 @@ export async function replay(
 ): Promise<Replayed> {
   const bound = boundOf(point, place.platform.clock.wallMs());
   const warnings: string[] = [];
-  const chains = await listChains(place.store, point.cluster, warnings);
-  if (chains.length === 0) throw noBackup(place.store, point, warnings);
-  const chain = chooseChain(chains, bound, point.cluster === undefined ? own : undefined);
+  const { store, current } = place;
+  const chains = await listChains(store, point.cluster, warnings);
+  const seen = [...chains.map(({ name }) => name), ...warnings];
+  if (current?.startsWith(point.cluster ?? '') && !seen.some((text) => text.includes(current)))
+    throw new QuorliteError('NOT_FOUND', notShared(current, store));
+  if (chains.length === 0) throw noBackup(store, point, warnings);
+  const chain = chooseChain(chains, bound, point.cluster === undefined ? own : undefined, current);
   return new Replay(place, chain, bound, warnings).run();
 }
 
@@ -145,7 +152,7 @@ class Replay {
       if (report.index < this.#bound.index && this.#bound.index !== Infinity) {
         throw notHeld(`the nearest is ${positionText({ ...report, wall: machine.wall })}`);
       }
-      return { machine, snapshots: must(this.#snapshots), chain: this.#chain.name, report };
+      return { machine, snapshots: must(this.#snapshots), base, report };
     } catch (error) {
       await this.#clear();
       throw error instanceof QuorliteError ? amendError(error, { outcome: 'not-applied' }) : error;
@@ -311,7 +318,10 @@ function noBackup(
 ): QuorliteError {
   if (problems.length > 0) return new QuorliteError('CORRUPT', problems.join('; '));
   const whose = cluster === undefined ? '' : ` of cluster ${cluster}`;
-  return new QuorliteError('NOT_FOUND', `there is no backup${whose} in ${store.label}`);
+  const name = store.label.split(/[\\/ ]/).find(parseChainName);
+  return new QuorliteError('NOT_FOUND', `there is no backup${whose} in ${store.label}`, {
+    hint: name && `name the folder above, and add --cluster ${name}`,
+  });
 }
 
 function otherEngine(written: string, own: string): QuorliteError {

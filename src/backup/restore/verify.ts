@@ -2,6 +2,8 @@
 
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import type { Base } from '../format/base.ts';
+import { baseKey } from '../format/names.ts';
 import { writeProof } from '../format/proof.ts';
 import { discardReplay, type ReplayPlace, replay } from './replay.ts';
 
@@ -12,11 +14,11 @@ export async function verifyBackup(
   own?: string,
 ): Promise<Verification> {
   const provenAt = Math.floor(place.platform.clock.wallMs());
-  const { machine, chain, report } = await replay(place, point, own);
+  const { machine, base, report } = await replay(place, point, own);
   const { wall } = machine;
   machine.close();
   await discardReplay(place);
-  if (report.warnings.some((warning) => warning.includes(report.cluster))) {
+  if (report.warnings.some((warning) => concerns(warning, report.cluster, base))) {
     throw new QuorliteError('CORRUPT', report.warnings.join('; '), {
       hint: `index ${report.index} can be restored all the same; take a new backup: quorlite backup create`,
     });
@@ -24,7 +26,7 @@ export async function verifyBackup(
   if (point.at !== undefined || point.index !== undefined) return report;
   try {
     const index = report.verifiedIndex;
-    await writeProof(place.store, report.cluster, { chain, index, wall, provenAt });
+    await writeProof(place.store, report.cluster, { chain: base.chain, index, wall, provenAt });
     return report;
   } catch (error) {
     // Whoever may only read the store has verified it nevertheless.
@@ -33,4 +35,10 @@ export async function verifyBackup(
       warnings: [...report.warnings, `the proof was not noted: ${asQuorliteError(error).message}`],
     };
   }
+}
+
+/** Damage that is older than a good copy stays a warning, else no new copy would ever pass. A cluster's keys sort by age. */
+function concerns(warning: string, cluster: string, { chain, name }: Base): boolean {
+  const at = warning.indexOf(cluster);
+  return at >= 0 && warning.slice(at) > baseKey(chain, name);
 }

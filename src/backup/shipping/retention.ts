@@ -4,7 +4,7 @@
  */
 import { type Base, storedBase } from '../format/base.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
-import { baseKey, isBaseName, parseChainName, pieceKey } from '../format/names.ts';
+import { baseKey, headKey, isBaseName, parseChainName, pieceKey } from '../format/names.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { readAhead } from '../waiting.ts';
 
@@ -60,6 +60,8 @@ export async function deleteBase(store: BackupStore, chain: string, name: string
 }
 
 async function deleteChain(store: BackupStore, chain: string): Promise<void> {
+  // A head without its base is damage.
+  await store.delete(headKey(chain));
   await deleteAll(store, store.list(`${chain}/base`));
   await deleteAll(store, store.list(chain));
 }

@@ -3,11 +3,12 @@
  * again. It continues the chain whose end is in its own log; a copy is due by the schedule, or by the length of the log.
  */
 import type { ResolvedBackup } from '../../config/backup-config.ts';
+import { areRelated } from '../../node/recovery/successor.ts';
 import { idText } from '../../node/reports/id-text.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
-import { newChainName } from '../format/names.ts';
+import { newChainName, parseChainName } from '../format/names.ts';
 import { semaphore } from '../waiting.ts';
 import { type ChainTools, ChainWriter } from './chain-writer.ts';
 import { type CopyTools, type Cut, cutCheckpoint, writeCopy } from './copy.ts';
@@ -21,6 +22,8 @@ const CANDIDATES = 4;
 /** A log that is longer than this and than the last copy makes a copy due: it bounds what a restore replays. */
 const LONG_LOG_BYTES = 256 * 1024 * 1024;
 const PRUNE_MS = 3_600_000;
+/** How often it is looked whether the newest copy is still in the store; a flush always looks. */
+const CHECK_MS = 60_000;
 /** The longest pauses after failures, milliseconds. */
 const LOG_PAUSE_MS = 5000;
 const COPY_PAUSE_MS = 60_000;
@@ -44,6 +47,7 @@ export class Shipper {
   #chain: ChainWriter | null = null;
   #before: ChainWriter | null = null;
   #shipAt = 0;
+  #checkAt = 0;
   #pruneAt: number;
   /** When the schedule asks for the next copy, by the clock of the wall. */
   copyAt: number = Number.POSITIVE_INFINITY;
@@ -84,6 +88,7 @@ export class Shipper {
     const index = this.#tools.spool.last;
     const isSafe = (): boolean =>
       this.#chain?.base != null && this.#chain.broken === '' && this.#chain.end.index >= index;
+    this.#checkAt = 0;
     await this.log.run();
     if (!isSafe() && this.copy.failure === null) {
       await this.copy.running;
@@ -108,13 +113,18 @@ export class Shipper {
     this.#shipAt = node.now() + config.interval;
     await this.#takeOver();
     if (config.continuous) await this.#chain?.shipTo(spool.last);
+    if (node.now() < this.#checkAt) return;
+    await this.#chain?.check();
+    this.#checkAt = node.now() + CHECK_MS;
   }
 
   async #takeOver(): Promise<void> {
     if (this.#hasLooked) return;
     const { node, store, schedule, catchUp } = this.#tools;
     const names = await chainNames(store);
-    const own = names.filter((name) => name.startsWith(idText(node.identity.cluster)));
+    const cluster = idText(node.identity.cluster);
+    const own = names.filter((name) => name.startsWith(cluster));
+    const foreign = names.filter((name) => !areRelated(parseChainName(name)!.cluster, cluster));
     const chains = await readChains(store, own.slice(-CANDIDATES));
     await catchUp();
     const found = chains
@@ -124,8 +134,8 @@ export class Shipper {
     if (found !== undefined) {
       this.#chain = new ChainWriter(this.#tools, found);
       this.copyAt = schedule(found.bases.at(-1)!.takenAt);
-    } else if (own.length === 0 && names.length > 0) {
-      const fields = { to: store.label, backups: names.length };
+    } else if (own.length === 0 && foreign.length > 0) {
+      const fields = { to: store.label, backups: foreign.length };
       node.options.logger.warn('backups of another cluster are here, and are left alone', fields);
     }
   }

@@ -60,7 +60,13 @@ up first, and the answer names the index that brings it back. The private key is
 };
 
 async function intoCluster(invocation: Invocation): Promise<undefined> {
-  const { flags, output } = invocation;
+  const { flags, output, words } = invocation;
+  if (words.some((word) => /^(s3:|[^:]*$)/.test(word))) {
+    throw new UsageError(
+      'nothing was changed: that is no URL of a running cluster',
+      'the place of the backups goes behind --from',
+    );
+  }
   const dryRun = flags.on('dry-run');
   if (!dryRun && !flags.on('yes')) {
     throw new UsageError(

@@ -108,7 +108,10 @@ export class FolderStore implements BackupStore {
       return await work(join(this.label, key));
     } catch (cause) {
       const message = `${this.label}: ${doing} ${key} failed: ${(cause as Error).message}`;
-      throw new QuorliteError('STORAGE_FAILED', message, { cause });
+      const hint = this.label.endsWith('.tar')
+        ? 'unpack a download with tar -xf, and name its folder'
+        : undefined;
+      throw new QuorliteError('STORAGE_FAILED', message, { cause, hint });
     }
   }
 }
