@@ -94,7 +94,8 @@ async function* chunksOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uin
   }
 }
 
-function fileOfBlob(blob: Blob, name: string): ImportFile {
+/** Bytes that are in memory, or that the platform reads for us. */
+export function fileOfBlob(blob: Blob, name: string): ImportFile {
   return {
     name,
     size: blob.size,

@@ -1,11 +1,11 @@
 /** What each phase of one import does, and what people are told of it. */
 import { crc32c } from '../wire/crc32c.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../wire/error.ts';
-import { type Begin, STAGED } from '../wire/import-steps.ts';
-import { quotedName } from '../wire/sql-names.ts';
+import { type Begin, objectKey, STAGED } from '../wire/import-steps.ts';
 import type { Cluster, Unfinished } from './cluster.ts';
 import type { ImportOptions, ImportPlan, ImportProgress, ImportResult } from './contract.ts';
 import { checkForeignKeys, countStaged, refersToDeferred } from './load/checks.ts';
+import { probe } from './load/probes.ts';
 import { cannotGoOn, sendSlices, slicesOf } from './load/slices.ts';
 import { stepsOf } from './load/steps.ts';
 import { doesNotFit, limitsOf, type Room } from './plan/fit.ts';
@@ -42,13 +42,9 @@ export class Job {
 
   /** Reads all of the input, and writes nothing. */
   static async plan(parts: JobParts): Promise<Job> {
-    const { cluster, reading, options, earlier } = parts;
-    const survey = new Survey(reading.name);
-    for await (const part of reading.parts()) {
-      survey.take(part);
-      options.onProgress?.({ phase: 'reading', rows: survey.rows, totalRows: null });
-    }
-    survey.end(reading.preview !== undefined);
+    const { cluster, options, earlier } = parts;
+    let survey = await surveyOf(parts);
+    if (survey.looksBackTo !== null) survey = await surveyOf(parts, survey.looksBackTo);
     const plan = new Plan(survey, await cluster.schema(), options);
     // Most of the pages in use may be those of the earlier attempt.
     const usedPages = earlier ? 0 : await cluster.usedPages();
@@ -130,7 +126,7 @@ export class Job {
   }
 
   async publish(): Promise<ImportResult> {
-    const { cluster, id } = this.#parts;
+    const { cluster, id, options } = this.#parts;
     const plan = this.#plan;
     this.#tell('publishing');
     this.isPublishing = true;
@@ -143,7 +139,7 @@ export class Job {
       untouched: [...plan.live.values()].flatMap((one) =>
         one.type === 'table' && !plan.takes(one) ? [one.name] : [],
       ),
-      isScript: plan.survey.script !== null,
+      isScript: plan.survey.script !== null || options.allowDangling === true,
       checksKeys: this.#checksKeysLater,
     });
     const tables = this.told.tables.map((table) => {
@@ -153,19 +149,16 @@ export class Job {
     return { ...this.told, tables, resumedRows: this.#sent.resumedRows, index };
   }
 
-  /** Sweeps, and names the views that do not work here: SQLite looks into a view when it is read. */
+  /** Sweeps, and names the views and triggers that do not work here. */
   async finish(): Promise<string[]> {
     const { cluster, id } = this.#parts;
-    const notes: string[] = [];
-    for (const { type, name } of this.#plan.schema) {
-      if (type !== 'view') continue;
-      await cluster
-        .rows(`SELECT * FROM ${quotedName(name)} LIMIT 0`)
-        .catch((error: QuorliteError) => {
-          if (!error.code.startsWith('SQL_')) throw error;
-          notes.push(`view ${name} cannot be read: ${error.message}`);
-        });
-    }
+    const { schema, survey } = this.#plan;
+    const isKept = (type: string, name: string): boolean =>
+      !survey.droppedLater.has(objectKey(type, name));
+    const notes = await probe(
+      cluster,
+      schema.filter(({ type, name, table }) => isKept(type, name) && isKept('table', table)),
+    );
     await cluster.sweep(id);
     return notes;
   }
@@ -203,6 +196,16 @@ export class Job {
   #tell(phase: ImportProgress['phase'], rows: number = this.#totalRows): void {
     this.#parts.options.onProgress?.({ phase, rows, totalRows: this.#totalRows });
   }
+}
+
+async function surveyOf({ reading, options }: JobParts, plainParts?: number): Promise<Survey> {
+  const survey = new Survey(reading.name, plainParts);
+  for await (const part of reading.parts()) {
+    survey.take(part);
+    options.onProgress?.({ phase: 'reading', rows: survey.rows, totalRows: null });
+  }
+  survey.end(reading.preview !== undefined);
+  return survey;
 }
 
 /** The PRAGMAs that take effect. Numbers of the whole database are kept where it has its own, unless tables are replaced. */

@@ -103,3 +103,12 @@ test('quorlite sql takes a dump that no log entry holds', async () => {
   await db.settings.set({ entryBytes: 2 ** 20, valueBytes: 2 ** 19, sqlBytes: 2 ** 19 });
   expect((await run(['sql', url], { inputFile })).stdout).toContain('imported 2,000 rows');
 });
+
+test('quorlite sql needs a temporary folder only for a large dump from a pipe', async () => {
+  const { url } = await nodeWith();
+  const env = { TMPDIR: scratch()('missing') };
+  const input = 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t (a);\nCOMMIT;\n';
+  expect(await run(['sql', url], { input, env })).toMatchObject({ code: 0 });
+  const large = await run(['sql', url], { input: bigDump(180, 100_000) });
+  expect(large.stdout).toContain('imported 180 rows');
+});

@@ -6,7 +6,9 @@ import { once } from 'node:events';
 import { fstatSync, read, statSync } from 'node:fs';
 import { promisify } from 'node:util';
 import type { ImportFile } from '../../import/contract.ts';
+import { fileOfBlob } from '../../import/input.ts';
 import { isSystem, Survey } from '../../import/plan/survey.ts';
+import { shadowOwners } from '../../import/plan/virtual-tables.ts';
 import { piecesOf } from '../../import/source.ts';
 import { openSql } from '../../import/sql/source.ts';
 import { type OpenFile, openFile, spool } from '../../runtime/servers/import-files.ts';
@@ -22,6 +24,8 @@ import { importFile } from './run.ts';
 
 /** A smaller dump is one batch, which needs no more than the right to write. */
 const LARGE_BYTES = 1024 * 1024;
+/** What one entry holds by default. Up to here a pipe needs no disk, and programs that read JSON get a line for each statement. */
+const BATCH_BYTES = 16 * 1024 * 1024;
 const HEAD_BYTES = 512;
 /** How sqlite3, rqlite and D1 begin a dump; Python begins with BEGIN, but so may a program that waits for answers on a pipe. */
 const PIPED_HEAD =
@@ -33,8 +37,9 @@ export async function runDumpOrScript(shell: Shell, path: string | null): Promis
   const isPiped = path === null && !fstatSync(0).isFile();
   const file = await (isPiped ? pipedDump() : regularFile(path).catch(() => null));
   if (file === null) return runFile(shell, path);
+  const largeBytes = shell.settings.format === 'json' ? BATCH_BYTES : LARGE_BYTES;
   try {
-    if ((await needsImport(file).catch(() => false)) && (await imported(shell, file)))
+    if ((await needsImport(file, largeBytes).catch(() => false)) && (await imported(shell, file)))
       return ExitCode.ok;
     return await runFile(shell, path, isPiped ? piecesOf(file) : undefined);
   } finally {
@@ -62,7 +67,7 @@ async function imported(shell: Shell, file: ImportFile): Promise<boolean> {
   }
 }
 
-async function needsImport(file: ImportFile): Promise<boolean> {
+async function needsImport(file: ImportFile, largeBytes: number): Promise<boolean> {
   const head = headOf(await file.read(0, HEAD_BYTES));
   if (!FILE_HEAD.test(head)) return false;
   const survey = new Survey(file.name);
@@ -78,10 +83,12 @@ async function needsImport(file: ImportFile): Promise<boolean> {
   const isBeyondShell = (table: string): boolean =>
     table === 'sqlite_sequence' ? !/^BEGIN/im.test(head) : isSystem(table);
   return (
-    file.size > LARGE_BYTES ||
+    file.size > largeBytes ||
     survey.pragmas.has('writable_schema') ||
     tables.some(isBeyondShell) ||
-    [...survey.objects.values()].some(({ module }) => module !== null)
+    [...shadowOwners(survey.objects.values()).keys()].some((shadow) =>
+      survey.objects.has(objectKey('table', shadow)),
+    )
   );
 }
 
@@ -103,8 +110,23 @@ async function pipedDump(): Promise<OpenFile | null> {
   if (first === null) return null;
   stdin.unshift(first);
   return PIPED_HEAD.test(headOf(first.subarray(0, HEAD_BYTES)))
-    ? spool(stdin, nameOfInput())
+    ? putAside(stdin[Symbol.asyncIterator]())
     : null;
+}
+
+async function putAside(pipe: AsyncIterableIterator<Uint8Array<ArrayBuffer>>): Promise<OpenFile> {
+  const held: Uint8Array<ArrayBuffer>[] = [];
+  for (let size = 0; size <= BATCH_BYTES; ) {
+    const { done, value } = await pipe.next();
+    if (done) return { ...fileOfBlob(new Blob(held), nameOfInput()), close: async () => {} };
+    held.push(value);
+    size += value.length;
+  }
+  async function* all(): AsyncGenerator<Uint8Array> {
+    yield* held.splice(0);
+    yield* pipe;
+  }
+  return spool(all(), nameOfInput());
 }
 
 async function regularFile(path: string | null): Promise<OpenFile | null> {

@@ -89,29 +89,51 @@ async function checkKey(
   const parent = key[0]![1];
   const own = key.map(([, , from]) => `c.${quotedName(from)}`);
   const conditions = own.map((column) => `${column} NOTNULL`);
+  const named = `${table}(${key.map(([, , from]) => from).join(', ')})`;
   const parentNow = nameNow(plan, parent);
   if (parentNow !== null) {
     const { primaryKey } = await layoutOf(cluster, parentNow);
+    const columns = key[0]![3] === null ? primaryKey : key.map(([, , , to]) => to!);
+    const keys = [primaryKey, ...(await uniqueKeysOf(cluster, parentNow))];
+    if (columns.length !== key.length || !keys.some((one) => isSameSet(one, columns)))
+      throw mismatch(named, parent);
     // The plus leaves affinity and collation to the parent, as SQLite's own check does.
-    const equal = key.map(
-      ([, , , to], at) => `p.${quotedName(to ?? primaryKey[at] ?? 'rowid')} = +${own[at]}`,
-    );
+    const equal = columns.map((column, at) => `p.${quotedName(column)} = +${own[at]}`);
     conditions.push(
       `NOT EXISTS (SELECT 1 FROM ${quotedName(parentNow)} AS p WHERE ${equal.join(' AND ')})`,
     );
   }
   const shown = own.map((column) => `substr(quote(${column}), 1, 40)`);
-  const named = `${table}(${key.map(([, , from]) => from).join(', ')})`;
   for await (const [rows, bounds] of windowsOf(cluster, nameNow(plan, table)!)) {
-    const [found] = await cluster
-      .rows(`SELECT ${shown} FROM ${rows} AND ${conditions.join(' AND ')} LIMIT 1`, ...bounds)
-      .catch((error: QuorliteError) => {
-        throw error.code === 'SQL_ERROR'
-          ? dangling(`${named} refers to columns that ${parent} does not have`)
-          : error;
-      });
+    const [found] = await cluster.rows(
+      `SELECT ${shown} FROM ${rows} AND ${conditions.join(' AND ')} LIMIT 1`,
+      ...bounds,
+    );
     if (found) throw dangling(`${named} = ${found.join(', ')} refers to no row of ${parent}`);
   }
+}
+
+async function uniqueKeysOf(cluster: Cluster, table: string): Promise<string[][]> {
+  const keys = await cluster.rows<[string]>(
+    `SELECT json_group_array(c.name) FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
+      WHERE i."unique" AND NOT i.partial GROUP BY i.name HAVING count(c.name) = count(*)`,
+    table,
+  );
+  return keys.map(([columns]) => JSON.parse(columns));
+}
+
+function isSameSet(a: readonly string[], b: readonly string[]): boolean {
+  return a.map(folded).sort().join('\0') === b.map(folded).sort().join('\0');
+}
+
+function mismatch(child: string, parent: string): QuorliteError {
+  return new QuorliteError(
+    'SQL_ERROR',
+    `foreign key mismatch: ${child} would refer to no unique key of ${parent}, and writes to both would fail`,
+    {
+      hint: 'give the parent a PRIMARY KEY or UNIQUE index, which a table made from CSV lacks; with `allowDangling` you can create the index afterwards',
+    },
+  );
 }
 
 function dangling(what: string): QuorliteError {

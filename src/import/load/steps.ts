@@ -1,6 +1,8 @@
 /** The second reading of an input: which step each of its parts becomes, and whether that is staged or deferred. */
+
+import { QuorliteError } from '../../wire/error.ts';
 import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-steps.ts';
-import { folded } from '../../wire/sql-names.ts';
+import { folded, quotedName } from '../../wire/sql-names.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Plan } from '../plan/plan.ts';
@@ -26,6 +28,7 @@ export async function* stepsOf(
   parts: AsyncIterable<Part>,
 ): AsyncGenerator<RoutedStep> {
   const layouts = new Map<string, TableLayout>();
+  const compared = new Set<string>();
   async function columnsOf({
     table,
     columns,
@@ -35,6 +38,10 @@ export async function* stepsOf(
     if (columns !== 'stored' && (columns.length > 0 || !isAppended)) return { columns, unused: [] };
     const layout = layouts.get(folded(table)) ?? (await layoutOf(cluster, STAGED + table));
     layouts.set(folded(table), layout);
+    if (columns === 'stored' && isAppended && !compared.has(`${width} ${table}`)) {
+      await refuseOtherDefaults(cluster, table, layout.slots.slice(width));
+      compared.add(`${width} ${table}`);
+    }
     return columns === 'stored'
       ? storedColumns(layout, width, isAppended)
       : { columns: layout.columns, unused: [] };
@@ -57,6 +64,29 @@ export async function* stepsOf(
       step: { type: 'rows', table, conflict, width, count, bytes, ...(await columnsOf(part)) },
     };
   }
+  for (const index of plan.rebuilt.map(quotedName))
+    yield deferred(`INSERT INTO ${index} (${index}) VALUES ('rebuild')`, 0);
+}
+
+/** Appended records that lack columns would get the defaults of the database, not the values that they have in their file. */
+async function refuseOtherDefaults(
+  cluster: Cluster,
+  table: string,
+  lacking: TableLayout['slots'],
+): Promise<void> {
+  const differing = await cluster.rows<[string]>(
+    `SELECT s.name FROM pragma_table_info(?) AS s LEFT JOIN pragma_table_info(?) AS t ON t.name = s.name COLLATE NOCASE
+      WHERE ifnull(s.dflt_value, 'NULL') <> ifnull(t.dflt_value, 'NULL')`,
+    STAGED + table,
+    table,
+  );
+  const column = differing.flat().find((name) => lacking.includes(name));
+  if (column === undefined) return;
+  throw new QuorliteError(
+    'BAD_REQUEST',
+    `rows of table ${table} are older than its column ${column}, which has another default in the database`,
+    { hint: "append sqlite3's .dump of the file, which has every value" },
+  );
 }
 
 function deferred(sql: string, line: number): RoutedStep {

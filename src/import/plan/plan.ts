@@ -1,5 +1,6 @@
 /** What becomes of each object and row of an input, given the options and what the database has: staged, deferred, replacing, left out. */
 import { QuorliteError } from '../../wire/error.ts';
+import { contentTableOf } from '../../wire/full-text.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { didYouMean } from '../../wire/nearest.ts';
 import { folded } from '../../wire/sql-names.ts';
@@ -23,6 +24,8 @@ export class Plan {
   /** What is created in the staged schema, in order, and of that the shadow tables that get rows. */
   readonly schema: Definition[] = [];
   readonly emptied: string[] = [];
+  /** Full-text indexes that are built anew at the end. */
+  readonly rebuilt: string[] = [];
   /** By `objectKey`. */
   readonly replaced: Set<string> = new Set();
   readonly withheld: Set<string> = new Set();
@@ -47,6 +50,7 @@ export class Plan {
     this.#chooseSchema();
     this.#settleTakenNames();
     this.#refuseHomelessRows();
+    this.#chooseRebuilt();
     if (survey.script === null) return;
     this.notes.push(
       `from line ${survey.script.line} on it is a script, not a dump: that part runs as one transaction at the end, and other writes wait for it`,
@@ -178,7 +182,9 @@ export class Plan {
       .filter((key) => live.has(key));
     if (survey.tallies.has(MIGRATIONS))
       created.push(...[objectKey('table', MIGRATIONS)].filter(isTaken));
-    const dropped = [...survey.dropped].filter(isTaken);
+    const dropped = survey.dropped.flatMap(({ type, name }) =>
+      [objectKey(type, name)].filter((key) => isTaken(key) && live.get(key)!.type === type),
+    );
     const droppedLater = [...survey.droppedLater].filter(isTaken);
     if (existing === 'replace') this.#replace([...created, ...dropped]);
     else if (existing === 'refuse') this.#refuse([...created, ...dropped, ...droppedLater]);
@@ -190,12 +196,25 @@ export class Plan {
   }
 
   #replace(keys: readonly string[]): void {
-    const { replaced, live } = this;
+    const { replaced, live, survey } = this;
     for (const key of keys) replaced.add(key);
     for (const [shadow, owner] of shadowOwners(live.values())) {
       if (replaced.has(objectKey('table', owner))) replaced.add(objectKey('table', shadow));
+      else if (replaced.has(objectKey('table', shadow)) && live.has(objectKey('table', shadow))) {
+        throw new QuorliteError('CONFLICT', `table ${shadow} holds the data of ${owner}`, {
+          retryable: false,
+          hint: 'rename it in the input, or leave it out with `skip`',
+        });
+      }
     }
     for (const [key, { type, name, table }] of live) {
+      const comesAgain = survey.objects.has(key) || survey.createdLater.has(key) || isSystem(name);
+      if (
+        !comesAgain &&
+        (keys.includes(key) || survey.droppedLater.has(key)) &&
+        this.takesTable(table)
+      )
+        this.notes.push(`${type} ${name} is dropped, and the input has none in its place`);
       if (!replaced.has(key) && replaced.has(objectKey('table', table)))
         this.notes.push(`${type} ${name} goes with the table ${table} that is replaced`);
     }
@@ -226,6 +245,24 @@ export class Plan {
           retryable: false,
           hint: 'rename one of them, or leave it out with `skip`',
         },
+      );
+    }
+  }
+
+  /** An index of the database knows nothing of the rows of the input, and one of the input nothing of those of the database. */
+  #chooseRebuilt(): void {
+    const stays = (key: string): boolean => this.live.has(key) && !this.replaced.has(key);
+    const after = new Map(this.schema.map((one) => [objectKey(one.type, one.name), one]));
+    for (const [key, one] of this.live) if (stays(key)) after.set(key, one);
+    for (const key of this.survey.droppedLater) after.delete(key);
+    for (const [key, { name, module, sql }] of after) {
+      const content = module === 'fts5' ? contentTableOf(sql) : null;
+      if (content === null) continue;
+      const contentKey = objectKey('table', content);
+      if (!after.has(contentKey) || stays(key) === stays(contentKey)) continue;
+      this.rebuilt.push(name);
+      this.notes.push(
+        `the full-text index ${name} is built anew from ${content} at the end, and other writes wait for it`,
       );
     }
   }

@@ -49,7 +49,7 @@ export class Survey {
   readonly objects: Map<string, Definition> = new Map();
   readonly tallies: Map<string, Tally> = new Map();
   /** Dropped before they are created, if they ever are. */
-  readonly dropped: Set<string> = new Set();
+  readonly dropped: SchemaName[] = [];
   /** What the script creates and drops. */
   readonly createdLater: Map<string, Definition> = new Map();
   readonly droppedLater: Set<string> = new Set();
@@ -57,6 +57,8 @@ export class Survey {
   readonly pragmas: Map<string, string> = new Map();
   /** Where the script begins: the number of its first part, from 0. */
   script: { readonly part: number; readonly line: number } | null = null;
+  /** The last plain rows, when the script asks for `last_insert_rowid()`: it has to begin with that part. */
+  looksBackTo: number | null = null;
   longestStatement: Largest = NOTHING;
   longestPattern: Largest = NOTHING;
   /** It has queries, whose rows nobody will see. */
@@ -64,11 +66,16 @@ export class Survey {
   rows = 0;
   readonly #name: string;
   readonly #triggered = new Set<string>();
+  readonly #plainParts: number;
   #parts = 0;
+  #lastPlainRows: number | null = null;
+  #clearsCounters = false;
   /** The line of a BEGIN whose end has not come. */
   #open: number | null = null;
 
-  constructor(name: string) {
+  /** What stands behind `plainParts` is a script in any case. */
+  constructor(name: string, plainParts: number = Infinity) {
+    this.#plainParts = plainParts;
     this.#name = name;
   }
 
@@ -93,8 +100,8 @@ export class Survey {
 
   #count({ table, columns, conflict, count, bytes, largest }: RowBlock): void {
     const name = folded(table);
-    // Who writes rows behind a trigger wants it to fire. No dump does.
-    if (columns !== 'stored' && this.#triggered.has(name)) this.#beginScript(largest.line);
+    if (columns !== 'stored' && this.#dependsOnOrder(name)) this.#beginScript(largest.line);
+    if (this.script === null && !isSystem(name)) this.#lastPlainRows = this.#parts;
     const tally = this.tallies.get(name) ?? {
       name: table,
       rows: 0,
@@ -112,9 +119,18 @@ export class Survey {
     this.rows += count;
   }
 
+  /** Who writes rows behind a trigger wants it to fire, and behind a counter wants ids from there. No dump does. */
+  #dependsOnOrder(table: string): boolean {
+    if (this.#parts >= this.#plainParts || this.#triggered.has(table)) return true;
+    const isDump = this.#clearsCounters || this.pragmas.get('foreign_keys') === 'OFF';
+    if (isDump || !this.tallies.has('sqlite_sequence')) return false;
+    return /\bAUTOINCREMENT\b/i.test(this.objects.get(objectKey('table', table))?.sql ?? '');
+  }
+
   #statement({ sql, line }: SourceStatement): void {
     const meaning = meaningOf(sql);
     if (this.#isFrame(meaning, sql, line)) return;
+    this.#clearsCounters ||= meaning.verb === 'clear' && meaning.table === 'sqlite_sequence';
     if ('table' in meaning && meaning.verb !== 'write' && isSystem(meaning.table)) return;
     this.longestStatement = larger(
       this.longestStatement,
@@ -126,6 +142,7 @@ export class Survey {
     if (line === 0)
       throw this.#refusal(line, `its schema does not hold together at ${sql.slice(0, 60)}`);
     this.#beginScript(line);
+    if (/\blast_insert_rowid\b/i.test(sql)) this.looksBackTo = this.#lastPlainRows;
     if (meaning.verb === 'create')
       this.createdLater.set(objectKey(meaning.type, meaning.name), { ...meaning, sql, line });
     if (meaning.verb === 'drop') this.droppedLater.add(objectKey(meaning.type, meaning.name));
@@ -165,7 +182,7 @@ export class Survey {
       case 'drop': {
         const key = objectKey(meaning.type, meaning.name);
         if (this.objects.has(key) || this.tallies.has(folded(meaning.name))) return false;
-        this.dropped.add(key);
+        this.dropped.push(meaning);
         return true;
       }
       case 'clear':
