@@ -1,6 +1,7 @@
 /** What belongs to an export of some tables: their indexes, triggers, shadow tables and counters. */
 
 import { QuorliteError } from '../wire/error.ts';
+import { contentTableOf } from '../wire/full-text.ts';
 import { didYouMean } from '../wire/nearest.ts';
 import { folded, quotedName } from '../wire/sql-names.ts';
 import type { Snapshot } from './snapshot.ts';
@@ -56,7 +57,7 @@ export interface Columns {
   readonly shown: readonly string[];
   /** Without generated ones. */
   readonly stored: readonly string[];
-  /** `['rowid']` where a full-text index among the objects refers to rows by a number that is no column. */
+  /** `['rowid']` where a full-text index or a trigger among the objects refers to rows by a number that is no column. */
   readonly rowid: readonly string[];
 }
 
@@ -71,8 +72,11 @@ export function columnsOf(
   );
   const shown = columns.map(([name]) => name);
   const stored = columns.filter(([, hidden]) => hidden === 0).map(([name]) => name);
-  const isContent = objects.some(({ kind, sql }) => kind === 'virtual' && indexes(sql!, table));
-  if (!isContent) return { shown, stored, rowid: [] };
+  const keepsRowid =
+    objects.some((object) => usesRowid(object, table)) &&
+    // A table WITHOUT ROWID is its own index.
+    snapshot.all(`SELECT 1 FROM pragma_index_info(${quotedText(table)})`).length === 0;
+  if (!keepsRowid) return { shown, stored, rowid: [] };
   // SQLite names the rowid after the column that stands for it.
   for (const row of snapshot.scan(`SELECT rowid FROM ${quotedName(table)} LIMIT 1`)) {
     return { shown, stored, rowid: row.columnNames().filter((name) => !shown.includes(name)) };
@@ -80,11 +84,13 @@ export function columnsOf(
   return { shown, stored, rowid: [] };
 }
 
-/** Whether a virtual table has `table` as its content, by rowid. */
-function indexes(sql: string, table: string): boolean {
-  if (/\bcontent_rowid\s*=(?!\s*['"]?rowid\b)/i.test(sql)) return false;
-  const found = /\bcontent\s*=\s*(?:['"`[](.*?)['"`\]]\s*[,)]|([^\s,)]+))/i.exec(sql);
-  return found !== null && folded(found[1] ?? found[2]!) === folded(table);
+/** Whether a trigger hands the rowids of `table` on, or a virtual table has it as its content by them. */
+function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
+  if (kind === 'trigger')
+    return folded(owner) === folded(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!);
+  if (kind !== 'virtual' || /\bcontent_rowid\s*=(?!\W*(?:rowid|_rowid_|oid)\b)/i.test(sql!))
+    return false;
+  return contentTableOf(sql!) === folded(table);
 }
 
 /** Statements that set what is neither schema nor rows: counters of AUTOINCREMENT, and the numbers in the file's header. */

@@ -61,6 +61,24 @@ test('single CSV files come back equal into their tables', async () => {
   expect(await ok('export', '-')).toBe(before);
 });
 
+test.each(['out.sql', 'csv/'])(
+  '%s keeps rowids that a trigger has handed on, and a table without a name',
+  async (name) => {
+    const from =
+      await nodeWith(`CREATE TABLE posts (id TEXT PRIMARY KEY, body); CREATE TABLE "" (a);
+    CREATE VIRTUAL TABLE search USING fts5(body, content='');
+    CREATE TRIGGER added AFTER INSERT ON posts BEGIN INSERT INTO search (rowid, body) VALUES (new.rowid, new.body); END;
+    INSERT INTO posts (rowid, id, body) VALUES (5, 'a', 'apple');`);
+    const to = await nodeWith();
+    const path = scratch()(name);
+    await from.ok('export', path);
+    await to.ok('import', path);
+    expect(
+      await to.db.query("SELECT id FROM search('apple') JOIN posts ON posts.rowid = search.rowid"),
+    ).toEqual([{ id: 'a' }]);
+  },
+);
+
 test('a folder that lacks a table is refused; a whole one brings the migrations along', async () => {
   const [from, to] = [
     await nodeWith('CREATE TABLE a (x); CREATE TABLE b (y UNIQUE)'),
