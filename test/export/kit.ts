@@ -1,5 +1,5 @@
 /** What tests of exports share: a node, a scratch folder, and the `sqlite3` of this machine as the judge. */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,10 @@ export const NO_SQLITE: boolean = spawnSync('sqlite3', ['--version']).status !==
 /** What `sqlite3` prints for a script. */
 export function sqlite3(file: string, input: string | Uint8Array): string {
   const options = { input, encoding: 'utf8', stdio: 'pipe', maxBuffer: 2 ** 28 } as const;
-  return execFileSync('sqlite3', ['-bail', '-cmd', 'PRAGMA synchronous=OFF', file], options).trim();
+  const ended = spawnSync('sqlite3', ['-bail', '-cmd', 'PRAGMA synchronous=OFF', file], options);
+  // Its own words first: when it gives up before it has read, the pipe breaks, too.
+  if (ended.status !== 0 || ended.error) throw new Error(ended.stderr || String(ended.error));
+  return ended.stdout.trim();
 }
 
 /** Schema, counters, and for each table a hash of all values with their types. Fails for a file that is not sound. */

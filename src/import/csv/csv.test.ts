@@ -86,14 +86,20 @@ test.each<[string, Input, ImportOptions?]>([
   });
 });
 
-test.each(['007', '+49', '12e3', '9223372036854775808', '0.12345678901234567891', 'NA'])(
-  '%s in the last row keeps its column text, and is named',
-  async (last) => {
-    const { columns, rows, notes } = await read(`a\n${'123456789\n'.repeat(7000)}${last}`);
-    expect([columns, rows[0], rows.at(-1)]).toEqual(['a TEXT', ['123456789'], [last]]);
-    expect(notes).toEqual([expect.stringContaining(`"${last}" in line 7002`)]);
-  },
-);
+test.each([
+  '007',
+  '+49',
+  '12e3',
+  '1e-400',
+  '1.5e400',
+  '9223372036854775808',
+  '0.12345678901234567891',
+  'NA',
+])('%s in the last row keeps its column text, and is named', async (last) => {
+  const { columns, rows, notes } = await read(`a\n${'123456789\n'.repeat(7000)}${last}`);
+  expect([columns, rows[0], rows.at(-1)]).toEqual(['a TEXT', ['123456789'], [last]]);
+  expect(notes).toEqual([expect.stringContaining(`"${last}" in line 7002`)]);
+});
 
 test.each<[string, string, ImportOptions?]>([
   ['a,b\nx,1\nTotal,1', 'line 3 looks like a total'],

@@ -80,7 +80,10 @@ function realOf(text: string): BoundValue {
   const digits =
     text.length > REAL_DIGITS ? text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '') : '';
   if (digits.length > REAL_DIGITS) return null;
-  return { $real: Number(text) };
+  const real = Number(text);
+  const isTooSmall = real === 0 && /^[-0.]*[1-9]/.test(text);
+  const isTooLarge = !Number.isFinite(real) && !/^-?9(?:\.0)?e\+?999$/i.test(text);
+  return isTooSmall || isTooLarge ? null : { $real: real };
 }
 
 function blobOf(literal: string): Uint8Array {
