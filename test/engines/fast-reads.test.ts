@@ -7,7 +7,7 @@ import { type Reader, SqlError, type SqlValue } from '../../wasm/engine.ts';
 import { withFastReads } from '../../wasm/fast/engine.ts';
 import { loadFastModule, loadSqliteEngine } from '../../wasm/load/node.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
-import { TOO_DEEP } from '../../wasm/sqlite/errors.ts';
+import { TOO_DEEP } from '../../wasm/sqlite/control.ts';
 import { ALLOWED, list, REFUSED } from '../conformance/engine-limits-cases.ts';
 import { all, CommandHost, generator, limits } from '../conformance/engine-support.ts';
 import { PARAMETERS, RandomSql, TABLES } from './random-sql.ts';

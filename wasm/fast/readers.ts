@@ -13,8 +13,7 @@ import {
 } from '../engine.ts';
 import { STACK_BYTES_MAX } from '../limits.ts';
 import { PAGE_SIZE, type PageStore } from '../page-store.ts';
-import { WORD } from '../sqlite/control.ts';
-import { TOO_DEEP } from '../sqlite/errors.ts';
+import { TOO_DEEP, WORD } from '../sqlite/control.ts';
 import type { SqliteExports } from '../sqlite/exports.ts';
 import { type StartModule, startSqlite } from '../sqlite/host.ts';
 import type { EngineModules } from '../sqlite/instance.ts';

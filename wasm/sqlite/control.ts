@@ -30,3 +30,7 @@ export const TICKS_ONLY = 2;
 
 /** No heap limit: the largest unsigned word. */
 export const NO_HEAP_LIMIT = -1;
+
+/** Why a statement is refused that takes too much of SQLite's stack. */
+export const TOO_DEEP =
+  'the statement is nested too deep and not allowed: use fewer triggers that set off triggers, cascading foreign keys, views of views or nested queries';

@@ -4,7 +4,7 @@
 import { codeName } from '../../src/wire/sqlite-codes.ts';
 import { SqlError, type SqlErrorKind } from '../engine.ts';
 import { SQLITE } from './codes.ts';
-import { WORD } from './control.ts';
+import { TOO_DEEP, WORD } from './control.ts';
 import type { Instance } from './instance.ts';
 import { unitsOfBytes } from './text.ts';
 
@@ -16,10 +16,6 @@ const FATAL: ReadonlySet<number> = new Set([
   SQLITE.MISUSE,
   SQLITE.NOTADB,
 ]);
-
-/** Why a statement is refused that takes too much of SQLite's stack. */
-export const TOO_DEEP =
-  'the statement is nested too deep and not allowed: use fewer triggers that set off triggers, cascading foreign keys, views of views or nested queries';
 
 /** Where an error came from, beyond the code. */
 export interface ErrorContext {
