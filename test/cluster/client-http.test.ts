@@ -1,4 +1,5 @@
 /** A client without WebSockets against real nodes: plain requests. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ref } from '../../src/client/ref.ts';
@@ -209,6 +210,22 @@ describe('a client over HTTP', proves('clients over WebSocket and plain HTTP', '
       await expect(nobody.query('SELECT 1')).rejects.toMatchObject({ code: 'SHUTTING_DOWN' });
       expect(() => connectSql([])).toThrow('at least one');
     });
+
+    test('writes through a follower are all there, also those that came while a long one was applied', async () => {
+      await small.execute('CREATE TABLE beside (n)');
+      const { leader } = await db.status();
+      const follower = connectSql(cluster.urls[leader! % 3]!, { token: TOKEN, timeoutMs: 30_000 });
+      let [isOver, n] = [false, 0];
+      const many = Array.from({ length: 50_000 }, () => [0]);
+      const long = follower.txn([{ sql: 'INSERT INTO beside VALUES (?)', many }]).finally(() => {
+        isOver = true;
+      });
+      const short: Promise<unknown>[] = [];
+      for (; !isOver && n < 500; await sleep(10))
+        short.push(follower.execute('INSERT INTO beside VALUES (?)', [++n]));
+      await Promise.all([long, ...short]);
+      expect(await small.queryOne('SELECT count(*) AS n FROM beside WHERE n > 0')).toEqual({ n });
+    }, 60_000);
 
     test('goes on when a node dies, and writes exactly once', async () => {
       const { leader } = await db.status();

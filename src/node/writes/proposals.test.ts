@@ -9,6 +9,8 @@ import { type EntryKind, entryPayload, stampEntry } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import { encodeCommand } from './encode-command.ts';
+import { NO_SESSION } from './no-session.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { Proposals } from './proposals.ts';
 import { Stamper } from './stamps.ts';
@@ -251,6 +253,25 @@ describe('forwarding', () => {
     leader.proposals.submitForwarded(command, () => {});
     leader.flush();
     expect(leader.proposed).toEqual([[1], [1]]);
+  });
+
+  test('writes with keys have no sequences, and are not taken for each other meanwhile', () => {
+    const leader = new Stage();
+    leader.lead();
+    const answers: string[] = [];
+    function forward(key: string): void {
+      const header = { ...NO_SESSION, key: { scope: '', key, hash: new Uint8Array(16) } };
+      leader.proposals.submitForwarded(encodeCommand(header, Uint8Array.of(1, 0, 0, 0)), () =>
+        answers.push(key),
+      );
+      leader.flush();
+    }
+    forward('a');
+    const [write] = leader.proposals.takeWaiters(1, 1)!;
+    forward('a');
+    forward('b');
+    leader.proposals.answer(write!, { ok: true, index: 1, result: { type: 'done' } });
+    expect([answers, leader.proposed]).toEqual([['a'], [[0], [0]]]);
   });
 
   test('frames to the leader are bounded by bytes', () => {

@@ -12,6 +12,7 @@ import {
   type ReplicaId,
   type Term,
 } from '../../wire/entry.ts';
+import { equalBytes } from '../../wire/equal-bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import { hasCalls, Op, operationIsSlow, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -165,7 +166,7 @@ export class Proposals {
     try {
       this.#admit();
       const { body, session, sequence } = decodeCommand(command);
-      const known = this.#underWay(session, sequence);
+      const known = this.#underWay(command, session, sequence);
       if (known !== null) {
         known.done = done;
         return;
@@ -181,13 +182,16 @@ export class Proposals {
    * The same write while an entry takes long to apply: its sender has lost patience and listens to the newest attempt alone. Its
    * outcome may be too large to be kept, so that a duplicate would hear less than the first one.
    */
-  #underWay(session: number, sequence: number): PendingWrite | null {
+  #underWay(command: Uint8Array, session: number, sequence: number): PendingWrite | null {
     // Nearly always all were answered in the turn that applied them.
     if (!this.#applied.at(-1)?.done) return null;
     for (const write of this.#applied) {
       // Only what was forwarded before: whoever asked this node itself still listens.
-      if (write.sequence !== sequence || write.builder !== null) continue;
-      if (write.done && decodeCommand(commandBytes(write)).session === session) return write;
+      if (write.sequence !== sequence || write.builder !== null || !write.done) continue;
+      const other = commandBytes(write);
+      // All writes without a session have the same numbers: their keys tell them apart.
+      if (session === 0 ? equalBytes(other, command) : decodeCommand(other).session === session)
+        return write;
     }
     return null;
   }
