@@ -75,7 +75,8 @@ export class S3Store implements BackupStore {
   }
 
   async get(key: string, maxBytes?: number): Promise<Bytes | null> {
-    const headers = maxBytes === undefined ? undefined : { range: `bytes=0-${maxBytes - 1}` };
+    const headers: Record<string, string> =
+      maxBytes === undefined ? {} : { range: `bytes=0-${maxBytes - 1}` };
     const request = { method: 'GET', key, headers, expects: [404, 416] } as const;
     const { status, body } = await this.#requests.send(request);
     return status === 404 ? null : body.subarray(0, status === 416 ? 0 : maxBytes);
