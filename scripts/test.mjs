@@ -19,6 +19,8 @@ import {
 
 /** Folders without processes and long simulations. */
 const FAST = ['src', 'wasm', 'test/scenarios', 'test/tidy', 'test/unit'];
+/** Folders of `test` with packages of their own, which their tests import. */
+const PACKAGES = ['protocols'];
 const SHOWN_FILES = 15;
 const fast = process.argv.includes('--fast');
 const slowest = process.argv.includes('--slowest');
@@ -65,12 +67,24 @@ function bin(name) {
  */
 async function runtimes() {
   const folder = join('test', 'runtimes');
-  const lock = changedAt(join(folder, 'package-lock.json'));
-  if (changedAt(join(folder, 'node_modules', '.package-lock.json')) > lock) return;
+  if (isInstalled(folder)) return;
   const started = Date.now();
   const { ok, text } = await run('npm', ['ci', '--prefix', folder], ['ignore', 'pipe', 'pipe']);
   told('runtimes installed', ok, started);
   if (!ok) process.stdout.write(`${text}the tests of other runtimes are skipped\n`);
+}
+
+/** Installs the packages of a folder of tests, and checks the folder's types against them. */
+async function packagesOf(name) {
+  const folder = join('test', name);
+  const install = ['ci', '--ignore-scripts', '--prefix', folder];
+  if (!isInstalled(folder)) await step(`${name} installed`, 'npm', install);
+  await step(`types of ${folder}`, bin('tsc'), ['-p', folder]);
+}
+
+function isInstalled(folder) {
+  const lock = changedAt(join(folder, 'package-lock.json'));
+  return changedAt(join(folder, 'node_modules', '.package-lock.json')) > lock;
 }
 
 function changedAt(path) {
@@ -127,6 +141,7 @@ function support(results) {
 await step('build', process.execPath, ['scripts/build.mjs']);
 await Promise.all([
   fast || runtimes(),
+  ...(fast ? [] : PACKAGES.map(packagesOf)),
   step('types', bin('tsc'), ['-p', 'tsconfig.json']),
   step('types of shared code', bin('tsc'), ['-p', 'tsconfig.shared.json']),
   step('types of the demo', bin('tsc'), ['-p', 'browser-demo/tsconfig.json']),
