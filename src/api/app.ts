@@ -9,7 +9,7 @@ import { moduleRoutes } from '../modules/routes.ts';
 import type { NodeService } from '../node/contract.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
-import { type Authenticator, openAuth } from './access/auth.ts';
+import { type Authenticator, gateOf, openAuth } from './access/auth.ts';
 import { corsHeaders, preflight } from './access/cors.ts';
 import type { OriginPolicy } from './access/origins.ts';
 import { createOriginPolicy } from './access/origins.ts';
@@ -211,6 +211,7 @@ function createContext(options: ApiOptions): ApiContext {
   return {
     service,
     auth,
+    gate: gateOf(auth, service),
     about,
     console: options.console,
     stream: options.stream,

@@ -6,6 +6,7 @@ import type { NodeService, ReadClient } from '../node/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Outcome } from '../wire/error.ts';
 import type { Authenticator, Identity } from './access/auth.ts';
+import type { Caller, Gate } from './access/contract.ts';
 import type { OriginPolicy } from './access/origins.ts';
 import type { BodyReader } from './json/body.ts';
 import type { ApiRequest } from './messages.ts';
@@ -30,6 +31,7 @@ export type ConsoleSource = () => Promise<ConsoleFiles | null>;
 export interface ApiContext {
   readonly service: NodeService;
   readonly auth: Authenticator;
+  readonly gate: Gate;
   readonly origins: OriginPolicy;
   readonly limits: NodeLimits;
   readonly logger: Logger;
@@ -60,6 +62,7 @@ export interface Call<B = undefined> {
   readonly api: ApiContext;
   readonly request: ApiRequest;
   readonly identity: Identity;
+  readonly caller: Caller;
   readonly body: B;
   /** The parameters of the path by name. */
   readonly path: { readonly [name: string]: string };

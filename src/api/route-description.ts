@@ -1,5 +1,6 @@
 /** What is said of a route besides what it does: its method, path and access, the shapes of body and answer. */
 import type { Role } from '../wire/module-operation.ts';
+import type { ApiRequest } from './messages.ts';
 import type { Shape } from './shape.ts';
 
 /** HTTP methods in use. */
@@ -14,6 +15,8 @@ export interface RouteDescription<B = unknown> {
   readonly summary: string;
   /** `open`: no token, any origin, any Host (probes). `page`: no token, but the other rules. Else the role that a token needs. */
   readonly access: 'open' | 'page' | Role;
+  /** Finds the token where the route's protocol has it; default: `Authorization: Bearer`. */
+  token?(request: ApiRequest): string | null;
   readonly body?: Shape<B> | undefined;
   /** Media types of a body that the route reads itself. */
   readonly takes?: readonly string[] | undefined;

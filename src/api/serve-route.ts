@@ -2,7 +2,7 @@
 import { tryDecodeURIComponent } from 'hono/utils/url';
 import { AssertionError } from '../wire/assert.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
-import type { Identity } from './access/auth.ts';
+import { callerOf, type Identity } from './access/auth.ts';
 import { corsHeaders } from './access/cors.ts';
 import { requireRole } from './access/roles.ts';
 import { sayWhoServed } from './answer.ts';
@@ -78,13 +78,17 @@ function openCall(api: ApiContext, route: AnyRoute, served: Served): Mutable {
   const { request, parameters, environment } = served;
   const { headers, url } = request;
   const role = roleFor(route);
-  const identity = role ? api.auth.authenticate(headers.get('authorization')) : NOBODY;
+  const authorization = route.token
+    ? `Bearer ${route.token(request) ?? ''}`
+    : headers.get('authorization');
+  const identity = role ? api.auth.authenticate(authorization) : NOBODY;
   if (role) requireRole(identity.role, role);
   if (request.method !== 'GET') refuseForms(headers.get('content-type'));
   return {
     api,
     request,
     identity,
+    caller: callerOf(identity, api.service),
     body: undefined,
     path: decodeAll(parameters),
     query: url.includes('?') && route.access !== 'open' ? readQuery(route, url) : null,

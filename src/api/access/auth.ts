@@ -2,8 +2,11 @@
  * Whether a bearer token is let in, and after how many bad ones callers get `RATE_LIMITED`. Other kinds of token join
  * behind the same contract.
  */
+import type { NodeService } from '../../node/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Role } from '../../wire/module-operation.ts';
+import type { Caller, Gate } from './contract.ts';
+import { requireRole } from './roles.ts';
 
 /** A caller that was let in. */
 export interface Identity {
@@ -25,6 +28,25 @@ export const openAuth: Authenticator = {
   required: false,
   authenticate: () => ({ name: 'local', role: 'admin' }),
 };
+
+/** The caller with that identity. */
+export function callerOf({ name, role }: Identity, service: NodeService): Caller {
+  return {
+    name,
+    id: name,
+    service,
+    needs: (right) => requireRole(role, right),
+    onEnd: () => () => {},
+  };
+}
+
+/** The gate that lets in whom `auth` does. */
+export function gateOf(auth: Authenticator, service: NodeService): Gate {
+  return {
+    required: auth.required,
+    admit: (token) => callerOf(auth.authenticate(token && `Bearer ${token}`), service),
+  };
+}
 
 /** Failures answered at once, and how fast that allowance comes back. */
 const FAILURE_BURST = 50;
