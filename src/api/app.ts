@@ -19,6 +19,7 @@ import { createBodyReader } from './json/body.ts';
 import { type Answer, type ApiRequest, toResponse } from './messages.ts';
 import { consoleRoutes } from './pages/console.ts';
 import { problemResponse } from './problem.ts';
+import { type Protocol, protocolAt, routesOf } from './protocols.ts';
 import { createRequestCounter } from './request-counter.ts';
 import type { AnyRoute } from './route.ts';
 import { RouteTable } from './route-table.ts';
@@ -103,13 +104,27 @@ export function createApi(options: ApiOptions): Api {
   const api = createContext(options);
   const pathOf = pathBelow(api.basePath);
   const router = new RouteTable<Serve>();
-  for (const route of ROUTES) router.add(route.method, route.path, serveRoute(api, route));
+  const spoken = new Set<Protocol>();
+  mount(ROUTES);
+
+  function mount(routes: readonly AnyRoute[]): void {
+    for (const route of routes) router.add(route.method, route.path, serveRoute(api, route));
+  }
+
+  async function speak(protocol: Protocol): Promise<void> {
+    mount(await routesOf(protocol));
+    spoken.add(protocol);
+  }
 
   function answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer> {
     try {
       const path = pathOf(request);
       const found = router.match(request.method === 'HEAD' ? 'GET' : request.method, path);
-      if (found === null) return Promise.resolve(unmatched(request, path));
+      if (found === null) {
+        const protocol = protocolAt(path);
+        if (!protocol || spoken.has(protocol)) return Promise.resolve(unmatched(request, path));
+        return speak(protocol).then(() => answer(request, environment), failed);
+      }
       const { handler, parameters } = found;
       return handler({ request, parameters, environment }).catch(failed);
     } catch (error) {

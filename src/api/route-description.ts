@@ -1,4 +1,5 @@
 /** What is said of a route besides what it does: its method, path and access, the shapes of body and answer. */
+import type { QuorliteError } from '../wire/error.ts';
 import type { Role } from '../wire/module-operation.ts';
 import type { ApiRequest } from './messages.ts';
 import type { Shape } from './shape.ts';
@@ -17,6 +18,8 @@ export interface RouteDescription<B = unknown> {
   readonly access: 'open' | 'page' | Role;
   /** Finds the token where the route's protocol has it; default: `Authorization: Bearer`. */
   token?(request: ApiRequest): string | null;
+  /** Of another protocol: how errors look there. Such a route checks media type and parameters itself, and gets no `query`. */
+  foreign?(error: QuorliteError): Response;
   readonly body?: Shape<B> | undefined;
   /** Media types of a body that the route reads itself. */
   readonly takes?: readonly string[] | undefined;

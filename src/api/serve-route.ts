@@ -46,7 +46,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute): Serve {
       }
       response = await route.handle(call);
     } catch (error) {
-      response = problemResponse(explain(api, route, error, call));
+      response = (route.foreign ?? problemResponse)(explain(api, route, error, call));
       sayWhoServed(api, response.headers);
     }
     if (origin !== null) {
@@ -83,7 +83,7 @@ function openCall(api: ApiContext, route: AnyRoute, served: Served): Mutable {
     : headers.get('authorization');
   const identity = role ? api.auth.authenticate(authorization) : NOBODY;
   if (role) requireRole(identity.role, role);
-  if (request.method !== 'GET') refuseForms(headers.get('content-type'));
+  if (request.method !== 'GET' && !route.foreign) refuseForms(headers.get('content-type'));
   return {
     api,
     request,
@@ -91,7 +91,8 @@ function openCall(api: ApiContext, route: AnyRoute, served: Served): Mutable {
     caller: callerOf(identity, api.service),
     body: undefined,
     path: decodeAll(parameters),
-    query: url.includes('?') && route.access !== 'open' ? readQuery(route, url) : null,
+    query:
+      url.includes('?') && route.access !== 'open' && !route.foreign ? readQuery(route, url) : null,
     client: environment?.client,
     outcome: 'not-applied',
   };
