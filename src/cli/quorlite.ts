@@ -33,6 +33,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./import/import.ts')).importCommand,
     },
     {
+      name: 'types',
+      summary: 'write TypeScript types of the tables and views',
+      load: async () => (await import('./types/types.ts')).typesCommand,
+    },
+    {
       name: 'cluster',
       summary: 'show and change the members of a cluster',
       load: async () => (await import('./cluster.ts')).clusterCommand,

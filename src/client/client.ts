@@ -15,6 +15,7 @@ import { importer } from './importer.ts';
 import { createTracking } from './live/client.ts';
 import { createModuleCalls } from './module-calls.ts';
 import { createReads, createStreams } from './reads.ts';
+import { createRun } from './run.ts';
 import { createTransactions } from './transaction.ts';
 import { createWrites } from './writes.ts';
 
@@ -30,7 +31,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
   const dates = new Dates(reached);
   const [caching, tracking] = createTracking(reached, dates, integers, callLimits);
   const driver = datedReads(caching, dates);
-  const { query, queryOne, queryOptional, queryRaw } = createReads(driver, integers, callLimits);
+  const reads = createReads(driver, integers, callLimits);
   const { execute, txn, batch, migrate, setSettings } = createWrites(
     driver,
     dates,
@@ -41,10 +42,8 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
   const { lock, close, ...locks } = createLocks(calls, reached);
   const client: Client = {
     execute,
-    query,
-    queryOne,
-    queryOptional,
-    queryRaw,
+    ...reads,
+    run: createRun(reads.queryRaw, execute, integers),
     stream: createStreams(driver, integers, callLimits),
     ...tracking,
     txn,
@@ -92,8 +91,14 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
       const { consistency, minIndex, signal, timeoutMs, ...form } = options;
       // The node checks the rest. Nodes of 0.1 know the default alone, and not by its name.
       if (form.format === 'sqlite') delete form.format;
-      // Programs for 0.1 may pass options that it ignored.
-      const isPlain = !(form.format || form.tables || form.spreadsheet || form.folder);
+      // Programs for 0.1 may pass options that it ignored. Who writes `table` does not want all of them.
+      const isPlain = !(
+        form.format ||
+        form.tables ||
+        form.spreadsheet ||
+        form.folder ||
+        'table' in form
+      );
       return driver.export(freshness(options), callLimits(options), isPlain ? {} : form);
     },
     status: async (options) => driver.status(callLimits(options)),

@@ -22,6 +22,7 @@ import type { ListOptions } from '../wire/module-operation.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
+import type { Decode } from './decode.ts';
 import type { CacheChoice, FollowOptions, LiveQuery, QueryCache } from './live/contract.ts';
 
 /** How integers come out: `auto` gives a bigint only when a number would lose digits. */
@@ -37,6 +38,12 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** Options of calls that give rows. */
+export interface DecodeOptions {
+  /** Gives columns declared DATE, DATETIME, TIMESTAMP, JSON, BOOLEAN or UUID as what they stand for. Rows as arrays stay as stored. */
+  readonly decode?: Decode | undefined;
+}
+
 /** Options of writes. */
 export interface WriteOptions extends CallOptions {
   /** Meant to run long (an index on a big table): raises the step limit. */
@@ -44,7 +51,7 @@ export interface WriteOptions extends CallOptions {
 }
 
 /** Options of writes whose rows are wanted. */
-export interface ExecuteOptions extends WriteOptions {
+export interface ExecuteOptions extends WriteOptions, DecodeOptions {
   /** Rows as objects (default) or as arrays: those keep columns of one name, and the order of columns. */
   readonly format?: 'objects' | 'arrays' | undefined;
 }
@@ -78,13 +85,16 @@ export interface ReadOptions extends FreshnessOptions {
 }
 
 /** Options of queries. */
-export interface QueryOptions extends ReadOptions {
+export interface QueryOptions extends ReadOptions, DecodeOptions {
   /** Keeps the rows in the client's query cache, and takes them from there for as long as their tables do not change. */
   readonly cache?: CacheChoice | undefined;
 }
 
 /** Options of `live`. `consistency`, `minIndex` and `timeoutMs` are those of the first rows; `signal` ends the loop with `ABORTED`. */
-export interface LiveOptions extends ReadOptions, FollowOptions {}
+export interface LiveOptions extends ReadOptions, FollowOptions, DecodeOptions {}
+
+/** Options of `run`. */
+export interface RunOptions extends ExecuteOptions, FreshnessOptions {}
 
 /**
  * A row as an object, keyed by column name. A result in which two columns have one name is refused with `BAD_REQUEST`, a write
@@ -109,6 +119,21 @@ export interface Sql {
   readonly params: readonly SqlInput[];
 }
 
+/** SQL that says what its rows are: ``sql<User>`…` ``. */
+export interface TypedSql<T> extends Sql {
+  /** For the type checker alone. */
+  readonly '~row'?: T;
+}
+
+/** A statement whose rows are `T`. */
+export type Query<T> = string | TypedSql<T>;
+
+/** What `run` did. */
+export interface RunResult<T = Row> extends ExecuteResult<T> {
+  /** It went through the log. Else `index` is the one that the read saw. */
+  readonly wrote: boolean;
+}
+
 /** What became of each statement of a batch; errors stand among the results only with `atomic: false`. */
 export interface BatchResult<T = Row> {
   readonly results: readonly (ExecuteResult<T> | { readonly error: Error })[];
@@ -120,9 +145,9 @@ export interface BatchResult<T = Row> {
  * `BAD_REQUEST`: it could not see the change.
  */
 export interface Transaction {
-  query<T = Row>(sql: string | Sql, params?: Params): Promise<T[]>;
-  queryOne<T = Row>(sql: string | Sql, params?: Params): Promise<T>;
-  queryOptional<T = Row>(sql: string | Sql, params?: Params): Promise<T | undefined>;
+  query<T = Row>(sql: Query<T>, params?: Params): Promise<T[]>;
+  queryOne<T = Row>(sql: Query<T>, params?: Params): Promise<T>;
+  queryOptional<T = Row>(sql: Query<T>, params?: Params): Promise<T | undefined>;
   /** Buffered; runs at commit. */
   execute(sql: string | Sql, params?: Params): void;
 }
@@ -144,19 +169,34 @@ export interface Client extends ChangeFeed, Topics {
     options: AsArrays<ExecuteOptions>,
   ): Promise<ExecuteResult<SqlValue[]>>;
   execute<T = Row>(
-    sql: string | Sql,
+    sql: Query<T>,
     params?: Params,
     options?: ExecuteOptions,
   ): Promise<ExecuteResult<T>>;
-  query<T = Row>(sql: string | Sql, params?: Params, options?: QueryOptions): Promise<T[]>;
+  query<T = Row>(sql: Query<T>, params?: Params, options?: QueryOptions): Promise<T[]>;
   /** Exactly one row, else `NO_ROWS` or `TOO_MANY_ROWS`. */
-  queryOne<T = Row>(sql: string | Sql, params?: Params, options?: QueryOptions): Promise<T>;
+  queryOne<T = Row>(sql: Query<T>, params?: Params, options?: QueryOptions): Promise<T>;
   /** One row or none, else `TOO_MANY_ROWS`. */
   queryOptional<T = Row>(
-    sql: string | Sql,
+    sql: Query<T>,
     params?: Params,
     options?: QueryOptions,
   ): Promise<T | undefined>;
+  /** The first column of exactly one row, else `NO_ROWS` or `TOO_MANY_ROWS`. */
+  queryValue<T = SqlValue>(sql: string | Sql, params?: Params, options?: QueryOptions): Promise<T>;
+  /** The first column of all rows. */
+  queryColumn<T = SqlValue>(
+    sql: string | Sql,
+    params?: Params,
+    options?: QueryOptions,
+  ): Promise<T[]>;
+  /** Any one statement: as a read if it only reads, else as a write. */
+  run(
+    sql: string | Sql,
+    params: Params | undefined,
+    options: AsArrays<RunOptions>,
+  ): Promise<RunResult<SqlValue[]>>;
+  run<T = Row>(sql: Query<T>, params?: Params, options?: RunOptions): Promise<RunResult<T>>;
   /** Columns, rows as arrays and the index, as they came. */
   queryRaw(
     sql: string | Sql,
@@ -169,7 +209,11 @@ export interface Client extends ChangeFeed, Topics {
     lagMs: number | null;
   }>;
   /** Rows as they come; stops the read when the loop is left. */
-  stream<T = Row>(sql: string | Sql, params?: Params, options?: ReadOptions): AsyncIterable<T>;
+  stream<T = Row>(
+    sql: Query<T>,
+    params?: Params,
+    options?: ReadOptions & DecodeOptions,
+  ): AsyncIterable<T>;
   /**
    * The rows of a query, and again whenever they have changed. The loop goes on over failures of nodes; a slow one skips results.
    *
@@ -181,7 +225,7 @@ export interface Client extends ChangeFeed, Topics {
     params: Params | undefined,
     options: AsArrays<LiveOptions>,
   ): LiveQuery<SqlValue[]>;
-  live<T = Row>(sql: string | Sql, params?: Params, options?: LiveOptions): LiveQuery<T>;
+  live<T = Row>(sql: Query<T>, params?: Params, options?: LiveOptions): LiveQuery<T>;
   /** Options and statistics of what queries with `cache` keep. */
   readonly queryCache: QueryCache;
   /** All or nothing; results in the order of the statements. Counters and entries of caches among them answer a row. */
@@ -194,7 +238,10 @@ export interface Client extends ChangeFeed, Topics {
     options?: TxnOptions,
   ): Promise<ExecuteResult[]>;
   /** Reads one snapshot, buffers writes, commits with a guard; a `CONFLICT` runs `body` again, a bounded number of times. */
-  transaction<T>(body: (tx: Transaction) => Promise<T>, options?: WriteOptions): Promise<T>;
+  transaction<T>(
+    body: (tx: Transaction) => Promise<T>,
+    options?: WriteOptions & DecodeOptions,
+  ): Promise<T>;
   batch(sql: string, options: AsArrays<BatchOptions>): Promise<BatchResult<SqlValue[]>>;
   batch(sql: string, options?: BatchOptions): Promise<BatchResult>;
   /**

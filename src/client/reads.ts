@@ -2,12 +2,16 @@
 import type { QuorliteError } from '../wire/error.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import { driverQuery, type FillLimits } from './call-options.ts';
-import type { Client, IntegerMode, ReadOptions, Row, Sql } from './contract.ts';
+import type { Client, IntegerMode, QueryOptions, Row, Sql } from './contract.ts';
+import { type Decode, decodeRows } from './decode.ts';
 import type { Driver, DriverResult, DriverStream } from './driver.ts';
 import { atMostOne, exactlyOne } from './results.ts';
 import { toArrays, toObjects } from './rows.ts';
 
-type Reads = Pick<Client, 'query' | 'queryOne' | 'queryOptional' | 'queryRaw'>;
+type Reads = Pick<
+  Client,
+  'query' | 'queryOne' | 'queryOptional' | 'queryValue' | 'queryColumn' | 'queryRaw'
+>;
 
 /** Reads over a driver. `integers` is the mode of calls that do not choose. */
 export function createReads(
@@ -19,8 +23,8 @@ export function createReads(
   function read<R>(
     text: string | Sql,
     params: Params | undefined,
-    options: ReadOptions | undefined,
-    map: (result: DriverResult, integers: IntegerMode) => R,
+    options: QueryOptions | undefined,
+    map: (result: DriverResult, integers: IntegerMode, decode?: Decode) => R,
   ): Promise<R> {
     return new Promise<R>((resolve, reject) => {
       const query = driverQuery(text, params, options);
@@ -30,7 +34,7 @@ export function createReads(
           return;
         }
         try {
-          resolve(map(result, options?.integers ?? integers));
+          resolve(map(result, options?.integers ?? integers, options?.decode));
         } catch (failure) {
           reject(failure);
         }
@@ -40,12 +44,22 @@ export function createReads(
   }
 
   return {
-    query: <T = Row>(text: string | Sql, params?: Params, options?: ReadOptions) =>
+    query: <T = Row>(text: string | Sql, params?: Params, options?: QueryOptions) =>
       read(text, params, options, objects<T>),
-    queryOne: <T = Row>(text: string | Sql, params?: Params, options?: ReadOptions) =>
-      read(text, params, options, (result, mode) => exactlyOne(objects<T>(result, mode))),
-    queryOptional: <T = Row>(text: string | Sql, params?: Params, options?: ReadOptions) =>
-      read(text, params, options, (result, mode) => atMostOne(objects<T>(result, mode))),
+    queryOne: <T = Row>(text: string | Sql, params?: Params, options?: QueryOptions) =>
+      read(text, params, options, (result, mode, decode) =>
+        exactlyOne(objects<T>(result, mode, decode)),
+      ),
+    queryOptional: <T = Row>(text: string | Sql, params?: Params, options?: QueryOptions) =>
+      read(text, params, options, (result, mode, decode) =>
+        atMostOne(objects<T>(result, mode, decode)),
+      ),
+    queryValue: <T>(text: string | Sql, params?: Params, options?: QueryOptions) =>
+      read(text, params, options, (result, mode, decode) =>
+        exactlyOne(firstColumn<T>(result, mode, decode)),
+      ),
+    queryColumn: <T>(text: string | Sql, params?: Params, options?: QueryOptions) =>
+      read(text, params, options, firstColumn<T>),
     queryRaw: (text, params, options) => read(text, params, options, raw),
   };
 }
@@ -56,15 +70,26 @@ export function createStreams(
   integers: IntegerMode,
   callLimits: FillLimits,
 ): Client['stream'] {
-  return <T = Row>(text: string | Sql, params?: Params, options?: ReadOptions) =>
+  return <T = Row>(text: string | Sql, params?: Params, options?: QueryOptions) =>
     streamRows<T>(
       () => driver.stream(driverQuery(text, params, options), callLimits(options)),
       options?.integers ?? integers,
+      options?.decode,
     );
 }
 
-function objects<T>(result: DriverResult, integers: IntegerMode): T[] {
-  return toObjects<T>(result.columns, result.rows, integers);
+function objects<T>(result: DriverResult, integers: IntegerMode, decode?: Decode): T[] {
+  return toObjects<T>(result.columns, result.rows, integers, decode);
+}
+
+function firstColumn<T>(
+  { columns, rows }: DriverResult,
+  integers: IntegerMode,
+  decode?: Decode,
+): T[] {
+  return decodeRows(columns.slice(0, 1), toArrays(columns, rows, integers), decode).map(
+    (row) => row[0] as T,
+  );
 }
 
 function raw(
@@ -79,13 +104,14 @@ function raw(
 async function* streamRows<T>(
   open: () => Promise<DriverStream>,
   integers: IntegerMode,
+  decode: Decode | undefined,
 ): AsyncGenerator<T, void, undefined> {
   const stream = await open();
   try {
     for (;;) {
       const rows = await stream.next();
       if (rows === null) return;
-      yield* toObjects<T>(stream.columns, rows, integers);
+      yield* toObjects<T>(stream.columns, rows, integers, decode);
     }
   } finally {
     stream.close();

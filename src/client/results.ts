@@ -3,6 +3,7 @@ import { badRequest, QuorliteError } from '../wire/error.ts';
 import type { Column, OperationResult, StatementFailure, StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { ExecuteOptions, ExecuteResult, IntegerMode } from './contract.ts';
+import type { Decode } from './decode.ts';
 import { toArrays, toObjects } from './rows.ts';
 
 const NONE: readonly never[] = Object.freeze([]);
@@ -23,12 +24,13 @@ export function toExecuteResult<T>(
   index: number,
   integers: IntegerMode,
   arrays: boolean,
+  decode?: Decode,
 ): ExecuteResult<T> {
   const { rowsAffected, columns, rows = NONE } = result;
   return {
     rowsAffected,
     lastInsertRowid: toRowid(result.lastInsertRowid, integers),
-    rows: columns ? toRows(columns, rows, integers, arrays) : [],
+    rows: columns ? toRows(columns, rows, integers, arrays, decode) : [],
     columns: columns ?? NONE,
     index,
   };
@@ -39,9 +41,10 @@ function toRows<T>(
   rows: readonly (readonly SqlValue[])[],
   integers: IntegerMode,
   arrays: boolean,
+  decode?: Decode,
 ): T[] {
   if (arrays) return toArrays(columns, rows, integers) as T[];
-  return toObjects<T>(columns, rows, integers, 'applied');
+  return toObjects<T>(columns, rows, integers, decode, 'applied');
 }
 
 function toRowid(rowid: number | bigint, integers: IntegerMode): number | bigint {

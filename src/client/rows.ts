@@ -2,7 +2,8 @@
 import { type Outcome, QuorliteError } from '../wire/error.ts';
 import { type Column, repeatedColumn } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
-import type { IntegerMode, Row } from './contract.ts';
+import type { IntegerMode } from './contract.ts';
+import { type Decode, decodeRows } from './decode.ts';
 import { convertIntegers } from './integers.ts';
 
 /**
@@ -13,12 +14,14 @@ export function toObjects<T>(
   columns: readonly Column[],
   rows: readonly (readonly SqlValue[])[],
   integers: IntegerMode,
+  decode?: Decode,
   outcome: Outcome = 'not-applied',
 ): T[] {
   const repeated = repeatedColumn(columns);
   if (repeated !== null) throw ambiguous(repeated, outcome);
   const toObject = columns.some(isPrototype) ? carefulObject : plainObject;
-  return toArrays(columns, rows, integers).map((row) => toObject(columns, row)) as T[];
+  const values = decodeRows(columns, toArrays(columns, rows, integers), decode, outcome);
+  return values.map((row) => toObject(columns, row)) as T[];
 }
 
 function ambiguous(name: string, outcome: Outcome): QuorliteError {
@@ -51,13 +54,13 @@ function isPrototype({ name }: Column): boolean {
 }
 
 /** Plain assignment in one order gives all rows of a result one hidden class: measured faster than any alternative. */
-function plainObject(columns: readonly Column[], row: readonly SqlValue[]): Row {
-  const object: { [column: string]: SqlValue } = {};
-  for (let i = 0; i < columns.length; i++) object[columns[i]!.name] = row[i]!;
+function plainObject(columns: readonly Column[], row: readonly unknown[]): object {
+  const object: { [column: string]: unknown } = {};
+  for (let i = 0; i < columns.length; i++) object[columns[i]!.name] = row[i];
   return object;
 }
 
 /** The same for columns that assignment does not make fields of. */
-function carefulObject(columns: readonly Column[], row: readonly SqlValue[]): Row {
-  return Object.fromEntries(columns.map(({ name }, i) => [name, row[i]!]));
+function carefulObject(columns: readonly Column[], row: readonly unknown[]): object {
+  return Object.fromEntries(columns.map(({ name }, i) => [name, row[i]]));
 }

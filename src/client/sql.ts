@@ -2,7 +2,7 @@
 import { badRequest } from '../wire/error.ts';
 import { bytesOf, ofParameter } from '../wire/input.ts';
 import type { SqlInput } from '../wire/value.ts';
-import type { Sql } from './contract.ts';
+import type { Sql, TypedSql } from './contract.ts';
 
 /** What may stand in `${…}`: a value, or SQL made by this module. */
 export type SqlPart = SqlInput | Sql;
@@ -25,6 +25,10 @@ class SqlFragment implements Sql {
 
 /** The tag, with helpers for what is not a value. */
 export interface SqlTag {
+  (text: TemplateStringsArray, ...parts: readonly SqlPart[]): Sql;
+  /** With the type of its rows, which calls take over. Nothing checks it against the database. */
+  <T>(text: TemplateStringsArray, ...parts: readonly SqlPart[]): TypedSql<T>;
+  // Calls take the first signature that fits, `ReturnType` takes the last.
   (text: TemplateStringsArray, ...parts: readonly SqlPart[]): Sql;
   /** Parts with a separator between them, such as the values of an `IN (…)`. Needs at least one part. */
   join(parts: readonly SqlPart[], separator?: string): Sql;

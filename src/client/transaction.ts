@@ -10,7 +10,15 @@ import type { Statement } from '../wire/operation.ts';
 import type { Params } from '../wire/value.ts';
 import { aborted } from './abort.ts';
 import { type FillLimits, statementText } from './call-options.ts';
-import type { Client, IntegerMode, Row, Sql, Transaction, WriteOptions } from './contract.ts';
+import type {
+  Client,
+  DecodeOptions,
+  IntegerMode,
+  Row,
+  Sql,
+  Transaction,
+  WriteOptions,
+} from './contract.ts';
 import type { CallLimits, Driver, DriverResult } from './driver.ts';
 import { atMostOne, exactlyOne } from './results.ts';
 import { toObjects } from './rows.ts';
@@ -34,7 +42,7 @@ export function createTransactions(
 ): Client['transaction'] {
   async function transaction<T>(
     body: (tx: Transaction) => Promise<T>,
-    options?: WriteOptions,
+    options?: WriteOptions & DecodeOptions,
   ): Promise<T> {
     const { signal, timeoutMs } = callLimits(options);
     if (signal?.aborted) throw aborted(signal, 'not-applied');
@@ -43,7 +51,9 @@ export function createTransactions(
       return { signal, timeoutMs: Math.max(1, Math.ceil(deadline - driver.monotonicMs())) };
     }
     for (let attempt = 1; ; attempt++) {
-      const attempted = new Attempt(driver, limits, integers);
+      const attempted = new Attempt(driver, limits, ({ columns, rows }) =>
+        toObjects(columns, rows, integers, options?.decode),
+      );
       const done = await attempted.run(body);
       const conflict = await attempted.commit(txn, { ...limits(), slow: options?.slow }, done.ok);
       if (conflict === null) {
@@ -66,7 +76,7 @@ type Run<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; e
 class Attempt implements Transaction {
   readonly #driver: Driver;
   readonly #limits: () => CallLimits;
-  readonly #integers: IntegerMode;
+  readonly #objects: (result: DriverResult) => unknown[];
   readonly #tables: Set<string> = new Set();
   readonly #writes: Statement[] = [];
   readonly #written: WrittenTables;
@@ -78,11 +88,15 @@ class Attempt implements Transaction {
   #mixed = false;
   #ended = false;
 
-  constructor(driver: Driver, limits: () => CallLimits, integers: IntegerMode) {
+  constructor(
+    driver: Driver,
+    limits: () => CallLimits,
+    objects: (result: DriverResult) => unknown[],
+  ) {
     this.#driver = driver;
     this.#written = new WrittenTables(driver);
     this.#limits = limits;
-    this.#integers = integers;
+    this.#objects = objects;
   }
 
   async run<T>(body: (tx: Transaction) => Promise<T>): Promise<Run<T>> {
@@ -116,8 +130,7 @@ class Attempt implements Transaction {
   }
 
   async query<T = Row>(text: string | Sql, params?: Params): Promise<T[]> {
-    const { columns, rows } = await this.#read(text, params);
-    return toObjects<T>(columns, rows, this.#integers);
+    return this.#objects(await this.#read(text, params)) as T[];
   }
 
   async queryOne<T = Row>(text: string | Sql, params?: Params): Promise<T> {

@@ -84,7 +84,8 @@ export function createWrites(
         writeExecute(out, sql, params, slow, !arrays);
       },
       options,
-      (result, index) => toExecuteResult<T>(statementOf(result), index, integers, arrays),
+      (result, index) =>
+        toExecuteResult<T>(statementOf(result), index, integers, arrays, options?.decode),
     );
   }
 
@@ -122,7 +123,7 @@ export function createWrites(
             .slice(0, ready.length)
             .map((one) => {
               if ('error' in one) throw one.error;
-              return toExecuteResult<T>(one, index, integers, arrays);
+              return toExecuteResult<T>(one, index, integers, arrays, options?.decode);
             }),
       );
     },
@@ -138,7 +139,7 @@ export function createWrites(
           results: statementsOf(result).map((one) =>
             'error' in one
               ? { error: one.error }
-              : toExecuteResult<T>(one, index, integers, arrays),
+              : toExecuteResult<T>(one, index, integers, arrays, options?.decode),
           ),
         }),
       );

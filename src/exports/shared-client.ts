@@ -6,19 +6,25 @@ export type {
   BatchResult,
   CallOptions,
   Client,
+  DecodeOptions,
   ExecuteOptions,
   ExecuteResult,
   ExportOptions,
   IntegerMode,
   LiveOptions,
+  Query,
   QueryOptions,
   ReadOptions,
   Row,
+  RunOptions,
+  RunResult,
   Sql,
   Transaction,
   TxnOptions,
+  TypedSql,
   WriteOptions,
 } from '../client/contract.ts';
+export type { Decode, Decoder } from '../client/decode.ts';
 export type {
   LiveQuery,
   LiveRows,
@@ -30,6 +36,7 @@ export { real } from '../client/real.ts';
 export { ref } from '../client/ref.ts';
 export { sql } from '../client/sql.ts';
 export { toDate } from '../client/to-date.ts';
+export { withDecoding } from '../client/with-decoding.ts';
 export type {
   ImportFile,
   ImportInput,

@@ -16,6 +16,7 @@ import { testClientReads } from './client-reads.ts';
 import { testClientTools } from './client-tools.ts';
 import { testClientTopics } from './client-topics.ts';
 import { testClientTransactions } from './client-transactions.ts';
+import { testClientTypedRows } from './client-typed-rows.ts';
 import { testClientValues } from './client-values.ts';
 import { testClientWrites } from './client-writes.ts';
 
@@ -69,6 +70,7 @@ export function testClient(name: string, factory: () => Promise<ClientUnderTest>
     testClientTools(fixture);
     testClientConstraints(fixture);
     testClientReads(fixture);
+    testClientTypedRows(fixture);
     testClientLive(fixture);
     testClientTransactions(fixture);
     testClientCounters(fixture);

@@ -34,6 +34,15 @@ export async function rows(): Promise<void> {
   same<typeof raw.rows, SqlValue[][]>(true);
 }
 
+export async function tagged(): Promise<void> {
+  const users = await db.query(sql<User>`SELECT * FROM users`);
+  same<typeof users, User[]>(true);
+  const { rows } = await db.run(sql<User>`DELETE FROM users RETURNING *`);
+  same<typeof rows, User[]>(true);
+  const plain = await db.queryOne(sql`SELECT 1`);
+  same<typeof plain, Row>(true);
+}
+
 export async function writes(): Promise<void> {
   const done = await db.execute<User>('INSERT INTO users (name) VALUES (?) RETURNING *', [name]);
   same<typeof done, ExecuteResult<User>>(true);

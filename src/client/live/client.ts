@@ -39,6 +39,7 @@ export function createTracking(
         'consistency',
         'minIndex',
         'integers',
+        'decode',
         'timeoutMs',
         'signal',
       ]);

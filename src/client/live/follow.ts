@@ -5,7 +5,7 @@
 import type { QuorliteError } from '../../wire/error.ts';
 import { LIVE } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
-import type { IntegerMode } from '../contract.ts';
+import type { DecodeOptions, IntegerMode } from '../contract.ts';
 import type { CallLimits, DriverQuery, DriverResult, Freshness } from '../driver.ts';
 import type { FollowOptions, LiveRows } from './contract.ts';
 import { type Difference, Differences } from './differences.ts';
@@ -22,7 +22,7 @@ const SLICE_MS = 10;
 const CLIENT_QUERIES = 500;
 
 /** A live query as it was asked for. */
-export interface Followed extends FollowOptions {
+export interface Followed extends FollowOptions, DecodeOptions {
   readonly query: DriverQuery;
   /** Its parameters. */
   readonly encoded: Uint8Array;
@@ -145,13 +145,18 @@ async function inSlices<T>({ driver }: Tools, steps: Steps<T>, signal: AbortSign
 /** The rows as the caller gets them. */
 function present<T>(
   { toArrays, toObjects }: Tools,
-  { format, integers }: Followed,
+  { format, integers, decode }: Followed,
   { columns, rows, from, added, changed, removed }: Difference,
   before: readonly T[],
   index: number,
 ): LiveRows<T> {
   const fresh = rows.filter((_, at) => from[at]! < 0).map(ownRow);
-  const made = (format === 'arrays' ? toArrays : toObjects)(columns, fresh, integers) as T[];
+  const made = (format === 'arrays' ? toArrays : toObjects)(
+    columns,
+    fresh,
+    integers,
+    decode,
+  ) as T[];
   let next = 0;
   const all = from.map((at) => (at < 0 ? made[next++]! : before[at]!));
   // Not enumerable: whatever compares, prints or copies the rows sees an array.

@@ -4,9 +4,10 @@ import { didYouMean } from '../../wire/nearest.ts';
 import { withoutUser } from '../../wire/without-user.ts';
 import { DEFAULT_TIMEOUT_MS } from '../call-options.ts';
 import { createClient } from '../client.ts';
-import type { Client, IntegerMode } from '../contract.ts';
+import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import type { Driver } from '../driver.ts';
 import { checkIntegers } from '../integers.ts';
+import { withDecoding } from '../with-decoding.ts';
 import type { Dispatching } from './dispatcher.ts';
 import { createRemoteDriver } from './driver.ts';
 import { DEFAULT_REMOTE_LIMITS, type RemoteLimits } from './limits.ts';
@@ -15,7 +16,7 @@ import { webClock } from './web-clock.ts';
 import type { WebSocketConstructor } from './websocket.ts';
 
 /** How to connect. */
-export interface ConnectOptions {
+export interface ConnectOptions extends DecodeOptions {
   /** The API secret or a token. With it, a node that cannot prove that it knows the token is refused. */
   readonly token?: string | undefined;
   /** How integers come out; default `auto`. */
@@ -44,6 +45,7 @@ export interface ConnectOptions {
 const OPTIONS: { readonly [N in keyof ConnectOptions]-?: true } = {
   token: true,
   integers: true,
+  decode: true,
   timeoutMs: true,
   webSocket: true,
   http: true,
@@ -82,7 +84,8 @@ export function remoteClient(
           runtime ?? webClock(),
           limits.streamCreditBytes,
         );
-  return createClient(driver, { integers, timeoutMs });
+  const client = createClient(driver, { integers, timeoutMs });
+  return options.decode ? withDecoding(client, options.decode) : client;
 }
 
 /** A mistyped option that silently did nothing would be found out in production. */

@@ -37,7 +37,16 @@ import {
 /** What this client does of the whole one's interface. */
 export type SqlClient = Pick<
   Client,
-  'execute' | 'query' | 'queryOne' | 'queryOptional' | 'queryRaw' | 'txn' | 'batch' | 'close'
+  | 'execute'
+  | 'query'
+  | 'queryOne'
+  | 'queryOptional'
+  | 'queryValue'
+  | 'queryColumn'
+  | 'queryRaw'
+  | 'txn'
+  | 'batch'
+  | 'close'
 >;
 
 /** How to connect. */
@@ -141,7 +150,7 @@ export function connectSql(
     index: number,
     options: ExecuteOptions | undefined,
   ): ExecuteResult<T> {
-    return toExecuteResult<T>(result, index, integers, wantsArrays(options));
+    return toExecuteResult<T>(result, index, integers, wantsArrays(options), options?.decode);
   }
 
   return {

@@ -1,0 +1,67 @@
+/** The option `decode`: which declared types become a Date, parsed JSON, a boolean or the text of a UUID, and what else is refused. */
+import { badRequest, type Outcome, QuorliteError } from '../wire/error.ts';
+import { hexOf } from '../wire/hex.ts';
+import type { Column } from '../wire/result.ts';
+import type { SqlValue } from '../wire/value.ts';
+import { toDate } from './to-date.ts';
+
+/** Makes what a program wants of a stored value that is not NULL; throws when it cannot. */
+export type Decoder = (value: NonNullable<SqlValue>) => unknown;
+
+/** `true`, or decoders by declared type in capitals, which join and replace the usual ones. */
+export type Decode = boolean | { readonly [declaredType: string]: Decoder };
+
+const date: Decoder = (value) => toDate(`${value}`);
+
+const USUAL: Exclude<Decode, boolean> = {
+  DATE: date,
+  DATETIME: date,
+  TIMESTAMP: date,
+  BOOL: boolean,
+  BOOLEAN: boolean,
+  // A column declared JSON keeps the text of a number as a number.
+  JSON: (value) => JSON.parse(typeof value === 'object' ? '' : `${value}`),
+  UUID: uuid,
+};
+
+function boolean(value: SqlValue): boolean {
+  if (/^[01]$/.test(`${value}`)) return `${value}` === '1';
+  throw badRequest('a boolean is 0 or 1');
+}
+
+function uuid(value: NonNullable<SqlValue>): string {
+  if (typeof value === 'string') return value;
+  if ((value as Uint8Array).length !== 16) throw badRequest('a UUID is text or 16 bytes');
+  return hexOf(value as Uint8Array).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}
+
+/** The first word of a declared type, in capitals: `TIMESTAMP` for `timestamp(3)`. */
+export function typeName(decltype: string | null): string {
+  return /\w*/.exec(decltype ?? '')![0].toUpperCase();
+}
+
+/** Rows with decoded values. Throws `BAD_REQUEST`, with `outcome`, for a value that is not of its column's type. */
+export function decodeRows(
+  columns: readonly Column[],
+  rows: SqlValue[][],
+  decode: Decode | undefined,
+  outcome: Outcome = 'not-applied',
+): unknown[][] {
+  if (!decode) return rows;
+  const all = { ...USUAL, ...(decode as object) };
+  const decoders = columns.map(({ decltype }) => all[typeName(decltype)]);
+  return rows.map((row) =>
+    row.map((value, i) => {
+      try {
+        return value === null || !decoders[i] ? value : decoders[i](value);
+      } catch (cause) {
+        const { name, decltype } = columns[i]!;
+        throw new QuorliteError('BAD_REQUEST', `a value of column "${name}" is no ${decltype}`, {
+          outcome,
+          cause,
+          hint: 'pass decode: false, or a decoder of your own',
+        });
+      }
+    }),
+  );
+}

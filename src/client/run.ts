@@ -1,0 +1,35 @@
+/** `run`: a statement of which the caller does not know whether it writes. */
+import type { QuorliteError } from '../wire/error.ts';
+import { mayRead } from '../wire/may-read.ts';
+import type { Params } from '../wire/value.ts';
+import { statementText } from './call-options.ts';
+import type { Client, IntegerMode, Query, RunOptions } from './contract.ts';
+import { wantsArrays } from './results.ts';
+import { toObjects } from './rows.ts';
+
+/** `run` over the client's own reads and writes. */
+export function createRun(
+  queryRaw: Client['queryRaw'],
+  execute: Client['execute'],
+  integers: IntegerMode,
+): Client['run'] {
+  return async <T>(text: Query<T>, params?: Params, options?: RunOptions) => {
+    try {
+      if (mayRead(statementText(text, params).sql)) {
+        const arrays = wantsArrays(options);
+        const { columns, rows, index } = await queryRaw(text, params, options);
+        return {
+          rowsAffected: 0,
+          lastInsertRowid: integers === 'bigint' ? 0n : 0,
+          rows: arrays ? (rows as T[]) : toObjects<T>(columns, rows, 'auto', options?.decode),
+          columns,
+          index,
+          wrote: false,
+        };
+      }
+    } catch (error) {
+      if ((error as QuorliteError).code !== 'SQL_READ_ONLY') throw error;
+    }
+    return { ...(await execute<T>(text, params, options)), wrote: true };
+  };
+}

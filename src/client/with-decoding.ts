@@ -1,0 +1,42 @@
+/** `withDecoding`: makes `decode` the default of every call that gives rows. */
+import type { Client } from './contract.ts';
+import type { Decode } from './decode.ts';
+
+/** The calls, by the position of their options. */
+const CALLS: readonly (readonly string[])[] = [
+  ['begin'],
+  ['txn', 'batch', 'transaction'],
+  [
+    'execute',
+    'run',
+    'query',
+    'queryOne',
+    'queryOptional',
+    'queryValue',
+    'queryColumn',
+    'stream',
+    'live',
+  ],
+];
+
+/**
+ * The same client, on the same connection, whose calls decode unless they say `decode: false`.
+ *
+ * @example
+ * const db = withDecoding(node.client);
+ */
+export function withDecoding<C extends Partial<Client>>(client: C, decode: Decode = true): C {
+  const calls = { ...(client as object) } as { [name: string]: (...args: unknown[]) => unknown };
+  CALLS.forEach((names, at) => {
+    for (const name of names) {
+      const call = calls[name];
+      if (!call) continue;
+      calls[name] = (...args) => {
+        const options = args[at] as { readonly decode?: Decode } | undefined;
+        args[at] = { ...options, decode: options?.decode ?? decode };
+        return call(...args);
+      };
+    }
+  });
+  return calls as object as C;
+}
