@@ -120,16 +120,18 @@ async function copy() {
   for (let filled = 0; filled < megabytes; filled += 4)
     await db.execute(FILL, [], { timeoutMs: 60_000 });
   await db.snapshot({ timeoutMs: 600_000 });
-  // Until the code is warm, checkpoints are merged, and the disk has written them.
+  // Until checkpoints are merged, which waits for writes to pause, the first copy is stored, and the code is warm.
   const ms = Math.max(8000, 30 * megabytes);
-  await beside(db, sleep(2 * ms));
+  await sleep(ms);
+  while ((await db.status()).backup.copying) await sleep(500);
+  await beside(db, sleep(8000));
   const before = await beside(db, sleep(ms));
   const during = await beside(db, db.backups.create());
   const after = await beside(db, sleep(ms));
   console.table({ before, during, after });
-  const ratio = (2 * during.p99) / (before.p99 + after.p99);
+  const ratio = during.p99 / Math.min(before.p99, after.p99);
   process.stdout.write(
-    `p99 during a copy of ${megabytes} MB: ${ratio.toFixed(2)} times the usual\n`,
+    `p99 during a copy of ${megabytes} MB: ${ratio.toFixed(2)} times that of the calmer time without\n`,
   );
 }
 

@@ -2,9 +2,9 @@
  * How fast `quorlite import` is, how much memory it takes, and what a writer beside it feels. Rows have about 100 bytes; `sqlite3` makes
  * the inputs, and its own time for the dump is the yardstick. Memory is the largest resident size, in the first half and in all of it (Linux).
  *
- *     node bench/import.mjs [--rows 20000000] [--nodes 3] [--formats db,sql,csv] [--index]
+ *     node bench/import.mjs [--rows 20000000] [--nodes 3] [--formats db,sql,csv] [--cache 256MiB] [--index]
  *
- * `--index` adds an index whose keys come in no order.
+ * `--index` adds an index whose keys come in no order. `--cache` is the page cache of a node, which would else grow to a quarter of the machine's memory.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,6 +23,7 @@ const { values } = parseArgs({
     rows: { type: 'string', default: '2000000' },
     nodes: { type: 'string', default: '3' },
     formats: { type: 'string', default: 'db,sql,csv' },
+    cache: { type: 'string', default: '256MiB' },
     index: { type: 'boolean', default: false },
   },
 });
@@ -58,7 +59,10 @@ try {
 }
 
 async function measure(file) {
-  const cluster = await startNodes(ids, { watched: true });
+  const cluster = await startNodes(ids, {
+    watched: true,
+    more: ['--limits', `pageCacheBytes=${values.cache}`],
+  });
   const db = connect(cluster.urls, { timeoutMs: 60_000 });
   try {
     await db.execute('CREATE TABLE beside (a)');
