@@ -11,6 +11,7 @@ import { type Command, ExitCode, type Invocation } from './command.ts';
 import { type LoadedConfig, loadConfig, NODE_FLAGS } from './node-flags.ts';
 import type { Output } from './output.ts';
 import { loadStartNode } from './runtime.ts';
+import { StopRequest } from './stop-request.ts';
 
 /** `quorlite serve`. */
 export const serveCommand: Command = {
@@ -139,51 +140,5 @@ function announce({ resolved, file, blank }: LoadedConfig, logger: Logger): void
   }
   if (resolved.secretApi === null && resolved.listen !== null) {
     logger.info('open to this machine only', { reason: 'no secretApi is set' });
-  }
-}
-
-/** Somebody wants this process to end. */
-class StopRequest {
-  requested = false;
-  readonly wanted: Promise<void>;
-  #resolve: () => void = () => {};
-
-  constructor() {
-    this.wanted = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
-  }
-
-  /** The first signal asks, the second one insists. */
-  onSignals(logger: Logger): void {
-    for (const [signal, number] of [
-      ['SIGINT', 2],
-      ['SIGTERM', 15],
-    ] as const) {
-      process.on(signal, () => {
-        if (this.requested) process.exit(128 + number);
-        logger.info('stopping', { signal });
-        this.request();
-      });
-    }
-  }
-
-  /** A parent that dies, however, closes the pipe it holds. */
-  onInputEnd(): void {
-    process.stdin.on('end', () => this.request());
-    process.stdin.on('error', () => this.request());
-    process.stdin.resume();
-    // It must not keep a process that could not start from ending. What is no pipe has no such method.
-    if ('unref' in process.stdin) process.stdin.unref();
-  }
-
-  /** Standard input would keep the process alive. */
-  close(): void {
-    process.stdin.destroy();
-  }
-
-  request(): void {
-    this.requested = true;
-    this.#resolve();
   }
 }

@@ -2,7 +2,7 @@
  * One port for HTTP, clients and peers on Node; how long a request may take to arrive, how long idle connections are
  * kept, how large headers may be.
  */
-import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Api } from '../../api/app.ts';
@@ -18,11 +18,11 @@ import {
   nothingHere,
   requireSecrets,
 } from '../servers/listening.ts';
-import { offersWebSocket } from '../servers/upgrade-rules.ts';
+import { offersWebSocket, type UpgradeOptions } from '../servers/upgrade-rules.ts';
 import { type Connections, watchConnections } from './connections.ts';
 import { ignoreUpgrade } from './ignore-upgrade.ts';
 import { serveRequests } from './requests.ts';
-import { createUpgradeHandler, refuseSocket } from './upgrade.ts';
+import { createUpgradeHandler, refuseSocket, type UpgradeHandler } from './upgrade.ts';
 
 /** Receiving a whole request, body included, milliseconds. */
 const REQUEST_MS = 120_000;
@@ -41,9 +41,20 @@ const NO_API: Api = { fetch: async () => nothingHere(), answer: async () => noth
  * const server = await listenNode({ host: '127.0.0.1', port: 4001, app, origins, secrets, onRaft, onStream });
  */
 export async function listenNode(options: ListenOptions): Promise<NodeServer> {
-  const { host, port, app = NO_API, secrets, limits = DEFAULT_LIMITS } = options;
+  const { host, app = NO_API, secrets } = options;
   requireSecrets(host, secrets);
-  const upgrades = createUpgradeHandler(options);
+  return listenHttp(options, createUpgradeHandler(options), (clientOf) =>
+    serveRequests(app, host, (incoming) => ({ client: clientOf(incoming) })),
+  );
+}
+
+/** Binds a port with a node's defences against slow and broken clients, for whoever serves its requests and upgrades. */
+export async function listenHttp(
+  options: Omit<ListenOptions, keyof UpgradeOptions | 'app' | 'secrets'>,
+  upgrades: UpgradeHandler,
+  serve: (clientOf: Connections['clientOf']) => RequestListener,
+): Promise<NodeServer> {
+  const { host, port, limits = DEFAULT_LIMITS } = options;
   const server = createServer(
     {
       // `watchConnections` does this without counting time in which the process stood still.
@@ -52,7 +63,7 @@ export async function listenNode(options: ListenOptions): Promise<NodeServer> {
       keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES,
     },
-    serveRequests(app, host, (incoming) => ({ client: connections.clientOf(incoming) })),
+    serve((incoming) => connections.clientOf(incoming)),
   );
   const connections: Connections = watchConnections(server, {
     headersMs: limits.headersMs,
