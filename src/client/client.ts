@@ -6,12 +6,14 @@ import { createCounterList, createCounters } from '../modules/counters/client.ts
 import { createLocks } from '../modules/locks/client.ts';
 import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
+import { asQuorliteError } from '../wire/error.ts';
 import { createBackups } from './backups.ts';
 import { checkAddress, checkMember, createCallLimits, freshness } from './call-options.ts';
 import type { Client, IntegerMode } from './contract.ts';
 import { Dates, datedReads } from './dates.ts';
 import type { Driver } from './driver.ts';
 import { importer } from './importer.ts';
+import type { ClientTransactions } from './interactive/begin.ts';
 import { createTracking } from './live/client.ts';
 import { createModuleCalls } from './module-calls.ts';
 import { createReads, createStreams } from './reads.ts';
@@ -40,6 +42,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
   );
   const calls = createModuleCalls(reached, integers, callLimits);
   const { lock, close, ...locks } = createLocks(calls, reached);
+  let interactive: ClientTransactions | undefined;
   const client: Client = {
     execute,
     ...reads,
@@ -47,6 +50,15 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     stream: createStreams(driver, integers, callLimits),
     ...tracking,
     txn,
+    async begin(options) {
+      if (!interactive) {
+        const code = await import('./interactive/begin.ts').catch((error) => {
+          throw asQuorliteError(error, 'not-applied');
+        });
+        interactive ??= new code.ClientTransactions({ driver, dates, integers, callLimits });
+      }
+      return interactive.begin(options);
+    },
     transaction: createTransactions(driver, txn, integers, callLimits),
     batch,
     migrate,
@@ -107,7 +119,11 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     discardImport: async (options) => (await importer()).discardImport({ client, driver }, options),
     metrics: async (options) => driver.metrics(callLimits(options)),
     ready: async (options) => driver.ready(callLimits(options)),
-    close: () => close(() => driver.close()),
+    close: () =>
+      close(async () => {
+        if (interactive) await interactive.close();
+        return driver.close();
+      }),
   };
   return client;
 }

@@ -23,6 +23,7 @@ import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
 import type { Decode } from './decode.ts';
+import type { BeginOptions, InteractiveTransaction } from './interactive/contract.ts';
 import type { CacheChoice, FollowOptions, LiveQuery, QueryCache } from './live/contract.ts';
 
 /** How integers come out: `auto` gives a bigint only when a number would lose digits. */
@@ -237,6 +238,16 @@ export interface Client extends ChangeFeed, Topics {
     statements: readonly (Statement | Sql | ModulePart)[],
     options?: TxnOptions,
   ): Promise<ExecuteResult[]>;
+  /**
+   * Begins a transaction by SQLite's rules: statements answer at once, and other writes wait while it holds the write lock.
+   *
+   * @example
+   * await using tx = await db.begin();
+   * const id = await tx.queryValue('INSERT INTO orders DEFAULT VALUES RETURNING id');
+   * await tx.execute('INSERT INTO items (order_id) VALUES (?)', [id]);
+   * await tx.commit();
+   */
+  begin(options?: BeginOptions): Promise<InteractiveTransaction>;
   /** Reads one snapshot, buffers writes, commits with a guard; a `CONFLICT` runs `body` again, a bounded number of times. */
   transaction<T>(
     body: (tx: Transaction) => Promise<T>,

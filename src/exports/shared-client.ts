@@ -26,6 +26,11 @@ export type {
 } from '../client/contract.ts';
 export type { Decode, Decoder } from '../client/decode.ts';
 export type {
+  BeginOptions,
+  InteractiveTransaction,
+  StatementOptions,
+} from '../client/interactive/contract.ts';
+export type {
   LiveQuery,
   LiveRows,
   QueryCache,

@@ -18,6 +18,7 @@ import type {
 } from '../node/contract.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { FrameWriter } from '../wire/stream.ts';
 import {
@@ -73,7 +74,7 @@ export class ClusterWay {
     };
     const call = session
       ? new ForwardedWrite(bytes, session, answer)
-      : new WriteCall(bytes, true, answer);
+      : new WriteCall(bytes, bytes[0] !== STEP_CODE, answer);
     return this.#submit(call, timeoutMs);
   }
 

@@ -52,6 +52,7 @@ export const ERROR_STATUS = {
   CONFIG_INVALID: 500,
   NOT_SUPPORTED: 501,
   ABORTED: 499,
+  TRANSACTION_ENDED: 409,
 } as const;
 
 /** A stable error code. */
@@ -76,6 +77,7 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'MEMBERSHIP_BUSY',
   'CONFLICT',
   'SNAPSHOT_TOO_OLD',
+  'TRANSACTION_ENDED',
 ]);
 
 /** The details an error may carry beside code and message. */

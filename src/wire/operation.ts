@@ -31,6 +31,15 @@ export const Op = {
 /** Codes from here on belong to modules (`src/modules`). Behind them stand the arguments, as parameters do. */
 export const FIRST_MODULE_CODE = 32;
 export type Op = (typeof Op)[keyof typeof Op];
+/** A step of an interactive transaction (`transaction-steps.ts`). It has no session, and is in no log. */
+export const STEP_CODE = 30;
+/** The step that commits writes: the leader puts the transaction's transcript in its place. */
+export const COMMIT_CODE = 31;
+
+/** Whether an operation with this code is one of those two. */
+export function isStep(code: number | undefined): boolean {
+  return code === STEP_CODE || code === COMMIT_CODE;
+}
 
 /** One statement with its parameters. */
 export interface Statement {

@@ -75,8 +75,8 @@ export function createTracking(
   return [
     {
       ...driver,
-      write: (operation, limits, done) =>
-        driver.write(operation, limits, cache?.afterWrite(done) ?? done),
+      write: (operation, limits, done, code) =>
+        driver.write(operation, limits, cache?.afterWrite(done) ?? done, code),
       query(query, limits, done) {
         // Reads of a transaction ask for their tables.
         if (query.tables || !(query.cache ?? cache?.options.byDefault))

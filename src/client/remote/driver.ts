@@ -4,6 +4,7 @@ import type { ClusterStatus, Metric } from '../../node/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import type { ExportForm } from '../../wire/export-form.ts';
+import { STEP_CODE } from '../../wire/operation.ts';
 import { type StreamMethod, writeQueryStatement } from '../../wire/stream-requests.ts';
 import { aborted, onAbort } from '../abort.ts';
 import type { CallLimits, Driver, DriverQuery, DriverStream, Freshness } from '../driver.ts';
@@ -89,7 +90,7 @@ export function createRemoteDriver(
         done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
         return;
       }
-      dispatcher.submit(new WriteCall(body, true, done), limits);
+      dispatcher.submit(new WriteCall(body, body[0] !== STEP_CODE, done), limits);
     },
     query(query, limits, done) {
       const call = new ReadCall(readBody(query, false), done);

@@ -1,0 +1,62 @@
+/** Which statements control a transaction: BEGIN, COMMIT, END, ROLLBACK, SAVEPOINT and RELEASE, in SQLite's grammar. */
+import type { TransactionMode } from '../../wire/transaction-steps.ts';
+import { endOfToken, skipBlank } from '../sql-text.ts';
+
+/** Such a statement. Names are without quotes. */
+export type Control =
+  | { readonly verb: 'begin'; readonly mode: TransactionMode }
+  | { readonly verb: 'commit' | 'rollback' }
+  | { readonly verb: 'savepoint' | 'release' | 'rollbackTo'; readonly name: string };
+
+const VERB = /(?:begin|commit|end|rollback|savepoint|release)\b/iy;
+const KEYWORD =
+  /^(?:begin|commit|end|rollback|savepoint|release|transaction|to|deferred|immediate|exclusive|readonly)$/i;
+const NAME = /^(?:[a-z_\u0080-\uffff]|(["'`]).*\1$|\[.*\]$)/is;
+/** The longest is ROLLBACK TRANSACTION name TO SAVEPOINT name. */
+const TOKENS_MAX = 6;
+
+/** Over keywords, with `n` for a name. READONLY is libSQL's. */
+const GRAMMAR: readonly (readonly [Control['verb'], RegExp])[] = [
+  ['begin', /^BEGIN( DEFERRED| IMMEDIATE| EXCLUSIVE| READONLY)?( TRANSACTION( \w+)?)?$/],
+  ['commit', /^(COMMIT|END)( TRANSACTION( n)?)?$/],
+  ['rollback', /^ROLLBACK( TRANSACTION( n)?)?$/],
+  ['rollbackTo', /^ROLLBACK( TRANSACTION( n)?)? TO( SAVEPOINT)? \w+$/],
+  ['savepoint', /^SAVEPOINT \w+$/],
+  ['release', /^RELEASE( SAVEPOINT)? \w+$/],
+];
+
+/** What the statement of `sql` at `from` controls; null for all others, and for those that are malformed. */
+export function controlOf(sql: string, from: number = 0): Control | null {
+  const start = skipBlank(sql, from, true);
+  VERB.lastIndex = start;
+  if (!VERB.test(sql)) return null;
+  const tokens = tokensAt(sql, start);
+  const form = tokens.map(kindOf).join(' ');
+  const verb = GRAMMAR.find(([, rule]) => rule.test(form))?.[0];
+  if (verb === undefined) return null;
+  if (verb === 'commit' || verb === 'rollback') return { verb };
+  if (verb !== 'begin') return { verb, name: unquoted(tokens.at(-1)!) };
+  if (form.includes('READONLY')) return { verb, mode: 'readonly' };
+  return { verb, mode: /IMMEDIATE|EXCLUSIVE/.test(form) ? 'immediate' : 'deferred' };
+}
+
+function tokensAt(sql: string, start: number): string[] {
+  const tokens: string[] = [];
+  for (let at = start; at < sql.length && sql[at] !== ';' && tokens.length <= TOKENS_MAX; ) {
+    const end = endOfToken(sql, at);
+    tokens.push(sql.slice(at, end));
+    at = skipBlank(sql, end);
+  }
+  return tokens;
+}
+
+function kindOf(token: string): string {
+  if (KEYWORD.test(token)) return token.toUpperCase();
+  return NAME.test(token) ? 'n' : '?';
+}
+
+function unquoted(name: string): string {
+  const quote = name[0]!;
+  if (quote === '[') return name.slice(1, -1);
+  return '"\'`'.includes(quote) ? name.slice(1, -1).replaceAll(quote + quote, quote) : name;
+}
