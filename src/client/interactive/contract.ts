@@ -12,7 +12,7 @@ import type {
   Row,
   Sql,
   WriteOptions,
-} from '../contract.ts';
+} from '../statements.ts';
 
 /** Options of `begin`. `timeoutMs` and `decode` hold for each of its calls; `signal` rolls it back. */
 export interface BeginOptions extends WriteOptions, DecodeOptions {
