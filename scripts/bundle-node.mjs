@@ -25,6 +25,7 @@ const ENTRIES = {
   'client-http': 'src/exports/client-http.ts',
   'client-sql': 'src/exports/client-sql.ts',
   sqljs: 'src/exports/sqljs.ts',
+  tracing: 'src/exports/tracing.ts',
   'reader-thread': THREAD,
   quorlite: 'src/cli/main.ts',
 };

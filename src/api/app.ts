@@ -8,6 +8,7 @@ import { DEFAULT_LIMITS, type NodeLimits } from '../config/limits.ts';
 import { moduleRoutes } from '../modules/routes.ts';
 import type { NodeService } from '../node/contract.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
+import { Monitor } from '../telemetry/monitor.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { type Authenticator, gateOf, openAuth } from './access/auth.ts';
 import { corsHeaders, preflight } from './access/cors.ts';
@@ -33,6 +34,7 @@ import { liveRoutes } from './routes/live.ts';
 import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { migrateRoutes } from './routes/migrate.ts';
+import { operationsRoutes } from './routes/operations.ts';
 import { restoreRoutes } from './routes/restore.ts';
 import { settingsRoutes } from './routes/settings.ts';
 import { snapshotRoutes } from './routes/snapshot.ts';
@@ -60,6 +62,8 @@ export interface ApiOptions {
   readonly console?: ConsoleSource | undefined;
   readonly limits?: NodeLimits | undefined;
   readonly logger?: Logger | undefined;
+  readonly monitor?: Monitor | undefined;
+  readonly operations?: ApiContext['operations'];
   /** Default `performance.now`. */
   monotonicMs?(): number;
 }
@@ -86,6 +90,7 @@ export const ROUTES: readonly AnyRoute[] = [
   ...logRoutes,
   ...healthRoutes,
   ...metricsRoutes,
+  ...operationsRoutes,
   ...consoleRoutes,
   ...streamRoutes,
   ...moduleRoutes,
@@ -240,6 +245,8 @@ function createContext(options: ApiOptions): ApiContext {
     logger: options.logger ?? silentLogger,
     bodies: createBodyReader(limits, { monotonicMs }),
     counter: createRequestCounter(),
+    monitor: options.monitor ?? new Monitor(monotonicMs),
+    operations: options.operations,
     routes: ROUTES,
     monotonicMs,
     requests: 0,

@@ -1,9 +1,13 @@
 /** What the routes of one API share. */
+
 import type { Client } from '../client/contract.ts';
 import type { ConsoleFiles } from '../config/console-files.ts';
 import type { NodeLimits } from '../config/limits.ts';
+import type { Reloaded } from '../config/reloadable.ts';
 import type { NodeService, ReadClient } from '../node/contract.ts';
+import type { SlowQuery } from '../node/reports/slow-queries.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import type { Monitor } from '../telemetry/monitor.ts';
 import type { Outcome } from '../wire/error.ts';
 import type { Authenticator, Identity } from './access/auth.ts';
 import type { Caller, Gate } from './access/contract.ts';
@@ -27,6 +31,12 @@ export interface About {
 /** Finds the console's files when somebody first asks; null when they are not there. */
 export type ConsoleSource = () => Promise<ConsoleFiles | null>;
 
+/** What a node in a process does for its operator. */
+export interface Operations {
+  slowQueries(): Promise<readonly SlowQuery[]>;
+  reload(): Promise<Reloaded>;
+}
+
 /** One API. */
 export interface ApiContext {
   readonly service: NodeService;
@@ -48,6 +58,8 @@ export interface ApiContext {
   readonly client: (() => Client) | undefined;
   readonly bodies: BodyReader;
   readonly counter: RequestCounter;
+  readonly monitor: Monitor;
+  readonly operations: Operations | undefined;
   /** Every route that is mounted, this very list. */
   readonly routes: readonly RouteDescription[];
   monotonicMs(): number;

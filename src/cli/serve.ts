@@ -3,15 +3,19 @@
  * signal.
  */
 import { existsSync } from 'node:fs';
+import { clearTimeout, setTimeout } from 'node:timers';
 import { formatHostPort } from '../config/address.ts';
+import type { NodeConfig } from '../config/node-config.ts';
+import { ProcessLog } from '../runtime/servers/process-log.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';
-import { createLogger, type Logger } from '../telemetry/logger.ts';
+import type { Logger } from '../telemetry/logger.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Command, ExitCode, type Invocation } from './command.ts';
 import { type LoadedConfig, loadConfig, NODE_FLAGS } from './node-flags.ts';
 import type { Output } from './output.ts';
 import { loadStartNode } from './runtime.ts';
 import { StopRequest } from './stop-request.ts';
+import { flushTracing, loadTracing, type TracingModule } from './tracing-module.ts';
 
 /** `quorlite serve`. */
 export const serveCommand: Command = {
@@ -22,7 +26,7 @@ export const serveCommand: Command = {
     'exit-with-parent': { type: 'boolean', hidden: true, help: 'stop when standard input ends' },
   },
   details: `Prints one line when it can serve: ready URL node=N role=ROLE term=T. Logs go to stderr. The first SIGINT or
-SIGTERM hands leadership over, drains and flushes; the second one stops at once.`,
+SIGTERM hands leadership over, drains and flushes; the second one stops at once. SIGHUP reloads the configuration.`,
   examples: [
     'quorlite serve',
     'quorlite serve --id 1 --nodes 1=http://127.0.0.1:4001,2=http://127.0.0.1:4002,3=http://127.0.0.1:4003',
@@ -40,16 +44,23 @@ const READY_POLL_MS = 50;
 /** Time beyond draining for handing leadership over and flushing, milliseconds. */
 const FLUSH_MS = 10_000;
 
+/** How long the process stays when its node has stopped, at most, milliseconds. */
+const LINGER_MS = 2000;
+
 async function serve(invocation: Invocation): Promise<number> {
   const { flags, env, output } = invocation;
   const loaded = loadConfig(flags, env);
-  const logger = createProcessLogger(loaded);
+  const logger = new ProcessLog(loaded.resolved, { node: loaded.resolved.id });
+  // Other commands end when their reader does.
+  process.stdout.removeAllListeners('error').on('error', () => {});
   announce(loaded, logger);
   const stop = new StopRequest();
   if (flags.on('exit-with-parent')) stop.onInputEnd();
   stop.onSignals(logger);
-  const startNode = await loadStartNode();
-  const starting = startNode({ ...loaded.config, ...serverListen(loaded), log: logger });
+  const module = loadTracing(loaded.config.tracing);
+  const starting = start(invocation, loaded, logger, module);
+  // The node logs what comes of it.
+  stop.onHangUp(() => void starting.then((node) => node.reload()).catch(() => {}));
   const node = await Promise.race([starting, stop.wanted.then(() => null)]);
   // Until it has started there is nothing to hand over or to drain.
   if (node === null) process.exit(ExitCode.ok);
@@ -59,8 +70,33 @@ async function serve(invocation: Invocation): Promise<number> {
     return await end;
   } finally {
     await shutDown(node, loaded.resolved.limits.shutdownMs + FLUSH_MS, logger);
+    await flushTracing(await module, logger);
     stop.close();
+    // Neither a reader of the log that is stuck nor an exporter keeps the process.
+    setTimeout(() => process.exit(), LINGER_MS).unref();
   }
+}
+
+/** Starts the node, which reads the same sources again for a reload. */
+async function start(
+  { flags, env }: Invocation,
+  first: LoadedConfig,
+  log: Logger,
+  module: Promise<TracingModule>,
+): Promise<RunningNode> {
+  const [startNode, { tracing }] = await Promise.all([loadStartNode(), module]);
+  function configOf(loaded: LoadedConfig): NodeConfig {
+    const isLoaded = loaded.config.tracing === first.config.tracing;
+    return { ...loaded.config, ...serverListen(loaded), ...(isLoaded && { tracing }) };
+  }
+  const node = await startNode({ ...configOf(first), log });
+  node.reloadFrom(() => {
+    const loaded = loadConfig(flags, env);
+    // As a file is that is just being written.
+    if (loaded.blank && !first.blank) throw new QuorliteError('CONFIG_INVALID', loaded.blank);
+    return configOf(loaded);
+  });
+  return node;
 }
 
 /** An outcome is that of a write, and told to whoever wrote; the end of a process has none: it failed. */
@@ -120,17 +156,6 @@ async function reportReady(
       logger.warn('waiting', { reason: waiting === '' ? error.message : waiting });
     }
   }
-}
-
-function createProcessLogger({ resolved }: LoadedConfig): Logger {
-  if (typeof resolved.log !== 'string') return resolved.log;
-  return createLogger({
-    level: resolved.log,
-    format: resolved.logFormat ?? (process.stderr.isTTY === true ? 'pretty' : 'json'),
-    wallMs: () => Date.now(),
-    write: (line) => void process.stderr.write(`${line}\n`),
-    fields: { node: resolved.id },
-  });
 }
 
 function announce({ resolved, file, blank }: LoadedConfig, logger: Logger): void {

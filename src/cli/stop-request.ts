@@ -1,4 +1,5 @@
 /** What ends a command that serves: a signal, or the end of its parent. */
+import { isatty } from 'node:tty';
 import type { Logger } from '../telemetry/logger.ts';
 
 /** Somebody wants this process to end. */
@@ -25,6 +26,13 @@ export class StopRequest {
         this.request();
       });
     }
+  }
+
+  /** SIGHUP asks for a reload, unless it means that the terminal is gone. */
+  onHangUp(reload: () => void): void {
+    if (process.platform === 'win32') return;
+    const terminals = [0, 1, 2].filter((fd) => isatty(fd));
+    process.on('SIGHUP', () => (terminals.every((fd) => isatty(fd)) ? reload() : this.request()));
   }
 
   /** A parent that dies, however, closes the pipe it holds. */

@@ -16,6 +16,8 @@ import type { CacheChoice } from './live/contract.ts';
 export interface CallLimits {
   readonly signal: AbortSignal | undefined;
   readonly timeoutMs: number;
+  /** The span of the call, as a W3C `traceparent`. */
+  readonly trace?: string | undefined;
 }
 
 /** How fresh an answer must be, filled in. */

@@ -103,6 +103,7 @@ export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
     ...asItIs('LEVEL,FORMAT'),
     help: 'level (debug, info, warn, error, silent) and format (json, pretty)',
   },
+  tracing: { ...asItIs('FILE'), help: 'module that sets up OpenTelemetry and exports tracing' },
   logFormat: { ...asItIs('json|pretty'), help: 'how log lines are written' },
   logStatements: { ...BOOLEAN, help: 'log every statement' },
   slowQueryMs: { ...MS, help: 'log statements slower than this' },

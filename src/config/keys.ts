@@ -65,6 +65,7 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
       ]),
     ),
   ),
+  tracing: orObject(checkText),
   log: orObject(oneOf(['debug', 'info', 'warn', 'error', 'silent'])),
   logFormat: oneOf(['json', 'pretty']),
   logStatements: checkBoolean,

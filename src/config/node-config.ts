@@ -1,6 +1,8 @@
 /** The configuration of a node: the same names in code, TOML, environment and flags. */
+
 import type { Engine } from '../../wasm/engine.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
+import type { Tracing } from '../telemetry/tracing/contract.ts';
 import type { BackupConfig } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
 
@@ -59,6 +61,8 @@ export interface NodeConfig {
   readonly log?: LogLevel | Logger | undefined;
   /** How the runtime's own logger writes: `'pretty'` on a terminal, else `'json'`, unless said here. */
   readonly logFormat?: 'json' | 'pretty' | undefined;
+  /** From `quorlite/tracing`; for `quorlite serve`, the path of a module that exports it as `tracing`. Not in pages. */
+  readonly tracing?: Tracing | string | undefined;
   readonly logStatements?: boolean | undefined;
   readonly slowQueryMs?: number | undefined;
 }

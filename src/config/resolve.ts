@@ -86,6 +86,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     limits: resolveLimits(config.limits),
     log: config.log ?? 'info',
     logFormat: config.logFormat ?? null,
+    tracing: config.tracing ?? null,
     logStatements: config.logStatements ?? false,
     slowQueryMs: config.slowQueryMs ?? DEFAULT_SLOW_QUERY_MS,
     warnings: [

@@ -1,7 +1,9 @@
 /** A complete, checked configuration, and what it is made from. */
+
 import type { Engine } from '../../wasm/engine.ts';
 import type { SyncMode } from '../storage/contract.ts';
 import type { Logger, LogLevel } from '../telemetry/logger.ts';
+import type { Tracing } from '../telemetry/tracing/contract.ts';
 import type { HostPort } from './address.ts';
 import type { ResolvedBackup } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
@@ -67,6 +69,7 @@ export interface ResolvedConfig {
   readonly log: LogLevel | Logger;
   /** Null: the runtime decides. */
   readonly logFormat: 'json' | 'pretty' | null;
+  readonly tracing: Tracing | string | null;
   readonly logStatements: boolean;
   readonly slowQueryMs: number;
   /** Sentences about settings that work and are probably not meant. */

@@ -33,6 +33,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   electionMs: '1000',
   backup: '{ to = "./backups", cron = "0 3 * * *", keep = "30d" }',
   log: '"info"',
+  tracing: '"./tracing.mjs"',
   logFormat: '"json"',
   logStatements: 'false',
   slowQueryMs: '1000',

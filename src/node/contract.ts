@@ -31,6 +31,8 @@ export interface WriteRequest {
     | { readonly id: number; readonly sequence: number; readonly acknowledged: number }
     | undefined;
   readonly key?: IdempotencyKey | undefined;
+  /** The caller's span, as a W3C `traceparent`. */
+  readonly trace?: string | undefined;
   /** How long to wait for an answer; afterwards `TIMEOUT` with an honest outcome. */
   readonly timeoutMs: number;
 }
@@ -58,6 +60,8 @@ export interface QueryRequest extends FreshRequest {
   readonly params?: Params<SqlInput> | undefined;
   /** It is an operation of a module. */
   readonly call?: boolean | undefined;
+  /** As of a write. */
+  readonly trace?: string | undefined;
   /** Defaults from the node's limits; `Infinity` for streams. */
   readonly maxRows?: number | undefined;
   readonly maxBytes?: number | undefined;
@@ -316,6 +320,8 @@ export interface Metric {
   /** Such as `quorlite_raft_commit_index`. */
   readonly name: string;
   readonly type: 'counter' | 'gauge';
+  /** The histogram of which it is a bucket, the sum or the count. */
+  readonly histogram?: string | undefined;
   /** What it is, for people; '' until `metric-texts.ts` has filled it in. */
   readonly help: string;
   readonly value: number;

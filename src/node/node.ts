@@ -1,4 +1,5 @@
 /** Joins the parts of a running node, and says how often membership and checkpoints are looked after. */
+
 import type { SoftState } from '../raft/contract.ts';
 import { needsOwnEntry } from '../state-machine/own-entry.ts';
 import type { Identity } from '../storage/contract.ts';
@@ -35,6 +36,7 @@ import type { ReplicaHooks } from './replica/replica-options.ts';
 import { Ticker } from './replica/ticker.ts';
 import { type Timing, timing } from './replica/timing.ts';
 import { idText } from './reports/id-text.ts';
+import { logRole } from './reports/role-log.ts';
 import { clusterStatus } from './reports/status.ts';
 import { waitsFor } from './reports/waits-for.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
@@ -82,6 +84,7 @@ export class Node implements NodeParts {
   #lookedAt = Number.NEGATIVE_INFINITY;
   /** Why a connection was refused while there was no leader; '' when none was. */
   #refusal = '';
+  #leader = 0;
   readonly invitations: Invitations;
   readonly sleepers: Sleepers;
   readonly lostMajority: LostMajority;
@@ -106,6 +109,7 @@ export class Node implements NodeParts {
       limits,
       timing: this.timing,
       logger,
+      monitor: options.monitor,
       log: storage.log,
       stateMachine: recovered.stateMachine,
       start: recovered.start,
@@ -152,7 +156,7 @@ export class Node implements NodeParts {
     const { transport, logger, node } = this.options;
     logger.info('node starts', {
       node,
-      replica: this.self,
+      replica: idText(this.self),
       boot: this.identity.boot,
       pristine: this.pristine,
       index: this.replica.raft.lastIndex,
@@ -199,7 +203,7 @@ export class Node implements NodeParts {
       this.replica.withRaft((raft) => raft.peerRestarted(replica, recovering));
     }
     if (this.sleepers.up(peer.hello)) this.#updatePeers();
-    if (!known) this.options.logger.info('peer connected', { node, replica });
+    if (!known) this.options.logger.info('peer connected', { peer: node });
     this.volatile?.group.met(peer);
     this.#changed(peer);
     if (this.pristine) this.joining.step();
@@ -216,7 +220,7 @@ export class Node implements NodeParts {
   #down(peer: Peer, reason: string, clean: boolean): void {
     if (!this.peers.down(peer)) return;
     const { replica, node } = peer.hello;
-    this.options.logger.info('peer disconnected', { node, reason });
+    this.options.logger.info('peer disconnected', { peer: node, reason });
     // Exactly: what it had acknowledged is what it must still have when it comes back.
     this.memory.noteProgress();
     this.requests.lost(replica);
@@ -257,10 +261,9 @@ export class Node implements NodeParts {
   }
 
   #roleChanged(state: SoftState): void {
-    const { logger } = this.options;
     if (state.role === 'candidate') this.elections++;
     this.lag.reset();
-    logger.info('role', { role: state.role, term: state.term, leader: state.leader });
+    this.#leader = logRole(this, state, this.#leader);
     if (state.role !== 'leader') {
       this.company?.sender.stop();
       this.membership.stop(new QuorliteError('LEADER_CHANGED', 'the leader changed'));

@@ -1,9 +1,11 @@
 /** What the parts of a node are made with: its place in the cluster, its runtime, engine, storage and transport. */
+
 import type { Engine } from '../../wasm/engine.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { ModuleCode } from '../state-machine/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import type { Probes } from '../telemetry/monitor.ts';
 import type { Transport } from '../transport/contract.ts';
 import type { OpenThreads } from './reads/thread-pool.ts';
 import type { NodeStorage } from './recovery/recover.ts';
@@ -27,6 +29,7 @@ export interface PartOptions {
   readonly limits: NodeLimits;
   readonly platform: Platform;
   readonly logger: Logger;
+  readonly monitor?: Probes | undefined;
   readonly engine: Engine;
   /** Bytes of memory that this runtime can give to the engine for one transaction; absent: any number. */
   readonly engineBytes?: number | undefined;

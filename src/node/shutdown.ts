@@ -3,8 +3,10 @@
  * answers what waits, and flushes the log. Well under a second, unless a last checkpoint spares the next start more
  * than it takes, or the last entries are on their way to a backup.
  */
+
 import { bestSuccessor } from '../raft/successor.ts';
 import type { NodeParts } from './parts.ts';
+import { numberOf } from './reports/role-log.ts';
 
 /** Between losing leadership and closing, at least: the last answers leave. */
 const LINGER_MS = 20;
@@ -44,7 +46,7 @@ export function handOver(node: NodeParts, next: () => void): void {
     const asked = to !== null && node.replica.withRaft((core) => core.transferLeadership(to));
     if (asked === null && !told) {
       told = true;
-      logger.info('handing leadership over', { to });
+      logger.info('handing leadership over', { peer: numberOf(node, to) });
     }
     platform.timers.after(LOOK_MS, look);
   };

@@ -4,7 +4,7 @@ import type { Engine } from '../../wasm/engine.ts';
 import { createSecretAuth } from '../api/access/auth.ts';
 import type { OriginPolicy } from '../api/access/origins.ts';
 import { type Api, createApi } from '../api/app.ts';
-import type { ConsoleSource } from '../api/context.ts';
+import type { ConsoleSource, Operations } from '../api/context.ts';
 import type { StreamServer } from '../api/stream/contract.ts';
 import { streamLimits } from '../api/stream/limits.ts';
 import { rareRequests } from '../api/stream/rare-requests.ts';
@@ -16,6 +16,7 @@ import type { NodeService } from '../node/contract.ts';
 import { engineOf } from '../node/members/engine-name.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import type { Monitor } from '../telemetry/monitor.ts';
 import type { Stretch } from '../wire/token-proof.ts';
 import { VERSION } from './version.ts';
 
@@ -30,6 +31,8 @@ export interface FacesParts {
   readonly resolved: ResolvedConfig;
   readonly platform: Platform;
   readonly logger: Logger;
+  readonly monitor?: Monitor;
+  readonly operations?: Operations;
   readonly engine: Engine;
   readonly service: NodeService;
   readonly originPolicy: OriginPolicy;
@@ -67,6 +70,8 @@ export function openFaces(parts: FacesParts): Faces {
     stream,
     client: () => createEmbeddedClient(service, { platform }),
     console: parts.console,
+    monitor: parts.monitor,
+    operations: parts.operations,
     limits,
     logger,
     monotonicMs,

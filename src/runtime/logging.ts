@@ -5,7 +5,7 @@
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
 import { Explaining, type ForPeople } from '../node/reports/late-explanations.ts';
-import { withStatementLog } from '../node/reports/statement-log.ts';
+import { type StatementHooks, withStatementLog } from '../node/reports/statement-log.ts';
 import type { Platform } from '../platform/contract.ts';
 import { createLogger, type LogFields, type Logger } from '../telemetry/logger.ts';
 
@@ -44,11 +44,12 @@ export function toldService(
     logger,
   }: { readonly resolved: ResolvedConfig; readonly platform: Platform; readonly logger: Logger },
   people: ForPeople | (() => Promise<ForPeople>),
+  hooks?: StatementHooks,
 ): NodeService {
   return withStatementLog(core, {
     logger,
-    logStatements: resolved.logStatements,
-    slowQueryMs: resolved.slowQueryMs,
+    settings: resolved,
+    ...hooks,
     monotonicMs: () => platform.clock.monotonicMs(),
     explaining: new Explaining(() => core.schema?.(), people),
   });

@@ -199,7 +199,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
       old.close(REPLACED, false);
       handler.down(old.peer, REPLACED, false);
     }
-    this.#logger.debug('peer connected', { node: hello.node, by: origin.side, at: origin.label });
+    this.#logger.debug('peer connected', { peer: hello.node, by: origin.side, at: origin.label });
     // The handshake may have been under way while this node founded or joined a cluster.
     const now = this.hello();
     if (now.cluster !== self.cluster || now.pristine !== self.pristine) peer.sayHello(now);
@@ -236,7 +236,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     const { replica, node } = link.peer.hello;
     if (this.#peers.get(replica) !== link) return;
     this.#peers.delete(replica);
-    this.#logger.debug('peer gone', { node, reason, clean });
+    this.#logger.debug('peer gone', { peer: node, reason, clean });
     must(this.#handler).down(link.peer, reason, clean);
     for (const target of this.#targets) {
       if (target.node === node || target.url === link.origin.label) target.down(clean);

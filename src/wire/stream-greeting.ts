@@ -41,6 +41,7 @@ export function writeWelcome(out: ByteWriter, welcome: StreamWelcome): void {
   out.uint(welcome.maxRequests);
   out.uint(welcome.maxMessageBytes);
   out.uint(welcome.sessionWindow);
+  if (welcome.traces) out.uint(1);
 }
 
 /** Appends a hint. */

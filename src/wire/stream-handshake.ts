@@ -67,6 +67,8 @@ export interface StreamWelcome {
   readonly maxMessageBytes: number;
   /** Sequences of a session that may lie between the acknowledgement floor and the newest one. */
   readonly sessionWindow: number;
+  /** Reads and writes may bring a `traceparent`. */
+  readonly traces?: boolean | undefined;
 }
 
 /** The opposite of `writeWelcome`; what newer servers append is ignored. */
@@ -77,6 +79,7 @@ export function readWelcome(input: ByteReader, end: number): StreamWelcome {
     maxRequests: input.uint(),
     maxMessageBytes: input.uint(),
     sessionWindow: input.uint(),
+    traces: (input.at < end && input.uint() === 1) || undefined,
   };
   restOfFrame(input, end);
   return welcome;

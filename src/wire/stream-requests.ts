@@ -18,6 +18,9 @@ export function writeWriteHeader(
   out.uint(timeoutMs);
 }
 
+/** In a `write`, where the operation would begin: a `traceparent` comes first. In a `query` it stands last. */
+export const TRACE_MARK = 0;
+
 /** How fresh a read must be; the same words as in the API. */
 export type StreamConsistency =
   | 'linearizable'

@@ -16,6 +16,7 @@ import { type Params, readParams, type SqlInput } from './value.ts';
 /** A query as the server reads it. */
 export interface DecodedQuery extends StreamQuery {
   readonly sql: string;
+  readonly trace?: string | undefined;
   readonly params: Params<SqlInput> | undefined;
 }
 
@@ -36,6 +37,7 @@ export function readQuery(input: ByteReader, end: number): DecodedQuery {
     credit: input.uint(),
     sql: input.text(),
     params: readParams(input) as Params<SqlInput> | undefined,
+    trace: input.at < end ? input.text() : undefined,
   };
   finishFrame(input, end);
   const { consistency } = query;

@@ -107,6 +107,11 @@ describe('names', () => {
       'modules/metric-texts',
       'api/request-counter',
       'api/routes/metrics',
+      'telemetry/monitor',
+      'telemetry/metrics/requests',
+      'runtime/monitoring',
+      'runtime/servers/operated',
+      'runtime/servers/reload',
     ]
       .map((file) => read(`src/${file}.ts`))
       .join('');

@@ -132,8 +132,7 @@ export function keepDriving(world: VirtualWorld): () => Promise<void> {
 function explained(service: NodeService, { platform }: VirtualProcess): NodeService {
   return withStatementLog(service, {
     logger: silentLogger,
-    logStatements: false,
-    slowQueryMs: Number.POSITIVE_INFINITY,
+    settings: { logStatements: false, slowQueryMs: Number.POSITIVE_INFINITY },
     monotonicMs: () => platform.clock.monotonicMs(),
     explaining: new Explaining(() => service.schema?.(), people),
   });

@@ -151,7 +151,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
 /** Rooms of which a room may know the types, besides those that it uses. */
 const SEES: { readonly [room: string]: readonly string[] } = {
   config: ['engine', 'storage', 'telemetry'],
-  telemetry: ['node', 'config'],
+  telemetry: ['node', 'config', 'client', 'platform'],
   storage: ['telemetry'],
   'state-machine': ['telemetry', 'platform'],
   client: ['node', 'import'],

@@ -60,8 +60,7 @@ export class Narrator {
       this.#tell(id, 'vote', `n${id} hears no leader and asks who would vote for it`);
     }
     if (role !== 'follower') return;
-    const followed = this.#nodeOf(leader);
-    if (followed !== 0) this.#tell(id, 'role', `n${id} follows n${followed} in term ${term}`);
+    if (leader !== 0) this.#tell(id, 'role', `n${id} follows n${leader} in term ${term}`);
   }
 
   #members_(id: number, fields: { readonly [name: string]: unknown }): void {

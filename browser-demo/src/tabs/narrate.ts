@@ -2,10 +2,9 @@
 import type { LogFields, Logger } from '../../../src/telemetry/logger.ts';
 import type { TabEvent } from './protocol.ts';
 
-/** A logger that tells what people want to know. `nodeOf` finds the number of a replica. */
+/** A logger that tells what people want to know. */
 export function narrator(
   self: number,
-  nodeOf: (replica: number) => number | null,
   tell: (kind: TabEvent['kind'], text: string) => void,
 ): Logger {
   let membership = '';
@@ -22,9 +21,9 @@ export function narrator(
       case 'role':
         return role(String(fields['role']), Number(fields['term']), Number(fields['leader']));
       case 'peer connected':
-        return ['member', `Node ${fields['node']} is here.`];
+        return ['member', `Node ${fields['peer']} is here.`];
       case 'peer disconnected':
-        return ['member', `Node ${fields['node']} is gone: ${fields['reason']}.`];
+        return ['member', `Node ${fields['peer']} is gone: ${fields['reason']}.`];
       case 'membership': {
         const text = members(fields);
         if (text === membership) return null;
@@ -45,10 +44,7 @@ export function narrator(
     if (name === 'preCandidate') {
       return ['vote', `Node ${self} hears no leader and asks who would vote for it.`];
     }
-    const followed = nodeOf(leader);
-    return followed === null
-      ? null
-      : ['role', `Node ${self} follows node ${followed} in term ${term}.`];
+    return leader === 0 ? null : ['role', `Node ${self} follows node ${leader} in term ${term}.`];
   }
   return { debug: () => {}, info: hear, warn: hear, error: hear };
 }

@@ -69,7 +69,7 @@ class NodeRun implements TabRun {
       nodes: Object.fromEntries(numbersOf(size).map((id) => [id, nodeUrl(id, size)])),
       storage: placeOf(place),
       wasm: './',
-      log: narrator(number, (replica) => this.#numberOf(replica), tell),
+      log: narrator(number, tell),
     });
     this.#seat = takeSeat(config, {
       waiting: () => {
@@ -159,12 +159,5 @@ class NodeRun implements TabRun {
     const { entries } = service.log!({ limit: ENTRIES });
     this.#entries = entries.map(this.#entryView!).reverse();
     return this.#entries;
-  }
-
-  #numberOf(replica: number): number | null {
-    if (replica === 0) return null;
-    const text = replica.toString(16).padStart(14, '0');
-    const status = this.#seat.node?.service.status();
-    return status?.members.find((member) => member.replica === text)?.id ?? null;
   }
 }

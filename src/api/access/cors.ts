@@ -4,7 +4,8 @@
  */
 import type { ApiRequest } from '../messages.ts';
 
-const ALLOWED_HEADERS = 'Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID';
+const ALLOWED_HEADERS =
+  'Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID, Traceparent, Tracestate';
 const EXPOSED_HEADERS =
   'Quorlite-Served-By, Quorlite-Leader, Quorlite-Index, Quorlite-History, ETag, Retry-After, Allow';
 /** Seconds that a browser may remember a preflight. */

@@ -1,5 +1,7 @@
 /** `GET /metrics` in the text format of Prometheus, version 0.0.4, with the numbers of connected clients. */
+
 import type { Metric } from '../../node/contract.ts';
+import { sample } from '../../telemetry/monitor.ts';
 import { type AnyRoute, route } from '../route.ts';
 import type { StreamServerStats } from '../stream/contract.ts';
 
@@ -7,15 +9,17 @@ import type { StreamServerStats } from '../stream/contract.ts';
 export function metricsText(samples: readonly Metric[]): string {
   const groups = new Map<string, Metric[]>();
   for (const sample of samples) {
-    const group = groups.get(sample.name);
-    if (group === undefined) groups.set(sample.name, [sample]);
+    const family = sample.histogram ?? sample.name;
+    const group = groups.get(family);
+    if (group === undefined) groups.set(family, [sample]);
     else group.push(sample);
   }
   let text = '';
-  for (const [name, group] of groups) {
-    const { help, type } = group[0]!;
-    text += `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n`;
-    for (const { labels, value } of group) text += `${name}${labelText(labels)} ${number(value)}\n`;
+  for (const [family, group] of groups) {
+    const { help, type, histogram } = group[0]!;
+    text += `# HELP ${family} ${escapeHelp(help)}\n# TYPE ${family} ${histogram ? 'histogram' : type}\n`;
+    for (const { name, labels, value } of group)
+      text += `${name}${labelText(labels)} ${number(value)}\n`;
   }
   return text;
 }
@@ -43,14 +47,10 @@ function number(value: number): string {
 function clientMetrics(stats: StreamServerStats): Metric[] {
   const { connections, running, observers } = stats;
   return [
-    gauge('quorlite_client_connections', 'Clients that are connected.', connections),
-    gauge('quorlite_client_requests', 'Requests of connected clients under way.', running),
-    gauge('quorlite_observers', 'Observers that are fed.', observers),
+    sample('quorlite_client_connections', 'Clients that are connected.', connections),
+    sample('quorlite_client_requests', 'Requests of connected clients under way.', running),
+    sample('quorlite_observers', 'Observers that are fed.', observers),
   ];
-}
-
-function gauge(name: string, help: string, value: number): Metric {
-  return { name, type: 'gauge', help, value };
 }
 
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';

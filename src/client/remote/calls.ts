@@ -9,6 +9,7 @@ import {
   readResult,
   type StreamMethod,
   type StreamQuery,
+  TRACE_MARK,
   writeCall,
   writeQueryHeader,
   writeWriteHeader,
@@ -25,6 +26,8 @@ export interface SendContext {
   /** The newest index that this client has seen, and its history. */
   readonly index: number;
   readonly history: string;
+  /** The span of the call, where the node takes it. */
+  readonly trace?: string | undefined;
 }
 
 /** Is told an index of the log that the caller has seen. */
@@ -50,6 +53,7 @@ export abstract class Call {
   connection: ClientConnection | null = null;
   /** Why the last attempt failed. */
   lastError: QuorliteError | null = null;
+  trace: string | undefined;
   attempts = 0;
   settled = false;
   /** It waits for news: silence is no bad sign, and the leader is no better than another node. */
@@ -121,9 +125,13 @@ export class WriteCall extends Call {
     this.inDoubt = true;
   }
 
-  send({ out }: FrameWriter, { timeoutMs }: SendContext): void {
+  send({ out }: FrameWriter, { timeoutMs, trace }: SendContext): void {
     const { session } = this;
     writeWriteHeader(out, session?.id ?? 0, this.sequence, session?.acknowledged ?? 0, timeoutMs);
+    if (trace) {
+      out.u8(TRACE_MARK);
+      out.text(trace);
+    }
     out.raw(this.#operation);
   }
 
@@ -161,6 +169,7 @@ export function sendRead(
   const minIndex = isSession ? Math.max(query.minIndex, context.index) : query.minIndex;
   writeQueryHeader(frames.out, { ...query, minIndex, history, timeoutMs });
   frames.out.raw(statement);
+  if (context.trace) frames.out.text(context.trace);
 }
 
 /** A read that is answered at once. */

@@ -64,6 +64,8 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   draining = false;
   /** The node waits for this client's proof: the time that this takes is not held against it. */
   isProving = false;
+  /** The node takes the spans of calls. */
+  traces = false;
   maxRequests = 0;
   /** Bytes of a call that the node takes. */
   maxCallBytes = 0;
@@ -199,6 +201,7 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
     if (this.#state !== 'connecting') return;
     this.#unwatch();
     this.#state = 'open';
+    this.traces = welcome.traces === true;
     this.maxRequests = welcome.maxRequests;
     this.maxCallBytes = welcome.maxMessageBytes;
     this.#watchSilence();

@@ -83,7 +83,8 @@ export class Dispatcher implements Dispatching {
     });
   }
 
-  submit(call: Call, { signal, timeoutMs }: CallLimits): void {
+  submit(call: Call, { signal, timeoutMs, trace }: CallLimits): void {
+    call.trace = trace;
     const refused = this.#refusal(call, signal);
     if (refused) {
       call.settled = true;
@@ -171,6 +172,7 @@ export class Dispatcher implements Dispatching {
       timeoutMs: Math.max(1, Math.floor(left - Math.min(MARGIN_MS, left / 4))),
       index: this.#index,
       history: this.#router.history,
+      trace: connection.traces ? call.trace : undefined,
     });
     frames.end();
     connection.flushSoon();

@@ -1,4 +1,5 @@
 /** Which options `connect` takes, and which URLs and options it refuses. */
+import type { Tracing } from '../../telemetry/tracing/contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { didYouMean } from '../../wire/nearest.ts';
 import { withoutUser } from '../../wire/without-user.ts';
@@ -37,6 +38,8 @@ export interface ConnectOptions extends DecodeOptions {
   readonly followLeader?: boolean | undefined;
   /** What the nodes' logs call this client. */
   readonly agent?: string | undefined;
+  /** Makes a span of each call: `openTelemetry(api)` of `quorlite/tracing`. */
+  readonly tracing?: Tracing | undefined;
   readonly limits?: Partial<RemoteLimits> | undefined;
   /** Time, chance and connections of its own, for simulations and tests. */
   readonly runtime?: ClientRuntime | undefined;
@@ -51,6 +54,7 @@ const OPTIONS: { readonly [N in keyof ConnectOptions]-?: true } = {
   http: true,
   followLeader: true,
   agent: true,
+  tracing: true,
   limits: true,
   runtime: true,
 };
@@ -84,7 +88,7 @@ export function remoteClient(
           runtime ?? webClock(),
           limits.streamCreditBytes,
         );
-  const client = createClient(driver, { integers, timeoutMs });
+  const client = createClient(options.tracing?.client(driver) ?? driver, { integers, timeoutMs });
   return options.decode ? withDecoding(client, options.decode) : client;
 }
 

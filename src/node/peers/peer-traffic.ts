@@ -96,7 +96,7 @@ export class PeerTraffic {
   /** A frame that fails its checks is as good as lost; a peer that keeps sending such is seen in the log. */
   #refused({ hello }: Peer, error: unknown): void {
     const reason = (error as Error).message;
-    this.#node.options.logger.warn('frame refused', { from: hello.replica, error: reason });
+    this.#node.options.logger.warn('frame refused', { peer: hello.node, error: reason });
   }
 
   #dispatch(peer: Peer, frame: NodeFrame, bytes: number): void {

@@ -26,6 +26,7 @@ export interface ApplyHost {
   hurried(): boolean;
   /** Applies one entry and calls `done` after it, at once or later. */
   apply(entry: Entry, done: () => void): void;
+  readonly durations?: { observe(ms: number): void } | undefined;
   /** Asks for a turn. */
   wake(): void;
 }
@@ -134,6 +135,7 @@ export class ApplyQueue {
       this.#applying = false;
       this.#now = this.#host.clock.monotonicMs();
       this.spentMs += this.#now - from;
+      this.#host.durations?.observe(this.#now - from);
       // An entry that was applied in several turns has outlived the slice that began it.
       this.#restFrom(from);
     });

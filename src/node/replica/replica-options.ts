@@ -1,10 +1,12 @@
 /** What a replica is made of, and what the node around it does for it. */
+
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { RaftStart, SoftState } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { LogStore } from '../../storage/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Probes } from '../../telemetry/monitor.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
@@ -19,6 +21,7 @@ export interface ReplicaOptions {
   readonly limits: NodeLimits;
   readonly timing: Timing;
   readonly logger: Logger;
+  readonly monitor?: Probes | undefined;
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly start: RaftStart;

@@ -4,9 +4,11 @@
  * A turn: deliver what arrived, propose what waits, then take effects until there are none: send first, then write, and
  * apply what is committed. Whatever completes at once (a blocking sync, an apply) is taken up in the same turn.
  */
+
 import type { Effects, Raft, RaftStart, SoftState, StorageWrite } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import type { NodeTracing } from '../../telemetry/tracing/contract.ts';
 import { assert } from '../../wire/assert.ts';
 import {
   type Entry,
@@ -42,6 +44,7 @@ export class Replica {
   readonly inbox: Inbox;
   stateMachine: StateMachine;
   readonly #options: ReplicaOptions;
+  readonly #mark: NodeTracing['mark'] | undefined;
   #pacer: Pacer | undefined;
   #ticks = 0;
   #scheduled = false;
@@ -56,6 +59,7 @@ export class Replica {
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
+    this.#mark = options.monitor?.tracing?.mark;
     const { platform, limits, timing, hooks } = options;
     this.clock = new TurnClock(platform.clock);
     this.inbox = new Inbox(limits.maxInboxBytes);
@@ -68,6 +72,7 @@ export class Replica {
     this.#toApply = new ApplyQueue({
       clock: platform.clock,
       timers: platform.timers,
+      durations: options.monitor?.applies,
       gatherMs: limits.applyGatherMs,
       hurried: () => this.raft.role === 'leader' || this.#isAwaited(),
       apply: (entry, done) => this.#apply(entry, done),
@@ -280,11 +285,13 @@ export class Replica {
 
   #write(write: StorageWrite): void {
     const { token } = write;
+    this.#mark?.('appended', write.entries);
     this.#options.log.append(write, (error) => {
       if (error) {
         this.fail(error);
         return;
       }
+      this.#mark?.('stored', write.entries);
       this.#written.push(token);
       // A turn that is under way takes it up itself.
       if (!this.#running) this.wake();
@@ -292,6 +299,7 @@ export class Replica {
   }
 
   #committed(entry: Entry): void {
+    this.#mark?.('committed', [entry]);
     this.#toApply.push(entry);
     if (!entryIsSlow(entry)) return;
     // Followers hold their elections back from its commit on, so they must hear of that before it keeps us busy.
@@ -318,6 +326,7 @@ export class Replica {
   }
 
   #apply(entry: Entry, done: () => void): void {
+    this.#mark?.('applying', [entry]);
     if (entry.bytes.length < LONG_ENTRY_BYTES) {
       this.#applyWhole(entry, verifyEntry(entry), done);
       return;

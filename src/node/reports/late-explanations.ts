@@ -1,12 +1,12 @@
 /** Loads what explains errors and metrics (`explain.ts`) when the first of them leaves a node. */
 import type { SchemaSource } from '../../state-machine/contract.ts';
+import type { shorten, statementOf } from '../../telemetry/statement-text.ts';
 import { mapErrors } from '../../wire/constraint-notes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { Metric } from '../contract.ts';
 import type { explain } from './explain.ts';
 import type { withTexts } from './metric-texts.ts';
-import type { shorten, statementOf } from './statement-text.ts';
 
 /** What says more: `for-people.ts`. */
 export interface ForPeople {

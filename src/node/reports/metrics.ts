@@ -30,10 +30,13 @@ function raftNumbers(node: NodeInside): Numbers {
     raft_last_index: raft.lastIndex,
     raft_first_index: raft.firstIndex,
     raft_voters: voters.length,
+    raft_voters_reachable: voters.filter((id) => id === node.self || node.peers.connected(id))
+      .length,
     raft_learners: learners.length,
     raft_candidacies_total: node.elections,
     raft_uncommitted_bytes: raft.uncommittedBytes,
     apply_backlog_entries: applyBacklog,
+    pages_limit: stateMachine.settings()['maxPageCount']!,
     feature_level: stateMachine.level,
     replica_lag_ms: nodeLag(node) ?? -1,
   };

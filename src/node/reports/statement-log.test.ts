@@ -26,8 +26,7 @@ function logged(logStatements: boolean, ms: number): { service: NodeService; lin
   const recorder = createRecorder();
   const service = withStatementLog(recorder, {
     logger,
-    logStatements,
-    slowQueryMs: 100,
+    settings: { logStatements, slowQueryMs: 100 },
     monotonicMs: () => {
       now += ms;
       return now;
@@ -136,8 +135,7 @@ test('a failure names its code; a write that cannot be encoded breaks nothing', 
       wallMs: () => 0,
       write: (line) => lines.push(JSON.parse(line) as Line),
     }),
-    logStatements: true,
-    slowQueryMs: 100,
+    settings: { logStatements: true, slowQueryMs: 100 },
     monotonicMs: () => 0,
     explaining: new Explaining(() => undefined, people),
   });

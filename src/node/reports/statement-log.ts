@@ -3,19 +3,31 @@
  * HTTP, over the client protocol or from inside the process. All are logged when that is wanted; else only that a slow
  * one was met, since texts may hold what nobody should read.
  */
-import type { Logger } from '../../telemetry/logger.ts';
+import type { LogFields, Logger } from '../../telemetry/logger.ts';
+import type { LoggedStatement } from '../../telemetry/statement-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import type { NodeService, QueryStream, WriteRequest } from '../contract.ts';
+import type { NodeService, QueryRequest, QueryStream, WriteRequest } from '../contract.ts';
 import type { Explaining } from './late-explanations.ts';
-import type { LoggedStatement } from './statement-text.ts';
+
+/** Who else wants to know how long statements took. */
+export interface StatementHooks {
+  wrote?(request: WriteRequest, ms: number, error: QuorliteError | null): void;
+  /** Null for a stream. */
+  read?(request: QueryRequest | null, ms: number, error: QuorliteError | null): void;
+  /** Logs a slow one, with more than `fields`. */
+  slow?(what: LoggedStatement | WriteRequest, fields: LogFields): void;
+}
 
 /** What is logged, and how. */
-export interface StatementLogOptions {
+export interface StatementLogOptions extends StatementHooks {
   readonly logger: Logger;
-  /** Every statement, with its text. */
-  readonly logStatements: boolean;
-  /** What takes at least this long is a warning. */
-  readonly slowQueryMs: number;
+  /** They may change while the node runs. */
+  readonly settings: {
+    /** Every statement, with its text. */
+    readonly logStatements: boolean;
+    /** What takes at least this long is a warning. */
+    readonly slowQueryMs: number;
+  };
   /** The clock, where the service has none of its own. */
   readonly monotonicMs: () => number;
   /** Says more of errors and numbers on their way out. */
@@ -27,30 +39,32 @@ export interface StatementLogOptions {
  * warn. A stream of rows counts until it is open: what follows goes at the pace of its reader.
  *
  * @example
- * const service = withStatementLog(openNode(options), { logger, logStatements: true, slowQueryMs: 1000, monotonicMs, explaining });
+ * const service = withStatementLog(openNode(options), { logger, settings, monotonicMs, explaining });
  */
 export function withStatementLog(service: NodeService, options: StatementLogOptions): NodeService {
-  const { logger, logStatements, slowQueryMs, explaining } = options;
+  const { logger, settings, explaining, wrote, read } = options;
   const now = service.now?.bind(service) ?? options.monotonicMs;
 
   /** Whether there is something to say of a statement that took `ms`. Asked of each one, so it costs next to nothing. */
   function isSaid(ms: number): boolean {
-    return ms >= slowQueryMs || logStatements;
+    return ms >= settings.slowQueryMs || settings.logStatements;
   }
 
   function say(
     ms: number,
     error: QuorliteError | null,
     what: LoggedStatement | WriteRequest,
-    slow: boolean = ms >= slowQueryMs,
+    slow: boolean = ms >= settings.slowQueryMs,
   ): void {
+    const { logStatements } = settings;
     explaining.withPeople(({ statementOf, shorten, callName }) => {
       const statement = 'operation' in what ? statementOf(what, logStatements, callName) : what;
       if (statement === null) return;
       const sql = logStatements && statement.sql ? shorten(statement.sql) : undefined;
       const fields = { op: statement.op, ms: Math.round(ms), code: error?.code, sql };
-      if (slow) logger.warn('slow query', fields);
-      else logger.info('statement', fields);
+      if (!slow) logger.info('statement', fields);
+      else if (options.slow) options.slow(what, fields);
+      else logger.warn('slow query', fields);
     });
   }
 
@@ -70,7 +84,9 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       const begun = now();
       return service.write(request, (outcome) => {
         const ms = now() - begun;
-        if (isSaid(ms)) say(ms, outcome.ok ? null : outcome.error, request);
+        const error = outcome.ok ? null : outcome.error;
+        wrote?.(request, ms, error);
+        if (isSaid(ms)) say(ms, error, request);
         explaining.outcome(outcome, done);
       });
     },
@@ -78,12 +94,13 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       const begun = now();
       return service.query(request, (error, result) => {
         const ms = now() - begun;
+        read?.(request, ms, error);
         const isCached = request.call && request.sql === 'query.cached';
         const sql = isCached ? String((request.params as unknown[] | undefined)?.[0]) : request.sql;
         const statement = { op: 'query', sql };
         // A read of a module may have waited for a change, as it was asked to.
         if (request.call && !isCached) {
-          if (logStatements) say(ms, error, statement, false);
+          if (settings.logStatements) say(ms, error, statement, false);
         } else if (isSaid(ms)) say(ms, error, statement);
         explaining.error(error, (told) => done(told, result));
       });
@@ -92,13 +109,15 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       const begun = now();
       return service.stream(request, (error, stream) => {
         const ms = now() - begun;
+        read?.(null, ms, error);
         if (isSaid(ms)) say(ms, error, { op: 'stream', sql: request.sql });
         explaining.error(error, (told) =>
           done(told, stream && explainedStream(stream, explaining)),
         );
       });
     },
-    ...(!logStatements && service.peek && { peek: service.peek.bind(service) }),
+    peek: (cache, key, isVolatile) =>
+      settings.logStatements ? undefined : service.peek?.(cache, key, isVolatile),
     whenFresh: (request, done) => service.whenFresh(request, done),
     ready: (timeoutMs, done) => service.ready(timeoutMs, done),
     status: () => service.status(),

@@ -3,6 +3,7 @@
  * comes first, then one atomic switch, then the state machine is opened from what was switched to (rules S2 to S5,
  * S11).
  */
+
 import type { SnapshotReceiver } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import { must } from '../../wire/assert.ts';
@@ -10,6 +11,7 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { snapshotAckFrame } from '../peers/frames.ts';
 import { openMachine } from '../replica/open-machine.ts';
+import { numberOf } from '../reports/role-log.ts';
 import { cannotTake } from './cannot-take.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
@@ -53,7 +55,10 @@ export class SnapshotInstaller {
       }
       this.#receiving = { from, transfer, receiver, installing: false };
       this.#note('');
-      this.#node.options.logger.info('receiving snapshot', { index: receiver.meta.index, from });
+      this.#node.options.logger.info('receiving snapshot', {
+        index: receiver.meta.index,
+        peer: numberOf(this.#node, from),
+      });
       this.#advance(this.#receiving);
     } catch (error) {
       this.#refuse(from, transfer, error);

@@ -3,12 +3,14 @@
  * It goes to followers whose next entry is compacted away, in chunks with a window, and resumes where it stopped (rule
  * S8).
  */
+
 import { randomId } from '../../platform/contract.ts';
 import type { SnapshotReader } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { snapshotBeginFrame, snapshotChunkFrame } from '../peers/frames.ts';
+import { numberOf } from '../reports/role-log.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
 /** Chunks on their way to one follower. */
@@ -124,9 +126,9 @@ export class SnapshotSender {
     // So that followers which refused together are not asked together.
     const jittered = ms * (0.75 + randomId(platform.entropy) / 2 ** 54);
     this.#pauses.set(to, { reason, ms, until: this.#node.now() + jittered, wanted: false });
-    const node = this.#node.peers.connected(to)?.peer.hello.node;
+    const peer = numberOf(this.#node, to);
     const pauseMs = Math.round(jittered);
-    logger.warn('snapshot refused by a follower', { node, reason, pauseMs });
+    logger.warn('snapshot refused by a follower', { peer, reason, pauseMs });
   }
 
   #send(to: ReplicaId, parts: readonly Uint8Array[]): boolean {

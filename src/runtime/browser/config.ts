@@ -15,7 +15,7 @@ import { hasOpfs, seatAddress, storageName } from './storage/places.ts';
 export interface BrowserNodeConfig
   extends Omit<
     NodeConfig,
-    'id' | 'storage' | 'listen' | 'listenRaft' | 'dataDir' | 'origins' | 'logFormat'
+    'id' | 'storage' | 'listen' | 'listenRaft' | 'dataDir' | 'origins' | 'logFormat' | 'tracing'
   > {
   /** This node's number in `nodes`. */
   readonly id?: number | undefined;

@@ -1,7 +1,6 @@
 /** Runs a node on any runtime that is a server: configuration, folder, engine, transport, port, API, client. */
 
 import type { Engine } from '../../../wasm/engine.ts';
-import { createOriginPolicy } from '../../api/access/origins.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import { provideImporter } from '../../client/importer.ts';
@@ -21,13 +20,12 @@ import { openNode } from '../../node/service.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link } from '../../platform/links.ts';
-import type { Logger } from '../../telemetry/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { LateTransport } from '../../transport/late-transport.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { lifeOf } from '../ending.ts';
-import { openLog, toldService } from '../logging.ts';
+import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
 import { resolveNodeConfig } from './config.ts';
 import type { Mount, ServerDriver } from './driver.ts';
@@ -36,6 +34,9 @@ import { Entrance } from './entrance.ts';
 import { loadImporter } from './importer.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
 import { withMigrationFolders } from './migration-folder.ts';
+import { type OperatedParts, operate } from './operated.ts';
+import { ProcessLog } from './process-log.ts';
+import { Reloader } from './reload.ts';
 import type { RunningNode } from './running-node.ts';
 import { type OpenStorage, openStorage } from './storage.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
@@ -44,17 +45,29 @@ import type { UpgradeOptions } from './upgrade-rules.ts';
 export async function runNode(config: NodeConfig, driver: ServerDriver): Promise<RunningNode> {
   const resolved = resolveNodeConfig(config);
   const { platform } = driver;
-  const logger = openLog(resolved, platform, {
-    format: process.stderr.isTTY ? 'pretty' : 'json',
-    write: (line) => process.stderr.write(`${line}\n`),
-  });
+  const { log, id } = resolved;
+  const logger = log instanceof ProcessLog ? log : new ProcessLog(resolved, { node: id });
+  for (const warning of resolved.warnings) logger.warn(warning);
+  const monitor = openMonitor(resolved, platform);
+  const operated = {
+    resolved,
+    platform,
+    logger,
+    monitor,
+    reloader: new Reloader(config, resolved, logger),
+  };
   const backups =
     resolved.backup && (await (await import('./backup-setup.ts')).setUpBackups(resolved.backup));
   const engine = await loadEngine(resolved.engine);
-  const storage = await openStorage(resolved, platform, checksPages(resolved, engine));
+  const storage = await openStorage(
+    resolved,
+    platform,
+    checksPages(resolved, engine),
+    monitor.syncs,
+  );
   const servers: NodeServer[] = [];
   try {
-    return await compose({ driver, resolved, platform, logger, engine, storage, servers, backups });
+    return await compose({ ...operated, driver, engine, storage, servers, backups });
   } catch (error) {
     await Promise.all(servers.map((server) => server.close()));
     storage.close();
@@ -68,11 +81,8 @@ function checksPages({ limits, observe, storage }: ResolvedConfig, engine: Engin
   return inPlace && engine.pageHash !== undefined;
 }
 
-interface Parts {
+interface Parts extends OperatedParts {
   readonly driver: ServerDriver;
-  readonly resolved: ResolvedConfig;
-  readonly platform: Platform;
-  readonly logger: Logger;
   readonly engine: Engine;
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
@@ -80,13 +90,10 @@ interface Parts {
 }
 
 async function compose(parts: Parts): Promise<RunningNode> {
-  const { driver, resolved, platform, logger, engine, storage, servers } = parts;
+  const { driver, resolved, platform, logger, storage, servers } = parts;
   const entrance = new Entrance();
-  const originPolicy = createOriginPolicy({
-    origins: resolved.origins,
-    url: resolved.advertise || 'http://127.0.0.1',
-    authenticated: resolved.secretApi !== null,
-  });
+  const { reloader } = parts;
+  const { originPolicy } = reloader;
   const upgrade = {
     origins: originPolicy,
     onRaft: resolved.observe
@@ -115,11 +122,9 @@ async function compose(parts: Parts): Promise<RunningNode> {
   // Who listens is asked soon: the first request waits for nothing.
   if (servers.length > 0) await driver.faces();
   const { core, transport, observing } = await openCore(parts, url);
-  const service = toldService(core, parts, () => import('../../node/reports/for-people.ts'));
-  // It is there also when an upgrade in place has taken the file away.
-  void service.loadRest?.();
+  const { service, embedded, operations } = operate(core, parts);
   const { messageBytes } = driver;
-  const own = { resolved, platform, logger, engine, service, originPolicy, basePath, messageBytes };
+  const own = { ...parts, service, operations, originPolicy, basePath, messageBytes };
   entrance.open(async () => (await driver.faces()).openNodeFaces(own), transport);
   if (servers.length > 0) await entrance.prepare();
   const mount = driver.mount({
@@ -131,6 +136,8 @@ async function compose(parts: Parts): Promise<RunningNode> {
   return runningNode({
     url,
     service,
+    embedded,
+    reloader,
     platform,
     entrance,
     mount,
@@ -221,6 +228,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     sendWebhooks,
     openBackups: parts.backups?.open,
     seldom,
+    monitor: parts.monitor,
     ...nodeSettings(resolved),
     url,
     nodes: new Map(
@@ -264,6 +272,8 @@ async function bindAll(
 function runningNode(parts: {
   url: string;
   service: NodeService;
+  embedded: NodeService;
+  reloader: Reloader;
   platform: Platform;
   entrance: Entrance;
   mount: Mount;
@@ -271,10 +281,10 @@ function runningNode(parts: {
   storage: OpenStorage;
   observing: Observing | null;
 }): RunningNode {
-  const { observing } = parts;
+  const { observing, embedded, reloader } = parts;
   const { url, service, platform, entrance, mount, servers, storage } = parts;
   provideImporter(loadImporter);
-  const client = withMigrationFolders(createEmbeddedClient(service, { platform }));
+  const client = withMigrationFolders(createEmbeddedClient(embedded, { platform }));
   let closing: Promise<unknown> = Promise.resolve();
   const life = lifeOf(service, {
     async letGo() {
@@ -296,6 +306,10 @@ function runningNode(parts: {
     url,
     client,
     service,
+    reload: (config) => reloader.reload(config),
+    reloadFrom(read) {
+      reloader.read = read;
+    },
     onApplied: onAppliedOf(service),
     observing,
     fetch: (request, server) => mount.upgrade?.(request, server) ?? entrance.fetch(request),

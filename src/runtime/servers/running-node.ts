@@ -1,6 +1,8 @@
 /** A node that runs in a process that is a server: what its owner has of it. */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Client } from '../../client/contract.ts';
+import type { NodeConfig } from '../../config/node-config.ts';
+import type { Reloaded } from '../../config/reloadable.ts';
 import type { NodeService, OnApplied } from '../../node/contract.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { QuorliteError } from '../../wire/error.ts';
@@ -60,6 +62,13 @@ export interface RunningNode {
    * it may be started again.
    */
   readonly stopped: Promise<QuorliteError | null>;
+  /**
+   * Takes a whole configuration, as `startNode` does, and puts in force what can change while the node runs. Rejects with
+   * `CONFIG_INVALID`, and changes nothing then.
+   */
+  reload(config?: NodeConfig): Promise<Reloaded>;
+  /** Says where `reload()` and `quorlite config reload` find the configuration. */
+  reloadFrom(read: () => NodeConfig | Promise<NodeConfig>): void;
   /** Hands leadership over, drains, flushes and closes. May be called again. */
   shutdown(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;

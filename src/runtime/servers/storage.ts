@@ -1,4 +1,5 @@
 /** Opens the data folder of a node, with all that it keeps there: log, checkpoints, identity, pages beyond memory. */
+
 import { createCrc32c } from '../../../wasm/crc32c/crc32c.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
@@ -10,6 +11,7 @@ import { createFileLogStore, isLogFile } from '../../storage/file-log/file-log.t
 import { createIdentityStore } from '../../storage/identity.ts';
 import { CHECKPOINT_START_BYTES, LOG_FIRST_SEGMENT_BYTES } from '../../storage/limits.ts';
 import { openFileBacking, removeFileBacking } from '../../storage/page-backing/file.ts';
+import type { Histogram } from '../../telemetry/metrics/histogram.ts';
 import { speedUpTexts } from '../../wire/bytes.ts';
 import { speedUpCrc32c } from '../../wire/crc32c.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -41,9 +43,16 @@ export async function openStorage(
   resolved: ResolvedConfig,
   platform: Platform,
   checksPages = false,
+  syncs?: Histogram,
 ): Promise<OpenStorage> {
   speedUpBytes();
-  return storageIn({ folder: await lockedFolder(resolved), resolved, platform, checksPages });
+  return storageIn({
+    folder: await lockedFolder(resolved),
+    resolved,
+    platform,
+    checksPages,
+    syncs,
+  });
 }
 
 /** Checksums and texts take what servers have for them. */
@@ -57,6 +66,7 @@ interface Place {
   readonly resolved: ResolvedConfig;
   readonly platform: Platform;
   readonly checksPages: boolean;
+  readonly syncs: Histogram | undefined;
 }
 
 function storageIn(place: Place): OpenStorage {
@@ -79,10 +89,18 @@ function storageIn(place: Place): OpenStorage {
   };
 }
 
-function logIn({ folder, resolved, platform }: Place): LogStore {
+function logIn({ folder, resolved, platform, syncs }: Place): LogStore {
   const { clock, timers, entropy } = platform;
   const segmentBytes = resolved.storage === 'memory' ? LOG_FIRST_SEGMENT_BYTES : undefined;
-  return createFileLogStore({ folder, sync: resolved.sync, clock, timers, entropy, segmentBytes });
+  return createFileLogStore({
+    folder,
+    sync: resolved.sync,
+    clock,
+    timers,
+    entropy,
+    segmentBytes,
+    syncs,
+  });
 }
 
 /** What only a folder on a disk has. In one in memory scratch would be memory, too. */

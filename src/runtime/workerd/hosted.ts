@@ -2,6 +2,7 @@
  * How long a node in an object that was woken catches up before it answers, and when it takes a last checkpoint. It is
  * the node as the object's class uses it: the API, the sockets, and whether anybody needs it.
  */
+
 import type { Engine } from '../../../wasm/engine.ts';
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import { isWhole } from '../../api/answer.ts';
@@ -12,6 +13,7 @@ import * as people from '../../node/reports/for-people.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Monitor } from '../../telemetry/monitor.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { must } from '../../wire/assert.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -20,6 +22,7 @@ import * as StreamFrame from '../../wire/stream-frames.ts';
 import { type Faces, openFaces } from '../api-and-clients.ts';
 import { type Life, lifeOf } from '../ending.ts';
 import { toldService } from '../logging.ts';
+import { monitoredServices } from '../monitoring.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
 import { MESSAGE_BYTES } from './config.ts';
 import { ALONE, nodePath } from './contract.ts';
@@ -62,6 +65,7 @@ export interface HostedParts {
   readonly place: number;
   readonly platform: Platform;
   readonly logger: Logger;
+  readonly monitor: Monitor;
   readonly engine: Engine;
   /** The member or observer itself. */
   readonly core: NodeService;
@@ -106,8 +110,10 @@ class Hosted implements ObjectNode {
   constructor(parts: HostedParts) {
     const { resolved, platform, core, raft, ...rest } = parts;
     const { console: files } = resolved;
-    const service = toldService(core, parts, people);
-    this.service = service;
+    const { service, embedded } = monitoredServices(parts.monitor, (hooks) =>
+      toldService(core, parts, people, hooks),
+    );
+    this.service = embedded;
     this.configured = resolved.nodes.length;
     this.platform = platform;
     this.#naps = rest.naps;

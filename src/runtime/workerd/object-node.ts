@@ -2,6 +2,7 @@
  * A node inside a Durable Object: storage in its rows, peers over its sockets, the API behind its `fetch`; when it
  * counts as caught up.
  */
+
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadModuleEngine } from '../../../wasm/load/worker.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -18,11 +19,13 @@ import { openRowBacking } from '../../storage/page-backing/rows.ts';
 import { openRowFolder } from '../../storage/row-folder.ts';
 import { createRowLogStore } from '../../storage/row-log.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Monitor } from '../../telemetry/monitor.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { countingEngine } from '../counting-engine.ts';
 import { openLog } from '../logging.ts';
+import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
 import { ENGINE_BYTES, MESSAGE_BYTES, type ObjectBackup } from './config.ts';
 import { nodeOfPath, type ObjectNamespace, type ObjectStorage, objectOf } from './contract.ts';
@@ -90,7 +93,7 @@ function isCurrent(service: NodeService): boolean {
 export function openObject(
   resolved: ResolvedConfig,
   storage: ObjectStorage,
-): { platform: Platform; logger: Logger; engine: Engine; storage: NodeStorage } {
+): { platform: Platform; logger: Logger; monitor: Monitor; engine: Engine; storage: NodeStorage } {
   const platform = createWorkerdPlatform(storage);
   const logger = openLog(resolved, platform, {
     format: 'json',
@@ -98,7 +101,8 @@ export function openObject(
     fields: { node: resolved.id },
   });
   const engine = countingEngine(engineOf(resolved));
-  return { platform, logger, engine, storage: openObjectStorage(storage) };
+  const monitor = openMonitor(resolved, platform);
+  return { platform, logger, monitor, engine, storage: openObjectStorage(storage) };
 }
 
 /** Log, identity and checkpoints are rows, and so are the pages that memory has no room for. */

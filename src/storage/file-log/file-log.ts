@@ -45,6 +45,8 @@ export interface FileLogOptions {
   readonly segmentBytes?: number | undefined;
   /** Bytes that are written in one turn of the loop. Default 1 MiB. */
   readonly sliceBytes?: number | undefined;
+  /** Is told how long each sync took. */
+  readonly syncs?: SyncPolicy['durations'];
 }
 
 const PREFIX = 'log';
@@ -97,6 +99,7 @@ class FileLog implements LogStore {
   constructor(options: FileLogOptions) {
     this.#folder = options.folder;
     this.#mode = options.sync;
+    this.#policy.durations = options.syncs;
     this.#clock = options.clock;
     this.#timers = options.timers;
     this.#entropy = options.entropy;
@@ -287,8 +290,10 @@ class FileLog implements LogStore {
       this.#timer = null;
       if (this.#error !== null || tail.isSynced) return;
       const through = tail.written;
+      const start = this.#clock.monotonicMs();
       this.#syncsInFlight++;
       tail.active.handle.syncAsync((error) => {
+        this.#policy.durations?.observe(this.#clock.monotonicMs() - start);
         this.#syncsInFlight--;
         this.#afterSync(tail, through, error);
         if (this.#error !== null || this.#closed) return;

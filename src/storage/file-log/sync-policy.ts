@@ -8,6 +8,8 @@ import { HEALTHY_SYNCS, SLOW_SYNC_MS } from '../limits.ts';
 export class SyncPolicy {
   #blocking = true;
   #fast = 0;
+  /** Is shown them, too. */
+  durations: { observe(ms: number): void } | undefined;
 
   /** True while syncs may block the event loop. */
   get blocking(): boolean {
@@ -16,6 +18,7 @@ export class SyncPolicy {
 
   /** Takes note of a sync that took `ms` milliseconds. */
   observe(ms: number): void {
+    this.durations?.observe(ms);
     if (ms > SLOW_SYNC_MS) {
       this.#blocking = false;
       this.#fast = 0;

@@ -1,7 +1,8 @@
 /** How much of a write's SQL the log shows. Only its beginning is looked at: an operation may have megabytes. */
-import { ByteReader, ByteWriter, SQL_TEXT } from '../../wire/bytes.ts';
-import { decodeOperation, FIRST_MODULE_CODE, Op, readOperation } from '../../wire/operation.ts';
-import type { WriteRequest } from '../contract.ts';
+
+import type { WriteRequest } from '../node/contract.ts';
+import { ByteReader, ByteWriter, SQL_TEXT } from '../wire/bytes.ts';
+import { decodeOperation, FIRST_MODULE_CODE, Op, readOperation } from '../wire/operation.ts';
 
 /** Longest text, characters: a log is read by people. */
 const MAX_SQL_LENGTH = 2000;
@@ -17,6 +18,8 @@ const NAMES: ReadonlyMap<number, string> = new Map(
 export interface LoggedStatement {
   readonly op: string;
   readonly sql: string | undefined;
+  /** Of a write: its texts one by one, of which each may be cut. */
+  readonly texts?: readonly string[];
 }
 
 /** Cuts a long text, never within a character. */
@@ -28,14 +31,14 @@ export function shorten(sql: string): string {
 
 /** What a write is, null when it has nothing to say (sessions). It is encoded already, or refuses to be. */
 export function statementOf(
-  { operation }: WriteRequest,
+  { operation }: Pick<WriteRequest, 'operation'>,
   withText: boolean,
   callName: (code: number) => string,
 ): LoggedStatement | null {
   const bytes =
     operation instanceof Uint8Array ? operation : beginningOf(operation, withText ? MAX_BYTES : 1);
   const op = NAMES.get(bytes[0]!);
-  if (op !== undefined) return { op, sql: withText ? textsOf(bytes) : undefined };
+  if (op !== undefined) return withText ? withTexts(op, bytes) : { op, sql: undefined };
   if (bytes[0] === Op.settings)
     return { op: 'settings', sql: withText ? patchIn(bytes) : undefined };
   if (bytes[0]! >= FIRST_MODULE_CODE) return { op: callName(bytes[0]!), sql: undefined };
@@ -77,14 +80,14 @@ function patchIn(bytes: Uint8Array): string | undefined {
   return decoded.op === 'settings' ? JSON.stringify(decoded.patch) : undefined;
 }
 
-function textsOf(bytes: Uint8Array): string {
+function withTexts(op: string, bytes: Uint8Array): LoggedStatement {
   const texts = new SqlTexts(bytes.subarray(0, MAX_BYTES));
   try {
     readOperation(texts);
   } catch {
     // There was enough, the bytes end here, or they are no operation.
   }
-  return shorten(texts.found.join('; '));
+  return { op, sql: shorten(texts.found.join('; ')), texts: texts.found };
 }
 
 /** Gathers the SQL of an operation of which only the beginning is here. */

@@ -1,0 +1,56 @@
+/** `GET /v1/slow-queries` and `POST /v1/config/reload`, which concern the node that is asked and no other. */
+import { QuorliteError } from '../../wire/error.ts';
+import { jsonResponse } from '../answer.ts';
+import type { Call, Operations } from '../context.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { described } from '../shape.ts';
+
+const TEXT = { type: 'string' } as const;
+const INTEGER = { type: 'integer' } as const;
+const NAMES = { type: 'array', items: TEXT } as const;
+const SLOW_QUERY = {
+  type: 'object',
+  properties: {
+    shape: TEXT,
+    plan: TEXT,
+    count: INTEGER,
+    totalMs: INTEGER,
+    maxMs: INTEGER,
+    lastAt: INTEGER,
+  },
+} as const;
+
+async function answer(
+  { api }: Call,
+  ask: (node: Operations) => Promise<object>,
+): Promise<Response> {
+  if (!api.operations)
+    throw new QuorliteError('NOT_SUPPORTED', 'only nodes on Node, Deno and Bun have this');
+  return jsonResponse(api, JSON.stringify(await ask(api.operations)));
+}
+
+/** The routes for the operator of one node. */
+export const operationsRoutes: readonly AnyRoute[] = [
+  route({
+    method: 'GET',
+    path: '/v1/slow-queries',
+    summary: 'The slow statements of this node, with their plans',
+    access: 'admin',
+    answer: described('SlowQueries', {
+      type: 'object',
+      properties: { queries: { type: 'array', items: SLOW_QUERY } },
+    }),
+    handle: (call) => answer(call, async (node) => ({ queries: await node.slowQueries() })),
+  }),
+  route({
+    method: 'POST',
+    path: '/v1/config/reload',
+    summary: 'Read the configuration of this node again',
+    access: 'admin',
+    answer: described('Reloaded', {
+      type: 'object',
+      properties: { applied: NAMES, needRestart: NAMES },
+    }),
+    handle: (call) => answer(call, (node) => node.reload()),
+  }),
+];

@@ -1,0 +1,40 @@
+/** Loads the module in which the user of `quorlite serve` sets up an SDK, and how long its last spans may take. */
+import { setTimeout } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import type { NodeConfig } from '../config/node-config.ts';
+import { configError } from '../config/problem.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import type { Tracing } from '../telemetry/tracing/contract.ts';
+
+const FLUSH_MS = 5000;
+
+/** What that module exports. */
+export interface TracingModule {
+  readonly tracing?: Tracing | undefined;
+  shutdown?(): unknown;
+}
+
+/** Rejects with `CONFIG_INVALID`. */
+export async function loadTracing(path: NodeConfig['tracing']): Promise<TracingModule> {
+  if (typeof path !== 'string') return { tracing: path };
+  const module: TracingModule = await import(pathToFileURL(path).href).catch((error: Error) => {
+    throw configError('tracing', `is ${path}, which does not load: ${error.message}`);
+  });
+  if (module.tracing) return module;
+  throw configError('tracing', `is ${path}, which does not export tracing`, {
+    hint: 'add: export const tracing = openTelemetry(api)',
+  });
+}
+
+/** Lets the SDK send what it still has. */
+export async function flushTracing({ shutdown }: TracingModule, logger: Logger): Promise<void> {
+  if (!shutdown) return;
+  const waiting = new AbortController();
+  try {
+    await Promise.race([shutdown(), setTimeout(FLUSH_MS, null, { signal: waiting.signal })]);
+  } catch (error) {
+    logger.warn('the last spans were not sent', { error: String(error) });
+  } finally {
+    waiting.abort();
+  }
+}

@@ -1,0 +1,67 @@
+/** Which configuration keys a running node takes anew, and what differs between two configurations. */
+import { CONFIG_KEY_NAMES } from './keys.ts';
+import type { ResolvedConfig } from './resolved-config.ts';
+
+/** Whoever uses one of these reads it each time, and keeps no copy. */
+export const RELOADABLE: readonly string[] = [
+  'log',
+  'logFormat',
+  'logStatements',
+  'slowQueryMs',
+  'origins',
+  'checkpoint.bytes',
+  'checkpoint.ms',
+  'limits.maxNesting',
+  'limits.maxPendingWrites',
+  'limits.maxBatchCommands',
+  'limits.maxBatchBytes',
+  'limits.maxRunningReads',
+  'limits.maxClientReads',
+  'limits.maxOpenStreams',
+  'limits.readDeadlineMs',
+  'limits.maxReadRows',
+  'limits.maxReadBytes',
+  'limits.requestTimeoutMs',
+  'limits.maxRequestTimeoutMs',
+];
+
+/** What a reload came to: names of keys, never their values. */
+export interface Reloaded {
+  /** In force now. */
+  readonly applied: readonly string[];
+  /** They differ from what the node runs with, and wait for its next start. */
+  readonly needRestart: readonly string[];
+}
+
+type Values = { [name: string]: unknown };
+
+/** Changes `running` in place, as far as a node allows it. */
+export function takeOver(running: ResolvedConfig, next: ResolvedConfig): Reloaded {
+  const applied: string[] = [];
+  const needRestart: string[] = [];
+  function take(to: object, from: object, name: string, path: string): void {
+    const value = (from as Values)[name];
+    if (isSame((to as Values)[name], value)) return;
+    if (RELOADABLE.includes(path)) {
+      (to as Values)[name] = value;
+      applied.push(path);
+    } else needRestart.push(path);
+  }
+  for (const key of CONFIG_KEY_NAMES) {
+    if (key !== 'limits' && key !== 'checkpoint') take(running, next, key, key);
+    else for (const name in next[key]) take(running[key], next[key], name, `${key}.${name}`);
+  }
+  return { applied, needRestart };
+}
+
+/** Data is compared by its content, a logger or an engine by its identity. */
+function isSame(a: unknown, b: unknown): boolean {
+  if (a === b) return true;
+  return (
+    isData(a) && isData(b) && Object.keys({ ...a, ...b }).every((name) => isSame(a[name], b[name]))
+  );
+}
+
+function isData(value: unknown): value is Values {
+  return Array.isArray(value) || value instanceof Uint8Array || value?.constructor === Object;
+}

@@ -1,0 +1,126 @@
+/**
+ * Logs slow statements with their shapes and plans, and keeps the newest of them. When a disk stalls, thousands are
+ * slow at once: only so many a second are looked at, and fewer are planned.
+ */
+import type { Platform } from '../../platform/contract.ts';
+import type { LogFields, Logger } from '../../telemetry/logger.ts';
+import { shapeOf, type Unbound, unboundStatements } from '../../telemetry/sql-shape.ts';
+import { type LoggedStatement, shorten, statementOf } from '../../telemetry/statement-text.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import type { NodeService, WriteRequest } from '../contract.ts';
+
+const KEPT_SHAPES = 100;
+const SHAPES_PER_SECOND = 100;
+const PLANS_PER_SECOND = 10;
+/** Different statements of one transaction or script that are planned. */
+const PLANNED_STATEMENTS = 5;
+const PLAN_TIMEOUT_MS = 1000;
+/** Others have no plan, and some PRAGMAs take effect when they are compiled. */
+const HAS_PLAN = /^(SELECT|WITH|VALUES|INSERT|REPLACE|UPDATE|DELETE)\b/i;
+
+/** The slow runs of one shape of statement on one node. */
+export interface SlowQuery {
+  readonly shape: string;
+  count: number;
+  totalMs: number;
+  maxMs: number;
+  /** Milliseconds since 1970. */
+  lastAt: number;
+  /** Lines of `EXPLAIN QUERY PLAN`, indented; '' when there is none. */
+  plan: string;
+}
+
+/** The slow statements of one node. */
+export class SlowQueries {
+  readonly #core: NodeService;
+  readonly #platform: Platform;
+  readonly #logger: Logger;
+  /** The one that was slow last comes last. */
+  readonly #kept = new Map<string, SlowQuery>();
+  #budget = { second: -1, shapes: 0, plans: 0 };
+
+  constructor(core: NodeService, platform: Platform, logger: Logger) {
+    this.#core = core;
+    this.#platform = platform;
+    this.#logger = logger;
+  }
+
+  /** Those that took the most time first. */
+  list(): SlowQuery[] {
+    return [...this.#kept.values()].sort((a, b) => b.totalMs - a.totalMs);
+  }
+
+  /** Logs one; `fields` say how long it took. */
+  async note(what: LoggedStatement | WriteRequest, fields: LogFields): Promise<void> {
+    const second = Math.floor(this.#platform.clock.monotonicMs() / 1000);
+    if (second !== this.#budget.second)
+      this.#budget = { second, shapes: SHAPES_PER_SECOND, plans: PLANS_PER_SECOND };
+    const texts = this.#budget.shapes-- > 0 ? textsOf(what) : [];
+    const query = texts.length > 0 ? this.#count(texts, Number(fields['ms'])) : undefined;
+    if (query && this.#budget.plans-- > 0) query.plan = await this.#plan(texts);
+    this.#logger.warn('slow query', {
+      ...fields,
+      shape: query?.shape,
+      plan: query?.plan || undefined,
+    });
+  }
+
+  #count(texts: readonly string[], ms: number): SlowQuery {
+    const shape = shorten([...new Set(texts.map(shapeOf))].join('; '));
+    const query = this.#kept.get(shape) ?? {
+      shape,
+      count: 0,
+      totalMs: 0,
+      maxMs: 0,
+      lastAt: 0,
+      plan: '',
+    };
+    query.count++;
+    query.totalMs += ms;
+    query.maxMs = Math.max(query.maxMs, ms);
+    query.lastAt = this.#platform.clock.wallMs();
+    this.#kept.delete(shape);
+    this.#kept.set(shape, query);
+    if (this.#kept.size > KEPT_SHAPES) this.#kept.delete(this.#kept.keys().next().value!);
+    return query;
+  }
+
+  async #plan(texts: readonly string[]): Promise<string> {
+    const statements = texts.flatMap(unboundStatements).filter(({ sql }) => HAS_PLAN.test(sql));
+    const different = [...new Map(statements.map((one) => [shapeOf(one.sql), one])).values()];
+    const lines: string[] = [];
+    for (const statement of different.slice(0, PLANNED_STATEMENTS)) {
+      lines.push(...planLines(await this.#explain(statement)));
+    }
+    return shorten(lines.join('\n'));
+  }
+
+  /** In a turn of its own; no rows for what does not compile. */
+  #explain({ sql, parameters }: Unbound): Promise<readonly (readonly SqlValue[])[]> {
+    const request = {
+      sql: `EXPLAIN QUERY PLAN ${sql}`,
+      params: new Array<null>(parameters).fill(null),
+      consistency: 'stale',
+      timeoutMs: PLAN_TIMEOUT_MS,
+    } as const;
+    return new Promise((resolve) => {
+      this.#platform.timers.soon(() =>
+        this.#core.query(request, (_, result) => resolve(result?.rows ?? [])),
+      );
+    });
+  }
+}
+
+function textsOf(what: LoggedStatement | WriteRequest): readonly string[] {
+  if ('operation' in what) return statementOf(what, true, String)?.texts ?? [];
+  return what.sql ? [what.sql] : [];
+}
+
+function planLines(rows: readonly (readonly SqlValue[])[]): string[] {
+  const depths = new Map<unknown, number>();
+  return rows.map(([id, parent, , detail]) => {
+    const depth = (depths.get(parent) ?? -1) + 1;
+    depths.set(id, depth);
+    return `${'  '.repeat(depth)}${detail}`;
+  });
+}

@@ -1,0 +1,97 @@
+/** What operators have of a node in a process, beyond what a Worker offers: slow queries, reloads, numbers of disk and process. */
+import { statfsSync } from 'node:fs';
+import type { Operations } from '../../api/context.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { Metric, NodeService } from '../../node/contract.ts';
+import type { SlowQueries } from '../../node/reports/slow-queries.ts';
+import type { StatementHooks } from '../../node/reports/statement-log.ts';
+import type { Platform } from '../../platform/contract.ts';
+import { type Monitor, sample } from '../../telemetry/monitor.ts';
+import { toldService } from '../logging.ts';
+import { monitoredServices } from '../monitoring.ts';
+import type { ProcessLog } from './process-log.ts';
+import type { Reloader } from './reload.ts';
+
+/** What that is made of. */
+export interface OperatedParts {
+  readonly resolved: ResolvedConfig;
+  readonly platform: Platform;
+  readonly logger: ProcessLog;
+  readonly monitor: Monitor;
+  readonly reloader: Reloader;
+}
+
+/** The services of doors and embedded client, and what answers operators. */
+export function operate(
+  core: NodeService,
+  parts: OperatedParts,
+): ReturnType<typeof monitoredServices> & { readonly operations: Operations } {
+  const { resolved, platform, logger, monitor, reloader } = parts;
+  let slowQueries: Promise<SlowQueries> | undefined;
+  let slowCount = 0;
+  const slow: StatementHooks['slow'] = (what, fields) => {
+    slowCount++;
+    slowQueries ??= import('../../node/reports/slow-queries.ts').then(
+      ({ SlowQueries }) => new SlowQueries(core, platform, logger),
+    );
+    slowQueries
+      .then((kept) => kept.note(what, fields))
+      .catch(() => logger.warn('slow query', fields));
+  };
+  monitor.collect(() => [
+    sample('quorlite_slow_queries_total', 'Statements that took slowQueryMs or longer', slowCount),
+    sample(
+      'quorlite_log_lines_dropped_total',
+      'Log lines that could not be written',
+      logger.dropped,
+    ),
+    ...reloader.metrics(),
+    ...ifAllowed(processMetrics),
+    ...(resolved.storage === 'file' ? ifAllowed(() => diskMetrics(resolved.dataDir)) : []),
+  ]);
+  const services = monitoredServices(monitor, (hooks) => {
+    const told = toldService(core, parts, () => import('../../node/reports/for-people.ts'), {
+      ...hooks,
+      slow,
+    });
+    // It is there also when an upgrade in place has taken the file away.
+    void told.loadRest?.();
+    return told;
+  });
+  return {
+    ...services,
+    operations: {
+      slowQueries: async () => (await slowQueries)?.list() ?? [],
+      reload: () => reloader.reload(),
+    },
+  };
+}
+
+/** Deno may lack the permission, and a disk may have failed: the other metrics are needed all the more. */
+function ifAllowed(read: () => Metric[]): Metric[] {
+  try {
+    return read();
+  } catch {
+    return [];
+  }
+}
+
+function processMetrics(): Metric[] {
+  const { user, system } = process.cpuUsage();
+  return [
+    sample(
+      'quorlite_process_cpu_seconds_total',
+      'Processor time of the process',
+      (user + system) / 1e6,
+    ),
+    sample('quorlite_process_resident_bytes', 'Memory of the process', process.memoryUsage.rss()),
+  ];
+}
+
+function diskMetrics(folder: string): Metric[] {
+  const { bavail, blocks, bsize } = statfsSync(folder);
+  return [
+    sample('quorlite_disk_free_bytes', 'Room left on the disk of dataDir', bavail * bsize),
+    sample('quorlite_disk_size_bytes', 'Size of that disk', blocks * bsize),
+  ];
+}

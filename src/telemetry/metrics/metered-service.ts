@@ -1,0 +1,37 @@
+/** Which calls of a door are counted and timed. The meter stands in front of rights and limits: it sees what the caller sees. */
+import type { Callback, NodeService } from '../../node/contract.ts';
+import { readName, writeName } from '../operation-names.ts';
+import { overriding } from '../overriding.ts';
+import type { RequestMeter } from './requests.ts';
+
+/** The same service, whose answers `meter` counts. A stream of rows counts until it is open. */
+export function meteredService(
+  service: NodeService,
+  meter: RequestMeter,
+  monotonicMs: () => number,
+): NodeService {
+  const now = service.now?.bind(service) ?? monotonicMs;
+
+  function timed<T>(operation: string, done: Callback<T>): Callback<T> {
+    const begun = now();
+    return (error, value) => {
+      meter.count(operation, now() - begun, error);
+      done(error, value);
+    };
+  }
+
+  return overriding(service, {
+    write(request, done) {
+      const operation = writeName(request);
+      const begun = now();
+      return service.write(request, (outcome) => {
+        meter.count(operation, now() - begun, outcome.ok ? null : outcome.error);
+        done(outcome);
+      });
+    },
+    query: (request, done) => service.query(request, timed(readName(request), done)),
+    stream: (request, done) => service.stream(request, timed('stream', done)),
+    admin: (request, timeoutMs, done) => service.admin(request, timeoutMs, timed('admin', done)),
+    checkpoint: (done, timeoutMs) => service.checkpoint(timed('admin', done), timeoutMs),
+  });
+}

@@ -1,0 +1,66 @@
+/** How the requests of one protocol are counted: by operation and error code, with their durations. */
+import type { Metric } from '../../node/contract.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { waitsForNews } from '../operation-names.ts';
+import { Histogram } from './histogram.ts';
+
+/** The operation of a request that was turned away before anybody looked at what it asks for. */
+const REFUSED = 'refused';
+
+interface Series {
+  readonly operation: string;
+  ok: number;
+  readonly failed: Map<string, number>;
+  readonly durations: Histogram | null;
+}
+
+/** The requests of one protocol. */
+export class RequestMeter {
+  readonly #series = new Map<string, Series>();
+  /** Most requests are like the one before. */
+  #last: Series = this.#seriesOf('query');
+
+  count(operation: string, ms: number, error: QuorliteError | null): void {
+    if (this.#last.operation !== operation) this.#last = this.#seriesOf(operation);
+    const series = this.#last;
+    if (error === null) series.ok++;
+    else series.failed.set(error.code, (series.failed.get(error.code) ?? 0) + 1);
+    series.durations?.observe(ms);
+  }
+
+  /** A wrong token, a malformed body, a full connection. */
+  refused(error: QuorliteError): void {
+    this.count(REFUSED, 0, error);
+  }
+
+  #seriesOf(operation: string): Series {
+    let series = this.#series.get(operation);
+    if (series === undefined) {
+      const durations = operation === REFUSED || waitsForNews(operation) ? null : new Histogram();
+      this.#series.set(operation, (series = { operation, ok: 0, failed: new Map(), durations }));
+    }
+    return series;
+  }
+
+  samples(protocol: string): Metric[] {
+    const samples: Metric[] = [];
+    for (const { operation, ok, failed, durations } of this.#series.values()) {
+      if (ok + failed.size === 0) continue;
+      for (const [code, value] of [['OK', ok] as const, ...failed]) {
+        samples.push({
+          name: 'quorlite_requests_total',
+          type: 'counter',
+          help: 'Requests answered, by protocol, operation and code',
+          value,
+          labels: { protocol, operation, code },
+        });
+      }
+      if (durations === null) continue;
+      const help = 'Time until a request was answered';
+      samples.push(
+        ...durations.samples('quorlite_request_duration_seconds', help, { protocol, operation }),
+      );
+    }
+    return samples;
+  }
+}

@@ -1,0 +1,84 @@
+/** Tracing by the user's own `@opentelemetry/api`, and how a W3C `traceparent` is read and written. */
+import { badRequest } from '../../wire/error.ts';
+import type { SpanAttributes, TraceParent, Tracing } from './contract.ts';
+import { tracingWith } from './tracing.ts';
+
+interface SpanContext {
+  traceId: string;
+  spanId: string;
+  traceFlags: number;
+  isRemote?: boolean;
+}
+
+interface ApiSpan {
+  spanContext(): SpanContext;
+  isRecording(): boolean;
+  setAttributes(attributes: SpanAttributes): unknown;
+  setStatus(status: { code: number }): unknown;
+  end(atMs?: number): void;
+}
+
+/** As much of `@opentelemetry/api` as is used. */
+export interface OpenTelemetryApi<Context> {
+  readonly ROOT_CONTEXT: Context;
+  readonly context: { active(): Context };
+  readonly trace: {
+    getTracer(name: string): {
+      startSpan(
+        name: string,
+        options: { kind: number; startTime?: number },
+        context: Context,
+      ): ApiSpan;
+    };
+    setSpanContext(context: Context, span: SpanContext): Context;
+  };
+}
+
+/** `SpanKind` and `SpanStatusCode.ERROR`. */
+const KINDS = { internal: 0, server: 1, client: 2 } as const;
+const STATUS_ERROR = 2;
+
+/** Ids of zeros and version ff are invalid; versions after 00 may append fields. */
+const TRACEPARENT =
+  /^(?!ff|00.{54})[\da-f]{2}-(?!0{32})([\da-f]{32})-(?!0{16})([\da-f]{16})-([\da-f]{2})(?:$|-)/;
+
+/**
+ * Tracing by whichever SDK is registered with `api`. Throws `BAD_REQUEST` for something else.
+ *
+ * @example
+ * const db = connect('http://127.0.0.1:4001', { tracing: openTelemetry(api) });
+ */
+export function openTelemetry<Context>(api: OpenTelemetryApi<Context>): Tracing {
+  if (!api?.trace || !api.ROOT_CONTEXT) {
+    throw badRequest(
+      "openTelemetry takes the whole API: import * as api from '@opentelemetry/api'",
+    );
+  }
+  const tracer = api.trace.getTracer('quorlite');
+
+  function contextOf(parent: TraceParent, isRemote: boolean): Context {
+    if (parent === undefined) return api.context.active();
+    const [, traceId, spanId, flags] = TRACEPARENT.exec(parent ?? '') ?? [];
+    if (!traceId || !spanId) return api.ROOT_CONTEXT;
+    const traceFlags = Number(`0x${flags}`);
+    return api.trace.setSpanContext(api.ROOT_CONTEXT, { traceId, spanId, traceFlags, isRemote });
+  }
+
+  return tracingWith({
+    start(name, kind, parent, startTime) {
+      const options = { kind: KINDS[kind], ...(startTime !== undefined && { startTime }) };
+      const span = tracer.startSpan(name, options, contextOf(parent, kind === 'server'));
+      const { traceId, spanId, traceFlags } = span.spanContext();
+      const traceparent = `00-${traceId}-${spanId}-${traceFlags.toString(16).padStart(2, '0')}`;
+      return {
+        traceparent: TRACEPARENT.test(traceparent) ? traceparent : undefined,
+        recording: span.isRecording(),
+        end(attributes, atMs) {
+          span.setAttributes(attributes);
+          if (attributes['error.type']) span.setStatus({ code: STATUS_ERROR });
+          span.end(atMs);
+        },
+      };
+    },
+  });
+}

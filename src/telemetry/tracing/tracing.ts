@@ -1,0 +1,36 @@
+/** Makes the option `tracing` of any tracer. What that throws costs a span, never a request. */
+import { tracedDriver } from './client-spans.ts';
+import type { Span, Tracer, Tracing } from './contract.ts';
+import { nodeTracing } from './node-spans.ts';
+
+const NO_SPAN: Span = { traceparent: undefined, recording: false, end() {} };
+
+/** Tracing by a tracer of your own. */
+export function tracingWith(given: Tracer): Tracing {
+  const tracer = guarded(given);
+  return {
+    client: (driver) => tracedDriver(driver, tracer),
+    node: (clock) => nodeTracing(tracer, clock),
+  };
+}
+
+/** Spans end in the midst of applying an entry, where an exception would stop the node. */
+function guarded(tracer: Tracer): Tracer {
+  let isTold = false;
+  function attempt<T>(run: () => T): T | undefined {
+    try {
+      return run();
+    } catch (error) {
+      if (!isTold) globalThis.console.error('quorlite: spans are lost, the tracer throws:', error);
+      isTold = true;
+      return undefined;
+    }
+  }
+  return {
+    start(...begin) {
+      const span = attempt(() => tracer.start(...begin)) ?? NO_SPAN;
+      const { traceparent, recording } = span;
+      return { traceparent, recording, end: (...end) => attempt(() => span.end(...end)) };
+    },
+  };
+}
