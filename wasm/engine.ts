@@ -241,8 +241,8 @@ export interface Statement {
   step(): boolean;
   /** The current row. Blobs are copies. */
   row(): SqlValue[];
-  /** Whether the last `row()` held a REAL without a fraction: as a number it looks like an INTEGER. */
-  readonly hasWholeReals: boolean;
+  /** The columns in which the last `row()` held a REAL without a fraction, if any: as a number it looks like an INTEGER. */
+  readonly wholeReals: readonly number[] | undefined;
   /** One column of the current row, from 0. */
   column(index: number): SqlValue;
   /** Whether that column holds a REAL. */

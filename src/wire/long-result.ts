@@ -13,7 +13,8 @@ import {
   writeOutcome,
   writePart,
 } from './result.ts';
-import { readValue, type SqlValue, writeValue } from './value.ts';
+import type { SqlValue } from './value.ts';
+import { readCell, writeCell } from './whole-reals.ts';
 
 /** From so many rows or statements on, or bytes of values, a result is worth steps. */
 const MANY_ROWS = 2000;
@@ -100,8 +101,8 @@ export function* writeLongRows(out: ByteWriter, rows: Rows): Steps<void> {
   out.uint(rows.length);
   const measure = new Measure(out.length);
   for (const row of rows) {
-    for (const value of row) {
-      writeValue(out, value);
+    for (let column = 0; column < row.length; column++) {
+      writeCell(out, row, column);
       if (measure.isFull(out.length)) yield;
     }
   }
@@ -139,7 +140,7 @@ function* readLongRows(input: ByteReader, width: number, rows: SqlValue[][]): St
     const row: SqlValue[] = [];
     rows.push(row);
     for (let column = 0; column < width; column++) {
-      row.push(readValue(input));
+      readCell(input, row, column);
       if (measure.isFull(input.at)) yield;
     }
   }

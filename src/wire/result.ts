@@ -1,8 +1,10 @@
 /** What the result of a write or a read consists of, and its bytes. */
-import { ByteReader, ByteWriter, malformed, readCounted, repeated } from './bytes.ts';
+
+import { ByteReader, ByteWriter, malformed, readCounted } from './bytes.ts';
 import { ERROR_CODES, type ErrorCode, type Outcome, QuorliteError } from './error.ts';
 import { list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { readValue, type SqlValue, writeValue } from './value.ts';
+import { readCell, writeCell } from './whole-reals.ts';
 
 /** A column of a result. */
 export interface Column {
@@ -127,12 +129,16 @@ export function readColumns(input: ByteReader): Column[] {
 /** Appends rows of `width` columns. */
 export function writeRows(out: ByteWriter, rows: readonly (readonly SqlValue[])[]): void {
   out.uint(rows.length);
-  for (const row of rows) for (const value of row) writeValue(out, value);
+  for (const row of rows) for (let i = 0; i < row.length; i++) writeCell(out, row, i);
 }
 
 /** The opposite of `writeRows`. */
 export function readRows(input: ByteReader, width: number): SqlValue[][] {
-  return readCounted(input, () => repeated(width, () => readValue(input)));
+  return readCounted(input, () => {
+    const row: SqlValue[] = [];
+    for (let i = 0; i < width; i++) readCell(input, row, i);
+    return row;
+  });
 }
 
 /** Appends what one statement did; `rows` appends its rows. */

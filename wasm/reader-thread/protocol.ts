@@ -93,7 +93,13 @@ export type FromThread =
   | { readonly op: 'ready' }
   /** Sleeps until `count` pages from `first` on are answered, at least the first of them. */
   | { readonly op: 'pages'; readonly first: number; readonly count: number }
-  | { readonly op: 'rows'; readonly id: number; readonly rows: SqlValue[][] }
+  | {
+      readonly op: 'rows';
+      readonly id: number;
+      readonly rows: SqlValue[][];
+      /** `Statement.wholeReals` by the position of each row that has any. */
+      readonly wholeReals?: ReadonlyMap<number, readonly number[]> | undefined;
+    }
   | {
       readonly op: 'end';
       readonly id: number;

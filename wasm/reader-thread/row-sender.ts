@@ -20,6 +20,7 @@ export class RowSender {
   readonly #sleeper: Sleeper;
   readonly #host: { send(message: FromThread): void };
   #batch: SqlValue[][] = [];
+  #wholeReals: Map<number, readonly number[]> | undefined;
   #batchBytes = 0;
   #sentAt: number;
 
@@ -31,7 +32,8 @@ export class RowSender {
   }
 
   /** Takes a row of `bytes`; may sleep until a batch may go. */
-  add(row: SqlValue[], bytes: number): void {
+  add(row: SqlValue[], bytes: number, wholeReals: readonly number[] | undefined): void {
+    if (wholeReals) (this.#wholeReals ??= new Map()).set(this.#batch.length, wholeReals);
     this.#batch.push(row);
     this.rows++;
     this.bytes += bytes;
@@ -46,7 +48,13 @@ export class RowSender {
     const { words } = this.#sleeper;
     this.#sleeper.whileIs(CONTROL.credits, 0);
     Atomics.sub(words, CONTROL.credits, 1);
-    this.#host.send({ op: 'rows', id: this.#read, rows: this.#batch });
+    this.#host.send({
+      op: 'rows',
+      id: this.#read,
+      rows: this.#batch,
+      wholeReals: this.#wholeReals,
+    });
+    this.#wholeReals = undefined;
     this.#batch = [];
     this.#batchBytes = 0;
     this.#sentAt = this.#sleeper.engineMs();

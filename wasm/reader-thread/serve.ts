@@ -96,7 +96,7 @@ class ReadingThread {
 
   #step(statement: Statement, { maxRows, maxBytes }: ReadMessage, rows: RowSender): void {
     while (statement.step()) {
-      rows.add(statement.row(), statement.rowBytes());
+      rows.add(statement.row(), statement.rowBytes(), statement.wholeReals);
       if (rows.rows > maxRows || rows.bytes > maxBytes) throw new TooLarge();
       // A statement without loops may never look at its deadline.
       if (this.#sleeper.cancelled) throw new PagesGone('the owner has ended this read');

@@ -50,7 +50,7 @@ export class CompiledStatement implements Statement {
   columnCount: number;
   /** Between its first step and reset. */
   running = false;
-  hasWholeReals = false;
+  wholeReals: number[] | undefined;
   readonly #connection: Compiler;
   readonly #instance: Instance;
   readonly #text: StatementText;
@@ -246,7 +246,7 @@ export class CompiledStatement implements Statement {
 
   row(): SqlValue[] {
     const instance = this.#instance;
-    this.hasWholeReals = false;
+    this.wholeReals = undefined;
     const count = this.columnCount;
     const needed = count * CELL_BYTES;
     const cells = needed <= instance.scratchBytes ? instance.scratch : instance.allocate(needed);
@@ -256,13 +256,14 @@ export class CompiledStatement implements Statement {
       throw instance.crash(error);
     }
     const values = new Array<SqlValue>(count);
-    for (let i = 0; i < count; i++) values[i] = this.#value(cells + i * CELL_BYTES);
+    for (let i = 0; i < count; i++) values[i] = this.#value(cells + i * CELL_BYTES, i);
     if (cells !== instance.scratch) instance.x.free(cells);
     return values;
   }
 
   column(index: number): SqlValue {
-    return this.#value(this.#cell(index));
+    this.wholeReals = undefined;
+    return this.#value(this.#cell(index), index);
   }
 
   isReal(index: number): boolean {
@@ -279,7 +280,7 @@ export class CompiledStatement implements Statement {
     return instance.scratch;
   }
 
-  #value(cell: Pointer): SqlValue {
+  #value(cell: Pointer, column: number): SqlValue {
     const instance = this.#instance;
     const words = instance.i32;
     const at = cell >> 2;
@@ -288,7 +289,7 @@ export class CompiledStatement implements Statement {
         return instance.f64[(cell >> 3) + 1]!;
       case TYPE_REAL: {
         const value = instance.f64[(cell >> 3) + 1]!;
-        if (Number.isSafeInteger(value)) this.hasWholeReals = true;
+        if (Number.isSafeInteger(value)) (this.wholeReals ??= []).push(column);
         return value;
       }
       case TYPE_TEXT:

@@ -52,7 +52,7 @@ export function lineOf(
   statement: Statement | null,
   { before, end, value }: LineFormat,
 ): string {
-  const asks = statement?.hasWholeReals === true;
+  const asks = statement?.wholeReals !== undefined;
   let line = '';
   for (let i = 0; i < row.length; i++) {
     const isWholeReal = asks && Number.isSafeInteger(row[i]) && statement.isReal(i);

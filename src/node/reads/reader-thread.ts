@@ -2,6 +2,7 @@
  * Runs one read at a time in a thread, and says how much longer than its deadline it may take before the thread is
  * ended. Nothing here waits for it.
  */
+
 import type { EngineParts, SqlValue } from '../../../wasm/engine.ts';
 import {
   BATCHES_AHEAD,
@@ -15,6 +16,7 @@ import type {
   ReaderThreads,
 } from '../../platform/reader-threads.ts';
 import type { DetachedRead } from '../../state-machine/contract.ts';
+import { withWholeReals } from '../../wire/whole-reals.ts';
 import { PageSlot, staleSince } from './page-slot.ts';
 
 /** A thread that is to stop, and is seen not to have stopped for so long, is ended, milliseconds. */
@@ -146,6 +148,8 @@ export class ReaderThread {
         this.#answer(message.first, message.count);
         return;
       case 'rows':
+        for (const [at, reals] of message.wholeReals ?? [])
+          withWholeReals(message.rows[at]!, reals);
         this.#take(message.rows);
         return;
       default:

@@ -2,6 +2,7 @@
  * What a command sees while it runs, and when it fails for returning too much (`resultRows`, `resultBytes` of
  * `settings.ts`). One object per state machine, set anew for every command.
  */
+
 import type { Statement, Writer } from '../../../wasm/engine.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -14,6 +15,7 @@ import {
   type StatementResult,
 } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
 import { rowBytes } from '../kept.ts';
 import type { Pace, Sliced } from '../pace.ts';
@@ -84,7 +86,7 @@ export class CommandContext {
   #rows = 0;
   #bytes = 0;
   /** Rows that hold a REAL without a fraction, and which columns are REALs. */
-  #wholeReals: Map<readonly SqlValue[], readonly boolean[]> | null = null;
+  #wholeReals: Map<readonly SqlValue[], readonly number[]> | null = null;
   /** The text read last in this entry, and where it stands. */
   #text: SqlText | null = null;
   #textReadAt = 0;
@@ -136,7 +138,7 @@ export class CommandContext {
 
   /** Whether a value that a statement returned since then is a REAL, though it has no fraction. */
   isWholeReal(row: readonly SqlValue[], column: number): boolean {
-    return this.#wholeReals?.get(row)?.[column] === true;
+    return this.#wholeReals?.get(row)?.includes(column) === true;
   }
 
   /** Forgets what the command before left. */
@@ -200,7 +202,10 @@ export class CommandContext {
 
   #take(statement: Statement, rows: SqlValue[][]): void {
     const row = statement.row();
-    if (statement.hasWholeReals) this.#wholeReals?.set(row, realsOf(statement));
+    const { wholeReals } = statement;
+    if (wholeReals !== undefined) this.#wholeReals?.set(row, wholeReals);
+    // Results are kept in checkpoints, whose bytes at level 1 are those of the first release.
+    if (this.level > 1) withWholeReals(row, wholeReals);
     this.#bytes += rowBytes(row);
     this.#rows++;
     const { resultRows, resultBytes } = this.settings;
@@ -250,8 +255,4 @@ function refuseRepeated(columns: readonly Column[]): void {
   throw new QuorliteError('BAD_REQUEST', `two columns are named "${repeated}"`, {
     hint: "name them apart with AS, or ask for arrays (format: 'arrays')",
   });
-}
-
-function realsOf(statement: Statement): boolean[] {
-  return Array.from({ length: statement.columnCount }, (_, i) => statement.isReal(i));
 }

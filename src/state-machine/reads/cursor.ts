@@ -1,10 +1,12 @@
 /** A cursor: rows of one read in slices, all from one snapshot. */
+
 import type { EngineHost, Statement } from '../../../wasm/engine.ts';
 import { SqlError } from '../../../wasm/engine.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { ReadCursor, ReadRequest } from '../contract.ts';
 import { isCrash } from '../database/errors.ts';
 import { columnsOf } from '../database/texts.ts';
@@ -74,7 +76,7 @@ export class Cursor implements ReadCursor {
       if (!statement.step()) return true;
       if (maxBytes !== Infinity) this.#bytes += statement.rowBytes();
       if (this.#rows >= limit || this.#bytes > maxBytes) throw tooLarge(this.#request);
-      into.push(statement.row());
+      into.push(withWholeReals(statement.row(), statement.wholeReals));
       this.#rows++;
       if (this.#host.monotonicMs() >= until) return false;
     }

@@ -2,6 +2,7 @@
  * How long a read may run before others have their turn, and how much memory the reads of a node may take together.
  * A read runs on a snapshot, at once where it fits into a slice, else by a cursor.
  */
+
 import {
   type EngineHost,
   type EngineLimits,
@@ -13,6 +14,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from '../contract.ts';
 import type { Database } from '../database/database.ts';
 import { isCrash, missingFile } from '../database/errors.ts';
@@ -105,7 +107,7 @@ export class Reads {
       while (statement.step()) {
         if (maxBytes !== Infinity) bytes += statement.rowBytes();
         if (rows.length >= maxRows || bytes > maxBytes) throw tooLarge(request);
-        rows.push(statement.row());
+        rows.push(withWholeReals(statement.row(), statement.wholeReals));
       }
       text.misses = 0;
       const columns = text.columns(statement, this.#database.schema);
