@@ -16,11 +16,14 @@ import type { OriginPolicy } from './access/origins.ts';
 import { createOriginPolicy } from './access/origins.ts';
 import { sayWhoServed } from './answer.ts';
 import type { About, ApiContext, ConsoleSource, RequestEnvironment } from './context.ts';
+import { withoutDatabase } from './database-name.ts';
+import { HranaDoor } from './hrana/door.ts';
+import { hranaRefusal } from './hrana/refusal.ts';
 import { createBodyReader } from './json/body.ts';
 import { type Answer, type ApiRequest, toResponse } from './messages.ts';
 import { consoleRoutes } from './pages/console.ts';
 import { problemResponse } from './problem.ts';
-import { type Protocol, protocolAt, routesOf } from './protocols.ts';
+import { loaderOf, type Protocol, protocolAt } from './protocols.ts';
 import { createRequestCounter } from './request-counter.ts';
 import type { AnyRoute } from './route.ts';
 import { RouteTable } from './route-table.ts';
@@ -105,8 +108,8 @@ export const ROUTES: readonly AnyRoute[] = [
  * const app = createApi({ service, about: { version: '0.1.0' } });
  * const response = await app.fetch(new Request('http://localhost/v1/cluster'));
  */
-export function createApi(options: ApiOptions): Api {
-  const api = createContext(options);
+export function createApi(options: ApiOptions): Api & Pick<ApiContext, 'hrana'> {
+  const api: ApiContext = createContext(options, new HranaDoor(() => api));
   const pathOf = pathBelow(api.basePath);
   const router = new RouteTable<Serve>();
   const spoken = new Set<Protocol>();
@@ -117,23 +120,26 @@ export function createApi(options: ApiOptions): Api {
   }
 
   async function speak(protocol: Protocol): Promise<void> {
-    mount(await routesOf(protocol));
+    mount((await loaderOf(protocol)()).routes);
     spoken.add(protocol);
   }
 
   function answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer> {
     try {
-      const path = pathOf(request);
+      const path = withoutDatabase(pathOf(request));
       const found = router.match(request.method === 'HEAD' ? 'GET' : request.method, path);
       if (found === null) {
         const protocol = protocolAt(path);
         if (!protocol || spoken.has(protocol)) return Promise.resolve(unmatched(request, path));
-        return speak(protocol).then(() => answer(request, environment), failed);
+        return speak(protocol).then(
+          () => answer(request, environment),
+          (error) => unrouted(request, error),
+        );
       }
       const { handler, parameters } = found;
       return handler({ request, parameters, environment }).catch(failed);
     } catch (error) {
-      return Promise.resolve(failed(error));
+      return Promise.resolve(unrouted(request, error));
     }
   }
 
@@ -179,12 +185,19 @@ export function createApi(options: ApiOptions): Api {
   }
 
   return {
+    hrana: api.hrana,
     answer,
     async fetch(request, environment) {
       const response = toResponse(await answer(request, environment));
       return request.method === 'HEAD' ? new Response(null, response) : response;
     },
   };
+}
+
+/** The answer to a request that failed before it had a route. Clients of libSQL show no problem documents. */
+function unrouted(request: ApiRequest, error: unknown): Response {
+  const isHrana = /\/v\d+\/(pipeline|cursor)$/.test(request.url);
+  return isHrana ? hranaRefusal(asQuorliteError(error)) : failed(error);
 }
 
 function failed(error: unknown): Response {
@@ -225,7 +238,7 @@ function refuse(method: string, methods: readonly string[], mounted: string): Re
   return problemResponse(error, { status: 405, headers: { allow } });
 }
 
-function createContext(options: ApiOptions): ApiContext {
+function createContext(options: ApiOptions, hrana: HranaDoor): ApiContext {
   const { service, about, auth = openAuth, limits = DEFAULT_LIMITS } = options;
   const monotonicMs = options.monotonicMs ?? (() => performance.now());
   return {
@@ -243,6 +256,7 @@ function createContext(options: ApiOptions): ApiContext {
       options.origins ??
       createOriginPolicy({ origins: [], url: service.url, authenticated: auth.required }),
     logger: options.logger ?? silentLogger,
+    hrana,
     bodies: createBodyReader(limits, { monotonicMs }),
     counter: createRequestCounter(),
     monitor: options.monitor ?? new Monitor(monotonicMs),

@@ -12,6 +12,7 @@ import type { Outcome } from '../wire/error.ts';
 import type { Authenticator, Identity } from './access/auth.ts';
 import type { Caller, Gate } from './access/contract.ts';
 import type { OriginPolicy } from './access/origins.ts';
+import type { HranaDoor } from './hrana/door.ts';
 import type { BodyReader } from './json/body.ts';
 import type { ApiRequest } from './messages.ts';
 import type { RequestCounter } from './request-counter.ts';
@@ -56,6 +57,7 @@ export interface ApiContext {
   readonly stream: Pick<StreamServer, 'exchange' | 'stats'> | undefined;
   /** A client of this node, for imports; absent where there is none. */
   readonly client: (() => Client) | undefined;
+  readonly hrana: HranaDoor;
   readonly bodies: BodyReader;
   readonly counter: RequestCounter;
   readonly monitor: Monitor;

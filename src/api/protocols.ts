@@ -2,7 +2,10 @@
  * Which paths belong to the protocols of other databases, and where their routes come from. Servers load them with the first
  * request; a Worker has them when its script asks.
  */
+import type { Link, LinkEvents } from '../platform/links.ts';
 import { QuorliteError } from '../wire/error.ts';
+import type { ApiContext } from './context.ts';
+import type { HranaOffer } from './hrana/offer.ts';
 import type { AnyRoute } from './route.ts';
 
 /** A protocol beside our own. */
@@ -19,9 +22,19 @@ export const RQLITE: Protocol = {
   enabledBy: "enableRqlite() of 'quorlite/rqlite'",
 };
 
-const PROTOCOLS: readonly Protocol[] = [RQLITE];
+/** libSQL's protocol. */
+export const HRANA: Protocol = {
+  paths: /^\/(v[23]|v\d+(-protobuf)?\/(pipeline|cursor)|health|version|dump)$/,
+  enabledBy: "enableLibsql() of 'quorlite/libsql'",
+};
 
-type Load = () => Promise<{ readonly routes: readonly AnyRoute[] }>;
+const PROTOCOLS: readonly Protocol[] = [RQLITE, HRANA];
+
+type Load = () => Promise<{
+  readonly routes: readonly AnyRoute[];
+  /** Takes a WebSocket. */
+  accept?(api: ApiContext, link: Link, offer: HranaOffer): LinkEvents;
+}>;
 const loaders = new Map<Protocol, Load>();
 
 /** For all nodes of this program. */
@@ -34,9 +47,9 @@ export function protocolAt(path: string): Protocol | undefined {
   return PROTOCOLS.find(({ paths }) => paths.test(path));
 }
 
-/** Throws `NOT_SUPPORTED` when nobody has provided them. */
-export async function routesOf(protocol: Protocol): Promise<readonly AnyRoute[]> {
+/** Throws `NOT_SUPPORTED` when nobody has provided its code. */
+export function loaderOf(protocol: Protocol): Load {
   const load = loaders.get(protocol);
   if (!load) throw new QuorliteError('NOT_SUPPORTED', `a Worker needs ${protocol.enabledBy}`);
-  return (await load()).routes;
+  return load;
 }

@@ -9,9 +9,13 @@ export type TakeLink = (link: Link) => LinkEvents;
 
 /**
  * Accepts `link` for a taker that comes later: what arrives meanwhile is handed on in order. Closes the link when there is
- * none after all, or when more comes than a greeting.
+ * none after all, or when more comes than `mostBytes`, by default a greeting.
  */
-export function acceptLate(link: Link, taker: Promise<TakeLink>): LinkEvents {
+export function acceptLate(
+  link: Link,
+  taker: Promise<TakeLink>,
+  mostBytes: number = KEPT_BYTES,
+): LinkEvents {
   let events: LinkEvents | null = null;
   let isClosed = false;
   let bytes = 0;
@@ -37,7 +41,7 @@ export function acceptLate(link: Link, taker: Promise<TakeLink>): LinkEvents {
       if (events !== null) events.message(message);
       else if (!isClosed) {
         bytes += message.length;
-        if (bytes > KEPT_BYTES) close('too much before the first answer');
+        if (bytes > mostBytes) close('too much before the first answer');
         else kept.push(message);
       }
     },

@@ -5,6 +5,7 @@ import { createSecretAuth } from '../api/access/auth.ts';
 import type { OriginPolicy } from '../api/access/origins.ts';
 import { type Api, createApi } from '../api/app.ts';
 import type { ConsoleSource, Operations } from '../api/context.ts';
+import type { HranaDoor } from '../api/hrana/door.ts';
 import type { StreamServer } from '../api/stream/contract.ts';
 import { streamLimits } from '../api/stream/limits.ts';
 import { rareRequests } from '../api/stream/rare-requests.ts';
@@ -24,6 +25,7 @@ import { VERSION } from './version.ts';
 export interface Faces {
   readonly app: Api;
   readonly stream: StreamServer;
+  readonly hrana: HranaDoor;
 }
 
 /** What they are made of. */
@@ -76,5 +78,5 @@ export function openFaces(parts: FacesParts): Faces {
     logger,
     monotonicMs,
   });
-  return { app, stream };
+  return { app, stream, hrana: app.hrana };
 }

@@ -16,7 +16,7 @@ const FORM_TYPES: ReadonlySet<string> = new Set([
 ]);
 
 /** Bodies of so many bytes are parsed in several turns. */
-const LONG_BYTES = 128 * 1024;
+export const LONG_BYTES: number = 128 * 1024;
 
 /** The limits that reading a body needs. */
 export type BodyLimits = Pick<NodeLimits, 'maxBodyBytes' | 'maxNesting' | 'maxPendingBytes'>;

@@ -32,7 +32,8 @@ export async function explainAnswer(response: Response, url: string): Promise<No
       hint: 'name the URL of the node itself',
     };
   }
-  if (problem?.code === 'NOT_FOUND') {
+  // A database that is not there is told by its name.
+  if (problem?.code === 'NOT_FOUND' && !base.includes('/databases/')) {
     return {
       code: 'NOT_FOUND',
       detail: `a Quorlite answers at ${base}, but not below this path`,

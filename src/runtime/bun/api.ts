@@ -6,7 +6,7 @@ export interface BunSocket<T> {
   binaryType: 'uint8array';
   readonly readyState: number;
   /** Bytes sent; −1 when some are buffered, 0 when the message was dropped. */
-  send(bytes: Uint8Array): number;
+  send(message: Uint8Array | string): number;
   getBufferedAmount(): number;
   close(code: number, reason: string): void;
   terminate(): void;
@@ -30,7 +30,10 @@ export interface BunSocketHandlers<T> {
 export interface BunServer {
   readonly port: number;
   /** Turns a request into a WebSocket, which comes to `open` of the handlers. */
-  upgrade(request: Request, options: { readonly data: unknown }): boolean;
+  upgrade(
+    request: Request,
+    options: { readonly data: unknown; readonly headers?: Record<string, string> },
+  ): boolean;
   requestIP(request: Request): { readonly address: string; readonly port: number } | null;
   /** How long the connection of a request may be silent, seconds; 0 for ever. */
   timeout(request: Request, seconds: number): void;

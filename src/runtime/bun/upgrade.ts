@@ -34,7 +34,7 @@ export function createBunMount(options: UpgradeOptions): BunMount {
       links.add(socket.data);
       socket.data.open(socket);
     },
-    message: (socket, data) => socket.data.receive(typeof data === 'string' ? null : data),
+    message: (socket, data) => socket.data.receive(data),
     drain: (socket) => socket.data.drained(),
     close(socket, code, reason) {
       links.delete(socket.data);
@@ -46,7 +46,9 @@ export function createBunMount(options: UpgradeOptions): BunMount {
     const server = serverOf(given);
     const address = server.requestIP(request);
     const remote = address === null ? '' : `${address.address}:${address.port}`;
-    server.upgrade(request, { data: new BunLink(endpoint, remote) });
+    const protocol = endpoint.offer?.protocol;
+    const chosen = protocol && { headers: { 'sec-websocket-protocol': protocol } };
+    server.upgrade(request, { data: new BunLink(endpoint, remote), ...chosen });
     // Bun has answered; it takes no notice of this one.
     return new Response(null);
   });
@@ -74,10 +76,10 @@ export class BunLink extends AcceptedLink {
     this.opened();
   }
 
-  protected write(bytes: Uint8Array): void {
+  protected write(message: Uint8Array | string): void {
     if (this.#socket?.readyState !== OPEN) return;
     // A message that is lost breaks the promise of a link: its order.
-    if (this.#socket.send(bytes) === 0 && bytes.length > 0) this.abandon();
+    if (this.#socket.send(message) === 0 && message.length > 0) this.abandon();
   }
 
   protected finish(code: number, reason: string): void {

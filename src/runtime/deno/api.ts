@@ -32,7 +32,7 @@ export interface DenoApi {
   ): DenoServer;
   upgradeWebSocket(
     request: Request,
-    options: { readonly idleTimeout: number },
+    options: { readonly idleTimeout: number; readonly protocol?: string | undefined },
   ): { readonly socket: WebSocket; readonly response: Response };
 }
 

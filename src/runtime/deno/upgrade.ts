@@ -14,7 +14,10 @@ export function createDenoMount(options: UpgradeOptions): FetchMount {
     // Deno does not tell it any more once the request is upgraded.
     const remote = remoteOf(info);
     // No pings of Deno's own: the protocols have theirs, and a stalled loop is no dead one.
-    const { socket, response } = denoApi().upgradeWebSocket(request, { idleTimeout: 0 });
+    const { socket, response } = denoApi().upgradeWebSocket(request, {
+      idleTimeout: 0,
+      protocol: endpoint.offer?.protocol,
+    });
     links.add(new DenoLink(socket, endpoint, remote, links));
     return response;
   });
@@ -37,9 +40,7 @@ class DenoLink extends AcceptedLink {
     this.#links = links;
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => this.opened();
-    socket.onmessage = ({ data }) => {
-      this.receive(data instanceof ArrayBuffer ? new Uint8Array(data) : null);
-    };
+    socket.onmessage = ({ data }) => this.receive(data);
     socket.onerror = (event) => {
       this.failed((event as Event & { readonly message?: string }).message ?? '');
     };
@@ -50,9 +51,9 @@ class DenoLink extends AcceptedLink {
     return this.#socket.bufferedAmount;
   }
 
-  protected write(bytes: Uint8Array): void {
+  protected write(message: Uint8Array<ArrayBuffer> | string): void {
     if (this.#socket.readyState !== WebSocket.OPEN) return;
-    this.#socket.send(bytes as Uint8Array<ArrayBuffer>);
+    this.#socket.send(message);
   }
 
   protected finish(code: number, reason: string): void {

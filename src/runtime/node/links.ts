@@ -74,15 +74,22 @@ export function createWebSocketDialer(options: ClientOptions = {}): Dialer {
  *   link.listen(transport.accept(link, remote));
  * });
  */
-export function linkFromWebSocket(ws: WebSocket, socket: Socket): AcceptedLink {
+export function linkFromWebSocket(
+  ws: WebSocket,
+  socket: Socket,
+  isText: boolean = false,
+): AcceptedLink {
   socket.setNoDelay(true);
   const link = new WebSocketLink();
+  link.framing.binary = !isText;
   link.bind(ws, socket);
   return link;
 }
 
 class WebSocketLink implements AcceptedLink {
   socket: Socket | null = null;
+  /** Whether messages leave as bytes, or as the text that they are in UTF-8. */
+  readonly framing = { binary: true };
   #ws: WebSocket | null = null;
   #events: LinkEvents | null = null;
   #limit: number | null = null;
@@ -129,7 +136,8 @@ class WebSocketLink implements AcceptedLink {
   }
 
   send(bytes: Uint8Array): void {
-    if (!this.#closed && this.#ws?.readyState === WebSocket.OPEN) this.#ws.send(bytes);
+    if (!this.#closed && this.#ws?.readyState === WebSocket.OPEN)
+      this.#ws.send(bytes, this.framing);
   }
 
   close(reason: string = ''): void {

@@ -1,8 +1,10 @@
 /** WebSocket upgrades on Node: `/raft` for peers, `/v1/stream` for clients, under the origin rules of the API. */
+
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { WebSocketServer } from 'ws';
+import { hranaOffer, requireVersion } from '../../api/hrana/offer.ts';
 import { problemHeaders, toProblem } from '../../api/problem.ts';
 import { STOPS } from '../../transport/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -10,6 +12,7 @@ import { GOING_AWAY } from '../close-frame.ts';
 import {
   admitUpgrade,
   type Endpoint,
+  endpointAt,
   endpointsOf,
   type UpgradeOptions,
 } from '../servers/upgrade-rules.ts';
@@ -34,7 +37,12 @@ export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
   const endpoints = new Map<string, Endpoint & { readonly server: WebSocketServer }>();
   for (const [path, endpoint] of endpointsOf(options)) {
     const maxPayload = endpoint.messageBytes;
-    const server = new WebSocketServer({ noServer: true, ...RAFT_SOCKET_OPTIONS, maxPayload });
+    const server = new WebSocketServer({
+      noServer: true,
+      ...RAFT_SOCKET_OPTIONS,
+      maxPayload,
+      handleProtocols,
+    });
     server.on('wsClientError', (error, socket) => {
       refuseSocket(socket, new QuorliteError('BAD_REQUEST', `no WebSocket: ${error.message}`));
     });
@@ -43,14 +51,16 @@ export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
   let closing = false;
 
   function handle(request: IncomingMessage, socket: Duplex, head: Uint8Array): boolean {
-    const endpoint = endpoints.get(pathOf(request.url ?? ''));
+    const header = (name: string) => one(request.headers[name]);
+    const endpoint = endpointAt(endpoints, pathOf(request.url ?? ''), header);
     if (endpoint === undefined) return false;
-    const { server, accept } = endpoint;
+    const { server, accept, offer } = endpoint;
     // Until the WebSocket has listeners of its own, a broken connection must not throw.
     const ignore = () => {};
     socket.on('error', ignore);
     try {
-      admitUpgrade((name) => one(request.headers[name]), origins, closing);
+      admitUpgrade(header, origins, closing);
+      requireVersion(offer);
     } catch (error) {
       refuseSocket(socket, asQuorliteError(error, 'not-applied'));
       return true;
@@ -58,8 +68,8 @@ export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
     server.handleUpgrade(request, socket, Buffer.from(head), (ws) => {
       socket.off('error', ignore);
       const tcp = socket as Socket;
-      const link = linkFromWebSocket(ws, tcp);
-      link.listen(accept(link, `${tcp.remoteAddress}:${tcp.remotePort}`));
+      const link = linkFromWebSocket(ws, tcp, offer !== undefined);
+      link.listen(accept(link, `${tcp.remoteAddress}:${tcp.remotePort}`, offer));
     });
     return true;
   }
@@ -76,6 +86,11 @@ export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
       for (const { server } of endpoints.values()) for (const ws of server.clients) ws.terminate();
     },
   };
+}
+
+/** The best version of Hrana; of other subprotocols the first. */
+function handleProtocols([first]: Set<string>, { headers }: IncomingMessage): string {
+  return hranaOffer('', (name) => one(headers[name]))?.protocol ?? first!;
 }
 
 function pathOf(url: string): string {

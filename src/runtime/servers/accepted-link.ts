@@ -1,7 +1,9 @@
 /** Links over WebSockets that Deno and Bun have accepted, and the upgrades of a node that lead to them. */
+
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { STOPS } from '../../transport/contract.ts';
 import { CLOSE_CODE, closedWith, cutReason, GOING_AWAY } from '../close-frame.ts';
+import { fromMessage, toMessage } from '../text-messages.ts';
 import type { Mount } from './driver.ts';
 import { type Endpoint, endpointsOf, judgeUpgrade, type UpgradeOptions } from './upgrade-rules.ts';
 
@@ -24,8 +26,8 @@ export abstract class AcceptedLink implements Link {
   }
 
   abstract readonly bufferedBytes: number;
-  /** Hands bytes to the socket, if it is open. */
-  protected abstract write(bytes: Uint8Array): void;
+  /** Hands a message to the socket, if it is open. */
+  protected abstract write(message: Uint8Array<ArrayBuffer> | string): void;
   /** Starts the closing handshake, if the socket is open. */
   protected abstract finish(code: number, reason: string): void;
   /** The other side does not answer: nobody waits for it any longer. */
@@ -36,7 +38,7 @@ export abstract class AcceptedLink implements Link {
   }
 
   send(bytes: Uint8Array): void {
-    if (!this.#closed) this.write(bytes);
+    if (!this.#closed) this.write(toMessage(bytes, this.#endpoint.offer !== undefined));
   }
 
   close(reason: string = ''): void {
@@ -56,12 +58,13 @@ export abstract class AcceptedLink implements Link {
 
   /** The socket is open. */
   protected opened(): void {
-    this.#events = this.#endpoint.accept(this, this.#remote);
+    this.#events = this.#endpoint.accept(this, this.#remote, this.#endpoint.offer);
   }
 
-  /** A message came: null for one of text. */
-  receive(bytes: Uint8Array | null): void {
+  /** A message came. */
+  receive(data: unknown): void {
     if (this.#closed) return;
+    const bytes = fromMessage(data, this.#endpoint.offer !== undefined);
     if (bytes !== null && this.#admits(bytes.length)) {
       this.#events?.message(bytes);
       return;

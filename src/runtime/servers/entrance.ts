@@ -2,8 +2,10 @@
 
 import type { Api } from '../../api/app.ts';
 import type { RequestEnvironment } from '../../api/context.ts';
+import type { HranaOffer } from '../../api/hrana/offer.ts';
 import type { Answer, ApiRequest } from '../../api/messages.ts';
 import { problemResponse } from '../../api/problem.ts';
+import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { Late } from '../../platform/late.ts';
 import { acceptLate } from '../../platform/late-link.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
@@ -57,21 +59,21 @@ export class Entrance implements Api {
     return this.#transport?.accept(link, remote) ?? refuse(link);
   }
 
-  stream(link: Link, remote: string): LinkEvents {
+  stream(link: Link, remote: string, offer?: HranaOffer): LinkEvents {
     if (this.#faces === null) return refuse(link);
     const { here } = this.#faces;
-    if (here !== null) return here.stream.accept(link, remote);
-    const taker = this.#faces.get().then(({ stream }) => {
-      return (late: Link) => stream.accept(late, remote);
-    });
-    return acceptLate(link, taker);
+    const accept = ({ stream, hrana }: Faces): LinkEvents =>
+      offer ? hrana.accept(link, offer) : stream.accept(link, remote);
+    if (here !== null) return accept(here);
+    const taker = this.#faces.get().then((faces) => () => accept(faces));
+    return acceptLate(link, taker, offer && DEFAULT_LIMITS.maxBodyBytes);
   }
 
   /** Lets clients go as `StreamServer.close` does. */
   close(done: () => void): void {
     this.#isClosed = true;
     const here = this.#faces?.here;
-    if (here) here.stream.close(done);
+    if (here) here.stream.close(() => void here.hrana.close().then(done, done));
     else done();
   }
 }

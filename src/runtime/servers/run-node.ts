@@ -99,7 +99,7 @@ async function compose(parts: Parts): Promise<RunningNode> {
     onRaft: resolved.observe
       ? undefined
       : (link: Link, remote: string) => entrance.raft(link, remote),
-    onStream: (link: Link, remote: string) => entrance.stream(link, remote),
+    onStream: entrance.stream.bind(entrance),
     raftMessageBytes: resolved.limits.maxFrameBytes,
     streamMessageBytes: resolved.limits.maxBodyBytes,
   };

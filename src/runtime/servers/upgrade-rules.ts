@@ -1,5 +1,8 @@
 /** Which WebSockets a server accepts, and at which paths. */
+
 import type { OriginPolicy } from '../../api/access/origins.ts';
+import { MAIN_PATH } from '../../api/database-name.ts';
+import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/offer.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { MESSAGE_EXTRA_BYTES } from '../../api/stream/limits.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
@@ -7,8 +10,8 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { STREAM_PATH } from '../../wire/stream.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
 
-/** Takes an accepted link; returns where its events go. `remote` is `address:port`, for the log. */
-export type AcceptLink = (link: Link, remote: string) => LinkEvents;
+/** Takes an accepted link; returns where its events go. `remote` is `address:port`, for the log; a client of libSQL has an `offer`. */
+export type AcceptLink = (link: Link, remote: string, offer?: HranaOffer) => LinkEvents;
 
 /** What upgrades need. */
 export interface UpgradeOptions {
@@ -30,6 +33,8 @@ export interface Endpoint {
   readonly messageBytes: number;
   /** Its links are those of peers. Their transport ends them, last of all: a member that stops still needs the others. */
   readonly peers: boolean;
+  /** What a client of libSQL has asked for; its messages are text. */
+  readonly offer?: HranaOffer | undefined;
 }
 
 /** The endpoints of a listener by path. */
@@ -43,10 +48,22 @@ export function endpointsOf(options: UpgradeOptions): ReadonlyMap<string, Endpoi
     }
     if (onStream) {
       const messageBytes = streamMessageBytes + MESSAGE_EXTRA_BYTES;
-      endpoints.set(base + STREAM_PATH, { accept: onStream, messageBytes, peers: false });
+      const clients = { accept: onStream, messageBytes, peers: false };
+      for (const below of ['', MAIN_PATH]) endpoints.set(base + below + STREAM_PATH, clients);
     }
   }
   return endpoints;
+}
+
+/** The endpoint that an upgrade asks for. Clients of libSQL come to the node's own path, and count as any other client. */
+export function endpointAt<E extends Endpoint>(
+  endpoints: ReadonlyMap<string, E>,
+  path: string,
+  header: (name: string) => string | null,
+): E | undefined {
+  const offer = hranaOffer(path, header);
+  const endpoint = endpoints.get(offer === undefined ? path : offer.basePath + STREAM_PATH);
+  return endpoint && { ...endpoint, offer };
 }
 
 /** Whether an `Upgrade` header offers a WebSocket; other offers are ignored, as if they had not been made. */
@@ -84,10 +101,11 @@ export function judgeUpgrade(
 ): Endpoint | Response | null {
   const { headers, url } = request;
   if (!offersWebSocket(headers.get('upgrade'))) return null;
-  const endpoint = endpoints.get(new URL(url).pathname);
+  const endpoint = endpointAt(endpoints, new URL(url).pathname, (name) => headers.get(name));
   if (endpoint === undefined) return null;
   try {
     admitUpgrade((name) => headers.get(name), origins, closing);
+    requireVersion(endpoint.offer);
     if (headers.has('sec-websocket-key')) return endpoint;
     throw new QuorliteError('BAD_REQUEST', 'no WebSocket: Sec-WebSocket-Key is missing');
   } catch (error) {

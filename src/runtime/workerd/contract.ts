@@ -41,7 +41,7 @@ export interface ObjectNamespace {
 export interface WorkerSocket {
   binaryType?: string;
   accept(): void;
-  send(data: Uint8Array): void;
+  send(data: Uint8Array | string): void;
   close(code?: number, reason?: string): void;
   addEventListener(type: string, listener: (event: never) => void): void;
 }

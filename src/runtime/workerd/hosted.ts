@@ -6,7 +6,10 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import { isWhole } from '../../api/answer.ts';
+import { MAIN_PATH } from '../../api/database-name.ts';
+import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/offer.ts';
 import { problemResponse } from '../../api/problem.ts';
+import { HRANA, loaderOf } from '../../api/protocols.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Consistency, NodeService } from '../../node/contract.ts';
 import * as people from '../../node/reports/for-people.ts';
@@ -86,6 +89,9 @@ export interface HostedParts {
 export function hostNode(parts: HostedParts): ObjectNode {
   return new Hosted(parts);
 }
+
+/** What a WebSocket is opened for. */
+type Endpoint = typeof RAFT_PATH | typeof STREAM_PATH | HranaOffer;
 
 class Hosted implements ObjectNode {
   readonly service: NodeService;
@@ -175,17 +181,19 @@ class Hosted implements ObjectNode {
   }
 
   /** Which endpoint a request wants to upgrade at, or null. */
-  #upgradePath({ headers, url }: Request): typeof RAFT_PATH | typeof STREAM_PATH | null {
+  #upgradePath({ headers, url }: Request): Endpoint | null {
     if (headers.get('upgrade')?.toLowerCase() !== 'websocket') return null;
     const { pathname } = new URL(url);
     const path = pathname.startsWith(`${this.#basePath}/`)
       ? pathname.slice(this.#basePath.length)
       : pathname;
-    if (path === STREAM_PATH) return path;
+    const offer = hranaOffer(pathname, (name) => headers.get(name));
+    if (offer?.basePath === this.#basePath || offer?.basePath === '') return offer;
+    if (path === STREAM_PATH || path === MAIN_PATH + STREAM_PATH) return STREAM_PATH;
     return path === RAFT_PATH && this.#raft !== null ? path : null;
   }
 
-  #upgrade({ headers }: Request, path: typeof RAFT_PATH | typeof STREAM_PATH): Response {
+  #upgrade({ headers }: Request, path: Endpoint): Response {
     try {
       this.#origins.admit({
         host: headers.get('host'),
@@ -194,6 +202,7 @@ class Hosted implements ObjectNode {
         mode: headers.get('sec-fetch-mode'),
       });
       if (this.#isStopping) throw new QuorliteError('SHUTTING_DOWN', 'the node stops');
+      if (typeof path === 'object') return this.#acceptHrana(path);
     } catch (error) {
       return problemResponse(asQuorliteError(error, 'not-applied'));
     }
@@ -211,6 +220,17 @@ class Hosted implements ObjectNode {
     );
   }
 
+  #acceptHrana(offer: HranaOffer): Response {
+    // What is missing is said before there is a socket.
+    loaderOf(HRANA);
+    requireVersion(offer);
+    return acceptSocket(
+      (link) => this.#noteUses(this.#faces.hrana.accept(link, offer)),
+      () => {},
+      offer.protocol,
+    );
+  }
+
   /** Idle clients ping now and then; that is no use. */
   #noteUses(events: LinkEvents): LinkEvents {
     return {
@@ -225,7 +245,7 @@ class Hosted implements ObjectNode {
 
   get uses(): number {
     const { running, observers } = this.#faces.stream.stats();
-    return this.#running + running + observers;
+    return this.#running + running + observers + this.#faces.hrana.uses;
   }
 
   get caughtUp(): boolean {
@@ -252,6 +272,7 @@ class Hosted implements ObjectNode {
 
   async #letGo(): Promise<void> {
     await new Promise<void>((resolve) => this.#faces.stream.close(resolve));
+    await this.#faces.hrana.close();
     // The next start is to be quick, and may come soon.
     if (this.#behindCheckpoint() < REPLAY_ENTRIES) return;
     await new Promise<void>((resolve) => this.service.checkpoint(() => resolve(), CHECKPOINT_MS));

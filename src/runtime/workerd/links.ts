@@ -2,9 +2,11 @@
  * Links over the platform's WebSockets, dialled and accepted. A socket here does not say how much it has buffered, so
  * what is in flight is bounded by the node's own windows (`WORKER_LIMITS`).
  */
+
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
 import { CLOSE_CODE, cutReason } from '../close-frame.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
+import { fromMessage, toMessage } from '../text-messages.ts';
 import type { Fetcher, WorkerSocket } from './contract.ts';
 
 /**
@@ -49,12 +51,18 @@ async function upgrade(
  * keep an object awake whatever its sockets are.
  *
  * @param ended Called once, when the link is closed from either side.
+ * @param protocol The subprotocol that was chosen, whose messages are text.
  */
-export function acceptSocket(accept: (link: Link) => LinkEvents, ended: () => void): Response {
+export function acceptSocket(
+  accept: (link: Link) => LinkEvents,
+  ended: () => void,
+  protocol?: string,
+): Response {
   const pair = new (globalThis as unknown as PairConstructor).WebSocketPair();
-  const link = new SocketLink(ended);
+  const link = new SocketLink(ended, protocol !== undefined);
   link.bind(pair[1], accept(link));
-  return new Response(null, { status: 101, webSocket: pair[0] } as ResponseInit);
+  const headers = protocol === undefined ? {} : { 'sec-websocket-protocol': protocol };
+  return new Response(null, { status: 101, headers, webSocket: pair[0] } as ResponseInit);
 }
 
 interface PairConstructor {
@@ -69,8 +77,10 @@ class SocketLink implements Link {
   #received = 0;
   #closed = false;
   readonly #ended: () => void;
+  readonly #isText: boolean;
 
-  constructor(ended: () => void) {
+  constructor(ended: () => void, isText: boolean = false) {
+    this.#isText = isText;
     this.#ended = ended;
   }
 
@@ -85,8 +95,9 @@ class SocketLink implements Link {
     this.#socket = socket;
     socket.addEventListener('message', ({ data }: { readonly data: unknown }) => {
       if (this.#closed) return;
-      if (!(data instanceof ArrayBuffer)) this.#end(events, 'a text message');
-      else if (this.#admit(data.byteLength)) events.message(new Uint8Array(data));
+      const bytes = fromMessage(data, this.#isText);
+      if (bytes === null) this.#end(events, 'a text message');
+      else if (this.#admit(bytes.length)) events.message(bytes);
       else this.#end(events, `more than ${this.#limit} bytes before a proof`);
     });
     socket.addEventListener('close', ({ code, reason }: { code: number; reason: string }) =>
@@ -108,7 +119,7 @@ class SocketLink implements Link {
   send(bytes: Uint8Array): void {
     if (this.#closed) return;
     try {
-      this.#socket?.send(bytes);
+      this.#socket?.send(toMessage(bytes, this.#isText));
     } catch {
       // It closed meanwhile; the event says so.
     }
