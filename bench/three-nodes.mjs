@@ -17,11 +17,11 @@ export function startThree(watched = false) {
 /** Starts these, but for the `embedded` one, which is left to the caller; `prepare` gets the data folder of each before. `more`: flags. */
 export async function startNodes(
   ids,
-  { watched = false, prepare = () => {}, embedded, more = [] } = {},
+  { watched = false, prepare = () => {}, embedded, more = [], scheme = 'http' } = {},
 ) {
   const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-bench-'));
   const urls = [];
-  for (const _ of ids) urls.push(`http://127.0.0.1:${await freePort()}`);
+  for (const _ of ids) urls.push(`${scheme}://127.0.0.1:${await freePort()}`);
   const nodes = urls.map((url, i) => `${i + 1}=${url}`).join(',');
   const processes = new Map();
 

@@ -2,14 +2,16 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { addressOfUrl, isLoopback } from '../config/address.ts';
 import { KEY_TEXTS } from '../config/key-texts.ts';
 import type { ConfigKey } from '../config/keys.ts';
 import { flagLayer, isTable } from '../config/layers.ts';
 import { showConfig } from '../config/show.ts';
-import { configTemplate } from '../config/template.ts';
+import { configTemplate, type TemplateValues } from '../config/template.ts';
+import { resolveNodeConfig } from '../runtime/servers/config.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { Command, Invocation } from './command.ts';
-import { loadConfig, NODE_FLAGS } from './node-flags.ts';
+import { AUTO_TLS_FLAG, loadConfig, NODE_FLAGS, wantsAutoTls } from './node-flags.ts';
 import { renderTable } from './table.ts';
 import { quoted } from './usage.ts';
 
@@ -23,6 +25,7 @@ const initCommand: Command = {
   flags: {
     id: { type: 'integer', help: 'number of this node', fallback: '1' },
     nodes: { type: 'text', shape: KEY_TEXTS.nodes.shape, help: KEY_TEXTS.nodes.help },
+    tls: AUTO_TLS_FLAG,
     stdout: { type: 'boolean', help: 'print it instead of writing a file' },
     force: { type: 'boolean', help: 'replace an existing file' },
   },
@@ -30,7 +33,7 @@ const initCommand: Command = {
 copy the file, change id.`,
   examples: [
     'quorlite config init',
-    'quorlite config init node.toml --id 1 --nodes 1=http://10.0.0.1:4001,2=http://10.0.0.2:4001,3=http://10.0.0.3:4001',
+    'quorlite config init node.toml --tls auto --nodes 1=https://10.0.0.1:4001,2=https://10.0.0.2:4001,3=https://10.0.0.3:4001',
   ],
   run: init,
 };
@@ -68,24 +71,46 @@ export const configCommand: Command = {
 
 async function init({ flags, words, output }: Invocation): Promise<undefined> {
   const given = flagLayer({ nodes: flags.text('nodes') }).values['nodes'];
-  const text = configTemplate({
+  const secure = wantsAutoTls(flags);
+  const alone = { 1: `${secure ? 'https' : 'http'}://127.0.0.1:4001` };
+  const values = {
     id: flags.integer('id') ?? 1,
-    nodes: (given as { [id: number]: string } | undefined) ?? { 1: 'http://127.0.0.1:4001' },
+    nodes: (given as { [id: number]: string } | undefined) ?? alone,
     secretRaft: randomBytes(24).toString('base64url'),
     secretApi: randomBytes(24).toString('base64url'),
-  });
+  };
+  const { fingerprint, ...more } = secure ? await withAutoTls(values) : { fingerprint: undefined };
+  const text = configTemplate({ ...values, ...more });
+  const pin = `clients pin this cluster by ${fingerprint}`;
   if (flags.on('stdout')) {
     await output.write(text);
+    if (secure) output.note(pin);
     return;
   }
   const file = words[0] ?? DEFAULT_FILE;
   writeNew(file, text, flags.on('force'));
-  output.result({ file }, () => {
+  output.result({ file, fingerprint }, () => {
     output.line(`wrote ${file}, with new secrets`);
+    if (secure) output.line(pin);
     output.line(
       `next: quorlite config check ${quoted(file)} && quorlite serve --config ${quoted(file)}`,
     );
   });
+}
+
+/** What an encrypted node sets beside: with secrets and TLS it may listen where others reach it. Throws `CONFIG_INVALID`. */
+async function withAutoTls(
+  values: TemplateValues,
+): Promise<Pick<TemplateValues, 'tls' | 'listen'> & { readonly fingerprint: string }> {
+  const { host, port } = addressOfUrl(resolveNodeConfig({ ...values, tls: 'auto' }).advertise);
+  const { deriveAuthority } = await import('../runtime/tls/authority.ts');
+  const { fingerprint } = await deriveAuthority(values.secretRaft);
+  const everywhere = host.includes(':') ? '[::]' : '0.0.0.0';
+  return {
+    tls: 'auto',
+    listen: isLoopback(host) ? undefined : `${everywhere}:${port}`,
+    fingerprint,
+  };
 }
 
 function writeNew(file: string, text: string, force: boolean): void {
@@ -112,6 +137,7 @@ async function check(invocation: Invocation): Promise<undefined> {
   if (resolved.backup !== null) {
     await (await import('../runtime/servers/backup-setup.ts')).setUpBackups(resolved.backup);
   }
+  if (resolved.tls) await (await import('../runtime/tls/secure-driver.ts')).openNodeTls(resolved);
   const { output } = invocation;
   const warnings = blank === null ? resolved.warnings : [blank, ...resolved.warnings];
   output.result({ ok: true, file, warnings }, () => {

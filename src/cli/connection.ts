@@ -1,7 +1,11 @@
 /** Which URL and token commands use when none is given, and how long they wait for an answer. */
 import type { Client } from '../client/contract.ts';
 import { parseNodeUrl } from '../config/address.ts';
+import { KEY_TEXTS } from '../config/key-texts.ts';
+import { resolveTls } from '../config/tls.ts';
+import type { TlsConfig } from '../config/tls-config.ts';
 import { readSecret } from '../runtime/servers/config.ts';
+import type { Tls } from '../runtime/tls/tls.ts';
 import type { FlagSpecs, Invocation } from './command.ts';
 import { UsageError } from './usage.ts';
 
@@ -11,6 +15,11 @@ export const CONNECTION_FLAGS: FlagSpecs = {
     type: 'text',
     shape: 'TEXT|file:PATH|env:NAME',
     help: 'API secret or token (environment QUORLITE_TOKEN, else QUORLITE_SECRET_API)',
+  },
+  tls: {
+    type: 'text',
+    shape: 'sha256:…|ca=FILE,…',
+    help: 'fingerprint of the cluster, or ca, cert and key (environment QUORLITE_TLS)',
   },
   timeout: { type: 'integer', shape: 'MS', help: 'longest wait for one answer', fallback: '10000' },
 };
@@ -24,13 +33,16 @@ export interface Target {
   readonly urls: readonly string[];
   readonly token: string | undefined;
   readonly timeoutMs: number;
+  /** Absent: the runtime's own authorities. */
+  readonly tls?: TlsConfig | undefined;
 }
 
 /** URLs and token of an invocation. Throws `UsageError` for what is no URL. */
 export function targetOf({ flags, env }: Invocation, words: readonly string[]): Target {
   const given = words.length > 0 ? words : (env['QUORLITE_URL'] ?? '').split(',');
   const urls = given.map((url) => url.trim()).filter((url) => url !== '');
-  if (urls.length === 0) urls.push('http://127.0.0.1:4001');
+  const tls = tlsOf(flags, env);
+  if (urls.length === 0) urls.push(`${tls ? 'https' : 'http'}://127.0.0.1:4001`);
   const checked = urls.map((url) => {
     const parsed = parseNodeUrl(url);
     if ('problem' in parsed) throw new UsageError(parsed.problem);
@@ -41,13 +53,39 @@ export function targetOf({ flags, env }: Invocation, words: readonly string[]): 
     urls: checked,
     token: reference === undefined ? undefined : readSecret(reference, 'token'),
     timeoutMs: flags.integer('timeout') ?? 10_000,
+    tls,
   };
+}
+
+/** It is read as a node reads it, so that commands work in the environment of one. */
+function tlsOf(flags: Invocation['flags'], env: Invocation['env']): TlsConfig | undefined {
+  const text = flags.text('tls') ?? (env['QUORLITE_TLS'] || undefined);
+  if (text === undefined) return undefined;
+  const given = KEY_TEXTS.tls.read(text) as TlsConfig;
+  const secret = given.auto ? (given.secret ?? env['QUORLITE_SECRET_RAFT']) : undefined;
+  const tls = secret ? { ...given, secret: readSecret(secret, 'tls.secret') } : given;
+  resolveTls(tls);
+  return tls;
+}
+
+/** The TLS of a target, where it has any. */
+export async function trustOf(tls: Target['tls']): Promise<Tls | undefined> {
+  return tls && (await import('../runtime/tls/tls.ts')).openTls(resolveTls(tls));
+}
+
+/** `fetch` under the trust of a target. */
+export async function fetchOf(tls: Target['tls']): Promise<typeof fetch> {
+  return (await trustOf(tls))?.fetch ?? fetch;
 }
 
 /** Opens a client; connecting happens with its first call. */
 export async function openClient(target: Target): Promise<Client> {
   const { connect } = await import('../runtime/servers/connect.ts');
-  return connect(target.urls, { token: target.token, agent: 'quorlite command line' });
+  return connect(target.urls, {
+    token: target.token,
+    tls: target.tls,
+    agent: 'quorlite command line',
+  });
 }
 
 /** Runs `body` with a client that is closed afterwards. */

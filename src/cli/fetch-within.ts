@@ -9,11 +9,12 @@ export async function fetchWithin<T>(
   ms: number,
   read: (answer: Response) => Promise<T>,
   init: RequestInit = {},
+  send: typeof fetch = fetch,
 ): Promise<T> {
   const controller = new AbortController();
   const timer = setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
   try {
-    return await read(await fetch(url, { ...init, signal: controller.signal }));
+    return await read(await send(url, { ...init, signal: controller.signal }));
   } finally {
     clearTimeout(timer);
   }

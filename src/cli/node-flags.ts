@@ -9,7 +9,7 @@ import { resolveNodeConfig } from '../runtime/servers/config.ts';
 import { readTextFile } from '../runtime/servers/text-file.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { FlagSpec, FlagSpecs, Flags } from './command.ts';
-import { quoted } from './usage.ts';
+import { quoted, UsageError } from './usage.ts';
 
 /** A configuration as given and as resolved. */
 export interface LoadedConfig {
@@ -60,6 +60,20 @@ export function loadConfig(
     blank,
     resolved: resolveNodeConfig(config, { origins, server: true }),
   };
+}
+
+/** `--tls` of the commands that set a cluster up. */
+export const AUTO_TLS_FLAG: FlagSpec = {
+  type: 'text',
+  shape: 'auto',
+  help: "encrypt with the cluster's own certificates, and print their fingerprint",
+};
+
+/** Whether that flag is given. Throws `UsageError`. */
+export function wantsAutoTls(flags: Flags): boolean {
+  const given = flags.text('tls');
+  if (given === undefined || given === 'auto') return given === 'auto';
+  throw new UsageError('--tls takes only auto here', 'quorlite serve takes certificates of yours');
 }
 
 function nodeFlag(key: ConfigKey): FlagSpec {

@@ -63,6 +63,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./config.ts')).configCommand,
     },
     {
+      name: 'tls',
+      summary: "print the fingerprint or the certificate of a cluster's own authority",
+      load: async () => (await import('./tls.ts')).tlsCommand,
+    },
+    {
       name: 'doctor',
       summary: 'find what is wrong with this machine or configuration',
       load: async () => (await import('./doctor/doctor.ts')).doctorCommand,

@@ -56,6 +56,11 @@ export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
   engine: { ...asItIs('sqlite|sqljs'), help: 'SQL engine, equal on all nodes' },
   secretRaft: { ...SECRET, help: 'authenticates nodes to each other' },
   secretApi: { ...SECRET, help: 'the all-powerful API token' },
+  tls: {
+    shape: 'auto|sha256:…|NAME=VALUE,…',
+    read: readTls,
+    help: "encryption: auto for the cluster's own certificates, or cert, key, ca, peers",
+  },
   role: { ...asItIs('voter|learner'), help: 'learners follow without voting' },
   observe: {
     ...URLS,
@@ -140,6 +145,20 @@ function readBackup(text: string): unknown {
     return [name, name === 'continuous' || name === 'restoreIfEmpty' ? BOOLEAN.read(value) : value];
   });
   return Object.fromEntries(members);
+}
+
+/** `auto,allowPlain=true`, `sha256:…`, `cert=a.pem,key=a.key,peers=a,b`: a comma parts members only before a name. */
+function readTls(text: string): unknown {
+  const members: { [name: string]: unknown } = {};
+  for (const part of text.split(/,\s*(?=[a-z]\w*\s*=)/i)) {
+    const [, name, value = ''] = /^([a-z]\w{0,15})\s*=\s*(.*)$/is.exec(part) ?? [];
+    if (name === 'auto' || name === 'allowPlain') members[name] = BOOLEAN.read(value);
+    else if (name !== undefined) members[name] = value;
+    else if (part === 'auto') members['auto'] = true;
+    else if (part.startsWith('sha256:')) members['fingerprint'] = part;
+    else return text;
+  }
+  return members;
 }
 
 function asItIs(shape: string): Written {

@@ -39,6 +39,8 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   engine: orObject(oneOf(['sqlite', 'sqljs'])),
   secretRaft: checkSecret,
   secretApi: checkSecret,
+  // `tls.ts` has the rest, which pages do not load.
+  tls: orObject(checkText),
   role: oneOf(['voter', 'learner']),
   observe: listOf(checkUrl),
   token: (value) => (typeof value === 'string' && value !== '' ? null : 'must be a text'),

@@ -40,6 +40,8 @@ const DEFAULT_WAKE_MS = 60_000;
 export function resolveConfig(config: NodeConfig, context: ResolveContext = {}): ResolvedConfig {
   const { origins } = context;
   checkValues(config, origins);
+  // Those take it out, and resolve it themselves.
+  if (config.tls) throw configError('tls', 'is for Node, Deno and Bun');
   const observe = resolveObserve(config, context);
   const nodes = sortedNodes(config);
   const id = resolveId(config, nodes, context);

@@ -9,6 +9,7 @@ import type { ResolvedBackup } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
 import type { NodeLimits } from './limits.ts';
 import type { Origins } from './problem.ts';
+import type { ResolvedTls } from './tls-config.ts';
 
 /** One member of `nodes`. */
 export interface ConfiguredNode {
@@ -44,6 +45,8 @@ export interface ResolvedConfig {
   /** The secrets themselves, or null. */
   readonly secretRaft: string | null;
   readonly secretApi: string | null;
+  /** Absent: plain ports, and the runtime's own authorities for `https:`. */
+  readonly tls?: ResolvedTls | undefined;
   readonly role: 'voter' | 'learner';
   /** What an observer follows; null for a member. */
   readonly observe: ObserveConfig | null;

@@ -6,6 +6,7 @@ import { isTable } from './layers.ts';
 import type { NodeConfig } from './node-config.ts';
 import type { Origins } from './problem.ts';
 import type { ResolvedConfig } from './resolved-config.ts';
+import { shownTls } from './tls.ts';
 
 /**
  * One key, or one named number of a table (`limits.maxNesting`), its value as JSON would hold it, and where it came from
@@ -56,6 +57,8 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
       return resolved[key] === null ? null : `(set, ${resolved[key].length} characters)`;
     case 'backup':
       return resolved.backup && Object.fromEntries(Object.entries(resolved.backup).map(redacted));
+    case 'tls':
+      return resolved.tls ? shownTls(resolved.tls) : null;
     case 'engine':
       return typeof resolved.engine === 'string' ? resolved.engine : resolved.engine.id.name;
     case 'observe':

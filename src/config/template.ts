@@ -10,6 +10,9 @@ export interface TemplateValues {
   readonly nodes: { readonly [id: number]: string };
   readonly secretRaft: string;
   readonly secretApi: string;
+  /** Left at their defaults when absent. */
+  readonly tls?: string | undefined;
+  readonly listen?: string | undefined;
 }
 
 /** Values shown, commented out, for keys that the file leaves at their defaults. */
@@ -20,6 +23,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   storage: '"file"',
   sync: '"durable"',
   engine: '"sqlite"',
+  tls: '"auto"',
   role: '"voter"',
   observe: '["https://db.example.com"]',
   token: '"env:QUORLITE_TOKEN"',
@@ -69,6 +73,7 @@ export function configTemplate(values: TemplateValues): string {
 }
 
 function keyLine(key: ConfigKey, values: TemplateValues): string {
+  if ((key === 'tls' || key === 'listen') && values[key]) return `${key} = "${values[key]}"`;
   switch (key) {
     case 'id':
       return `id = ${values.id}`;

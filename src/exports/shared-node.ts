@@ -1,6 +1,7 @@
 /** What every entry gives that can run a node. */
 
 export type { BackupConfig } from '../config/backup-config.ts';
+export type { TlsConfig } from '../config/tls-config.ts';
 export type {
   AdminRequest,
   AppliedChange,

@@ -114,7 +114,8 @@ test('every dependency is used', () => {
   const unused = Object.keys(info.dependencies).filter(
     (name) => !texts.some((text) => text.includes(`'${name}'`) || text.includes(`'${name}/`)),
   );
-  expect(unused).toEqual([]);
+  // A peer of `@peculiar/asn1-x509`, which Yarn does not install by itself.
+  expect(unused).toEqual(['asn1js']);
 });
 
 test('pins are exact', () => {

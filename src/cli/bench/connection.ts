@@ -1,6 +1,6 @@
 /** How `quorlite bench` reaches the cluster: inside a node, through the client protocol, or by plain HTTP requests. */
 import type { Client } from '../../client/contract.ts';
-import { openClient, type Target } from '../connection.ts';
+import { openClient, type Target, trustOf } from '../connection.ts';
 import type { EmbeddedCluster } from './embedded.ts';
 import { createHttpAgent } from './http-agent.ts';
 import { countTraffic, type Traffic } from './traffic.ts';
@@ -83,10 +83,12 @@ export async function openHttpConnection(target: Target): Promise<BenchConnectio
   await client.ready();
   const counter = countTraffic();
   const token = target.token;
+  const tls = await trustOf(target.tls);
   const agent = createHttpAgent(
     target.urls[0]!,
     target.timeoutMs,
     token === undefined ? {} : { authorization: `Bearer ${token}` },
+    await tls?.optionsFor(target.urls[0]!),
   );
   return {
     transport: 'http',

@@ -3,7 +3,7 @@
  * costs four times as much processor time, and a benchmark that measures its client says little about the server.
  */
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
-import { Agent as TlsAgent, request as tlsRequest } from 'node:https';
+import { type AgentOptions, Agent as TlsAgent, request as tlsRequest } from 'node:https';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 
 /** Requests to one server. */
@@ -19,10 +19,13 @@ export function createHttpAgent(
   url: string,
   timeoutMs: number,
   headers: { readonly [name: string]: string },
+  trust?: AgentOptions,
 ): HttpAgent {
   const base = new URL(url);
   const secure = base.protocol === 'https:';
-  const agent = secure ? new TlsAgent({ keepAlive: true }) : new Agent({ keepAlive: true });
+  const agent = secure
+    ? new TlsAgent({ ...trust, keepAlive: true })
+    : new Agent({ keepAlive: true });
   const start = secure ? tlsRequest : request;
   const prefix = base.pathname.replace(/\/+$/, '');
   return {

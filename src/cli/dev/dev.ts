@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { integerWithin } from '../../config/values.ts';
 import { requireNode } from '../../runtime/node/node-version.ts';
 import { type Command, ExitCode, type Invocation } from '../command.ts';
+import { AUTO_TLS_FLAG, wantsAutoTls } from '../node-flags.ts';
 import type { Output } from '../output.ts';
 import { UsageError } from '../usage.ts';
 import { type ChildNode, startChild } from './child.ts';
@@ -27,6 +28,7 @@ export const devCommand: Command = {
       help: 'logs of the nodes',
       fallback: 'warn,pretty',
     },
+    tls: AUTO_TLS_FLAG,
     ...SHARED_FLAGS,
   },
   details: `The nodes keep their data: the next start goes on where this one ends. Ctrl-C stops all of them. A node that dies is
@@ -41,12 +43,14 @@ not restarted: the command that starts it again is printed.`,
 
 async function dev({ flags, output, env }: Invocation): Promise<number> {
   requireNode();
-  const plan = makePlan(
+  const plan = await makePlan(
     bounded('--nodes', flags.integer('nodes') ?? 3, 1, 99),
     bounded('--port', flags.integer('port') ?? 4001, 1, 65_535),
     flags.text('data-dir') ?? join('data', 'dev'),
+    wantsAutoTls(flags),
   );
   const shared = ['--log', flags.text('log') ?? 'warn,pretty', ...sharedArguments(flags)];
+  if (plan.tls) shared.push(...plan.tls.args);
   const unused = unusedVariables(env);
   if (unused !== null) output.note(output.paintNote('warn', unused));
   const busy = await busyPort(plan.port, plan.count);
@@ -106,10 +110,17 @@ function stoppingWhat(running: number, count: number): string {
     : `stopping ${running} of ${count} ${nodes}`;
 }
 
-function makePlan(count: number, port: number, dataDir: string): DevPlan {
+async function makePlan(
+  count: number,
+  port: number,
+  dataDir: string,
+  secure: boolean,
+): Promise<DevPlan> {
   if (port + count - 1 > 65_535) throw new UsageError(`port ${port + count - 1} does not exist`);
-  const urls = Array.from({ length: count }, (_, i) => `http://127.0.0.1:${port + i}`);
-  return { count, port, dataDir, urls };
+  const tls = secure ? await (await import('./tls.ts')).prepareTls(dataDir) : undefined;
+  const scheme = secure ? 'https' : 'http';
+  const urls = Array.from({ length: count }, (_, i) => `${scheme}://127.0.0.1:${port + i}`);
+  return { count, port, dataDir, urls, tls };
 }
 
 function serveArguments(plan: DevPlan, id: number, shared: readonly string[]): string[] {

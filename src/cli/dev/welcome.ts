@@ -1,8 +1,11 @@
 /** What `quorlite dev` prints when its cluster stands: URLs, the console, and lines that work as pasted. */
+import { fetchOf } from '../connection.ts';
 import { fetchWithin } from '../fetch-within.ts';
 import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
+import { quoted } from '../usage.ts';
 import type { ReadyNode } from './child.ts';
+import type { DevTls } from './tls.ts';
 
 /** What all nodes of the cluster share. */
 export interface DevPlan {
@@ -10,6 +13,7 @@ export interface DevPlan {
   readonly port: number;
   readonly dataDir: string;
   readonly urls: readonly string[];
+  readonly tls?: DevTls | undefined;
 }
 
 const CONSOLE_TIMEOUT_MS = 2000;
@@ -21,9 +25,11 @@ export async function printWelcome(
   output: Output,
 ): Promise<void> {
   const url = plan.urls[0]!;
-  const console = await consoleUrl(url);
+  const { tls, dataDir } = plan;
+  const fingerprint = tls?.fingerprint;
+  const console = await consoleUrl(url, await fetchOf(tls && { fingerprint }));
   if (output.json) {
-    output.line(JSON.stringify({ ready: { nodes, console, dataDir: plan.dataDir } }));
+    output.line(JSON.stringify({ ready: { nodes, console, dataDir, fingerprint } }));
     return;
   }
   const rows = nodes.map(({ id, url: own, role }) => [`node ${id}`, own, role] as const);
@@ -33,10 +39,11 @@ export async function printWelcome(
     output.line(`  ${pad(name, 8)} ${output.paint('accent', own)}  ${output.paint(tone, role)}`);
   }
   if (console !== null) output.line(`  ${pad('console', 8)} ${output.paint('accent', console)}`);
-  output.line(`  ${pad('data', 8)} ${plan.dataDir}`);
+  output.line(`  ${pad('data', 8)} ${dataDir}`);
+  if (tls) output.line(`  ${pad('tls', 8)} ${fingerprint}`);
   output.line();
-  output.line(`  ${curlLine(url)}`);
-  output.line(`  npx quorlite sql ${url}`);
+  output.line(`  ${curlLine(url)}${tls ? ` --cacert ${quoted(tls.caFile)}` : ''}`);
+  output.line(`  npx quorlite sql ${url}${tls ? ` --tls ${fingerprint}` : ''}`);
   output.line();
   output.line(
     `  ${output.paint('dim', 'Ctrl-C stops all of them; the next start goes on with their data')}`,
@@ -51,7 +58,7 @@ export function curlLine(url: string): string {
 }
 
 /** The console's URL when this build of the node serves one. */
-async function consoleUrl(url: string): Promise<string | null> {
+async function consoleUrl(url: string, send: typeof fetch): Promise<string | null> {
   try {
     return await fetchWithin(
       `${url}/`,
@@ -62,6 +69,7 @@ async function consoleUrl(url: string): Promise<string | null> {
         return answer.ok && html ? `${url}/` : null;
       },
       { redirect: 'manual' },
+      send,
     );
   } catch {
     return null;

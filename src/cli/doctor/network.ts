@@ -4,6 +4,7 @@
  */
 import { formatHostPort, type HostPort } from '../../config/address.ts';
 import type { ConfiguredNode, ResolvedConfig } from '../../config/resolved-config.ts';
+import type { QuorliteError } from '../../wire/error.ts';
 import { isFree } from '../dev/ports.ts';
 import { fetchWithin } from '../fetch-within.ts';
 import { type Finding, finding, reasonOf } from './check.ts';
@@ -22,8 +23,17 @@ export async function checkPorts(config: ResolvedConfig): Promise<Finding[]> {
 
 /** Whether the other nodes answer, and what time they think it is. */
 export async function checkPeers(config: ResolvedConfig): Promise<Finding[]> {
+  let send = fetch;
+  try {
+    if (config.tls) {
+      const { openNodeTls } = await import('../../runtime/tls/secure-driver.ts');
+      send = (await openNodeTls(config)).fetch;
+    }
+  } catch (error) {
+    return [finding('tls', 'fail', reasonOf(error), (error as QuorliteError).hint)];
+  }
   const peers = config.nodes.filter((node) => node.id !== config.id);
-  return Promise.all(peers.map((peer) => checkPeer(peer)));
+  return Promise.all(peers.map((peer) => checkPeer(peer, send)));
 }
 
 async function checkPort(address: HostPort): Promise<Finding> {
@@ -41,15 +51,21 @@ async function checkPort(address: HostPort): Promise<Finding> {
     : finding('port', 'fail', `${text} is in use by something else`, 'stop it, or set listen');
 }
 
-async function checkPeer(peer: ConfiguredNode): Promise<Finding> {
+async function checkPeer(peer: ConfiguredNode, send: typeof fetch): Promise<Finding> {
   const name = `node ${peer.id}`;
   try {
-    return await fetchWithin(`${peer.url}/livez`, PEER_TIMEOUT_MS, (answer) =>
-      judgeAnswer(peer, answer),
+    return await fetchWithin(
+      `${peer.url}/livez`,
+      PEER_TIMEOUT_MS,
+      (answer) => judgeAnswer(peer, answer),
+      {},
+      send,
     );
   } catch (error) {
     const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
-    return finding(name, 'warn', `${peer.url}: ${reasonOf(cause)}`, 'start it, or open the port');
+    const reason = reasonOf(cause);
+    const fix = /certificate/.test(reason) ? 'compare tls on both' : 'start it, or open the port';
+    return finding(name, 'warn', `${peer.url}: ${reason}`, fix);
   }
 }
 

@@ -44,14 +44,14 @@ export const SOURCE_FLAGS: FlagSpecs = {
   index: { type: 'integer', shape: 'INDEX', help: 'the state behind this entry of the log' },
   cluster: { type: 'text', shape: 'ID', help: 'whose backups, where several clusters keep theirs' },
   key: { type: 'text', shape: 'FILE|env:NAME', help: 'the private key of encrypted backups' },
-  ...CONNECTION_FLAGS,
-  timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: 'an hour for a cluster' },
   ...Object.fromEntries(
     Object.entries(NODE_FLAGS).map(([name, spec]) => [
       name,
       { ...spec, hidden: !SHOWN.includes(name) },
     ]),
   ),
+  ...CONNECTION_FLAGS,
+  timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: 'an hour for a cluster' },
 };
 
 /** Backups that this process reads itself, and the node that the flags describe. */
@@ -147,7 +147,7 @@ export function askCluster<T>(
 ): Promise<T> {
   const { flags, words } = invocation;
   const local = ['from', ...ofFolders, ...Object.keys(NODE_FLAGS)].find(
-    (name) => flags.text(name) !== undefined,
+    (name) => !(name in CONNECTION_FLAGS) && flags.text(name) !== undefined,
   );
   if (local !== undefined) {
     throw new UsageError(

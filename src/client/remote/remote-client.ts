@@ -16,10 +16,23 @@ import type { ClientRuntime } from './runtime.ts';
 import { webClock } from './web-clock.ts';
 import type { WebSocketConstructor } from './websocket.ts';
 
+/** Whom a client trusts, and what it shows. `ca`, `cert` and `key` are paths of PEM files, or the PEM itself. */
+export interface ClientTls {
+  /** Of the cluster's own authority, as `quorlite config init` prints it; several while that is replaced. */
+  readonly fingerprint?: string | readonly string[] | undefined;
+  /** Authorities that are trusted, instead of the runtime's. */
+  readonly ca?: string | undefined;
+  /** For nodes that demand a certificate of their clients. */
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+}
+
 /** How to connect. */
 export interface ConnectOptions extends DecodeOptions {
   /** The API secret or a token. With it, a node that cannot prove that it knows the token is refused. */
   readonly token?: string | undefined;
+  /** On Node, Deno and Bun; pages and Workers cannot choose whom they trust, and refuse it. With it, nothing is sent plain. */
+  readonly tls?: ClientTls | undefined;
   /** How integers come out; default `auto`. */
   readonly integers?: IntegerMode | undefined;
   /** How long calls wait unless they say otherwise; default 10,000. */
@@ -45,7 +58,7 @@ export interface ConnectOptions extends DecodeOptions {
   readonly runtime?: ClientRuntime | undefined;
 }
 
-const OPTIONS: { readonly [N in keyof ConnectOptions]-?: true } = {
+const OPTIONS: { readonly [N in Exclude<keyof ConnectOptions, 'tls'>]-?: true } = {
   token: true,
   integers: true,
   decode: true,

@@ -41,8 +41,8 @@ interface Node {
 
 /** Codes with which a node refuses the client itself, not its connection. */
 const FINAL: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'FORBIDDEN']);
-/** Codes that say as much of one address alone: there is no node, or one that speaks otherwise. */
-const USELESS: ReadonlySet<string> = new Set(['NOT_SUPPORTED', 'NOT_FOUND']);
+/** Codes that say as much of one address alone: there is no node, or one that speaks otherwise or is not trusted. */
+const USELESS: ReadonlySet<string> = new Set(['NOT_SUPPORTED', 'NOT_FOUND', 'CONFIG_INVALID']);
 
 /** Keeps one connection for new calls, and older ones until their calls are answered. */
 export class Router implements ConnectionEvents {

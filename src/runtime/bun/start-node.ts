@@ -21,7 +21,7 @@ export async function startNode(config: NodeConfig = {}): Promise<RunningNode> {
     platform: createNodePlatform(),
     threads: await openNodeThreads(),
     faces: () => import('../servers/faces.ts'),
-    createDialer: createWebDialer,
+    createDialer: () => createWebDialer(),
     listen: listenBun,
     mount: createBunMount,
   });

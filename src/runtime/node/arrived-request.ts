@@ -22,7 +22,9 @@ export function arrivedRequest(
   // Of some headers that come twice Node keeps the first, where `Headers` joins them.
   if (2 * Object.keys(headers).length !== incoming.rawHeaders.length) return null;
   const url = normalUrl(headers.host ?? '', incoming.url ?? '');
-  return url === null ? null : new ArrivedRequest(url, incoming, outgoing);
+  if (url === null) return null;
+  const { encrypted } = incoming.socket as { readonly encrypted?: boolean };
+  return new ArrivedRequest(encrypted ? `https${url.slice(4)}` : url, incoming, outgoing);
 }
 
 /** Null unless the parser of URLs leaves both parts as they are. */

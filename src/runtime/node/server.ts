@@ -2,8 +2,8 @@
  * One port for HTTP, clients and peers on Node; how long a request may take to arrive, how long idle connections are
  * kept, how large headers may be.
  */
-import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
+import type { AddressInfo, Server as Listener } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Api } from '../../api/app.ts';
 import { formatHostPort } from '../../config/address.ts';
@@ -19,6 +19,7 @@ import {
   requireSecrets,
 } from '../servers/listening.ts';
 import { offersWebSocket, type UpgradeOptions } from '../servers/upgrade-rules.ts';
+import type { Tls } from '../tls/tls.ts';
 import { type Connections, watchConnections } from './connections.ts';
 import { ignoreUpgrade } from './ignore-upgrade.ts';
 import { serveRequests } from './requests.ts';
@@ -32,6 +33,11 @@ const MAX_HEADER_BYTES = 16 * 1024;
 /** So many clients may leave as much untaken as one may, before some of them are cut. */
 const SLOW_CLIENTS = 8;
 
+/** A port that takes TLS. It stands apart from `ListenOptions`, which programs without Node's types see. */
+export interface Secured {
+  readonly tls?: Tls | undefined;
+}
+
 const NO_API: Api = { fetch: async () => nothingHere(), answer: async () => nothingHere() };
 
 /**
@@ -40,7 +46,7 @@ const NO_API: Api = { fetch: async () => nothingHere(), answer: async () => noth
  * @example
  * const server = await listenNode({ host: '127.0.0.1', port: 4001, app, origins, secrets, onRaft, onStream });
  */
-export async function listenNode(options: ListenOptions): Promise<NodeServer> {
+export async function listenNode(options: ListenOptions & Secured): Promise<NodeServer> {
   const { host, app = NO_API, secrets } = options;
   requireSecrets(host, secrets);
   return listenHttp(options, createUpgradeHandler(options), (clientOf) =>
@@ -50,11 +56,14 @@ export async function listenNode(options: ListenOptions): Promise<NodeServer> {
 
 /** Binds a port with a node's defences against slow and broken clients, for whoever serves its requests and upgrades. */
 export async function listenHttp(
-  options: Omit<ListenOptions, keyof UpgradeOptions | 'app' | 'secrets'>,
+  options: Omit<ListenOptions, keyof UpgradeOptions | 'app' | 'secrets'> &
+    Secured &
+    Pick<UpgradeOptions, 'onRaft'>,
   upgrades: UpgradeHandler,
   serve: (clientOf: Connections['clientOf']) => RequestListener,
 ): Promise<NodeServer> {
-  const { host, port, limits = DEFAULT_LIMITS } = options;
+  const { host, port, tls, limits = DEFAULT_LIMITS } = options;
+  const listener = serve((incoming) => connections.clientOf(incoming));
   const server = createServer(
     {
       // `watchConnections` does this without counting time in which the process stood still.
@@ -63,7 +72,7 @@ export async function listenHttp(
       keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES,
     },
-    serve((incoming) => connections.clientOf(incoming)),
+    tls?.doors.guard(listener) ?? listener,
   );
   const connections: Connections = watchConnections(server, {
     headersMs: limits.headersMs,
@@ -71,33 +80,41 @@ export async function listenHttp(
     maxUntakenBytes: SLOW_CLIENTS * limits.maxClientBufferBytes,
     expired: refuseLate,
   });
-  limitConnections(server, limits.maxConnections, options.onFull);
+  const hasPeers = options.onRaft !== undefined;
+  const front = tls?.front(server, limits, hasPeers);
+  const outer = front?.server ?? server;
+  limitConnections(outer, limits.maxConnections, options.onFull);
   server.on('clientError', refuseGarbage);
   server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Uint8Array) => {
     if (!offersWebSocket(request.headers.upgrade)) {
       ignoreUpgrade(server, request, socket, head);
       return;
     }
-    if (upgrades.handle(request, socket, head)) return;
+    const refusal = tls?.doors.refuseUpgrade(request, hasPeers);
+    if (!refusal && upgrades.handle(request, socket, head)) return;
     socket.on('error', () => {});
-    refuseSocket(socket, new QuorliteError('NOT_FOUND', 'there is no WebSocket at this path'));
+    refuseSocket(
+      socket,
+      refusal ?? new QuorliteError('NOT_FOUND', 'there is no WebSocket at this path'),
+    );
   });
-  await bind(server, host, port);
+  await bind(outer, host, port);
 
-  return boundServer(host, (server.address() as AddressInfo).port, () =>
+  const close = (): Promise<void> =>
     closeWithin(limits.shutdownMs, upgrades, {
       stop: () =>
         new Promise<void>((resolve) => {
-          server.close(() => resolve());
+          outer.close(() => resolve());
+          front?.drain();
           connections.drain();
         }),
-      cut: () => server.closeAllConnections(),
-    }),
-  );
+      cut: () => (front ? front.cut() : server.closeAllConnections()),
+    });
+  return boundServer(host, (outer.address() as AddressInfo).port, close, tls ? 'https' : 'http');
 }
 
 /** Whoever is cut hears no reason, so the node has to tell. */
-function limitConnections(server: Server, most: number, onFull?: () => void): void {
+function limitConnections(server: Listener, most: number, onFull?: () => void): void {
   let full = false;
   server.maxConnections = most;
   server.on('connection', () => {
@@ -109,7 +126,7 @@ function limitConnections(server: Server, most: number, onFull?: () => void): vo
   });
 }
 
-function bind(server: Server, host: string, port: number): Promise<void> {
+function bind(server: Listener, host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     function failed(error: NodeJS.ErrnoException): void {
       reject(explainBind(error, formatHostPort({ host, port })));

@@ -7,7 +7,8 @@ import { resolveBackup } from '../../config/backup.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { configError, type Origins } from '../../config/problem.ts';
 import { resolveConfig } from '../../config/resolve.ts';
-import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { ResolveContext, ResolvedConfig } from '../../config/resolved-config.ts';
+import { withTls } from '../../config/tls.ts';
 import { decodeText } from '../../wire/decode-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { findDataFolder } from './data-folder.ts';
@@ -28,13 +29,14 @@ export function resolveNodeConfig(
   config: NodeConfig,
   options: NodeResolveOptions = {},
 ): ResolvedConfig {
-  const resolved = resolveConfig(config, {
+  const context: ResolveContext = {
     origins: options.origins,
     hostname,
     resolveBackup,
     readSecret: (reference, key) => readSecret(reference, key, options.origins),
     defaultListen: options.server === true ? DEFAULT_LISTEN : undefined,
-  });
+  };
+  const resolved = withTls(resolveConfig({ ...config, tls: undefined }, context), config, context);
   if (resolved.storage === 'memory') return resolved;
   const { pageCacheBytes = pageMemoryOf(processMemory()) } = config.limits ?? {};
   return {

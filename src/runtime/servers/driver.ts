@@ -1,4 +1,5 @@
 /** What differs between the runtimes that are servers: Node, Deno and Bun. Files, which all of them have as Node does, do not. */
+import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Dialer } from '../../platform/links.ts';
 import type { ReaderThreads } from '../../platform/reader-threads.ts';
@@ -16,6 +17,12 @@ export interface ServerDriver {
   faces(): Promise<typeof import('./faces.ts')>;
   /** Opens links to peers; `maxPayload` is the bytes of one message. */
   createDialer(options: { readonly maxPayload: number }): Dialer | Promise<Dialer>;
+  /** How an observer dials its cluster; absent: with the runtime's WebSocket. */
+  readonly dialCluster?: ClientRuntime['dial'] | undefined;
+  /** Of a node that has `tls`: when its certificate ends (milliseconds since 1970), and a look at its files now. */
+  readonly certificates?:
+    | { readonly expiresAt: number | null; reload(): Promise<void> }
+    | undefined;
   /** Binds a port. Rejects with `CONFIG_INVALID` when it is taken or not allowed. */
   listen(options: ListenOptions): Promise<NodeServer>;
   /** WebSocket upgrades for a server that somebody else runs. */

@@ -75,10 +75,15 @@ export function explainBind(
 }
 
 /** A port that is bound; `close` is called once. */
-export function boundServer(host: string, port: number, close: () => Promise<void>): NodeServer {
+export function boundServer(
+  host: string,
+  port: number,
+  close: () => Promise<void>,
+  scheme: 'http' | 'https' = 'http',
+): NodeServer {
   let closed: Promise<void> | null = null;
   return {
-    url: `http://${formatHostPort({ host: reachable(host), port })}`,
+    url: `${scheme}://${formatHostPort({ host: reachable(host), port })}`,
     host,
     port,
     close() {

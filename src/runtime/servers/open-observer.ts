@@ -22,7 +22,7 @@ export interface ObserverParts {
   readonly logger: Logger;
   readonly engine: Engine;
   readonly storage: ObserverStorage;
-  readonly driver: Pick<ServerDriver, 'threads'>;
+  readonly driver: Pick<ServerDriver, 'threads' | 'dialCluster'>;
 }
 
 /** Opens it. Rejects with `CONFIG_INVALID`, `STORAGE_FAILED`. */
@@ -30,11 +30,12 @@ export async function openNodeObserver(
   parts: ObserverParts,
 ): Promise<{ readonly core: ObserverService; readonly observing: Observing }> {
   const { driver, resolved, platform, logger, engine, storage } = parts;
+  const runtime = observerRuntime(platform, findWebSocket());
   const core = openObserver({
     live: { TrackedReads },
     ...observerSettings(resolved),
     platform,
-    runtime: observerRuntime(platform, findWebSocket()),
+    runtime: { ...runtime, dial: driver.dialCluster ?? runtime.dial },
     engine,
     storage,
     logger,

@@ -42,9 +42,9 @@ import { type OpenStorage, openStorage } from './storage.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
 
 /** `startNode` on a runtime that is a server. */
-export async function runNode(config: NodeConfig, driver: ServerDriver): Promise<RunningNode> {
+export async function runNode(config: NodeConfig, plain: ServerDriver): Promise<RunningNode> {
   const resolved = resolveNodeConfig(config);
-  const { platform } = driver;
+  const { platform } = plain;
   const { log, id } = resolved;
   const logger = log instanceof ProcessLog ? log : new ProcessLog(resolved, { node: id });
   for (const warning of resolved.warnings) logger.warn(warning);
@@ -56,6 +56,9 @@ export async function runNode(config: NodeConfig, driver: ServerDriver): Promise
     monitor,
     reloader: new Reloader(config, resolved, logger),
   };
+  const driver = resolved.tls
+    ? await (await import('../tls/secure-driver.ts')).secureDriver(plain, resolved, logger)
+    : plain;
   const backups =
     resolved.backup && (await (await import('./backup-setup.ts')).setUpBackups(resolved.backup));
   const engine = await loadEngine(resolved.engine);

@@ -1,10 +1,10 @@
 /** Links to other nodes over the web's `WebSocket`. */
-import { dialWebSocket } from '../../client/remote/websocket.ts';
+import { dialWebSocket, type WebSocketConstructor } from '../../client/remote/websocket.ts';
 import type { Dialer } from '../../platform/links.ts';
 import { raftEndpoint } from '../raft-endpoint.ts';
 
 /** Opens links to peers with the runtime's own `WebSocket`, as Bun does. */
-export function createWebDialer(): Dialer {
+export function createWebDialer(webSocket: WebSocketConstructor = WebSocket): Dialer {
   return {
     dial(url, events) {
       let endpoint = url;
@@ -13,7 +13,7 @@ export function createWebDialer(): Dialer {
       } catch {
         // The constructor says what is wrong with it, as a failed dial.
       }
-      return dialWebSocket(WebSocket, endpoint, events);
+      return dialWebSocket(webSocket, endpoint, events);
     },
   };
 }

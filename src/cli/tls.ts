@@ -1,0 +1,77 @@
+/** `quorlite tls`: what clients need to trust a cluster that makes its own certificates. */
+import { configError } from '../config/problem.ts';
+import { resolveTls } from '../config/tls.ts';
+import { type Authority, deriveAuthority } from '../runtime/tls/authority.ts';
+import { openTls } from '../runtime/tls/tls.ts';
+import { QuorliteError } from '../wire/error.ts';
+import type { Command, Invocation } from './command.ts';
+import { targetOf } from './connection.ts';
+import { loadConfig, NODE_FLAGS } from './node-flags.ts';
+import { UsageError } from './usage.ts';
+
+const SHOWN = ['config', 'tls', 'secret-raft'];
+const FLAGS = Object.fromEntries(SHOWN.map((name) => [name, NODE_FLAGS[name]!]));
+
+const fingerprintCommand: Command = {
+  name: 'fingerprint',
+  summary: "print what clients pin, from a node's configuration",
+  flags: FLAGS,
+  examples: ['quorlite tls fingerprint --config quorlite.toml'],
+  async run(invocation) {
+    const { fingerprint } = await ownAuthority(invocation);
+    invocation.output.result({ fingerprint }, () => invocation.output.line(fingerprint));
+  },
+};
+
+const caCommand: Command = {
+  name: 'ca',
+  summary: "print the certificate of the cluster's authority, for curl, Prometheus and others",
+  words: '[URL]',
+  maxWords: 1,
+  flags: FLAGS,
+  details:
+    "It is made from a node's configuration, or fetched from URL and checked against a fingerprint.",
+  examples: [
+    'quorlite tls ca --config quorlite.toml > ca.pem',
+    'quorlite tls ca https://db1.example.com:4001 --tls sha256:… > ca.pem',
+  ],
+  async run(invocation) {
+    const { words, output } = invocation;
+    const certificate =
+      words.length > 0 ? await fetched(invocation) : (await ownAuthority(invocation)).certificate;
+    if (output.json) output.line(JSON.stringify({ certificate }));
+    else await output.write(certificate);
+  },
+};
+
+/** `quorlite tls fingerprint|ca`. */
+export const tlsCommand: Command = {
+  name: 'tls',
+  summary: "print the fingerprint or the certificate of a cluster's own authority",
+  commands: [fingerprintCommand, caCommand].map((command) => ({
+    name: command.name,
+    summary: command.summary,
+    load: () => Promise.resolve(command),
+  })),
+};
+
+function ownAuthority({ flags, env }: Invocation): Promise<Authority> {
+  const secret = loadConfig(flags, env).resolved.tls?.secret;
+  if (secret) return deriveAuthority(secret);
+  throw configError('tls', 'is not auto, so there is no authority of the cluster', {
+    hint: 'name the configuration of a node with --config',
+  });
+}
+
+async function fetched(invocation: Invocation): Promise<string> {
+  const { urls, tls: given } = targetOf(invocation, invocation.words);
+  if (given?.fingerprint === undefined) {
+    throw new UsageError('what a URL shows is worth nothing unchecked', 'add --tls sha256:…');
+  }
+  const tls = await openTls(resolveTls({ fingerprint: given.fingerprint }));
+  try {
+    return (await tls.optionsFor(urls[0]!)).ca!.join('');
+  } catch (error) {
+    throw new QuorliteError('CONFIG_INVALID', `${urls[0]}: ${(error as Error).message}`);
+  }
+}

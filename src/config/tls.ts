@@ -1,0 +1,170 @@
+/** Which members `tls` has, which of them contradict each other or the URLs of the nodes, and how long its secret must be. */
+import { didYouMean } from '../wire/nearest.ts';
+import type { NodeConfig } from './node-config.ts';
+import { configError } from './problem.ts';
+import type { ResolveContext, ResolvedConfig } from './resolved-config.ts';
+import type { ResolvedTls, TlsConfig } from './tls-config.ts';
+import { checkBoolean, isRecord } from './values.ts';
+
+/** Whoever sees a certificate can try secrets against it, without asking a node. */
+export const MIN_TLS_SECRET_LENGTH = 32;
+
+/** Reads a member, which may be absent; `refuse` takes the end of a sentence. Values are not repeated: they may be secret. */
+type Read = (value: unknown, refuse: (problem: string) => never) => unknown;
+
+const MEMBERS: { readonly [K in keyof TlsConfig]-?: Read } = {
+  auto: flag,
+  secret: text,
+  hosts,
+  cert: text,
+  key: text,
+  ca: text,
+  fingerprint: fingerprints,
+  peers: names,
+  clients: names,
+  allowPlain: flag,
+};
+
+/**
+ * Checks what was given, of which a text is `auto` or a fingerprint. `secretRaft` stands in for a missing `secret`. Throws
+ * `CONFIG_INVALID`.
+ */
+export function resolveTls(
+  given: unknown,
+  context: ResolveContext = {},
+  secretRaft: string | null = null,
+): ResolvedTls {
+  const table = tableOf(given, context);
+  const members = Object.entries(MEMBERS).map(([name, read]) => [
+    name,
+    read(table[name], (problem) => {
+      throw configError('tls', `.${name} ${problem}`, context);
+    }),
+  ]);
+  const tls: ResolvedTls = Object.fromEntries(members);
+  const problem = contradiction(tls);
+  if (problem !== null) throw configError('tls', problem, context);
+  return tls.auto ? { ...tls, secret: secretOf(tls.secret, secretRaft, context) } : tls;
+}
+
+/** Whether there is a certificate to show; without one, `tls` only says whom to trust. */
+export function servesTls(tls: ResolvedTls | undefined): boolean {
+  return tls !== undefined && (tls.auto || tls.cert !== null);
+}
+
+/** Whether `cert`, `key` or `ca` is the PEM itself and no path. */
+export function isPem(given: string): boolean {
+  return given.includes('-----BEGIN');
+}
+
+/** Adds `config.tls` to what was resolved without it. Throws `CONFIG_INVALID`. */
+export function withTls(
+  resolved: ResolvedConfig,
+  config: NodeConfig,
+  context: ResolveContext,
+): ResolvedConfig {
+  if (config.tls === undefined) return resolved;
+  const tls = resolveTls(config.tls, context, resolved.secretRaft);
+  if (tls.clients.length > 0 && resolved.listen === null) {
+    throw configError('tls', '.clients guards the port of a node, and this one has none', context);
+  }
+  if (tls.allowPlain) {
+    const warning = 'tls.allowPlain is set: connections without encryption are still taken';
+    return { ...resolved, tls, warnings: [...resolved.warnings, warning] };
+  }
+  const named = [
+    ...Object.values(config.nodes ?? {}),
+    ...(config.observe ?? []),
+    ...(servesTls(tls) && config.advertise ? [config.advertise] : []),
+  ];
+  const plain = named.find((url) => new URL(url).protocol === 'http:');
+  if (plain !== undefined) {
+    throw configError('tls', `is set, but ${plain} is not encrypted`, {
+      origins: context.origins,
+      hint: 'write https://, or set tls.allowPlain while a running cluster changes over',
+    });
+  }
+  if (!servesTls(tls)) return { ...resolved, tls };
+  // What is still plain here was made of `listen`.
+  const secure = (url: string): string => url.replace(/^http:/, 'https:');
+  const nodes = resolved.nodes.map(({ id, url }) => ({ id, url: secure(url) }));
+  return { ...resolved, tls, nodes, advertise: secure(resolved.advertise) };
+}
+
+/** Without its secrets. */
+export function shownTls(tls: ResolvedTls): ResolvedTls {
+  const shown = (given: string | null) => (given !== null && isPem(given) ? '(set)' : given);
+  const secret = tls.secret && '(set)';
+  return { ...tls, secret, cert: shown(tls.cert), key: shown(tls.key), ca: shown(tls.ca) };
+}
+
+function tableOf(given: unknown, context: ResolveContext): { readonly [name: string]: unknown } {
+  if (given === 'auto') return { auto: true };
+  if (typeof given === 'string' && given.startsWith('sha256:')) return { fingerprint: given };
+  if (!isRecord(given)) {
+    const problem = 'must be auto, a fingerprint sha256:…, or members such as cert, key and ca';
+    throw configError('tls', problem, context);
+  }
+  const known = Object.keys(MEMBERS);
+  const unknown = Object.keys(given).find((name) => !known.includes(name));
+  if (unknown === undefined) return given;
+  throw configError('tls', `has no "${unknown}"${didYouMean(unknown, known)}`, context);
+}
+
+/** A member that would do nothing is an error: people rely on it. */
+function contradiction(tls: ResolvedTls): string | null {
+  if (!tls.cert !== !tls.key) return 'needs cert and key together';
+  if (tls.auto && tls.cert) return '.cert contradicts auto, which makes the certificates';
+  if (tls.secret && !tls.auto) return '.secret does nothing without auto';
+  if (tls.hosts.length > 0 && !tls.auto) return '.hosts does nothing without auto';
+  for (const door of ['peers', 'clients'] as const) {
+    if (tls[door].length === 0) continue;
+    if (!tls.ca) return `.${door} needs ca, the authority of their certificates`;
+    if (!servesTls(tls)) return `.${door} needs cert and key, or auto`;
+  }
+  if (tls.allowPlain && tls.clients.length > 0) {
+    return '.clients keeps nobody out while allowPlain is set';
+  }
+  if (servesTls(tls) || tls.ca || tls.fingerprint.length > 0) return null;
+  return 'sets nothing: give auto, cert and key, ca or fingerprint';
+}
+
+function secretOf(own: string | null, secretRaft: string | null, context: ResolveContext): string {
+  const secret = own === null ? secretRaft : (context.readSecret?.(own, 'tls.secret') ?? own);
+  if (secret !== null && secret.length >= MIN_TLS_SECRET_LENGTH) return secret;
+  const problem = `.auto needs a secretRaft or tls.secret of at least ${MIN_TLS_SECRET_LENGTH} random characters`;
+  throw configError('tls', problem, {
+    origins: context.origins,
+    hint: 'give all nodes the same one (openssl rand -hex 24); clients and observers take the fingerprint instead',
+  });
+}
+
+function flag(value: unknown, refuse: (problem: string) => never): boolean {
+  const problem = value === undefined ? null : checkBoolean(value);
+  return problem === null ? value === true : refuse(problem);
+}
+
+function text(value: unknown, refuse: (problem: string) => never): string | null {
+  if (value === undefined) return null;
+  return typeof value === 'string' && value !== '' ? value : refuse('must be a text');
+}
+
+function names(value: unknown, refuse: (problem: string) => never): readonly string[] {
+  if (value === undefined) return [];
+  const list: unknown = typeof value === 'string' ? value.trim().split(/\s*,\s*/) : value;
+  const isName = (name: unknown): boolean => typeof name === 'string' && name !== '';
+  if (Array.isArray(list) && list.length > 0 && list.every(isName)) return list;
+  return refuse('must be a text, or a list of at least one');
+}
+
+function hosts(value: unknown, refuse: (problem: string) => never): readonly string[] {
+  const list = names(value, refuse);
+  const isHost = (one: string) => /^(\*\.)?[\w.-]+$/.test(one) || URL.canParse(`http://[${one}]`);
+  return list.every(isHost) ? list : refuse('must be host names or addresses, without ports');
+}
+
+function fingerprints(value: unknown, refuse: (problem: string) => never): readonly string[] {
+  const list = names(value, refuse).map((one) => one.toLowerCase());
+  if (list.every((one) => /^sha256:[\da-f]{64}$/.test(one))) return [...new Set(list)];
+  return refuse('must be sha256: and 64 hexadecimal digits, as quorlite tls fingerprint prints it');
+}

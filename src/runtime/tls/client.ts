@@ -1,0 +1,26 @@
+/** How a remote client connects when it was given `tls`. */
+import type { ConnectOptions } from '../../client/remote/remote-client.ts';
+import type { ClientRuntime } from '../../client/remote/runtime.ts';
+import { webRuntime } from '../../client/remote/web-runtime.ts';
+import type { ResolvedTls } from '../../config/tls-config.ts';
+import { secureDial, webSocketWith } from './dial.ts';
+import { type DialOptions, openTls } from './tls.ts';
+
+/** WebSockets, and the requests that stand in for them, under the same trust. Rejects with `CONFIG_INVALID`. */
+export async function secureRuntime(
+  config: ResolvedTls,
+  { token, webSocket }: ConnectOptions,
+): Promise<ClientRuntime> {
+  const tls = await openTls(config);
+  let newest: DialOptions;
+  const runtime = webRuntime({
+    token,
+    fetch: tls.fetch,
+    webSocket: webSocket === false ? undefined : webSocketWith(() => newest),
+  });
+  const dial = secureDial(tls, (options) => {
+    newest = options;
+    return runtime.dial;
+  });
+  return { ...runtime, dial };
+}

@@ -1,0 +1,62 @@
+/**
+ * What changes for a node that has `tls`, and which names its own certificate gets. On Deno and Bun its port is then served as
+ * on Node: their own servers neither tell a caller's certificate nor take a new one while they run.
+ */
+import { dialWebSocket } from '../../client/remote/websocket.ts';
+import { addressOfUrl } from '../../config/address.ts';
+import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { servesTls } from '../../config/tls.ts';
+import type { Dialer } from '../../platform/links.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import { createWebSocketDialer } from '../node/links.ts';
+import { listenNode } from '../node/server.ts';
+import type { ServerDriver } from '../servers/driver.ts';
+import { createWebDialer } from '../servers/web-links.ts';
+import { secureDial, socketOptions, webSocketWith } from './dial.ts';
+import { needsCertificate } from './doors.ts';
+import { type DialOptions, openTls, type Tls } from './tls.ts';
+
+/** `driver` with the TLS of `resolved`. Rejects with `CONFIG_INVALID`. */
+export async function secureDriver(
+  driver: ServerDriver,
+  resolved: ResolvedConfig,
+  logger: Logger,
+): Promise<ServerDriver> {
+  const config = resolved.tls!;
+  const tls = await openNodeTls(resolved, logger);
+  const { authority } = tls.certificates;
+  if (authority !== null) logger.info('TLS is on', { fingerprint: authority.fingerprint });
+  // Somebody else's server would let peers in without a look at their certificates.
+  const ownPortOnly = needsCertificate(config, 'peers') && !config.allowPlain;
+  return {
+    ...driver,
+    certificates: tls.certificates,
+    listen: servesTls(config) ? (options) => listenNode({ ...options, tls }) : driver.listen,
+    mount: (options) => driver.mount(ownPortOnly ? { ...options, onRaft: undefined } : options),
+    createDialer: ({ maxPayload }) => ({
+      dial: secureDial(tls, (options) => peerDialer(options, maxPayload).dial),
+    }),
+    dialCluster: secureDial(tls, (options) => {
+      const webSocket = webSocketWith(() => options);
+      return (url, events) => dialWebSocket(webSocket, url, events);
+    }),
+  };
+}
+
+/** The TLS of a node that has `tls`. Rejects with `CONFIG_INVALID`. */
+export function openNodeTls(resolved: ResolvedConfig, logger?: Logger): Promise<Tls> {
+  const { tls, id, advertise, nodes, listen, observe } = resolved;
+  const urls = [advertise, nodes.find((node) => node.id === id)?.url ?? ''];
+  const named = urls.filter((url) => url !== '').map((url) => addressOfUrl(url).host);
+  // Tunnels and probes come by loopback.
+  const hosts = [...named, listen?.host ?? '', 'localhost', '127.0.0.1', '::1'].filter(
+    (host) => !['', '0.0.0.0', '::'].includes(host),
+  );
+  return openTls(tls!, { logger, hosts, isMember: observe === null && nodes.length > 1 });
+}
+
+/** Bun has a `ws` of its own, without the socket below. */
+function peerDialer(options: DialOptions, maxPayload: number): Dialer {
+  if (process.versions['bun'] !== undefined) return createWebDialer(webSocketWith(() => options));
+  return createWebSocketDialer({ ...socketOptions(options), maxPayload });
+}
