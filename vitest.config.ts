@@ -3,7 +3,7 @@ import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** Files that start processes and browsers take longest. */
-const LONG = /^test\/(runtimes|engines|faults|cluster|package|upgrade)\//;
+const LONG = /^test\/(runtimes|engines|faults|cluster|package|upgrade|proxy|deploy)\//;
 
 /** The longest files first: one that begins last would leave the other cores without work. */
 class LongestFirst extends BaseSequencer {

@@ -18,6 +18,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./dev/dev.ts')).devCommand,
     },
     {
+      name: 'proxy',
+      summary: 'one address in front of a cluster',
+      load: async () => (await import('./proxy.ts')).proxyCommand,
+    },
+    {
       name: 'sql',
       summary: 'an SQL shell, or one statement with -c',
       load: async () => (await import('./sql.ts')).sqlCommand,
@@ -78,6 +83,6 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./bench/bench.ts')).benchCommand,
     },
   ],
-  later: ['migrate', 'token', 'proxy'],
+  later: ['migrate', 'token'],
   examples: ['quorlite dev', 'quorlite sql http://127.0.0.1:4001', 'quorlite help serve'],
 };

@@ -24,6 +24,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/backup/': 'backup',
   'src/api/': 'api',
   'src/export/': 'export',
+  'src/proxy/': 'proxy',
   'src/cli/': 'cli',
   'src/config/': 'config',
   'src/telemetry/': 'telemetry',
@@ -144,7 +145,8 @@ const USES: { readonly [room: string]: readonly string[] } = {
   virtual: [...SHARED, 'engines'],
   runtime: [...SHARED, 'client-entry', 'engines'],
   'client-entry': ['import', 'wire', 'client', 'remote'],
-  cli: [...SHARED, 'engines', 'runtime'],
+  proxy: [...SHARED, 'runtime'],
+  cli: [...SHARED, 'engines', 'runtime', 'proxy'],
   entry: [...SHARED, 'engines', 'runtime', 'client-entry'],
 };
 

@@ -1,6 +1,6 @@
 /** `GET /livez` and `/readyz`: for probes, so without a token. */
 import type { Health } from '../../node/contract.ts';
-import { jsonResponse } from '../answer.ts';
+import { jsonResponse, summaryOf } from '../answer.ts';
 import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described } from '../shape.ts';
@@ -34,6 +34,11 @@ export const healthRoutes: readonly AnyRoute[] = [
     summary: 'Whether this node can serve requests now',
     access: 'open',
     answer: healthAnswer,
-    handle: (call) => show(call, call.api.service.readiness()),
+    handle(call) {
+      const response = show(call, call.api.service.readiness());
+      // A proxy has no token, and must not take nodes of two clusters for one.
+      response.headers.set('quorlite-history', summaryOf(call.api).clusterId);
+      return response;
+    },
   }),
 ];

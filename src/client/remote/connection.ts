@@ -179,18 +179,19 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
     }
   }
 
+  /** On an open connection a proxy asks, for a second node that takes reads. */
   #prove(proof: Uint8Array | Promise<Uint8Array>): void {
-    if (this.#state !== 'connecting') return;
+    const isFirst = this.#state === 'connecting';
     this.isProving = proof instanceof Promise;
     if (proof instanceof Promise) {
-      this.#unwatch();
+      if (isFirst) this.#unwatch();
       proof.then(
         (bytes) => this.#prove(bytes),
         (error) => this.#fail(asQuorliteError(error)),
       );
       return;
     }
-    this.#awaitAnswer();
+    if (isFirst) this.#awaitAnswer();
     this.frames.begin(StreamFrame.proof, 0);
     this.frames.out.raw(proof);
     this.frames.end();

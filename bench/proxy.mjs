@@ -1,0 +1,81 @@
+/**
+ * What `quorlite proxy` adds to a request: the same calls straight to the leader and through the proxy, in alternating rounds.
+ *
+ *     node bench/proxy.mjs [--ms 4000]     milliseconds for each row and way
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { Agent, request } from 'node:http';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { connect } from '../dist/node/index.js';
+import { closedLoop, median } from './closed-loop.mjs';
+import { startThree } from './three-nodes.mjs';
+
+const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
+const GOAL_US = 150;
+const ROUNDS = 7;
+const { values } = parseArgs({ options: { ms: { type: 'string', default: '4000' } } });
+const agent = new Agent({ keepAlive: true });
+const READ = 'SELECT v FROM t WHERE id = 1';
+const WRITE = 'UPDATE t SET v = v + 1 WHERE id = 1';
+const CALLS = {
+  'WebSocket, stale read': ({ db }) => db.query(READ, [], { consistency: 'stale' }),
+  'WebSocket, write': ({ db }) => db.execute(WRITE),
+  'HTTP, stale read': ({ url }) => post(`${url}/v1/query`, { sql: READ, consistency: 'stale' }),
+  'HTTP, write': ({ url }) => post(`${url}/v1/execute`, { sql: WRITE }),
+};
+
+async function post(url, body) {
+  const headers = { 'content-type': 'application/json' };
+  const sent = request(url, { method: 'POST', agent, headers }).end(JSON.stringify(body));
+  const [response] = await once(sent, 'response');
+  if (response.statusCode !== 200) throw new Error(`${url} answers ${response.statusCode}`);
+  await once(response.resume(), 'end');
+}
+
+/** For each way the median of its rounds. */
+async function compare(ways, call, outstanding, figure) {
+  const seen = ways.map(() => []);
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const [i, way] of ways.entries()) {
+      const end = performance.now() + Number(values.ms) / ROUNDS;
+      const result = await closedLoop(
+        outstanding,
+        () => call(way),
+        (now) => now < end,
+      );
+      seen[i].push(result[figure]);
+    }
+  }
+  return seen.map(median);
+}
+
+const cluster = await startThree();
+const db = connect(cluster.urls);
+await db.batch('CREATE TABLE t (id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES (1, 0)');
+const flags = ['--listen', '127.0.0.1:0', '--log', 'error', '--json'];
+const proxy = spawn(process.execPath, [MAIN, 'proxy', ...cluster.urls, ...flags], {
+  stdio: ['ignore', 'pipe', 'inherit'],
+});
+try {
+  const { url } = JSON.parse(await once(proxy.stdout, 'data')).ready;
+  const ways = [
+    { url: (await db.cluster.status()).leaderUrl, db },
+    { url, db: connect(url) },
+  ];
+  for (const [name, call] of Object.entries(CALLS)) {
+    const rates = (await compare(ways, call, 64, 'rate')).map(Math.round);
+    const [direct, through] = (await compare(ways, call, 1, 'p50')).map((ms) =>
+      Math.round(ms * 1000),
+    );
+    const added = `${through - direct} µs added (goal: under ${GOAL_US})`;
+    const busy = `64 outstanding: ${rates.join(' → ')} a second`;
+    process.stdout.write(`${name.padEnd(22)} ${direct} → ${through} µs, ${added}; ${busy}\n`);
+  }
+  await Promise.all(ways.map((way) => way.db.close()));
+} finally {
+  agent.destroy();
+  proxy.kill('SIGKILL');
+  await cluster.end();
+}

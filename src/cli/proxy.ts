@@ -1,0 +1,105 @@
+/** `quorlite proxy`: its flags, where it listens by default, and what its own token is used for. */
+import { parseHostPort } from '../config/address.ts';
+import { flagLayer } from '../config/layers.ts';
+import { resolveLimits } from '../config/limits.ts';
+import type { NodeConfig } from '../config/node-config.ts';
+import type { StartObserver } from '../proxy/copy/copy.ts';
+import { startProxy } from '../proxy/proxy.ts';
+import { createLogger, type Logger } from '../telemetry/logger.ts';
+import { type Command, ExitCode, type Invocation } from './command.ts';
+import { CONNECTION_FLAGS, type Target, targetOf, URL_DETAILS, withClient } from './connection.ts';
+import { NODE_FLAGS } from './node-flags.ts';
+import { loadStartNode } from './runtime.ts';
+import { StopRequest } from './stop-request.ts';
+import { UsageError } from './usage.ts';
+
+const DEFAULT_LISTEN = '127.0.0.1:4000';
+
+/** `quorlite proxy`. */
+export const proxyCommand: Command = {
+  name: 'proxy',
+  summary: 'one address in front of a cluster',
+  words: '[URL…]',
+  maxWords: 100,
+  flags: {
+    listen: { type: 'text', shape: 'HOST:PORT', help: 'where to bind', fallback: DEFAULT_LISTEN },
+    ...CONNECTION_FLAGS,
+    timeout: { ...CONNECTION_FLAGS['timeout']!, help: 'how long a request waits for a node' },
+    copy: {
+      type: 'text',
+      shape: 'DIR|memory',
+      help: 'keep a copy as an observer, for reads that need not be linearizable',
+    },
+    engine: { ...NODE_FLAGS['engine']!, help: "the cluster's SQL engine, for the copy" },
+    limits: {
+      ...NODE_FLAGS['limits']!,
+      help: 'maxConnections, maxBodyBytes, headersMs, shutdownMs; all others for the copy',
+    },
+    log: NODE_FLAGS['log']!,
+    'exit-with-parent': { type: 'boolean', hidden: true, help: 'stop when standard input ends' },
+  },
+  details: `${URL_DETAILS}
+Callers bring their own tokens. The proxy's token is optional: it finds new members and feeds the copy.
+Prints one line when a node can serve: ready URL. Logs go to stderr.`,
+  examples: [
+    'quorlite proxy http://127.0.0.1:4001 http://127.0.0.1:4002 http://127.0.0.1:4003',
+    'quorlite proxy http://127.0.0.1:4001 --listen 127.0.0.1:8080 --copy ./data/proxy',
+  ],
+  run,
+};
+
+async function run(invocation: Invocation): Promise<number> {
+  const { flags, output, words } = invocation;
+  const target = targetOf(invocation, words);
+  const listen = parseHostPort(flags.text('listen') ?? DEFAULT_LISTEN);
+  if (listen === null) throw new UsageError('--listen must be HOST:PORT, such as 0.0.0.0:4000');
+  const config = flagLayer({
+    engine: flags.text('engine'),
+    limits: flags.text('limits'),
+    log: flags.text('log'),
+  }).values as NodeConfig;
+  const logger = openLogger(config);
+  const stop = new StopRequest();
+  if (flags.on('exit-with-parent')) stop.onInputEnd();
+  stop.onSignals(logger);
+  const place = flags.text('copy');
+  const proxy = await startProxy({
+    urls: target.urls,
+    listen,
+    logger,
+    limits: resolveLimits({ requestTimeoutMs: target.timeoutMs, ...config.limits }),
+    askStatus:
+      target.token === undefined
+        ? undefined
+        : (url) =>
+            withClient({ ...target, urls: [url] }, (db) => db.cluster.status({ timeoutMs: 1000 })),
+    startCopy: place === undefined ? undefined : copyAt(place, target, { ...config, log: logger }),
+  });
+  const { url } = proxy;
+  logger.info('listening', { url });
+  void proxy.ready.then(() => {
+    output.line(output.json ? JSON.stringify({ ready: { url } }) : `ready ${url}`);
+  });
+  await stop.wanted;
+  await proxy.close();
+  stop.close();
+  return ExitCode.ok;
+}
+
+function copyAt(place: string, { urls, token }: Target, config: NodeConfig): StartObserver {
+  const storage: NodeConfig = place === 'memory' ? { storage: place } : { dataDir: place };
+  return async (doors) => {
+    const startNode = await loadStartNode();
+    return startNode({ ...config, ...storage, ...doors, observe: urls, token });
+  };
+}
+
+function openLogger({ log, logFormat }: NodeConfig): Logger {
+  process.stderr.on('error', () => {});
+  return createLogger({
+    level: typeof log === 'string' ? log : 'info',
+    format: logFormat ?? (process.stderr.isTTY ? 'pretty' : 'json'),
+    wallMs: () => Date.now(),
+    write: (line) => void process.stderr.write(`${line}\n`),
+  });
+}

@@ -1,0 +1,85 @@
+/** What the proxy asks nodes, without a token: whether they are ready, who leads, whether they check tokens. */
+import { once } from 'node:events';
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { afterPatience } from '../../client/remote/patience.ts';
+import type { Health } from '../../node/contract.ts';
+import type { Timers } from '../../platform/contract.ts';
+import { SILENT_MS } from '../limits.ts';
+import { asksForProof, helloOf } from '../stream/frames.ts';
+import type { Upstream } from './upstream.ts';
+
+/** What `/readyz` tells, for which no token is needed. */
+export interface Readiness extends Health {
+  readonly id: number;
+  readonly leader: number;
+  readonly history: string;
+  /** Another process may have answered the last time. */
+  readonly isNewConnection: boolean;
+}
+
+/** A node has not answered in time. */
+export class Silence extends Error {}
+
+/** Asks nodes. Every question rejects with `Silence` when it takes too long. */
+export class Prober {
+  readonly #timers: Timers;
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+  }
+
+  async readiness(node: Upstream): Promise<Readiness> {
+    const { response, body, isNewConnection } = await this.get<Health>(node, '/readyz', {});
+    const { headers, statusCode } = response;
+    if (typeof body?.ok !== 'boolean' || !Array.isArray(body.reasons)) {
+      throw new Error(`this is no Quorlite: /readyz answers otherwise, with status ${statusCode}`);
+    }
+    if (headers['quorlite-served-by'] === undefined) {
+      throw new Error(body.reasons.join('; ') || 'this is no node');
+    }
+    return {
+      ...body,
+      id: Number(headers['quorlite-served-by']),
+      leader: Number(headers['quorlite-leader'] ?? 0),
+      history: String(headers['quorlite-history'] ?? ''),
+      isNewConnection,
+    };
+  }
+
+  /** A login that is not finished shows it; a request without a token would count as a failed one. */
+  async checksTokens(node: Upstream): Promise<boolean> {
+    const socket = node.dial({});
+    socket.on('error', () => {});
+    socket.once('open', () => socket.send(helloOf()));
+    try {
+      const [challenge] = await this.#inTime(once(socket, 'message'));
+      return asksForProof(challenge);
+    } finally {
+      socket.terminate();
+    }
+  }
+
+  async get<T>(
+    node: Upstream,
+    path: string,
+    headers: OutgoingHttpHeaders,
+  ): Promise<{ response: IncomingMessage; body: T | null; isNewConnection: boolean }> {
+    const request = node.request('GET', path, headers).on('error', () => {});
+    try {
+      const [response] = await this.#inTime(once(request.end(), 'response'));
+      const body = (await this.#inTime(json(response).catch(() => null))) as T | null;
+      return { response, body, isNewConnection: request.reusedSocket === false };
+    } catch (error) {
+      request.destroy();
+      throw error;
+    }
+  }
+
+  #inTime<T>(answer: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const late = (): void => reject(new Silence(`no answer within ${SILENT_MS} ms`));
+      answer.then(resolve, reject).finally(afterPatience(this.#timers, SILENT_MS, late));
+    });
+  }
+}

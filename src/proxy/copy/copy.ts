@@ -1,0 +1,57 @@
+/**
+ * The proxy's own copy: an observer on a loopback port, behind a secret that never leaves this process. It is used only while
+ * it is fed and close to the leader; without it the proxy goes on.
+ */
+import { randomBytes } from 'node:crypto';
+import { Credentials } from '../../client/remote/credentials.ts';
+import { findHashing } from '../../client/remote/hashing.ts';
+import type { NodeConfig } from '../../config/node-config.ts';
+import type { RunningNode } from '../../runtime/servers/running-node.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { Pool } from '../cluster/pool.ts';
+import { Upstream } from '../cluster/upstream.ts';
+import { COPY_LAG_MS, PROBE_MS } from '../limits.ts';
+
+/** Starts an observer of the cluster with these further keys. */
+export type StartObserver = (config: NodeConfig) => Promise<RunningNode>;
+
+/** Starts the copy and puts it into the pool; resolves to what ends it. */
+export async function openCopy(
+  start: StartObserver,
+  pool: Pool,
+  logger: Logger,
+): Promise<() => Promise<void>> {
+  const secretApi = randomBytes(32).toString('hex');
+  // Origins are judged by the cluster, together with the token.
+  const observer = await start({
+    listen: '127.0.0.1:0',
+    secretApi,
+    origins: ['*'],
+    console: false,
+  });
+  const copy = new Upstream(observer.url);
+  copy.credentials = new Credentials(secretApi, findHashing);
+  pool.copy = copy;
+  const timer = setInterval(() => {
+    const problem = problemOf(observer, pool);
+    const health = problem === '' ? 'ready' : 'down';
+    if (health === copy.health) return;
+    copy.health = health;
+    if (problem === '') logger.info('copy in use');
+    else logger.warn('copy not in use', { reason: problem });
+    pool.update();
+  }, PROBE_MS);
+  return () => {
+    clearInterval(timer);
+    copy.close();
+    return observer.shutdown();
+  };
+}
+
+function problemOf({ service, observing }: RunningNode, pool: Pool): string {
+  const { waiting, history } = observing!.state();
+  if (waiting !== '') return waiting;
+  if (history !== pool.history) return `it holds cluster ${history}, which the nodes do not name`;
+  const lagMs = service.metrics().find(({ name }) => name.endsWith('replica_lag_ms'))?.value ?? -1;
+  return lagMs >= 0 && lagMs <= COPY_LAG_MS ? '' : `it may be more than ${COPY_LAG_MS} ms behind`;
+}

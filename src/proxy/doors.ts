@@ -1,0 +1,83 @@
+/** What the proxy answers itself (`/livez`, `/readyz`), and what it never carries: the endpoint of nodes among themselves. */
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import { WebSocketServer } from 'ws';
+import { MESSAGE_EXTRA_BYTES } from '../api/stream/limits.ts';
+import { RAFT_SOCKET_OPTIONS } from '../runtime/node/links.ts';
+import type { UpgradeHandler } from '../runtime/node/upgrade.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import { QuorliteError } from '../wire/error.ts';
+import { STREAM_PATH } from '../wire/stream.ts';
+import { clusterAway, type ProxyContext } from './context.ts';
+import { refuse } from './http/answer.ts';
+import { forward } from './http/exchange.ts';
+import { pathOf } from './http/routing.ts';
+import { tunnel } from './http/tunnel.ts';
+import { Relay } from './stream/relay.ts';
+
+/** Hrana's WebSocket. A list of what is allowed cannot be got round by another spelling of `/raft`. */
+const TUNNELLED: ReadonlySet<string> = new Set(['', '/']);
+/** Nodes resolve these, and would serve another route than the one that the proxy has judged. */
+const AMBIGUOUS_PATH = /^[^/]|^[^?]*([\\#]|\/(\.|%2e){1,2}([/?]|$))/i;
+
+/** Serves the proxy's HTTP requests. */
+export function serveHttp(context: ProxyContext, logger: Logger): RequestListener {
+  return (request, response) => {
+    if (AMBIGUOUS_PATH.test(request.url!)) {
+      const rule = 'the path must begin with / and hold no \\, #, /./ or /../';
+      refuse(response, new QuorliteError('BAD_REQUEST', rule));
+      return;
+    }
+    const path = pathOf(request);
+    if (path === '/livez' || path === '/readyz') {
+      tellHealth(response, path === '/livez' || context.pool.isReady);
+      return;
+    }
+    function begin(): void {
+      forward(context, request, response).catch((error) => failed(request, error, logger));
+    }
+    // Pipelined requests would overtake each other, and each take a connection to a node.
+    if (response.socket === null) response.once('socket', begin);
+    else begin();
+  };
+}
+
+/** Serves the proxy's WebSockets. */
+export function serveUpgrades(context: ProxyContext, logger: Logger): UpgradeHandler {
+  const maxPayload = context.limits.maxBodyBytes + MESSAGE_EXTRA_BYTES;
+  const server = new WebSocketServer({ noServer: true, ...RAFT_SOCKET_OPTIONS, maxPayload });
+  return {
+    handle(request, socket, head) {
+      if (AMBIGUOUS_PATH.test(request.url!)) return false;
+      const path = pathOf(request);
+      socket.on('error', () => {});
+      if (path === STREAM_PATH) {
+        server.handleUpgrade(request, socket, Buffer.from(head), (ws) => {
+          new Relay(context, ws, request);
+        });
+        return true;
+      }
+      if (!TUNNELLED.has(path)) return false;
+      socket.unshift(head);
+      tunnel(context, request, socket).catch((error) => failed(request, error, logger));
+      return true;
+    },
+    close() {
+      server.close();
+      for (const leave of [...context.lasting]) leave();
+    },
+    terminate() {
+      for (const ws of server.clients) ws.terminate();
+    },
+  };
+}
+
+function tellHealth(response: ServerResponse, ok: boolean): void {
+  const headers = { 'content-type': 'application/json', 'cache-control': 'no-store' };
+  const reasons = ok ? [] : [clusterAway().message];
+  response.writeHead(ok ? 200 : 503, headers).end(JSON.stringify({ ok, reasons }));
+}
+
+function failed({ socket }: IncomingMessage, error: Error, logger: Logger): void {
+  logger.error('request failed', { stack: error.stack });
+  socket.destroy();
+}

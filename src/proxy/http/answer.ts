@@ -1,0 +1,87 @@
+/** How a node's answer gets through the proxy: as it comes, without addresses to dial, and never looking whole when it broke off. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { Transform } from 'node:stream';
+import { type Problem, problemHeaders, toProblem } from '../../api/problem.ts';
+import { EVENT_STREAM } from '../../api/server-events.ts';
+import { FrameSplitter } from '../../client/remote/frame-splitter.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream.ts';
+import type { Upstream } from '../cluster/upstream.ts';
+import type { ProxyContext } from '../context.ts';
+import { hideMembers } from '../stream/frames.ts';
+import { endToEnd } from './headers.ts';
+import { pathOf } from './routing.ts';
+
+/** An answer whose problem has been read. */
+export interface Refusal {
+  readonly answer: IncomingMessage;
+  readonly problem: Problem;
+}
+
+/** Streams an answer at the pace of the caller. */
+export function passAnswer(
+  context: ProxyContext,
+  node: Upstream,
+  answer: IncomingMessage,
+  response: ServerResponse,
+): void {
+  const headers = endToEnd(answer);
+  const type = headers['content-type'];
+  const hasFrames = type === STREAM_MEDIA_TYPE && pathOf(response.req) === STREAM_PATH;
+  if (hasFrames) delete headers['content-length'];
+  response.writeHead(answer.statusCode!, headers);
+  if (!hasFrames && answer.readableLength === Number(headers['content-length'])) {
+    response.end(answer.read() ?? undefined);
+    answer.resume();
+    return;
+  }
+  const cut = (): void => void response.destroy();
+  answer.on('error', cut);
+  if (type === EVENT_STREAM) {
+    context.lasting.add(cut);
+    response.on('close', () => context.lasting.delete(cut));
+  }
+  if (hasFrames) answer.pipe(withoutMembers(context, node)).on('error', cut).pipe(response);
+  else answer.pipe(response);
+}
+
+function withoutMembers({ watch }: ProxyContext, node: Upstream): Transform {
+  const splitter = new FrameSplitter();
+  return new Transform({
+    transform(piece: Uint8Array, _, done) {
+      try {
+        const frames = splitter.push(piece);
+        done(null, frames && hideMembers(frames, ({ members }) => watch.learn(node, members)));
+      } catch (error) {
+        done(error as Error);
+      }
+    },
+  });
+}
+
+/** Passes a refusal on. It says nothing of an earlier attempt that `isInDoubt`. */
+export function passRefusal(
+  { answer, problem }: Refusal,
+  isInDoubt: boolean,
+  response: ServerResponse,
+): void {
+  if (hangsUp(response, problem.status)) return;
+  const outcome = isInDoubt && problem.outcome === 'not-applied' ? 'unknown' : problem.outcome;
+  const body = JSON.stringify({ ...problem, outcome, leader: undefined });
+  const headers = { ...endToEnd(answer), 'content-length': Buffer.byteLength(body) };
+  response.writeHead(answer.statusCode!, headers).end(body);
+}
+
+/** Answers in the proxy's own name. Any page may read that. */
+export function refuse(response: ServerResponse, error: QuorliteError): void {
+  if (hangsUp(response, error.status)) return;
+  const headers = { ...problemHeaders(error), 'access-control-allow-origin': '*' };
+  response.writeHead(error.status, headers).end(JSON.stringify(toProblem(error)));
+}
+
+/** An `EventSource` gives up for good after a 503, but comes back after a lost connection. */
+function hangsUp(response: ServerResponse, status: number): boolean {
+  if (status !== 503 || response.req.headers.accept !== EVENT_STREAM) return false;
+  response.destroy();
+  return true;
+}

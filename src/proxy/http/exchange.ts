@@ -1,0 +1,177 @@
+/**
+ * When the proxy sends an HTTP request to another node: if it never left, if a node says that it was not applied, or if it is
+ * a read or a keyed write. Any other write whose answer is lost ends with the outcome `unknown`.
+ */
+import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import { PROBLEM_TYPE, type Problem } from '../../api/problem.ts';
+import { PASSING } from '../../client/remote/failed-attempt.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { Preference } from '../cluster/pool.ts';
+import type { Upstream } from '../cluster/upstream.ts';
+import { clusterAway, type ProxyContext } from '../context.ts';
+import { PROBE_MS } from '../limits.ts';
+import { passAnswer, passRefusal, type Refusal, refuse } from './answer.ts';
+import { type KeptBody, keepBody } from './body.ts';
+import { forwardedHeaders } from './headers.ts';
+import { type Routing, routingOf } from './routing.ts';
+
+/** Serves a request by way of the cluster. */
+export async function forward(
+  context: ProxyContext,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const body = await keepBody(request, context);
+  try {
+    await new Exchange(context, request, response, body).run();
+  } finally {
+    context.keptBytes -= body.bytes.length;
+  }
+}
+
+/** Whether a status speaks of the node or the caller's token, and so says nothing of the request itself. */
+function isRefusal(status: number): boolean {
+  return status >= 500 || status === 401 || status === 403 || status === 429;
+}
+
+class Exchange {
+  readonly #context: ProxyContext;
+  readonly #request: IncomingMessage;
+  readonly #response: ServerResponse;
+  readonly #body: KeptBody;
+  readonly #routing: Routing;
+  readonly #tried: Set<Upstream> = new Set();
+  #outgoing: ClientRequest | null = null;
+  /** Bytes of the current attempt may have reached its node. */
+  #isSent = false;
+  /** An attempt may have been applied. */
+  #isInDoubt = false;
+  #refusal: Refusal | null = null;
+
+  constructor(
+    context: ProxyContext,
+    request: IncomingMessage,
+    response: ServerResponse,
+    body: KeptBody,
+  ) {
+    this.#context = context;
+    this.#request = request;
+    this.#response = response;
+    this.#body = body;
+    this.#routing = routingOf(request, body);
+    response.on('close', () => {
+      if (response.writableEnded && (body.isWhole || request.readableEnded)) return;
+      this.#outgoing?.destroy();
+      // A caller that is refused early reads why only when it is rid of its body.
+      request.unpipe().resume();
+    });
+  }
+
+  async run(): Promise<void> {
+    const { pool, limits } = this.#context;
+    const deadline = performance.now() + limits.requestTimeoutMs;
+    const preference = await this.#preference();
+    do {
+      if (this.#request.socket.destroyed) return;
+      const node = this.#choose(preference);
+      if (node === null) {
+        await pool.changed(PROBE_MS);
+        this.#tried.clear();
+        continue;
+      }
+      this.#tried.add(node);
+      const next = await this.#attempt(node).catch(() => this.#lost());
+      if (next === 'answered') return;
+      if (next === 'give up' || (this.#isSent && !this.#body.isWhole)) break;
+    } while (performance.now() < deadline);
+    if (this.#refusal !== null) passRefusal(this.#refusal, this.#isInDoubt, this.#response);
+    else refuse(this.#response, this.#isInDoubt ? answerLost() : clusterAway());
+  }
+
+  async #preference(): Promise<Preference> {
+    const { pool, admission } = this.#context;
+    const { preference } = this.#routing;
+    if (preference !== 'copy') return preference;
+    const isUsable = pool.copy?.health === 'ready';
+    return isUsable && (await admission.admits(this.#request.headers)) ? 'copy' : 'follower';
+  }
+
+  /** When the holder of a stream is gone, any other node says in the caller's protocol that it is over. */
+  #choose(preference: Preference): Upstream | null {
+    const { pool } = this.#context;
+    const { node } = this.#routing;
+    const holder = node === 0 ? null : pool.numbered(node);
+    if (holder === null) return pool.choose(preference, this.#tried);
+    return this.#tried.has(holder) ? null : holder;
+  }
+
+  async #attempt(node: Upstream): Promise<'answered' | 'again' | 'give up'> {
+    const answer = await this.#send(node);
+    const { statusCode = 0, headers } = answer;
+    const leader = headers['quorlite-leader'];
+    if (leader !== undefined) this.#context.watch.heard(node, Number(leader));
+    const isProblem = headers['content-type'] === PROBLEM_TYPE && this.#request.method !== 'HEAD';
+    if (!isProblem || !isRefusal(statusCode)) {
+      passAnswer(this.#context, node, answer, this.#response);
+      return 'answered';
+    }
+    const problem = JSON.parse((await buffer(answer)).toString()) as Problem;
+    if (node === this.#context.pool.copy) return 'again';
+    this.#refusal = { answer, problem };
+    if (!PASSING.has(problem.code) || this.#routing.node !== 0) return 'give up';
+    return problem.outcome === 'not-applied' ? 'again' : this.#doubt();
+  }
+
+  #lost(): 'again' | 'give up' {
+    if (!this.#isSent) return 'again';
+    this.#refusal = null;
+    return this.#doubt();
+  }
+
+  #doubt(): 'again' | 'give up' {
+    const { effect } = this.#routing;
+    if (effect !== 'read') this.#isInDoubt = true;
+    return effect === 'write' ? 'give up' : 'again';
+  }
+
+  #send(node: Upstream): Promise<IncomingMessage> {
+    const request = this.#request;
+    const headers = forwardedHeaders(request);
+    if (node.credentials !== null) headers.authorization = `Bearer ${node.credentials.token}`;
+    this.#isSent = false;
+    return new Promise((resolve, reject) => {
+      const outgoing = node.request(request.method!, request.url!, headers);
+      this.#outgoing = outgoing;
+      const cut = (): void => {
+        outgoing.destroy();
+        reject(new Error('the node is silent'));
+      };
+      node.users.add(cut);
+      outgoing.on('close', () => node.users.delete(cut));
+      outgoing.on('response', resolve).on('error', reject);
+      outgoing.on('socket', (socket) => {
+        if (socket.connecting) socket.once('connect', () => this.#write(outgoing));
+        else this.#write(outgoing);
+      });
+    });
+  }
+
+  #write(outgoing: ClientRequest): void {
+    const { bytes, isWhole } = this.#body;
+    this.#isSent = true;
+    if (isWhole) {
+      outgoing.end(bytes);
+      return;
+    }
+    outgoing.write(bytes);
+    this.#request.pipe(outgoing);
+  }
+}
+
+function answerLost(): QuorliteError {
+  return new QuorliteError('LEADER_CHANGED', 'the proxy lost the node before its answer', {
+    outcome: 'unknown',
+    hint: 'it may have been applied; a write with an Idempotency-Key is safe to send again',
+  });
+}

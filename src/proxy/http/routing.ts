@@ -1,0 +1,87 @@
+/**
+ * Where an HTTP request belongs, and whether the proxy may send it twice. What it does not know goes to the leader, once.
+ * Freshness is only a preference here: the node that answers enforces it.
+ */
+import type { IncomingMessage } from 'node:http';
+import { STREAM_PATH } from '../../wire/stream.ts';
+import type { Preference } from '../cluster/pool.ts';
+import { PARSED_BYTES } from '../limits.ts';
+import { preferenceOfMessage } from '../stream/frames.ts';
+import type { KeptBody } from './body.ts';
+
+/** The way of one request. */
+export interface Routing {
+  readonly preference: Preference;
+  /** Number of the node that holds its Hrana stream; 0 for none. */
+  readonly node: number;
+  /** `keyed`: a write that takes effect once, however often it is sent. */
+  readonly effect: 'read' | 'keyed' | 'write';
+}
+
+/** Routes that obey `Idempotency-Key`, in every release that has them. */
+const KEYED = /^\/v1\/(execute|txn|batch|migrate|settings|(counters|topics)\/[^/]+|cache\/.+)$/;
+const SAFE_METHODS: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OPTIONS']);
+const HRANA = /\/v\d(-protobuf)?\/(pipeline|cursor)$/;
+/** In a JSON text such quotes can only be those of a name. In Protobuf the baton is field 1. */
+const BATON = /(?:"baton"\s*:\s*"|^\n[\x80-\xff]?[^\x80-\xff])(\d+)\./;
+
+/** The path of a request, without the name of the database. */
+export function pathOf({ url = '' }: Pick<IncomingMessage, 'url'>): string {
+  const end = url.indexOf('?');
+  return (end < 0 ? url : url.slice(0, end)).replace(/^\/databases\/[^/]+/, '');
+}
+
+/** See the file's comment. */
+export function routingOf(
+  request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>,
+  body: KeptBody,
+): Routing {
+  const path = pathOf(request);
+  const held = HRANA.test(path) ? BATON.exec(body.bytes.toString('latin1')) : null;
+  if (held !== null) return { preference: 'leader', node: Number(held[1]), effect: 'write' };
+  if (path === '/v1/query') return read(isRelaxed(fieldsOf(body)) ? 'copy' : 'leader');
+  if (path === STREAM_PATH && isShort(body)) {
+    const preference = preferenceOfMessage(body.bytes);
+    if (preference !== 'leader') return read(preference);
+  }
+  if (path === '/db/query') {
+    return read(parametersOf(request)['level'] === 'none' ? 'follower' : 'leader');
+  }
+  if (path === '/v1/live' || SAFE_METHODS.has(request.method)) {
+    const fields = request.method === 'POST' ? fieldsOf(body) : parametersOf(request);
+    return read(isRelaxed(fields) ? 'follower' : 'leader');
+  }
+  const isKeyed = request.headers['idempotency-key'] !== undefined && KEYED.test(path);
+  return { preference: 'leader', node: 0, effect: isKeyed ? 'keyed' : 'write' };
+}
+
+type Fields = { readonly [name: string]: unknown };
+
+function read(preference: Preference): Routing {
+  return { preference, node: 0, effect: 'read' };
+}
+
+/** A session that names no index finds its writes at the leader alone. */
+function isRelaxed({ consistency, maxLagMs, minIndex }: Fields): boolean {
+  if (consistency === 'session') return minIndex !== undefined;
+  if (consistency === undefined) return maxLagMs !== undefined;
+  return consistency === 'stale' || (typeof consistency === 'object' && consistency !== null);
+}
+
+function isShort({ bytes, isWhole }: KeptBody): boolean {
+  return isWhole && bytes.length <= PARSED_BYTES;
+}
+
+function fieldsOf(body: KeptBody): Fields {
+  if (!isShort(body) || !body.bytes.includes('"consistency"')) return {};
+  try {
+    return JSON.parse(body.bytes.toString());
+  } catch {
+    return {};
+  }
+}
+
+function parametersOf({ url = '' }: Pick<IncomingMessage, 'url'>): Fields {
+  const start = url.indexOf('?');
+  return start < 0 ? {} : Object.fromEntries(new URLSearchParams(url.slice(start)));
+}

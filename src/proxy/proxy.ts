@@ -1,0 +1,75 @@
+/** Starts a proxy, one address in front of a cluster, and ends it: port, watch over the nodes, and its own copy if it has one. */
+import { type HostPort, isLoopback } from '../config/address.ts';
+import type { NodeLimits } from '../config/limits.ts';
+import { listenHttp } from '../runtime/node/server.ts';
+import { createNodePlatform } from '../runtime/servers/platform.ts';
+import { Pool } from './cluster/pool.ts';
+import { Prober } from './cluster/probe.ts';
+import { Upstream } from './cluster/upstream.ts';
+import { Watch, type WatchOptions } from './cluster/watch.ts';
+import type { ProxyContext } from './context.ts';
+import { Admission } from './copy/admission.ts';
+import { openCopy, type StartObserver } from './copy/copy.ts';
+import { serveHttp, serveUpgrades } from './doors.ts';
+
+/** What a proxy is made of. It gets no token, only the two things that need one: `askStatus` and `startCopy`. */
+export interface ProxyOptions extends Pick<WatchOptions, 'urls' | 'logger' | 'askStatus'> {
+  readonly listen: HostPort;
+  readonly limits: NodeLimits;
+  readonly startCopy: StartObserver | undefined;
+}
+
+/** A proxy that listens. */
+export interface RunningProxy {
+  readonly url: string;
+  /** Resolves when a node can serve. */
+  readonly ready: Promise<void>;
+  /** Lets running requests end within `limits.shutdownMs`. */
+  close(): Promise<void>;
+}
+
+/** Starts it, also while the cluster is away. Rejects with `CONFIG_INVALID`, `STORAGE_FAILED`. */
+export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
+  const { listen, limits, logger, startCopy } = options;
+  const pool = new Pool();
+  const prober = new Prober(createNodePlatform().timers);
+  const watch = new Watch({
+    ...options,
+    pool,
+    prober,
+    isExposed: !isLoopback(listen.host),
+    patienceMs: limits.requestTimeoutMs,
+    open: (url) => new Upstream(url),
+  });
+  const admission = new Admission(pool, prober);
+  const context: ProxyContext = {
+    pool,
+    watch,
+    admission,
+    limits,
+    keptBytes: 0,
+    lasting: new Set(),
+  };
+  const onFull = (): void =>
+    logger.warn('clients are cut off: there are limits.maxConnections of them');
+  const server = await listenHttp(
+    { ...listen, limits, onFull },
+    serveUpgrades(context, logger),
+    () => serveHttp(context, logger),
+  );
+  let closeCopy: (() => Promise<void>) | undefined;
+  async function close(): Promise<void> {
+    await server.close();
+    watch.close();
+    await closeCopy?.();
+  }
+  const ready = new Promise<void>((resolve) => pool.listeners.add(() => pool.isReady && resolve()));
+  void watch.start();
+  try {
+    closeCopy = startCopy && (await openCopy(startCopy, pool, logger));
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { url: server.url, ready, close };
+}

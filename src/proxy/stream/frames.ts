@@ -1,0 +1,107 @@
+/** What the proxy reads in frames of the client protocol, and the few that it writes itself. */
+import { type FrameBounds, framesOf } from '../../client/remote/frame-splitter.ts';
+import { ClientHandshake } from '../../client/remote/handshake.ts';
+import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { readError, writeError } from '../../wire/result.ts';
+import { type FrameType, FrameWriter } from '../../wire/stream.ts';
+import * as StreamFrame from '../../wire/stream-frames.ts';
+import { writeLeader } from '../../wire/stream-greeting.ts';
+import {
+  type LeaderHint,
+  NONCE_BYTES,
+  readChallenge,
+  readLeader,
+} from '../../wire/stream-handshake.ts';
+import { FLAG_CALL, FLAG_STREAM, FLAG_TABLES, LEVELS } from '../../wire/stream-requests.ts';
+import type { Preference } from '../cluster/pool.ts';
+
+/** A read with another flag may depend on its connection. */
+const KNOWN_FLAGS = FLAG_STREAM | FLAG_TABLES | FLAG_CALL;
+
+/** Reads the body of a frame. */
+export function readBody<T>(
+  message: Uint8Array,
+  { body, end }: FrameBounds,
+  read: (input: ByteReader, end: number) => T,
+): T {
+  return read(new ByteReader(message.subarray(body, end)), end - body);
+}
+
+/** A message of one frame. */
+export function frameOf(
+  type: FrameType,
+  request = 0,
+  write?: (out: ByteWriter) => void,
+): Uint8Array {
+  const frames = new FrameWriter();
+  frames.begin(type, request);
+  write?.(frames.out);
+  frames.end();
+  return frames.take();
+}
+
+/** Ends a request, or with 0 the connection. */
+export function errorFrame(request: number, error: QuorliteError): Uint8Array {
+  return frameOf(StreamFrame.error, request, (out) => writeError(out, error));
+}
+
+/** The frames of a message that `keep` wants, as a message; null for none. */
+export function filterFrames(
+  message: Uint8Array,
+  keep: (frame: FrameBounds) => boolean,
+): Uint8Array | null {
+  const frames = framesOf(message);
+  const kept = frames.filter(keep);
+  if (kept.length === 0) return null;
+  if (kept.length === frames.length) return message;
+  return Buffer.concat(kept.map(({ from, end }) => message.subarray(from, end)));
+}
+
+/** Who should answer a frame. The copy gets SQL alone: it would fetch volatile caches with the proxy's own token. */
+export function preferenceOf(message: Uint8Array, { type, body, end }: FrameBounds): Preference {
+  if (type !== StreamFrame.query || end - body < 2) return 'leader';
+  const flags = message[body]!;
+  if ((flags & ~KNOWN_FLAGS) !== 0 || LEVELS[message[body + 1]!] === 'linearizable')
+    return 'leader';
+  return (flags & FLAG_CALL) === 0 ? 'copy' : 'follower';
+}
+
+/** Who should answer all frames of a message. */
+export function preferenceOfMessage(message: Uint8Array): Preference {
+  try {
+    const all = framesOf(message).map((frame) => preferenceOf(message, frame));
+    if (all.length === 0 || all.includes('leader')) return 'leader';
+    return all.includes('follower') ? 'follower' : 'copy';
+  } catch {
+    return 'leader';
+  }
+}
+
+/** Takes the members out of `leader` frames, so that a client knows no address but the proxy's. */
+export function hideMembers(message: Uint8Array, told: (hint: LeaderHint) => void): Uint8Array {
+  const frames = framesOf(message);
+  if (!frames.some(({ type }) => type === StreamFrame.leader)) return message;
+  const pieces = frames.map((frame) => {
+    if (frame.type !== StreamFrame.leader) return message.subarray(frame.from, frame.end);
+    const hint = readBody(message, frame, readLeader);
+    told(hint);
+    const hidden = { ...hint, node: 0, members: [] };
+    return frameOf(StreamFrame.leader, 0, (out) => writeLeader(out, hidden));
+  });
+  return Buffer.concat(pieces);
+}
+
+/** Begins a login of the proxy's own. */
+export function helloOf(login: ClientHandshake = new ClientHandshake(null)): Uint8Array {
+  const frames = new FrameWriter();
+  login.hello(frames, crypto.getRandomValues(new Uint8Array(NONCE_BYTES)), 'quorlite proxy');
+  return frames.take();
+}
+
+/** Whether the answer to a hello asks for a token. Throws what a node says instead of a challenge. */
+export function asksForProof(message: Uint8Array): boolean {
+  const frame = framesOf(message)[0]!;
+  if (frame.type === StreamFrame.error) throw readBody(message, frame, (input) => readError(input));
+  return readBody(message, frame, readChallenge).iterations > 0;
+}

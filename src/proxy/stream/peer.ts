@@ -1,0 +1,85 @@
+/** One WebSocket of a relay, and back pressure: whoever fills a socket is not read until that has drained. */
+import type { OutgoingHttpHeaders } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { WebSocket } from 'ws';
+import type { Problem } from '../../api/problem.ts';
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import type { Upstream } from '../cluster/upstream.ts';
+import { BUFFERED_BYTES } from '../limits.ts';
+
+/** What is told of a socket. */
+export interface PeerEvents {
+  /** Throws to end the socket. */
+  message(bytes: Uint8Array): void;
+  /** Nothing comes afterwards. */
+  ended(error?: QuorliteError): void;
+}
+
+/** A client or a node, as a relay talks to it. */
+export class Peer {
+  readonly #socket: WebSocket;
+  #events: PeerEvents | null;
+  /** Sockets that it has filled. */
+  #holds = 0;
+
+  constructor(socket: WebSocket, events: PeerEvents) {
+    this.#socket = socket;
+    this.#events = events;
+    socket.on('error', () => this.#end()).on('close', () => this.#end());
+    socket.on('message', (data: Buffer) => {
+      try {
+        this.#events?.message(data);
+      } catch (error) {
+        const { message } = asQuorliteError(error);
+        this.#end(new QuorliteError('BAD_REQUEST', `a message is malformed: ${message}`));
+      }
+    });
+  }
+
+  /** Connects to a node in a client's name, and says that client's `hello`. */
+  static dial(
+    node: Upstream,
+    headers: OutgoingHttpHeaders,
+    hello: Uint8Array,
+    events: PeerEvents,
+  ): Peer {
+    const socket = node.dial(headers);
+    const peer = new Peer(socket, events);
+    const cut = (): void => peer.#end();
+    node.users.add(cut);
+    socket.once('close', () => node.users.delete(cut));
+    socket.once('open', () => socket.send(hello));
+    socket.once('unexpected-response', async (_, response) => {
+      const problem = (await json(response).catch(() => null)) as Problem | null;
+      if (problem?.code !== 'FORBIDDEN') peer.#end();
+      else peer.#end(new QuorliteError(problem.code, problem.detail, { hint: problem.hint }));
+    });
+    return peer;
+  }
+
+  send(message: Uint8Array, source?: Peer): void {
+    const socket = this.#socket;
+    if (socket.readyState !== WebSocket.OPEN) return;
+    if (source === undefined || socket.bufferedAmount + message.length < BUFFERED_BYTES) {
+      socket.send(message);
+      return;
+    }
+    if (source.#holds++ === 0) source.#socket.pause();
+    socket.send(message, () => {
+      if (--source.#holds === 0) source.#socket.resume();
+    });
+  }
+
+  /** Closes behind what was sent, without an event. */
+  close(): void {
+    this.#events = null;
+    this.#socket.close();
+  }
+
+  #end(error?: QuorliteError): void {
+    const events = this.#events;
+    this.#events = null;
+    events?.ended(error);
+    this.close();
+  }
+}

@@ -1,0 +1,222 @@
+/**
+ * A client's WebSocket through the proxy: which node gets each frame, and when the client is asked to connect again because
+ * the leader has moved. Logins pass through, and writes are never repeated here: the client's session does that.
+ */
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import type { WebSocket } from 'ws';
+import { type FrameBounds, framesOf } from '../../client/remote/frame-splitter.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import * as StreamFrame from '../../wire/stream-frames.ts';
+import { readHello } from '../../wire/stream-greeting.ts';
+import type { LeaderHint } from '../../wire/stream-handshake.ts';
+import { writeCall } from '../../wire/stream-requests.ts';
+import type { Upstream } from '../cluster/upstream.ts';
+import { clusterAway, type ProxyContext } from '../context.ts';
+import { mayReadCopy } from '../copy/admission.ts';
+import { upgradeHeaders } from '../http/tunnel.ts';
+import { LOGIN_BYTES, LOGIN_MS, READER_PAUSE_MS } from '../limits.ts';
+import {
+  asksForProof,
+  errorFrame,
+  filterFrames,
+  frameOf,
+  hideMembers,
+  preferenceOf,
+  readBody,
+} from './frames.ts';
+import { Peer, type PeerEvents } from './peer.ts';
+import { Reader } from './reader.ts';
+
+/** Clients that name this feature level answer a challenge on an open connection. */
+const SECOND_LOGIN_LEVEL = 2;
+/** The id under which the proxy asks who the client is. */
+const OWN_REQUEST = Number.MAX_SAFE_INTEGER;
+
+/** The connection at which a client has logged in. */
+interface First {
+  readonly node: Upstream;
+  readonly peer: Peer;
+  readonly hello: Uint8Array;
+  readonly logsInAgain: boolean;
+}
+
+/** Carries one client. */
+export class Relay implements PeerEvents {
+  readonly #context: ProxyContext;
+  readonly #client: Peer;
+  readonly #headers: OutgoingHttpHeaders;
+  /** Nodes that cannot be its reader. */
+  readonly #unfit: Set<Upstream> = new Set();
+  readonly #endLogin: () => void;
+  #first: First | null = null;
+  #reader: Reader | null = null;
+  #nextReaderAt = 0;
+  /** It holds as long as the first connection, which the node ends with the token. */
+  #mayReadCopy: boolean | 'asked' = false;
+  #asksForProof = false;
+  #state: 'login' | 'open' | 'leaving' = 'login';
+
+  constructor(context: ProxyContext, socket: WebSocket, request: IncomingMessage) {
+    this.#context = context;
+    this.#client = new Peer(socket, this);
+    const headers = Object.entries(upgradeHeaders(request));
+    this.#headers = Object.fromEntries(headers.filter(([name]) => !/^sec-websocket-/.test(name)));
+    this.#endLogin = boundLogin(request, () => socket.terminate());
+    context.lasting.add(this.#sendAway);
+    context.pool.listeners.add(this.#review);
+  }
+
+  message(message: Uint8Array): void {
+    if (this.#first === null) this.#connect(message);
+    else this.#distribute(message, this.#first);
+  }
+
+  ended(error?: QuorliteError): void {
+    if (error !== undefined) this.#client.send(errorFrame(0, error));
+    this.#endLogin();
+    this.#context.lasting.delete(this.#sendAway);
+    this.#context.pool.listeners.delete(this.#review);
+    this.#reader?.close();
+    this.#first?.peer.close();
+    this.#client.close();
+  }
+
+  #connect(hello: Uint8Array): void {
+    const [frame, more] = framesOf(hello);
+    if (frame?.type !== StreamFrame.hello || more) throw new Error('it must be a hello alone');
+    const logsInAgain = readBody(hello, frame, readHello).level >= SECOND_LOGIN_LEVEL;
+    const node = this.#context.pool.choose('leader');
+    if (node === null) {
+      this.ended(clusterAway());
+      return;
+    }
+    const told = ({ leader, members }: LeaderHint): void => {
+      this.#context.watch.learn(node, members);
+      this.#context.watch.heard(node, leader);
+    };
+    const peer: Peer = Peer.dial(node, this.#headers, hello, {
+      message: (message) => this.#answered(hideMembers(message, told), peer),
+      ended: (error) => this.ended(error),
+    });
+    this.#unfit.add(node);
+    this.#first = { node, peer, hello, logsInAgain };
+  }
+
+  #answered(message: Uint8Array, peer: Peer): void {
+    const isBeginning = this.#state === 'login' || this.#mayReadCopy === 'asked';
+    const passed = isBeginning
+      ? filterFrames(message, (frame) => this.#followLogin(message, frame, peer))
+      : message;
+    if (passed !== null) this.#client.send(passed, peer);
+  }
+
+  /** Whether the client gets the frame. */
+  #followLogin(message: Uint8Array, frame: FrameBounds, peer: Peer): boolean {
+    const { type, request } = frame;
+    if (type === StreamFrame.challenge) this.#asksForProof = asksForProof(message);
+    if (type === StreamFrame.welcome) this.#welcomed(peer);
+    if (request !== OWN_REQUEST) return true;
+    this.#mayReadCopy =
+      type === StreamFrame.reply &&
+      mayReadCopy(JSON.parse(readBody(message, frame, (input) => input.text())));
+    return false;
+  }
+
+  #welcomed(peer: Peer): void {
+    this.#state = 'open';
+    this.#endLogin();
+    if (this.#context.pool.copy === null) return;
+    this.#mayReadCopy = 'asked';
+    peer.send(
+      frameOf(StreamFrame.call, OWN_REQUEST, (out) =>
+        writeCall(out, 'whoami' as 'status', LOGIN_MS, 0, '{}'),
+      ),
+    );
+  }
+
+  #distribute(message: Uint8Array, first: First): void {
+    const forReader: Uint8Array[] = [];
+    const rest = filterFrames(message, (frame) => {
+      // Else an answer that the client has shaped could pass for the node's word about it.
+      if (frame.request === OWN_REQUEST) throw new Error('this request id is reserved');
+      if (!this.#isForReader(message, frame, first)) return true;
+      forReader.push(message.subarray(frame.from, frame.end));
+      return false;
+    });
+    if (rest !== null) first.peer.send(rest, this.#client);
+    if (forReader.length > 0) this.#reader?.send(rest ? Buffer.concat(forReader) : message);
+  }
+
+  #isForReader(message: Uint8Array, frame: FrameBounds, first: First): boolean {
+    const { type, request, from, end } = frame;
+    const { leader, copy } = this.#context.pool;
+    const reader = this.#reader;
+    if (this.#state === 'login') return false;
+    if (type === StreamFrame.proof) return true;
+    if (type === StreamFrame.credit) return reader?.has(request) ?? false;
+    if (type === StreamFrame.cancel) return reader?.forget(request) ?? false;
+    // Who only reads or listens stays: a new leader has enough to do.
+    if (type === StreamFrame.write && leader !== null && leader !== first.node) this.#sendAway();
+    const preference = preferenceOf(message, frame);
+    if (preference === 'leader') return false;
+    if (reader === null) this.#openReader(first);
+    if (reader?.node.health !== 'ready') return false;
+    if (reader.node === copy && preference !== 'copy') return false;
+    return reader.takes(request, message.subarray(from, end));
+  }
+
+  #openReader({ peer, hello, logsInAgain }: First): void {
+    if (this.#state !== 'open' || performance.now() < this.#nextReaderAt) return;
+    if (this.#mayReadCopy === 'asked') return;
+    const { pool } = this.#context;
+    const node = pool.reader(this.#mayReadCopy ? 'copy' : 'follower', this.#unfit);
+    if (node === null || (node !== pool.copy && !logsInAgain)) return;
+    this.#reader = new Reader(node, {
+      client: this.#client,
+      first: peer,
+      headers: this.#headers,
+      hello,
+      asksForProof: this.#asksForProof,
+      ended: (isRefused) => {
+        if (isRefused) this.#unfit.add(node);
+        this.#reader = null;
+        this.#nextReaderAt = performance.now() + READER_PAUSE_MS;
+      },
+    });
+  }
+
+  /** A client with one address cannot leave a node in trouble by itself. */
+  readonly #review = (): void => {
+    const { leader, copy } = this.#context.pool;
+    const reader = this.#reader;
+    const isCopyBetter = this.#mayReadCopy && copy?.health === 'ready' && reader?.node !== copy;
+    const isReaderUnfit = reader?.node.health !== 'ready' || reader.node === leader || isCopyBetter;
+    if (reader !== null && isReaderUnfit && !reader.isStreaming) reader.ended();
+    if (leader !== null && this.#first && this.#first.node.health !== 'ready') this.#sendAway();
+  };
+
+  /** Running requests are still answered; the client closes after the last one. */
+  readonly #sendAway = (): void => {
+    if (this.#state === 'login') {
+      this.ended(new QuorliteError('NOT_READY', 'the proxy cannot finish this login'));
+    } else if (this.#state === 'open') {
+      this.#state = 'leaving';
+      this.#client.send(frameOf(StreamFrame.goodbye));
+    }
+  };
+}
+
+/** Cuts a stranger who takes too long or sends too much, also amid a message. Returns what lifts both bounds. */
+function boundLogin({ socket }: IncomingMessage, cut: () => void): () => void {
+  const timer = setTimeout(cut, LOGIN_MS);
+  let bytes = 0;
+  function count({ length }: Buffer): void {
+    bytes += length;
+    if (bytes > LOGIN_BYTES) cut();
+  }
+  socket.on('data', count);
+  return () => {
+    clearTimeout(timer);
+    socket.off('data', count);
+  };
+}

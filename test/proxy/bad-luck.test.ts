@@ -1,0 +1,94 @@
+/** `quorlite proxy` while nodes stop, die, freeze or are strangers, and while it has bad luck itself. */
+import { expect, onTestFinished, test } from 'vitest';
+import { eventually, ProcessCluster } from '../kit/process-cluster.ts';
+import { prepareLoad, startLoad } from '../upgrade/load.ts';
+import { clientOf, launchProxy, post, startProxy } from './kit.ts';
+
+async function clusterOf(size: number): Promise<ProcessCluster> {
+  const cluster = await ProcessCluster.create(size);
+  onTestFinished(() => cluster.dispose());
+  return cluster;
+}
+
+test('no write fails, is lost or doubled while leaders stop, die and freeze', async () => {
+  const cluster = await clusterOf(3);
+  await cluster.start();
+  const proxy = await startProxy(cluster.urls, ['--timeout', '60000']);
+  const db = clientOf(proxy.url);
+  await prepareLoad(db);
+  const load = startLoad({ socket: db, plain: clientOf(proxy.url, { webSocket: false }) });
+  let keyed = 0;
+  async function work(): Promise<void> {
+    const before = load.writers.map(({ written }) => written);
+    const write = { sql: "INSERT INTO written VALUES ('keyed', ?)", params: [++keyed] };
+    const [answer] = await Promise.all([
+      post(`${proxy.url}/v1/execute`, write, { 'idempotency-key': `${keyed}` }),
+      db.query('SELECT 1', [], { consistency: 'session' }),
+    ]);
+    expect(answer).toMatchObject({ status: 200 });
+    await eventually(() => load.writers.every((w, i) => w.error || w.written > before[i]! + 2));
+  }
+  // From here on its log cannot be written.
+  proxy.child.stderr!.destroy();
+  for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+    const leader = await cluster.leader();
+    await Promise.all([leader.stop(signal), work()]);
+    await work();
+    await leader.start();
+  }
+  (await cluster.leader()).signal('SIGSTOP');
+  await work();
+  await load.stop();
+  expect(load.writers.map(({ error }) => error)).toEqual([null, null]);
+  const all = load.writers.reduce((sum, { written }) => sum + written, keyed);
+  const sql = 'SELECT count(*) AS rows, count(DISTINCT writer || number) AS different FROM written';
+  expect(await db.queryOne(sql)).toEqual({ rows: all, different: all });
+}, 120_000);
+
+test('while its cluster is away it says so, and serves when that is back', async () => {
+  const cluster = await clusterOf(1);
+  const { url } = await launchProxy([...cluster.urls, '--timeout', '200']);
+  expect((await fetch(`${url}/livez`)).status).toBe(200);
+  expect((await fetch(`${url}/readyz`)).status).toBe(503);
+  expect(await post(`${url}/v1/execute`, { sql: 'CREATE TABLE t (v)' })).toMatchObject({
+    status: 503,
+    body: { code: 'NO_QUORUM', outcome: 'not-applied' },
+  });
+  const headers = { accept: 'text/event-stream' };
+  await expect(fetch(`${url}/v1/topics/a/events`, { headers })).rejects.toThrow();
+  const db = clientOf(url);
+  await expect(db.query('SELECT 1', [], { timeoutMs: 200 })).rejects.toMatchObject({
+    code: 'NO_QUORUM',
+  });
+  const patient = await launchProxy([...cluster.urls, '--timeout', '60000']);
+  const waiting = post(`${patient.url}/v1/execute`, { sql: 'CREATE TABLE u (v)' });
+  await Promise.all([db.execute('CREATE TABLE t (v)'), cluster.start()]);
+  expect((await waiting).status).toBe(200);
+});
+
+test('a node of another cluster gets nothing, also when it is the last one', async () => {
+  const [ours, other] = [await clusterOf(1), await clusterOf(1)];
+  await Promise.all([ours.start(), other.start()]);
+  const proxy = await launchProxy([...ours.urls, ...other.urls, '--timeout', '500']);
+  await proxy.says(new RegExp(`${other.urls[0]}.*belongs to cluster`));
+  await ours.stop('SIGKILL');
+  expect((await post(`${proxy.url}/v1/query`, { sql: 'SELECT 1' })).status).toBe(503);
+});
+
+test('a proxy that stops answers what runs, and its clients go on at another', async () => {
+  const cluster = await clusterOf(1);
+  await cluster.start();
+  const [one, two] = await Promise.all([startProxy(cluster.urls), startProxy(cluster.urls)]);
+  const db = clientOf([one.url, two.url]);
+  const held = await db.lock('door');
+  const waiting = post(`${one.url}/v1/locks/door`, { waitMs: 20_000 });
+  await eventually(async () =>
+    /"waiting":(1|\[[^\]])/.test(await (await fetch(`${two.url}/v1/locks`)).text()),
+  );
+  one.child.kill('SIGTERM');
+  await one.says(/stopping/);
+  await held.release();
+  expect((await waiting).status).toBe(200);
+  expect(await one.ended).toBe(0);
+  await db.execute('CREATE TABLE t (v)');
+});
