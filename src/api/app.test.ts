@@ -397,14 +397,6 @@ describe('paths and methods', () => {
     expect(options.headers.get('allow')).toBe('GET, HEAD, PATCH, OPTIONS');
   });
 
-  test.each(ROUTES.filter(({ later }) => later).map(({ method, path }) => [method, path]))(
-    '%s %s is promised for later',
-    async (method, path) => {
-      const init = { method: method as string, body: null };
-      await problemOf(app.request(path!, init), 501, 'NOT_SUPPORTED');
-    },
-  );
-
   test('no two routes are the same', () => {
     const mounted = ROUTES.map(({ method, path }) => `${method} ${path}`);
     expect(new Set(mounted).size).toBe(mounted.length);

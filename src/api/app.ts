@@ -10,7 +10,7 @@ import type { NodeService } from '../node/contract.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
 import { Monitor } from '../telemetry/monitor.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
-import { type Authenticator, gateOf, openAuth } from './access/auth.ts';
+import type { Gate } from './access/contract.ts';
 import { corsHeaders, preflight } from './access/cors.ts';
 import type { OriginPolicy } from './access/origins.ts';
 import { createOriginPolicy } from './access/origins.ts';
@@ -32,7 +32,6 @@ import { backupRoutes } from './routes/backups.ts';
 import { clusterRoutes } from './routes/cluster.ts';
 import { healthRoutes } from './routes/health.ts';
 import { importRoutes } from './routes/import.ts';
-import { laterRoutes } from './routes/later.ts';
 import { liveRoutes } from './routes/live.ts';
 import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
@@ -49,8 +48,7 @@ import { admitOrigin, type Serve, serveRoute } from './serve-route.ts';
 export interface ApiOptions {
   readonly service: NodeService;
   readonly about: About;
-  /** Default: everybody is let in. */
-  readonly auth?: Authenticator | undefined;
+  readonly gate: Gate;
   /** Default: the same origin only. */
   readonly origins?: OriginPolicy | undefined;
   /** Path below which the node is reached, such as `/db`; requests may come with it or without. Default ''. */
@@ -98,14 +96,13 @@ export const ROUTES: readonly AnyRoute[] = [
   ...streamRoutes,
   ...moduleRoutes,
   ...aboutRoutes,
-  ...laterRoutes,
 ];
 
 /**
  * The API of a node.
  *
  * @example
- * const app = createApi({ service, about: { version: '0.1.0' } });
+ * const app = createApi({ service, gate, about: { version: '0.1.0' } });
  * const response = await app.fetch(new Request('http://localhost/v1/cluster'));
  */
 export function createApi(options: ApiOptions): Api & Pick<ApiContext, 'hrana'> {
@@ -239,12 +236,11 @@ function refuse(method: string, methods: readonly string[], mounted: string): Re
 }
 
 function createContext(options: ApiOptions, hrana: HranaDoor): ApiContext {
-  const { service, about, auth = openAuth, limits = DEFAULT_LIMITS } = options;
+  const { service, about, gate, limits = DEFAULT_LIMITS } = options;
   const monotonicMs = options.monotonicMs ?? (() => performance.now());
   return {
     service,
-    auth,
-    gate: gateOf(auth, service),
+    gate,
     about,
     console: options.console,
     stream: options.stream,
@@ -254,7 +250,7 @@ function createContext(options: ApiOptions, hrana: HranaDoor): ApiContext {
     linkBase: options.routed ? '' : (options.basePath ?? ''),
     origins:
       options.origins ??
-      createOriginPolicy({ origins: [], url: service.url, authenticated: auth.required }),
+      createOriginPolicy({ origins: [], url: service.url, authenticated: gate.required }),
     logger: options.logger ?? silentLogger,
     hrana,
     bodies: createBodyReader(limits, { monotonicMs }),
@@ -264,6 +260,6 @@ function createContext(options: ApiOptions, hrana: HranaDoor): ApiContext {
     routes: ROUTES,
     monotonicMs,
     requests: 0,
-    openExports: 0,
+    exports: { open: 0 },
   };
 }

@@ -9,7 +9,6 @@ import type { SlowQuery } from '../node/reports/slow-queries.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Monitor } from '../telemetry/monitor.ts';
 import type { Outcome } from '../wire/error.ts';
-import type { Authenticator, Identity } from './access/auth.ts';
 import type { Caller, Gate } from './access/contract.ts';
 import type { OriginPolicy } from './access/origins.ts';
 import type { HranaDoor } from './hrana/door.ts';
@@ -40,8 +39,8 @@ export interface Operations {
 
 /** One API. */
 export interface ApiContext {
+  /** In a call with a token: as its caller may use it. */
   readonly service: NodeService;
-  readonly auth: Authenticator;
   readonly gate: Gate;
   readonly origins: OriginPolicy;
   readonly limits: NodeLimits;
@@ -56,7 +55,7 @@ export interface ApiContext {
   /** Takes the client protocol over HTTP; absent where nobody speaks it. */
   readonly stream: Pick<StreamServer, 'exchange' | 'stats'> | undefined;
   /** A client of this node, for imports; absent where there is none. */
-  readonly client: (() => Client) | undefined;
+  readonly client: ((service: NodeService) => Client) | undefined;
   readonly hrana: HranaDoor;
   readonly bodies: BodyReader;
   readonly counter: RequestCounter;
@@ -68,14 +67,13 @@ export interface ApiContext {
   /** Requests so far: the last one's number names it in the log. */
   requests: number;
   /** Exports being streamed. */
-  openExports: number;
+  readonly exports: { open: number };
 }
 
 /** One request on its way through a route. */
 export interface Call<B = undefined> {
   readonly api: ApiContext;
   readonly request: ApiRequest;
-  readonly identity: Identity;
   readonly caller: Caller;
   readonly body: B;
   /** The parameters of the path by name. */

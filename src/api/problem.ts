@@ -10,7 +10,7 @@ export const PROBLEM_TYPE = 'application/problem+json';
 
 /** Seconds after which a caller may try again, by code. */
 const RETRY_AFTER: { readonly [code in ErrorCode]?: number } = {
-  RATE_LIMITED: 10,
+  RATE_LIMITED: 1,
   OVERLOADED: 1,
   NO_QUORUM: 1,
   NOT_LEADER: 1,
@@ -18,6 +18,11 @@ const RETRY_AFTER: { readonly [code in ErrorCode]?: number } = {
   NOT_READY: 1,
   SHUTTING_DOWN: 5,
 };
+
+/** Too many bad tokens. A token's own limits allow more within a second; here nothing is gained by coming back soon. */
+export class TooManyFailures extends QuorliteError {
+  static readonly seconds = 10;
+}
 
 /** An error in the words of the API. */
 export interface Problem {
@@ -83,7 +88,8 @@ export function problemHeaders(error: QuorliteError): Record<string, string> {
     'x-content-type-options': 'nosniff',
   };
   if (error.code === 'UNAUTHENTICATED') headers['www-authenticate'] = 'Bearer realm="quorlite"';
-  const seconds = RETRY_AFTER[error.code];
+  const seconds =
+    error instanceof TooManyFailures ? TooManyFailures.seconds : RETRY_AFTER[error.code];
   if (seconds !== undefined) headers['retry-after'] = String(seconds);
   return headers;
 }

@@ -29,8 +29,6 @@ export interface RouteDescription<B = unknown> {
   readonly query?: { readonly [name: string]: string } | undefined;
   /** Takes an `Idempotency-Key`. */
   readonly keyed?: boolean | undefined;
-  /** Only the name is there yet: answers `NOT_SUPPORTED`. */
-  readonly later?: boolean | undefined;
   /** What it answers: a shape for JSON, a media type for the rest. */
   readonly answer: Shape<unknown> | string;
 }
@@ -38,4 +36,12 @@ export interface RouteDescription<B = unknown> {
 /** The role that a token needs for a route; null when none is asked for. */
 export function roleFor({ access }: Pick<RouteDescription, 'access'>): Role | null {
   return access === 'open' || access === 'page' ? null : access;
+}
+
+/** The parameter behind `?` that has a one-minute token. */
+export const TICKET = 'access_token';
+
+/** Whether an `EventSource` can call a route, which sends no header. */
+export function takesTicket({ method, answer }: RouteDescription): boolean {
+  return method === 'GET' && answer === 'text/event-stream';
 }

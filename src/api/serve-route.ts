@@ -1,21 +1,23 @@
 /** The way of a request through its route: who calls, from where, with what body; then the answer or the problem. */
+
 import { tryDecodeURIComponent } from 'hono/utils/url';
 import { AssertionError } from '../wire/assert.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
-import { callerOf, type Identity } from './access/auth.ts';
+import type { Caller } from './access/contract.ts';
 import { corsHeaders } from './access/cors.ts';
-import { requireRole } from './access/roles.ts';
+import { bearerToken } from './access/credentials/texts.ts';
 import { sayWhoServed } from './answer.ts';
 import type { ApiContext, Call, RequestEnvironment } from './context.ts';
 import { isLongBody, refuseForms } from './json/body.ts';
 import { type Answer, type ApiRequest, toResponse } from './messages.ts';
 import { problemResponse } from './problem.ts';
 import type { AnyRoute } from './route.ts';
-import { roleFor } from './route-description.ts';
+import { roleFor, TICKET, takesTicket } from './route-description.ts';
 import { unknownField } from './shape.ts';
 import { Slice, workInTurns } from './turns.ts';
 
-const NOBODY: Identity = { name: 'nobody', role: 'read' };
+/** The API as each caller has it. */
+const apis = new WeakMap<Caller, ApiContext>();
 
 /** A request that a route serves. */
 export interface Served {
@@ -30,6 +32,8 @@ export type Serve = (served: Served) => Promise<Answer>;
 
 /** What serves a route. */
 export function serveRoute(api: ApiContext, route: AnyRoute): Serve {
+  const role = roleFor(route);
+  const name = `${route.method} ${route.path}`;
   return async (served) => {
     const { request } = served;
     const started = api.monotonicMs();
@@ -38,7 +42,10 @@ export function serveRoute(api: ApiContext, route: AnyRoute): Serve {
     let response: Answer;
     try {
       if (route.access !== 'open') origin = admitOrigin(api, request);
-      call = openCall(api, route, served);
+      const admitted = role && admit(api, route, request);
+      const caller = admitted instanceof Promise ? await admitted : admitted;
+      caller?.needs(role!, name);
+      call = openCall(caller ? apiOf(api, caller) : api, route, served, caller);
       if (route.body !== undefined) {
         const body = api.bodies.jsonNow(request);
         call.body =
@@ -74,21 +81,41 @@ export function admitOrigin(api: ApiContext, request: ApiRequest): string | null
   });
 }
 
-function openCall(api: ApiContext, route: AnyRoute, served: Served): Mutable {
+function admit(
+  { gate }: ApiContext,
+  route: AnyRoute,
+  request: ApiRequest,
+): Caller | Promise<Caller> {
+  const token = route.token
+    ? route.token(request)
+    : bearerToken(request.headers.get('authorization'));
+  const ticket =
+    token === null && takesTicket(route) && new URL(request.url).searchParams.get(TICKET);
+  return ticket ? gate.redeem(ticket) : gate.admit(token);
+}
+
+/** A route reaches the node only as its caller may. */
+function apiOf(api: ApiContext, caller: Caller): ApiContext {
+  if (caller.service === api.service) return api;
+  let own = apis.get(caller);
+  if (own === undefined) apis.set(caller, (own = { ...api, service: caller.service }));
+  return own;
+}
+
+function openCall(
+  api: ApiContext,
+  route: AnyRoute,
+  served: Served,
+  caller: Caller | null,
+): Mutable {
   const { request, parameters, environment } = served;
   const { headers, url } = request;
-  const role = roleFor(route);
-  const authorization = route.token
-    ? `Bearer ${route.token(request) ?? ''}`
-    : headers.get('authorization');
-  const identity = role ? api.auth.authenticate(authorization) : NOBODY;
-  if (role) requireRole(identity.role, role);
   if (request.method !== 'GET' && !route.foreign) refuseForms(headers.get('content-type'));
   return {
     api,
     request,
-    identity,
-    caller: callerOf(identity, api.service),
+    // Routes for everybody have none.
+    caller: caller!,
     body: undefined,
     path: decodeAll(parameters),
     query:
@@ -106,8 +133,7 @@ function decodeAll(parameters: Served['parameters']): Served['parameters'] {
 
 function readQuery(route: AnyRoute, url: string): URLSearchParams {
   const query = new URL(url).searchParams;
-  // What a later feature takes is not known yet.
-  if (route.later) return query;
+  if (takesTicket(route)) query.delete(TICKET);
   for (const name of query.keys()) {
     if (route.query === undefined || !Object.hasOwn(route.query, name)) {
       throw unknownField([], name, Object.keys(route.query ?? {}));

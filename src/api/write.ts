@@ -5,7 +5,6 @@ import { KEY_HASH_BYTES } from '../wire/command.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import type { OperationResult } from '../wire/result.ts';
-import { requireRoleFor } from './access/operation-roles.ts';
 import { untilDone } from './answer.ts';
 import type { Call } from './context.ts';
 import { isLongBody } from './json/body.ts';
@@ -57,7 +56,6 @@ async function toRequest(
   timeoutMs: number,
 ): Promise<WriteRequest> {
   const { headers } = call.request;
-  requireRoleFor(call.identity.role, operation);
   const key = headers.get('idempotency-key');
   const code = operation.op === 'call' ? operation.code : undefined;
   const isLong = hasManyLists(operation);
@@ -77,7 +75,7 @@ async function toRequest(
   const encoded = (to: ByteWriter): void => to.raw(bytes);
   if (key === null) return { operation: encoded, code, timeoutMs };
   const hash = (await hashInTurns(call.api, bytes)).slice(0, KEY_HASH_BYTES);
-  return { operation: encoded, code, key: { scope: call.identity.name, key, hash }, timeoutMs };
+  return { operation: encoded, code, key: { scope: call.caller.id, key, hash }, timeoutMs };
 }
 
 /** Appends an operation, whose `texts` need not be encoded. */

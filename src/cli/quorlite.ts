@@ -58,6 +58,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./restore/restore.ts')).restoreCommand,
     },
     {
+      name: 'token',
+      summary: 'make, list and revoke tokens with rights and limits',
+      load: async () => (await import('./token.ts')).tokenCommand,
+    },
+    {
       name: 'settings',
       summary: 'show and change the settings that all nodes share',
       load: async () => (await import('./settings.ts')).settingsCommand,
@@ -83,6 +88,6 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./bench/bench.ts')).benchCommand,
     },
   ],
-  later: ['migrate', 'token'],
+  later: ['migrate'],
   examples: ['quorlite dev', 'quorlite sql http://127.0.0.1:4001', 'quorlite help serve'],
 };

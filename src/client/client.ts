@@ -4,6 +4,7 @@ import { createCaches } from '../modules/cache/client.ts';
 import { createChanges } from '../modules/changes/client.ts';
 import { createCounterList, createCounters } from '../modules/counters/client.ts';
 import { createLocks } from '../modules/locks/client.ts';
+import { createTokens } from '../modules/tokens/client.ts';
 import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
 import { asQuorliteError } from '../wire/error.ts';
@@ -70,6 +71,7 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     ...createTopics(calls, reached),
     changes: createChanges(calls, reached, integers),
     webhooks: createWebhooks(calls),
+    tokens: createTokens(calls),
     backups: createBackups(async (request, options) => driver.backup(request, callLimits(options))),
     settings: {
       get: async (options) => ({ ...(await driver.settings(callLimits(options))) }),

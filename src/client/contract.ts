@@ -7,6 +7,7 @@ import type { Counter, CounterEntry } from '../modules/counters/client.ts';
 import type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
 import type { HeldLock } from '../modules/locks/held.ts';
 import type { ModulePart } from '../modules/parts.ts';
+import type { Tokens } from '../modules/tokens/client.ts';
 import type { Topics } from '../modules/topics/client.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
 import type { BackupEntry } from '../node/backup-contract.ts';
@@ -214,6 +215,8 @@ export interface Client extends ChangeFeed, Topics {
     options?: CallOptions,
   ): Promise<{ applied: readonly { id: number; name: string }[]; current: number }>;
   readonly webhooks: Webhooks;
+  /** Tokens with rights, for admins. */
+  readonly tokens: Tokens;
   /** Takes, lists and downloads backups; for admins. */
   readonly backups: Backups;
   /** The counter with a name. */

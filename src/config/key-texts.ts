@@ -61,6 +61,13 @@ export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
     read: readTls,
     help: "encryption: auto for the cluster's own certificates, or cert, key, ca, peers",
   },
+  jwt: {
+    shape: 'jwksUrl=URL,issuer=…,audience=…',
+    read: readBackup,
+    help: 'accept JWTs of an identity provider',
+  },
+  audit: { ...asItIs('off|admin|writes|all'), help: 'log who did what' },
+  auditValues: { ...BOOLEAN, help: 'with parameters and literals' },
   role: { ...asItIs('voter|learner'), help: 'learners follow without voting' },
   observe: {
     ...URLS,

@@ -41,6 +41,10 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   secretApi: checkSecret,
   // `tls.ts` has the rest, which pages do not load.
   tls: orObject(checkText),
+  // `jwt.ts` has the rest.
+  jwt: orObject(checkText),
+  audit: oneOf(['off', 'admin', 'writes', 'all']),
+  auditValues: checkBoolean,
   role: oneOf(['voter', 'learner']),
   observe: listOf(checkUrl),
   token: (value) => (typeof value === 'string' && value !== '' ? null : 'must be a text'),

@@ -119,8 +119,8 @@ export function mergeLayers(layers: readonly ConfigLayer[]): {
 }
 
 /** Whether a key holds named values, each of which is set on its own. */
-export function isTable(key: string): key is 'limits' | 'checkpoint' | 'backup' | 'tls' {
-  return key === 'limits' || key === 'checkpoint' || key === 'backup' || key === 'tls';
+export function isTable(key: string): key is 'limits' | 'checkpoint' | 'backup' | 'tls' | 'jwt' {
+  return ['limits', 'checkpoint', 'backup', 'tls', 'jwt'].includes(key);
 }
 
 /** Texts become values of their kind; every value is checked where it is still known where it came from. */

@@ -5,6 +5,7 @@ import type { Logger, LogLevel } from '../telemetry/logger.ts';
 import type { Tracing } from '../telemetry/tracing/contract.ts';
 import type { BackupConfig } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
+import type { JwtConfig } from './jwt-config.ts';
 import type { TlsConfig } from './tls-config.ts';
 
 /** What a user writes; everything is optional. */
@@ -58,6 +59,12 @@ export interface NodeConfig {
   readonly checkpoint?: { readonly bytes?: number; readonly ms?: number } | undefined;
   /** Encryption on Node, Deno and Bun: `'auto'`, certificates of your own, or the fingerprint that an observer pins. */
   readonly tls?: string | TlsConfig | undefined;
+  /** An identity provider whose JWTs are accepted. In a Worker: `quorlite/jwt`. */
+  readonly jwt?: JwtConfig | undefined;
+  /** What is logged with who did it; default `off`. */
+  readonly audit?: 'off' | 'admin' | 'writes' | 'all' | undefined;
+  /** The audit has parameters and literals. */
+  readonly auditValues?: boolean | undefined;
   /** Where and how the cluster is backed up, the same on every voter; a text is `to`. In a Worker: `quorlite/backup`. */
   readonly backup?: string | BackupConfig | undefined;
   readonly limits?: { readonly [name: string]: number } | undefined;

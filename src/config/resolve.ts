@@ -68,6 +68,9 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     engine: config.engine ?? 'sqlite',
     secretRaft,
     secretApi,
+    jwt: jwtOf(config, context),
+    audit: config.audit ?? 'off',
+    auditValues: config.auditValues ?? false,
     role: config.role ?? 'voter',
     observe,
     token: observe === null ? null : resolveSecret('token', config.token, context),
@@ -110,6 +113,7 @@ const OF_MEMBERS = [
   'foundWith',
   'featureLevel',
   'backup',
+  'jwt',
 ] as const;
 
 function resolveObserve(config: NodeConfig, context: ResolveContext): ObserveConfig | null {
@@ -137,6 +141,12 @@ function backupOf({ backup }: NodeConfig, context: ResolveContext): ResolvedConf
   if (backup === undefined) return null;
   if (context.resolveBackup) return context.resolveBackup(backup, context);
   throw configError('backup', 'is for servers and Workers');
+}
+
+function jwtOf({ jwt, secretApi }: NodeConfig, context: ResolveContext): ResolvedConfig['jwt'] {
+  if (jwt === undefined) return null;
+  if (secretApi && context.resolveJwt) return context.resolveJwt(jwt, context);
+  throw configError('jwt', 'is for servers and Workers with secretApi');
 }
 
 function checkValues(config: NodeConfig, origins: Origins | undefined): void {

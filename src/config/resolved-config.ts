@@ -7,6 +7,7 @@ import type { Tracing } from '../telemetry/tracing/contract.ts';
 import type { HostPort } from './address.ts';
 import type { ResolvedBackup } from './backup-config.ts';
 import type { ConsoleFiles } from './console-files.ts';
+import type { JwtConfig, ResolvedJwt } from './jwt-config.ts';
 import type { NodeLimits } from './limits.ts';
 import type { Origins } from './problem.ts';
 import type { ResolvedTls } from './tls-config.ts';
@@ -47,6 +48,9 @@ export interface ResolvedConfig {
   readonly secretApi: string | null;
   /** Absent: plain ports, and the runtime's own authorities for `https:`. */
   readonly tls?: ResolvedTls | undefined;
+  readonly jwt: ResolvedJwt | null;
+  readonly audit: 'off' | 'admin' | 'writes' | 'all';
+  readonly auditValues: boolean;
   readonly role: 'voter' | 'learner';
   /** What an observer follows; null for a member. */
   readonly observe: ObserveConfig | null;
@@ -89,6 +93,8 @@ export interface ResolveContext {
   readSecret?(reference: string, key: string): string;
   /** Checks `backup`; without it that key is refused. */
   resolveBackup?(given: unknown, context: ResolveContext): ResolvedBackup;
+  /** The same for `jwt`. */
+  resolveJwt?(given: JwtConfig, context: ResolveContext): ResolvedJwt;
   /** Where a node without `nodes` and `listen` listens; default: nowhere. */
   readonly defaultListen?: HostPort | undefined;
 }

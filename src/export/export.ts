@@ -30,13 +30,15 @@ export function openExport(
   done: Callback<Export>,
 ): () => void {
   let wanted = true;
-  const leave = openFreshExport(service, request, (error, pages) => {
+  const leave = openFreshExport(service, { ...request, tables: form.tables }, (error, pages) => {
     if (pages === null || (isFile(form) && form.tables === undefined)) return done(error, pages);
     const { late } = pages.engine;
     if (late === undefined || late.isHere) return convert(() => pages, form, done);
     // In a page, half of SQLite may be on its way still.
     pages.close();
-    void late.load().then(() => wanted && convert(() => service.openExport(), form, done));
+    void late
+      .load()
+      .then(() => wanted && convert(() => service.openExport(form.tables), form, done));
   });
   return () => {
     wanted = false;
@@ -85,6 +87,7 @@ class Conversion implements Export {
   }
 
   read(maxBytes: number): Uint8Array | null {
+    this.#pages.check?.();
     if (this.#rest.length === 0) {
       try {
         const { done, value } = this.#chunks!.next();

@@ -70,6 +70,7 @@ export type {
 export type { CounterChange } from '../modules/counters/operations.ts';
 export type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
 export type { HeldLock } from '../modules/locks/held.ts';
+export type { TokenEntry, TokenOptions, Tokens } from '../modules/tokens/client.ts';
 export type { ListenOptions, TopicEntry, TopicEvent, Topics } from '../modules/topics/client.ts';
 export type { ConsumeOptions, GroupEntry, GroupEvent } from '../modules/topics/consume.ts';
 export type { TopicNotice, TopicReceipt } from '../modules/topics/operations.ts';
@@ -84,6 +85,7 @@ export type {
 export type { Constraint, ConstraintKind } from '../wire/constraint.ts';
 export { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';
 export type { Expectation } from '../wire/expectation.ts';
+export type { Grant, Right, TokenLimits } from '../wire/grant.ts';
 export type { ListOptions } from '../wire/module-operation.ts';
 export type { Guard, Migration, Statement } from '../wire/operation.ts';
 export type { Column } from '../wire/result.ts';

@@ -26,5 +26,6 @@ export const MODULE_METRICS: { readonly [name: string]: string } = {
   change_bytes: 'Bytes that the change feed keeps',
   change_evictions_total: 'Segments of the change feed that went for want of room',
   restoring: '1 while writes pause for a restore',
+  tokens: 'Tokens that are in force',
   webhooks: 'Webhooks',
 };

@@ -8,6 +8,7 @@ import { changeRoutes } from './changes/routes.ts';
 import { counterPart, counterRoutes } from './counters/routes.ts';
 import { lockCondition, lockRoutes } from './locks/routes.ts';
 import type { ModulePart } from './parts.ts';
+import { tokenRoutes } from './tokens/routes.ts';
 import { groupRoutes, receiptPart } from './topics/group-routes.ts';
 import { topicPart, topicRoutes } from './topics/routes.ts';
 import { webhookRoutes } from './webhooks/routes.ts';
@@ -21,6 +22,7 @@ export const moduleRoutes: readonly AnyRoute[] = [
   ...groupRoutes,
   ...changeRoutes,
   ...webhookRoutes,
+  ...tokenRoutes,
 ];
 
 /** What else a transaction may need to take effect, by its field. */

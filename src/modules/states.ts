@@ -6,6 +6,7 @@ import { changes } from './changes/state.ts';
 import { counters } from './counters/state.ts';
 import { locks } from './locks/state.ts';
 import { restore } from './restore/state.ts';
+import { tokens } from './tokens/state.ts';
 import { topics } from './topics/state.ts';
 import { epochs } from './volatile/state.ts';
 import { webhooks } from './webhooks/state.ts';
@@ -19,5 +20,6 @@ export const ACTING_MODULES: readonly AnyModule[] = [
   topics,
   changes,
   webhooks,
+  tokens,
   restore,
 ] as unknown as AnyModule[];

@@ -3,7 +3,7 @@
  * that is about to happen, and otherwise after their first answers.
  */
 
-export { Modules, refuseCalls } from '../state-machine/modules.ts';
+export { enforceReadScope, Modules, refuseCalls } from '../state-machine/modules.ts';
 export { Company } from './peers/company.ts';
 export { ModuleReads } from './reads/module-reads.ts';
 export { Pacer } from './replica/pacer.ts';

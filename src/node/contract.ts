@@ -3,7 +3,7 @@
  * begin at the client.
  */
 
-import type { SchemaSource } from '../state-machine/contract.ts';
+import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import type { DatabaseExport } from '../state-machine/export.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { IdempotencyKey } from '../wire/command.ts';
@@ -16,6 +16,7 @@ import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
 import type { BackupPart, BackupStatus } from './backup-contract.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
+import type { Watchers } from './watchers.ts';
 
 /** How fresh a read must be. */
 export type Consistency = 'linearizable' | 'session' | 'stale' | { readonly maxLagMs: number };
@@ -33,6 +34,8 @@ export interface WriteRequest {
   readonly key?: IdempotencyKey | undefined;
   /** The caller's span, as a W3C `traceparent`. */
   readonly trace?: string | undefined;
+  /** Its token, and the tables that it may touch (`wire/scope.ts`). */
+  readonly scope?: string | undefined;
   /** How long to wait for an answer; afterwards `TIMEOUT` with an honest outcome. */
   readonly timeoutMs: number;
 }
@@ -65,6 +68,9 @@ export interface QueryRequest extends FreshRequest {
   /** Defaults from the node's limits; `Infinity` for streams. */
   readonly maxRows?: number | undefined;
   readonly maxBytes?: number | undefined;
+  /** The tables that it may touch (`wire/scope.ts`), and less engine time than the node's limit. */
+  readonly scope?: string | undefined;
+  readonly deadlineMs?: number | undefined;
   /** Clients share a node evenly, whatever each of them asks for at once. */
   readonly client?: ReadClient | undefined;
 }
@@ -227,11 +233,19 @@ export type OnApplied = (
 /** Called once. */
 export type Callback<T> = (error: QuorliteError | null, value: T | null) => void;
 
+/** The state of a member, and who tells of its changes. */
+export interface MemberState {
+  readonly replica: { readonly stateMachine: StateMachine };
+  readonly watchers: Watchers;
+}
+
 /** A running node. */
 export interface NodeService {
   readonly id: number;
   readonly url: string;
   readonly replica: ReplicaId;
+  /** Of a member: its gate looks up tokens there. */
+  readonly inside?: MemberState | undefined;
   /** Absent: none are configured. */
   readonly backups?: BackupPart | undefined;
   /**
@@ -277,8 +291,8 @@ export interface NodeService {
    * checkpoint may still be finished.
    */
   checkpoint(done: Callback<{ index: LogIndex; bytes: number }>, timeoutMs?: number): void;
-  /** The database as a plain SQLite file, chunk by chunk; null at the end. */
-  openExport(): DatabaseExport;
+  /** The database as a plain SQLite file, chunk by chunk; null at the end. `tables`: all that will be taken of it. */
+  openExport(tables?: readonly string[]): DatabaseExport;
   /** What is asked of the schema about failed statements; absent: their errors alone tell. */
   schema?(): SchemaSource | undefined;
   /** Tables that a read touches, lower-case, for guarded transactions. */

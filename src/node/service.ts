@@ -79,6 +79,10 @@ class Service implements NodeService {
     return this.#node.self;
   }
 
+  get inside(): NodeInside {
+    return this.#node;
+  }
+
   get backups(): BackupPart | undefined {
     return this.#node.backups;
   }

@@ -1,7 +1,8 @@
 /** What a node shows to the outside: its HTTP API, and the server of its clients. */
 
 import type { Engine } from '../../wasm/engine.ts';
-import { createSecretAuth } from '../api/access/auth.ts';
+import { NodeGate } from '../api/access/gate.ts';
+import { Audit } from '../api/access/guard/audit.ts';
 import type { OriginPolicy } from '../api/access/origins.ts';
 import { type Api, createApi } from '../api/app.ts';
 import type { ConsoleSource, Operations } from '../api/context.ts';
@@ -53,24 +54,25 @@ export function openFaces(parts: FacesParts): Faces {
   const { resolved, platform, logger, engine, service } = parts;
   const { secretApi: secret, limits } = resolved;
   const monotonicMs = (): number => platform.clock.monotonicMs();
+  const gate = openGate(parts);
   const stream = createStreamServer({
     service,
     platform,
     logger,
     proofs: secret === null ? null : proofsOfSecret(secret, platform.entropy, parts.stretch),
+    gate,
     limits: streamLimits(limits, parts.messageBytes),
     rare: rareRequests,
   });
-  const failed = (): void => logger.warn('a request with a bad token was refused');
   const app = createApi({
     service,
     about: { version: VERSION, engine: engineOf(engine), runtime: platform.runtime },
-    auth: secret === null ? undefined : createSecretAuth({ secret, monotonicMs, failed }),
+    gate,
     origins: parts.originPolicy,
     basePath: parts.basePath,
     routed: parts.routed,
     stream,
-    client: () => createEmbeddedClient(service, { platform }),
+    client: (guarded) => createEmbeddedClient(guarded, { platform }),
     console: parts.console,
     monitor: parts.monitor,
     operations: parts.operations,
@@ -79,4 +81,39 @@ export function openFaces(parts: FacesParts): Faces {
     monotonicMs,
   });
   return { app, stream, hrana: app.hrana };
+}
+
+function openGate({ resolved, platform, logger, service, stretch }: FacesParts): NodeGate {
+  const {
+    secretApi: secret,
+    secretRaft,
+    jwt,
+    limits,
+    audit: level,
+    auditValues: values,
+    log,
+  } = resolved;
+  // Who asks for an audit gets it from a quiet log, too.
+  const loudness = log === 'warn' || log === 'error' ? log : 'info';
+  const audit =
+    level === 'off'
+      ? undefined
+      : new Audit({
+          level,
+          values,
+          write: (fields) => logger[loudness]('audit', fields),
+          monotonicMs: () => platform.clock.monotonicMs(),
+        });
+  const failed = (): void => logger.warn('a request with a bad token was refused');
+  return new NodeGate({
+    service,
+    platform,
+    limits,
+    secret,
+    secretRaft,
+    jwt,
+    audit,
+    stretch,
+    failed,
+  });
 }

@@ -56,9 +56,20 @@ export interface AdmittedEntry {
   readonly ends: readonly number[];
   /** Where the text of an `execute` stands, in it or above it; 0 for other operations. */
   readonly texts: readonly number[];
+  /** The tables that each command may touch (`wire/scope.ts`); '' for all. */
+  readonly scopes: readonly string[];
   /** Written by who runs a command. */
   readonly outcomes: CommandOutcome[];
   hasCalls(start: number): boolean;
+}
+
+/** Who is asked about a command. */
+interface Judges {
+  readonly sessions: Sessions;
+  readonly keys: Keys;
+  readonly settings: Settings;
+  /** Absent where no command has a scope. */
+  acting?(): { admitScope(scope: string, elapsed: number): string };
 }
 
 /** See the file's comment. */
@@ -76,19 +87,20 @@ export class Admission implements AdmittedEntry {
   readonly starts: number[] = [];
   readonly ends: number[] = [];
   readonly texts: number[] = [];
+  readonly scopes: string[] = [];
   readonly outcomes: CommandOutcome[] = [];
   readonly originals: number[] = [];
   readonly #sessions: (Session | null)[] = [];
   readonly #sequences: number[] = [];
   readonly #keys: (KeyRecord | null)[] = [];
-  readonly #modules: { sessions: Sessions; keys: Keys; settings: Settings };
+  readonly #modules: Judges;
   readonly #command = new CommandReader();
   #elapsed = 0;
   #index: LogIndex = 0;
   /** The newest text of an `execute`, 0 before the first one. */
   #textAt = 0;
 
-  constructor(modules: { sessions: Sessions; keys: Keys; settings: Settings }) {
+  constructor(modules: Judges) {
     this.#modules = modules;
   }
 
@@ -150,7 +162,7 @@ export class Admission implements AdmittedEntry {
 
   #judge(
     ordinal: number,
-    { session: id, sequence, acknowledged, key }: Readonly<CommandReader>,
+    { session: id, sequence, acknowledged, key, scope }: Readonly<CommandReader>,
   ): void {
     const paused = this.pause?.refusal(this.input.bytes[this.starts[ordinal]!]!);
     try {
@@ -164,15 +176,14 @@ export class Admission implements AdmittedEntry {
         this.#sessions[ordinal] = session;
         this.#sequences[ordinal] = sequence;
       }
-      if (key !== undefined) {
-        const record = this.#modules.keys.find(key);
-        if (record !== undefined) {
-          this.#known(ordinal, record.outcome);
-          return;
-        }
-        // Its key stays free for another try. Its session keeps the refusal: a copy may still be on its way.
-        if (!paused) this.#keys[ordinal] = this.#modules.keys.add(key, this.#elapsed, ordinal);
+      const record = key && this.#modules.keys.find(key);
+      if (record !== undefined) {
+        this.#known(ordinal, record.outcome);
+        return;
       }
+      this.scopes[ordinal] = scope && this.#modules.acting!().admitScope(scope, this.#elapsed);
+      // Its key stays free for another try. Its session keeps the refusal: a copy may still be on its way.
+      if (key && !paused) this.#keys[ordinal] = this.#modules.keys.add(key, this.#elapsed, ordinal);
     } catch (error) {
       this.#refuse(ordinal, operating(error));
       return;

@@ -25,7 +25,7 @@ import type { ApplyTurns } from './pace.ts';
 import type { PendingRead } from './pending-read.ts';
 
 /** The code that runs the operations of modules. */
-export type ModuleCode = Pick<typeof modules, 'Modules' | 'refuseCalls'>;
+export type ModuleCode = Pick<typeof modules, 'Modules' | 'refuseCalls' | 'enforceReadScope'>;
 
 /** What a state machine is opened with. */
 export interface StateMachineOptions {
@@ -72,6 +72,8 @@ export type OutcomeListener = (
 export interface ReadRequest {
   readonly sql: string;
   readonly params?: Params<BoundValue> | undefined;
+  /** The tables that it may touch (`wire/scope.ts`); absent: all. */
+  readonly scope?: string | undefined;
   /** Engine time allowed in total, milliseconds; `Infinity` for streams. */
   readonly deadlineMs: number;
   /** Engine time that a call of `next` may spend inside single steps, milliseconds; unlimited unless said. */

@@ -14,6 +14,8 @@ export interface DatabaseExport {
   bytes: number;
   read(maxBytes: number): Uint8Array | null;
   close(): void;
+  /** Throws when whoever opened it may read no more. */
+  check?(): void;
   /** What other formats are made with: the pages, readers that see the same in this turn of the loop, their engine. */
   pin: Pin;
   readers: Pick<ReaderPool, 'take'>;

@@ -15,7 +15,7 @@ export interface Moment {
   readonly index: LogIndex;
   /** Replicated milliseconds. */
   readonly elapsed: number;
-  /** For reads: what the leader's calendar said at `elapsed`, milliseconds since 1970. */
+  /** What the leader's calendar said at `elapsed`, milliseconds since 1970. */
   readonly wall?: number;
   readonly settings: ClusterSettings;
   /** It is a part of a transaction: what it cannot do is an error, so that the other parts do not happen either. */

@@ -12,6 +12,7 @@ import { moduleOperation } from '../modules/operations.ts';
 import { isRestored, Staging, type StagingHost } from '../modules/restore/staging.ts';
 import { type Pause, restore, writesPause } from '../modules/restore/state.ts';
 import { ACTING_MODULES } from '../modules/states.ts';
+import { admitScope, tokens } from '../modules/tokens/state.ts';
 import { must } from '../wire/assert.ts';
 import { ByteReader, malformed } from '../wire/bytes.ts';
 import { crc32c } from '../wire/crc32c.ts';
@@ -37,10 +38,13 @@ import type {
 import { ModuleRecords } from './module-records.ts';
 import type { Sliced } from './pace.ts';
 import type { PendingRead } from './pending-read.ts';
+import { enforceScope } from './scope/enforce.ts';
 import type { Settings } from './settings-module.ts';
 import { runImport } from './staging/run-import.ts';
 import type { ModuleState, StateModule } from './state-module.ts';
 import { callsOf } from './well-formed.ts';
+
+export { enforceReadScope } from './scope/enforce.ts';
 
 const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.flatMap(({ section, isSecret }) =>
   isSecret ? [] : section,
@@ -118,10 +122,12 @@ export class Modules {
   /** Absent until the change feed is turned on. */
   #feed: FeedKeeper | undefined;
   #elapsed = 0;
+  #wall = 0;
   #seed = 0;
   #index: LogIndex = 0;
   /** Imports have no records, but their code is loaded with this. */
   readonly runImport: typeof runImport = runImport;
+  readonly enforceScope: typeof enforceScope = enforceScope;
   /** The moment of what readers see. */
   seen = 0;
   /** What operations in transactions answered, by ordinal of the command and position. */
@@ -167,8 +173,14 @@ export class Modules {
 
   // The way of an entry.
 
+  /** The tables of a command's scope. Throws `UNAUTHENTICATED`. */
+  admitScope(scope: string, elapsed: number): string {
+    return admitScope(this.recordsIfAny(tokens), scope, elapsed);
+  }
+
   /** The entry `index` begins at this moment of replicated time. */
-  begin(elapsed: number, index: LogIndex, seed: Uint8Array): void {
+  begin(elapsed: number, index: LogIndex, seed: Uint8Array, wall: number = 0): void {
+    this.#wall = wall;
     this.#seed = crc32c(seed) | 0;
     this.#elapsed = elapsed;
     this.#index = index;
@@ -206,7 +218,13 @@ export class Modules {
   #perform(called: number | string, args: unknown, strict: boolean): StatementResult {
     const { current: settings, level } = this.#settings;
     const { module, run } = asked(called, args, level);
-    const moment = { index: this.#index, elapsed: this.#elapsed, settings, strict };
+    const moment = {
+      index: this.#index,
+      elapsed: this.#elapsed,
+      wall: this.#wall,
+      settings,
+      strict,
+    };
     return run(this.#recordsOf(module), moment);
   }
 

@@ -115,12 +115,12 @@ class Replica implements StateMachine {
     this.#sessions = new Sessions(kept, settings);
     this.#keys = new Keys(kept, settings);
     const [sessions, keys] = [this.#sessions, this.#keys];
-    this.#admission = new Admission({ sessions, keys, settings: this.#settings });
+    const acting = (): Modules => this.#modules;
+    this.#admission = new Admission({ sessions, keys, settings: this.#settings, acting });
     const modules = [this.#settings, sessions, keys, this.#tables];
     this.#all = modules;
     if (checkpoint !== null)
       restoreModules(checkpoint, modules, (name) => this.#modules.section(name));
-    const acting = (): Modules => this.#modules;
     this.#database = new Database(
       engine,
       store,
@@ -247,7 +247,7 @@ class Replica implements StateMachine {
     admission.pause = this.acting?.pause ? this.acting : null;
     admission.admitAll(this.#elapsed);
     if (this.acting !== null || admission.calls > 0) {
-      this.#modules.begin(this.#elapsed, entry.index, admission.header.seed);
+      this.#modules.begin(this.#elapsed, entry.index, admission.header.seed, wall);
     }
     if (admission.skips > 0) {
       this.skipped.note(entry.index, admission.verdicts, admission.count, Verdict.refused);

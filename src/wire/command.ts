@@ -9,7 +9,7 @@
  *     32 B  seed of all randomness in the entry
  *     u32   number of commands
  *     …     commands: uint session, uint sequence, uint acknowledged, u8 flags,
- *           [key: text scope, text key, 16 B body hash], u32 length, operation bytes
+ *           [key: text scope, text key, 16 B body hash], [text of `scope.ts`], u32 length, operation bytes
  *
  * An `execute` whose text is that of the last one before it that has any leaves it out (`FLAG_TEXT_ABOVE`).
  */
@@ -25,6 +25,8 @@ const FIRST_COMMAND = ENTRY_HEADER_BYTES + BATCH_HEADER_BYTES;
 /** In an `execute`: behind its code and its flags. */
 const TEXT_AT = 2;
 const FLAG_KEY = 1;
+/** From feature level 2 on. */
+export const FLAG_SCOPE = 2;
 /** Bytes of the hash of a keyed request's body. */
 export const KEY_HASH_BYTES = 16;
 
@@ -81,19 +83,26 @@ export class BatchBuilder {
   }
 
   /** Starts a command; the caller writes the operation into `writer` and calls `end`, or `cancel` when that threw. */
-  begin(session: number, sequence: number, acknowledged: number, key?: IdempotencyKey): void {
+  begin(
+    session: number,
+    sequence: number,
+    acknowledged: number,
+    key?: IdempotencyKey,
+    scope?: string,
+  ): void {
     const { writer } = this;
     this.#commandAt = writer.length;
     this.#above.begin();
     writer.uint(session);
     writer.uint(sequence);
     writer.uint(acknowledged);
-    writer.u8(key ? FLAG_KEY : 0);
+    writer.u8((key ? FLAG_KEY : 0) | (scope ? FLAG_SCOPE : 0));
     if (key) {
       writer.text(key.scope);
       writer.text(key.key);
       writer.raw(key.hash);
     }
+    if (scope) writer.text(scope);
     writer.u32(0);
     this.#bodyAt = writer.length;
   }
@@ -219,6 +228,7 @@ export class CommandReader implements CommandHeader {
   sequence = 0;
   acknowledged = 0;
   key: IdempotencyKey | undefined = undefined;
+  scope = '';
   /** Where the operation begins. */
   start = 0;
 
@@ -228,11 +238,12 @@ export class CommandReader implements CommandHeader {
     this.sequence = input.uint();
     this.acknowledged = input.uint();
     const flags = input.u8();
-    if (flags > FLAG_KEY) throw malformed(`command flags ${flags}`);
+    if (flags > FLAG_KEY + FLAG_SCOPE) throw malformed(`command flags ${flags}`);
     this.key =
-      flags === FLAG_KEY
+      flags & FLAG_KEY
         ? { scope: input.text(), key: input.text(), hash: input.raw(KEY_HASH_BYTES) }
         : undefined;
+    this.scope = flags & FLAG_SCOPE ? input.text() : '';
     const length = input.u32();
     if (length === 0) throw malformed('no operation');
     this.start = input.at;

@@ -7,9 +7,10 @@
  * and key; one that did nothing (a duplicate, one of an unknown session, one refused) and one about sessions becomes a `tick`, which does nothing either. Commands that failed stay: what they did before they
  * failed decides how the entry is redone. The result is an ordinary entry with a checksum of its own.
  */
-import { holdsSecrets } from '../modules/webhooks/operations.ts';
+
+import { holdsSecrets } from '../modules/operations.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
-import { CommandReader, SEED_BYTES, writeWithText } from './command.ts';
+import { CommandReader, FLAG_SCOPE, SEED_BYTES, writeWithText } from './command.ts';
 import {
   ENTRY_HEADER_BYTES,
   ENTRY_SLOW,
@@ -21,6 +22,7 @@ import {
 } from './entry.ts';
 import { QuorliteError } from './error.ts';
 import { FIRST_MODULE_CODE, FLAG_TEXT_ABOVE, Op } from './operation.ts';
+import { tablesPart } from './scope.ts';
 
 const BATCH_HEADER_BYTES = 8 + 8 + SEED_BYTES + 4;
 /** Fewest bytes of a command: three varints, flags, length. */
@@ -99,7 +101,7 @@ class Stripper {
     if (skipped || !isForObservers(op)) {
       this.#writeTick();
     } else {
-      this.#begin();
+      this.#begin(tablesPart(this.#reader.scope));
       if (refers && this.#textAt !== this.#writtenTextAt) {
         // Its text stood in a command that is gone.
         writeWithText(this.out, bytes, start, end, this.#textAt);
@@ -112,14 +114,16 @@ class Stripper {
   }
 
   #writeTick(): void {
-    this.#begin();
+    this.#begin('');
     this.out.u32(1);
     this.out.u8(Op.tick);
   }
 
-  /** Session 0, sequence 0, nothing acknowledged, no key. */
-  #begin(): void {
-    for (let i = 0; i < 4; i++) this.out.u8(0);
+  /** Session 0, sequence 0, nothing acknowledged, no key; the tables of its token decide whether it fails. */
+  #begin(tables: string): void {
+    for (let i = 0; i < 3; i++) this.out.u8(0);
+    this.out.u8(tables ? FLAG_SCOPE : 0);
+    if (tables) this.out.text(tables);
   }
 }
 

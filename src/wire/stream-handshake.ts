@@ -13,7 +13,7 @@ export interface StreamHello {
   /** Oldest and newest version that it speaks. */
   readonly oldest: number;
   readonly newest: number;
-  /** Name of the token whose knowledge it will prove; '' is the API secret. */
+  /** Id of the token whose knowledge it will prove, or a JWT; '' is the API secret. */
   readonly identity: string;
   /** For the server's log, such as `quorlite/0.1.0`. */
   readonly agent: string;

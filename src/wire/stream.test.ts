@@ -2,7 +2,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from './bytes.ts';
-import { equalBytes } from './equal-bytes.ts';
 import { QuorliteError } from './error.ts';
 import { type FrameType, FrameWriter, finishFrame, readFrames, restOfFrame } from './stream.ts';
 import * as StreamFrame from './stream-frames.ts';
@@ -25,7 +24,6 @@ import { readCall, readQuery, writeResult } from './stream-service.ts';
 import {
   checkTokenProof,
   createTokenVerifier,
-  decoyVerifier,
   deriveTokenKeys,
   proofTranscript,
   serverSignature,
@@ -275,15 +273,5 @@ describe('token proof', () => {
   test('what a node stores is no proof', () => {
     const thief = { ...keys, clientKey: verifier.storedKey };
     expect(checkTokenProof(verifier, transcript, tokenProof(thief, transcript))).toBe(false);
-  });
-
-  test('names that do not exist look like those that do', () => {
-    const secret = new Uint8Array(32).fill(9);
-    const decoy = decoyVerifier(secret, 'nobody');
-    expect(decoy.salt).toHaveLength(verifier.salt.length);
-    expect(decoy.iterations).toBe(verifier.iterations);
-    expect(equalBytes(decoy.salt, decoyVerifier(secret, 'nobody').salt)).toBe(true);
-    expect(equalBytes(decoy.salt, decoyVerifier(secret, 'somebody').salt)).toBe(false);
-    expect(checkTokenProof(decoy, transcript, tokenProof(keys, transcript))).toBe(false);
   });
 });

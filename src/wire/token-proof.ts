@@ -51,6 +51,17 @@ export function deriveTokenKeys(
   return { salt, iterations, storedKey: sha256(clientKey), serverKey, clientKey };
 }
 
+/** How tokens of the cluster and JWTs are derived: nobody chose them, so there is nothing to guess. */
+export const UNSTRETCHED: Pick<TokenVerifier, 'salt' | 'iterations'> = {
+  salt: /* @__PURE__ */ new Uint8Array(SALT_BYTES),
+  iterations: 1,
+};
+
+/** The keys of such a one. */
+export function keysOfRandomToken(token: string): TokenKeys {
+  return deriveTokenKeys(token, UNSTRETCHED.salt, UNSTRETCHED.iterations);
+}
+
 /**
  * The verifier of a token, for a node to keep.
  *
@@ -94,13 +105,6 @@ export function checkTokenProof(
 /** The server's proof that it holds the verifier. */
 export function serverSignature(verifier: TokenVerifier, transcript: Uint8Array): Uint8Array {
   return hmac(sha256, verifier.serverKey, transcript);
-}
-
-/** A verifier that no token fits, the same for the same name: who asks learns nothing about which names exist. */
-export function decoyVerifier(secret: Uint8Array, identity: string): TokenVerifier {
-  const salt = hmac(sha256, secret, encoder.encode(identity)).slice(0, SALT_BYTES);
-  const storedKey = hmac(sha256, secret, salt);
-  return { salt, iterations: PROOF_ITERATIONS, storedKey, serverKey: storedKey };
 }
 
 function xor(a: Uint8Array, b: Uint8Array): Uint8Array {

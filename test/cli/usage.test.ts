@@ -129,14 +129,6 @@ describe('wrong use is exit code 2 and says what would be right', () => {
     expect(error.message).toMatch(/did you mean voter/);
   });
 
-  test('a command of a later release says so', async () => {
-    const { code, stderr } = await runHere(['token', 'create', '--json']);
-    expect({ code, stderr }).toMatchObject({
-      code: 1,
-      stderr: expect.stringMatching('NOT_SUPPORTED'),
-    });
-  });
-
   test('--debug adds the stack', async () => {
     expect((await run(['config', 'check', '--sync', 'x', '--debug'])).stderr).toMatch(/\n\s+at /);
   });

@@ -1,7 +1,7 @@
 /** The doors of an import: HTTP, pipes, and `quorlite sql < dump.sql`. */
 import { writeFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
-import { requireRoleFor } from '../../src/api/access/operation-roles.ts';
+import { checkWrite } from '../../src/api/access/guard/rights.ts';
 import { AWKWARD, NO_SQLITE, nodeWith, scratch, sqlite3 } from '../export/kit.ts';
 import {
   bigDump,
@@ -59,7 +59,7 @@ test('POST /v1/import answers its result, or lines as it goes', async () => {
 
 test('it is for admins', () => {
   const request = operationBytes({ op: 'txn', statements: [], calls: true, imports: true });
-  expect(() => requireRoleFor('write', request)).toThrow(/admin/);
+  expect(() => checkWrite({ rights: ['write'] }, request)).toThrow(/admin/);
 });
 
 test('wrong options, and streams that break, are refused', async () => {

@@ -34,7 +34,7 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   ],
   routes: () => [
     ['request', 'what it does'],
-    ...ROUTES.filter(({ later }) => later === undefined).map(({ method, path, summary }) => {
+    ...ROUTES.map(({ method, path, summary }) => {
       return [code(`${method} ${path}`), summary];
     }),
   ],

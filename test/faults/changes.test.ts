@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { requireRoleFor } from '../../src/api/access/operation-roles.ts';
+import { checkWrite } from '../../src/api/access/guard/rights.ts';
 import type { Client } from '../../src/client/contract.ts';
 import type { ChangeEvent } from '../../src/modules/changes/client.ts';
 import { WEBHOOK_OPERATIONS } from '../../src/modules/webhooks/operations.ts';
@@ -178,7 +178,7 @@ describe('a webhook', LONG, () => {
       ]);
     }
     for (const { code } of WEBHOOK_OPERATIONS) {
-      expect(() => requireRoleFor('write', { op: 'call', code, params: [] })).toThrow('role admin');
+      expect(() => checkWrite({ rights: ['write'] }, Uint8Array.of(code))).toThrow('right admin');
     }
     await db.execute('CREATE TABLE h (v)');
     await send('PUT', { ...target, tables: ['h'], after: 0 });

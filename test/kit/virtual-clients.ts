@@ -1,5 +1,6 @@
 /** Clients of virtual clusters: the real protocol, client and server, in virtual time. */
 
+import { NodeGate } from '../../src/api/access/gate.ts';
 import type { StreamServer } from '../../src/api/stream/contract.ts';
 import type { StreamLimits } from '../../src/api/stream/limits.ts';
 import { rareRequests } from '../../src/api/stream/rare-requests.ts';
@@ -10,6 +11,7 @@ import { createEmbeddedClient } from '../../src/client/embedded.ts';
 import { type ConnectOptions, connect } from '../../src/client/remote/connect.ts';
 import { plainHashing } from '../../src/client/remote/plain-hashing.ts';
 import type { ClientRuntime } from '../../src/client/remote/runtime.ts';
+import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { NodeService } from '../../src/node/contract.ts';
 import * as people from '../../src/node/reports/for-people.ts';
 import { Explaining } from '../../src/node/reports/late-explanations.ts';
@@ -42,10 +44,14 @@ export class ServedCluster extends VirtualCluster {
           service,
           platform: runtime.platform,
           logger: silentLogger,
-          proofs:
-            verifier &&
-            new TokenProofs((name) => (name === '' ? verifier : null), runtime.platform.entropy),
+          proofs: verifier && new TokenProofs(() => verifier),
           limits: { ...STREAM_LIMITS, ...options.streamLimits },
+          gate: new NodeGate({
+            service,
+            platform: runtime.platform,
+            limits: DEFAULT_LIMITS,
+            secret: options.token ?? null,
+          }),
           rare: rareRequests,
         });
         servers.set(id, server);

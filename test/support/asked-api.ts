@@ -1,5 +1,7 @@
 /** The API alone, asked by path: for tests without a server. */
+
 import { type Api, type ApiOptions, createApi } from '../../src/api/app.ts';
+import { gateOf } from './gates.ts';
 
 /** An API that takes paths in place of requests, too. */
 export interface AskedApi extends Api {
@@ -7,8 +9,8 @@ export interface AskedApi extends Api {
 }
 
 /** Makes one. */
-export function createAskedApi(options: ApiOptions): AskedApi {
-  const api = createApi(options);
+export function createAskedApi(options: Omit<ApiOptions, 'gate'> & Partial<ApiOptions>): AskedApi {
+  const api = createApi({ gate: gateOf(options.service), ...options });
   return {
     ...api,
     request: (path, init) => api.fetch(new Request(new URL(path, 'http://localhost'), init)),

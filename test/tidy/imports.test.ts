@@ -41,6 +41,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'wasm/page-store/': 'page-stores',
   // Parts of both engines that are loaded with the change feed and with imports.
   'wasm/sqlite/row-hook.ts': 'row-hook',
+  'wasm/sqlite/inspector.ts': 'row-hook',
   'wasm/sqlite/trusted.ts': 'row-hook',
   // What an owner of pages and a thread that reads them say to each other.
   'wasm/reader-thread/protocol.ts': 'engine',
@@ -92,6 +93,7 @@ const FACES: { readonly [file: string]: string } = {
   keeper: 'state-machine',
   decode: 'client',
   json: 'api',
+  narrow: 'api',
   post: 'api',
   delivery: 'api',
   'list-query': 'api',

@@ -53,7 +53,7 @@ export class CompiledStatement implements Statement {
   wholeReals: number[] | undefined;
   readonly #connection: Compiler;
   readonly #instance: Instance;
-  readonly #text: StatementText;
+  readonly text: StatementText;
   #pointer: Pointer;
   #retired = false;
   #tables: StatementTables | null = null;
@@ -69,7 +69,7 @@ export class CompiledStatement implements Statement {
     const { x } = instance;
     this.sql = text.numbered?.given ?? text.sql;
     this.from = text.from;
-    this.#text = text;
+    this.text = text;
     this.rights = rights;
     this.compileBytes = compileBytes;
     this.generation = connection.schemaGeneration;
@@ -83,7 +83,7 @@ export class CompiledStatement implements Statement {
   }
 
   parameterName(index: number): string | null {
-    const { numbered } = this.#text;
+    const { numbered } = this.text;
     if (numbered !== null) return numbered.names[index - 1]!;
     return this.#instance.text(this.#instance.x.sqlite3_bind_parameter_name(this.#pointer, index));
   }
@@ -96,7 +96,7 @@ export class CompiledStatement implements Statement {
   tables(): StatementTables {
     const generation = this.#connection.schemaGeneration;
     if (this.#tables === null || this.#tables.generation !== generation) {
-      const { sql, from, end } = this.#text;
+      const { sql, from, end } = this.text;
       this.#tables = this.#connection.collectTables(sql.slice(from, end), this.rights);
     }
     return this.#tables;

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { type AskedApi, createAskedApi } from '../../../test/support/asked-api.ts';
+import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder, post, type Recorder } from '../../../test/support/recorder-service.ts';
 import { createLogger, type Logger } from '../../telemetry/logger.ts';
 import { type ApiOptions, ROUTES } from '../app.ts';
-import { createSecretAuth } from './auth.ts';
 import { createOriginPolicy } from './origins.ts';
 
 const SECRET = 'correct horse battery staple';
@@ -31,13 +31,13 @@ function create(options: Partial<ApiOptions> = {}): AskedApi {
 }
 
 function secured(origins: string[] = []): AskedApi {
-  const auth = createSecretAuth({
+  const gate = gateOf(service, {
     secret: SECRET,
     monotonicMs: () => now,
     failed: () => failures++,
   });
   const policy = createOriginPolicy({ origins, url: service.url, authenticated: true });
-  return create({ auth, origins: policy });
+  return create({ gate, origins: policy });
 }
 
 const bearer = { authorization: `Bearer ${SECRET}` };

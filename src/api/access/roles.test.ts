@@ -1,14 +1,17 @@
 /** Who may do what, for all doors. */
+
 import { describe, expect, test } from 'vitest';
 import { operationBytes } from '../../../test/kit/entries.ts';
 import { createAskedApi } from '../../../test/support/asked-api.ts';
+import { gateWith } from '../../../test/support/gates.ts';
 import { createRecorder, post } from '../../../test/support/recorder-service.ts';
 import { ADD, GET } from '../../modules/counters/operations.ts';
 import type { Role } from '../../wire/module-operation.ts';
 import type { Operation } from '../../wire/operation.ts';
 import { ROUTES } from '../app.ts';
-import { requireRoleFor } from './operation-roles.ts';
-import { ROLES } from './roles.ts';
+import { checkWrite } from './guard/rights.ts';
+
+const ROLES: readonly Role[] = ['read', 'write', 'admin'];
 
 test.each<[Role, Operation]>([
   ['write', { op: 'execute', sql: 'SELECT 1' }],
@@ -21,25 +24,21 @@ test.each<[Role, Operation]>([
   ['admin', { op: 'txn', statements: [{ sql: 'no.such', params: [], call: true }] }],
   ['admin', { op: 'settings', patch: {} }],
 ])('%s is needed for %j', (needed, operation) => {
-  for (const form of [operation, operationBytes(operation)]) {
-    const allowed = ROLES.filter((role) => {
-      try {
-        requireRoleFor(role, form);
-        return true;
-      } catch (error) {
-        expect(error).toMatchObject({ code: 'FORBIDDEN', outcome: 'not-applied' });
-        return false;
-      }
-    });
-    expect(allowed).toEqual(ROLES.slice(ROLES.indexOf(needed)));
-  }
+  const allowed = ROLES.filter((role) => {
+    try {
+      checkWrite({ rights: [role] }, operationBytes(operation));
+      return true;
+    } catch (error) {
+      expect(error).toMatchObject({ code: 'FORBIDDEN', outcome: 'not-applied' });
+      return false;
+    }
+  });
+  expect(allowed).toEqual(ROLES.slice(ROLES.indexOf(needed)));
 });
 
 describe('the HTTP API', () => {
   const paths = (role: Role): string[] =>
-    ROUTES.filter(({ access, later }) => access === role && !later).map(
-      ({ method, path }) => `${method} ${path}`,
-    );
+    ROUTES.filter(({ access }) => access === role).map(({ method, path }) => `${method} ${path}`);
 
   test('lets readers read, writers write, and nobody else change the cluster', () => {
     expect(paths('read')).toContain('POST /v1/query');
@@ -69,9 +68,8 @@ describe('the HTTP API', () => {
 
   test('refuses before anything is done', async () => {
     const service = createRecorder();
-    const identity = { name: 'reader', role: 'read' } as const;
-    const auth = { required: true, authenticate: () => identity };
-    const app = createAskedApi({ service, about: { version: '1' }, auth });
+    const gate = gateWith(service, 'read');
+    const app = createAskedApi({ service, about: { version: '1' }, gate });
     const refused = await app.request('/v1/execute', post({ sql: 'DELETE FROM t' }));
     expect([refused.status, (await refused.json()).code]).toEqual([403, 'FORBIDDEN']);
     expect(service.writes).toEqual([]);

@@ -1,6 +1,6 @@
 /** The OpenAPI 3.1 document, out of the table of routes, and what it says of each status. */
 import { PROBLEM_TYPE } from '../problem.ts';
-import { type RouteDescription, roleFor } from '../route-description.ts';
+import { type RouteDescription, roleFor, TICKET, takesTicket } from '../route-description.ts';
 import type { JsonSchema, Shape } from '../shape.ts';
 import { problemShape } from './problem-schema.ts';
 
@@ -59,10 +59,11 @@ export function openApi(
 }
 
 function operation(route: RouteDescription, schemas: Map<string, unknown>): unknown {
-  const { method, path, summary, access, body, bodyOptional, takes, keyed, later, query } = route;
+  const { method, path, summary, access, body, bodyOptional, takes, keyed, query } = route;
   const parameters = [
     ...[...path.matchAll(/:([a-zA-Z]+)/g)].map(([, name]) => parameter(name!, 'path')),
     ...Object.entries(query ?? {}).map(([name, help]) => parameter(name, 'query', help)),
+    ...(takesTicket(route) ? [parameter(TICKET, 'query', 'a token of POST /v1/tokens/sse')] : []),
     ...(keyed
       ? [parameter('Idempotency-Key', 'header', 'makes a retry answer the first result')]
       : []),
@@ -88,7 +89,7 @@ function operation(route: RouteDescription, schemas: Map<string, unknown>): unkn
       },
     }),
     responses: {
-      ...(!later && { 200: success(route, schemas) }),
+      200: success(route, schemas),
       ...(access === 'open' && { 503: success(route, schemas) }),
       ...failures(route),
     },
@@ -104,16 +105,15 @@ function success({ answer, summary }: RouteDescription, schemas: Map<string, unk
 }
 
 function failures(route: RouteDescription): { [status: string]: unknown } {
-  const { access, later, body, keyed, path, query } = route;
+  const { access, body, keyed, path, query } = route;
   const statuses = new Set(['400', '405', '500']);
   if (access !== 'open') statuses.add('403');
   if (roleFor(route)) for (const status of ['401', '429', '503']) statuses.add(status);
   const waits = body !== undefined || query?.['timeoutMs'] !== undefined;
   if (waits) for (const status of ['404', '408', '409', '413', '504']) statuses.add(status);
-  if (path.includes(':') && !later) statuses.add('404');
+  if (path.includes(':')) statuses.add('404');
   if (query?.['ifVersion'] !== undefined) statuses.add('412');
   if (keyed) statuses.add('422');
-  if (later) statuses.add('501');
   return Object.fromEntries(
     [...statuses].sort().map((status) => [
       status,

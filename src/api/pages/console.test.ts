@@ -1,9 +1,9 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { type AskedApi, createAskedApi } from '../../../test/support/asked-api.ts';
+import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
 import type { ConsoleFiles } from '../../config/console-files.ts';
-import { createSecretAuth } from '../access/auth.ts';
 import type { ApiOptions } from '../app.ts';
 
 const SECRET = 'correct horse battery';
@@ -23,7 +23,7 @@ function create(options: Partial<ApiOptions> = {}): AskedApi {
   });
 }
 
-const auth = createSecretAuth({ secret: SECRET, monotonicMs: () => 0 });
+const gate = gateOf(createRecorder(), { secret: SECRET, monotonicMs: () => 0 });
 
 describe('the page', () => {
   test('allows nothing inline and nothing from elsewhere', async () => {
@@ -39,7 +39,7 @@ describe('the page', () => {
   });
 
   test('says whether a token is needed, and needs none itself', async () => {
-    const app = create({ auth });
+    const app = create({ gate });
     expect(await (await app.request('/')).text()).toContain(
       'name="quorlite-access" content="token"',
     );

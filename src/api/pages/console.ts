@@ -46,7 +46,7 @@ async function page(call: Call): Promise<Response> {
   }
   const found = await filesOf(call);
   if (found === null) return pageResponse(call);
-  let html = api.auth.required
+  let html = api.gate.required
     ? found.page.replace(ACCESS, ACCESS.replace('open', 'token'))
     : found.page;
   let policy = POLICY;

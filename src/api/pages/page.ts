@@ -56,7 +56,7 @@ export function pageResponse({ api }: Call): Response {
 
 function facts(api: Call['api']): [name: string, value: string][] {
   const shown: [string, string][] = [['Node', String(api.service.id)]];
-  if (api.auth.required) {
+  if (api.gate.required) {
     shown.push(['Access', 'with a token: Authorization: Bearer TOKEN']);
     return shown;
   }

@@ -18,15 +18,15 @@ const MEDIA_TYPES: { readonly [F in ExportFormat]: string } = {
 
 async function exportDatabase(call: Call): Promise<Response> {
   const { api } = call;
-  if (api.openExports >= api.limits.maxOpenStreams) {
-    throw new QuorliteError('OVERLOADED', `${api.openExports} exports are open already`, {
+  if (api.exports.open >= api.limits.maxOpenStreams) {
+    throw new QuorliteError('OVERLOADED', `${api.exports.open} exports are open already`, {
       hint: 'wait for one to end, or raise limits.maxOpenStreams of the node',
     });
   }
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   const request = { ...freshnessQuery(call), timeoutMs, client: call.client };
   const form = formQuery(call);
-  api.openExports++;
+  api.exports.open++;
   try {
     const source = await untilDone<Export>(call, (resolve, reject) =>
       openExport(api.service, request, form, (error, value) => {
@@ -36,7 +36,7 @@ async function exportDatabase(call: Call): Promise<Response> {
     );
     return exportOf(call, source, form);
   } catch (error) {
-    api.openExports--;
+    api.exports.open--;
     throw error;
   }
 }
@@ -48,7 +48,7 @@ function exportOf(call: Call, source: Export, form: ExportForm): Response {
   function close(): void {
     if (!open) return;
     open = false;
-    api.openExports--;
+    api.exports.open--;
     source.close();
   }
 

@@ -78,9 +78,9 @@ function inLines(call: Call): Promise<Response> {
   });
 }
 
-function clientOf({ client }: ApiContext): Client {
+function clientOf({ client, service }: ApiContext): Client {
   if (client === undefined) throw new QuorliteError('NOT_SUPPORTED', 'this API takes no imports');
-  return client();
+  return client(service);
 }
 
 function answer({ api }: Call, type: string, body: string | ReadableStream<Uint8Array>): Response {

@@ -5,7 +5,7 @@ import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { MESSAGE_EXTRA_BYTES } from '../stream/limits.ts';
 
-async function exchange({ api, request, identity }: Call): Promise<Response> {
+async function exchange({ api, request, caller }: Call): Promise<Response> {
   if (request.headers.get('content-type') !== STREAM_MEDIA_TYPE) {
     throw new QuorliteError('BAD_REQUEST', `the content type must be ${STREAM_MEDIA_TYPE}`);
   }
@@ -21,7 +21,7 @@ async function exchange({ api, request, identity }: Call): Promise<Response> {
     // Answers are wanted as they come (nginx).
     'x-accel-buffering': 'no',
   };
-  return new Response(api.stream.exchange(message, 'an HTTP client', identity.role), { headers });
+  return new Response(api.stream.exchange(message, 'an HTTP client', caller), { headers });
 }
 
 /** The route of the client protocol over HTTP. */

@@ -2,11 +2,11 @@
  * When a connected client is disconnected: it does not log in, sends too much or does not take its answers (`limits.ts`
  * has the numbers).
  */
+
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import type { Role } from '../../wire/module-operation.ts';
 import { writeError } from '../../wire/result.ts';
 import {
   type FrameType,
@@ -18,15 +18,15 @@ import {
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import { writeWelcome } from '../../wire/stream-greeting.ts';
 import type { StreamWelcome } from '../../wire/stream-handshake.ts';
+import type { Caller } from '../access/contract.ts';
 import type { ConnectedClient, RequestContext } from './contract.ts';
 import { checkHello, type HandshakeContext, ServerHandshake } from './handshake.ts';
 import { MESSAGE_EXTRA_BYTES } from './limits.ts';
 import { Requests } from './requests.ts';
+import type { Proved } from './token-proofs.ts';
 
 /** What a connection needs of its server. */
 export interface ConnectionContext extends RequestContext, HandshakeContext {
-  /** What whoever proved this token may do. */
-  readonly roleOf: (identity: string) => Role;
   /** Body of the newest leader frame. */
   leaderBody(): Uint8Array;
   /** The client proved itself. */
@@ -36,7 +36,7 @@ export interface ConnectionContext extends RequestContext, HandshakeContext {
 
 /** Speaks the protocol with one client. */
 export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisitor {
-  readonly context: ConnectionContext;
+  context: ConnectionContext;
   /** Where answers are written; `flushSoon` follows each. */
   readonly frames: FrameWriter = new FrameWriter();
   readonly #link: Link;
@@ -48,8 +48,9 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #proved = false;
   #flushing = false;
   #draining = false;
-  /** What the token allows that came along: there is nothing to prove. */
-  readonly #admitted: Role | null;
+  /** The token came along: there is nothing to prove. */
+  readonly #admitted: Caller | null;
+  #stopListening: (() => void) | undefined;
   /** For one message only: the link ends with its last answer. */
   #once = false;
 
@@ -58,7 +59,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     context: ConnectionContext,
     link: Link,
     remote: string,
-    admitted: Role | null = null,
+    admitted: Caller | null = null,
   ) {
     this.context = context;
     this.#link = link;
@@ -67,8 +68,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#requests = new Requests(this);
     this.#admitted = admitted;
     if (admitted !== null) {
-      this.#state = 'open';
-      this.#proved = true;
+      this.#open(admitted);
       this.#deadline = 0;
       return;
     }
@@ -82,16 +82,6 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   /** Whether the client ever proved itself. */
   get isAuthenticated(): boolean {
     return this.#proved;
-  }
-
-  /** Whose token the client proved; '' is the API secret. */
-  get identity(): string {
-    return this.#handshake.identity;
-  }
-
-  /** What the client may do. */
-  get role(): Role {
-    return this.#admitted ?? this.context.roleOf(this.identity);
   }
 
   /** The newest feature level that the client can apply. */
@@ -153,22 +143,37 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   }
 
   #greet(type: number, input: ByteReader, end: number): void {
-    const { platform, logger } = this.context;
     if (type === StreamFrame.hello) {
       this.#handshake.hello(input, end, this.frames);
     } else if (type === StreamFrame.proof) {
-      this.#handshake.proof(input, end, this.frames, this.#grants());
-      this.#state = 'open';
-      this.#proved = true;
-      this.#link.limitIncoming?.(null);
-      platform.timers.cancel(this.#deadline);
-      logger.debug('client connected', { remote: this.#remote, agent: this.#handshake.agent });
-      this.context.authenticated(this);
-      this.sendLeader(this.context.leaderBody());
+      const proved = this.#handshake.proof(input, end);
+      if (proved instanceof Promise) {
+        proved.then((it) => this.#letIn(it)).catch((error) => this.refuse(asQuorliteError(error)));
+      } else this.#letIn(proved);
     } else {
       throw new QuorliteError('UNAUTHENTICATED', `a frame of type ${type} before the handshake`);
     }
     this.flushSoon();
+  }
+
+  #letIn({ caller = this.context.gate?.owner, signature }: Proved): void {
+    if (this.#state !== 'handshake') return;
+    const { platform, logger } = this.context;
+    this.#open(caller);
+    this.#link.limitIncoming?.(null);
+    platform.timers.cancel(this.#deadline);
+    logger.debug('client connected', { remote: this.#remote, agent: this.#handshake.agent });
+    this.context.authenticated(this);
+    this.#welcome(signature);
+  }
+
+  /** From here on requests reach the node as `caller` may, for as long as its token is in force. */
+  #open(caller: Caller | undefined): void {
+    this.#state = 'open';
+    this.#proved = true;
+    if (caller === undefined) return;
+    this.context = { ...this.context, service: caller.service, caller };
+    this.#stopListening = caller.onEnd((error) => this.refuse(error));
   }
 
   #grants(): Omit<StreamWelcome, 'signature'> {
@@ -181,10 +186,9 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     };
   }
 
-  /** A hello without anything to prove. */
-  #welcome(): void {
+  #welcome(signature: Uint8Array = new Uint8Array(0)): void {
     this.frames.begin(StreamFrame.welcome, 0);
-    writeWelcome(this.frames.out, { ...this.#grants(), signature: new Uint8Array(0) });
+    writeWelcome(this.frames.out, { ...this.#grants(), signature });
     this.frames.end();
     this.sendLeader(this.context.leaderBody());
   }
@@ -268,8 +272,9 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   /** Says why, then closes. */
   refuse(error: QuorliteError): void {
     if (this.#state === 'closed') return;
-    const { logger } = this.context;
-    logger.warn('client refused', {
+    const { logger, proofs, platform } = this.context;
+    const isFlood = proofs?.refusals.take(platform.clock.monotonicMs()) === false;
+    logger[isFlood ? 'debug' : 'warn']('client refused', {
       remote: this.#remote,
       code: error.code,
       reason: error.message,
@@ -314,6 +319,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #end(): void {
     this.#state = 'closed';
     if (this.#deadline !== 0) this.context.platform.timers.cancel(this.#deadline);
+    this.#stopListening?.();
     this.context.closed(this);
     this.#requests.cancelAll();
   }

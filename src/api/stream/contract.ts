@@ -1,12 +1,13 @@
 /** What the server of the client protocol is to others, and what its connections, requests and streams are to each other. */
+
 import type { NodeService, ReadClient } from '../../node/contract.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import type { Role } from '../../wire/module-operation.ts';
 import type { FrameWriter } from '../../wire/stream.ts';
 import type { DecodedCall } from '../../wire/stream-service.ts';
+import type { Caller, Gate } from '../access/contract.ts';
 import type { StreamLimits } from './limits.ts';
 
 /** Numbers for metrics. */
@@ -26,7 +27,7 @@ export interface StreamServer {
    * Answers the frames of one HTTP request, whose caller was let in: the body of the response, which ends with the last
    * answer. For clients whose WebSockets do not get through.
    */
-  exchange(message: Uint8Array, remote: string, role: Role): ReadableStream<Uint8Array>;
+  exchange(message: Uint8Array, remote: string, caller: Caller): ReadableStream<Uint8Array>;
   stats(): StreamServerStats;
   /** Sends clients elsewhere, answers what runs within `limits.drainMs`, closes; then calls `done`. */
   close(done: () => void): void;
@@ -34,7 +35,11 @@ export interface StreamServer {
 
 /** What requests need of the server. */
 export interface RequestContext {
+  /** For requests: as their caller may use it. */
   readonly service: NodeService;
+  /** Absent in a page, where whoever is let in may do everything. */
+  readonly gate?: Gate | undefined;
+  readonly caller?: Caller;
   readonly platform: Platform;
   readonly limits: StreamLimits;
   readonly logger: Logger;
@@ -49,8 +54,6 @@ export interface ConnectedClient extends ReadClient {
   readonly context: RequestContext;
   /** Where answers are written; `flushSoon` follows each. */
   readonly frames: FrameWriter;
-  /** What the client may do. */
-  readonly role: Role;
   /** The newest feature level that the client can apply. */
   readonly level: number;
   readonly isDraining: boolean;
@@ -95,8 +98,6 @@ export interface StartedRequest extends RunningRequest {
 
 /** Requests that few clients make, whose code browsers load with the first of them. */
 export interface RareRequests {
-  /** Throws `FORBIDDEN` for a setting or an operation of a module that needs another role. */
-  requireRoleFor(has: ConnectedClient['role'], operation: Uint8Array): void;
   /** The file of the database. Throws `BAD_REQUEST`. */
   openExport(
     requests: OpenRequests,

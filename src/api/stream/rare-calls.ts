@@ -5,6 +5,7 @@ import type { BackupRequest } from '../../node/backup-contract.ts';
 import type { AdminRequest } from '../../node/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { DecodedCall } from '../../wire/stream-service.ts';
+import { whoAmI } from '../access/who-am-i.ts';
 import { answerOf } from './calls.ts';
 import type { OpenRequests } from './contract.ts';
 
@@ -12,17 +13,21 @@ type JsonObject = { readonly [name: string]: unknown };
 
 /** Runs a call and answers it. Throws `BAD_REQUEST` for a wrong argument, `NOT_SUPPORTED` for an unknown method. */
 export function startCall(requests: OpenRequests, request: number, call: DecodedCall): void {
-  const { service } = requests.context;
+  const { service, gate, caller } = requests.context;
   const argument = parseArgument(call.argument);
   const answer = answerOf(requests, request);
   switch (call.method) {
     case 'metrics':
       answer(null, service.metrics());
       return;
+    case 'whoami':
+      answer(null, gate && caller ? whoAmI(gate, caller) : null);
+      return;
     case 'snapshot':
       service.checkpoint((error, done) => answer(error, { index: done?.index }), call.timeoutMs);
       return;
     case 'backup':
+      caller?.needs('admin', 'backup');
       askBackups(service, argument as unknown as BackupRequest, call.timeoutMs, answer);
       return;
     case 'admin':

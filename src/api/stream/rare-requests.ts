@@ -7,8 +7,6 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { readObserve } from '../../wire/feeding.ts';
 import type { DecodedCall } from '../../wire/stream-service.ts';
-import { requireRoleFor } from '../access/operation-roles.ts';
-import { requireRole } from '../access/roles.ts';
 import { freshnessShape } from '../freshness.ts';
 import type { ConnectedClient, OpenRequests, RareRequests, StartedRequest } from './contract.ts';
 import { ExportStream } from './export.ts';
@@ -45,10 +43,9 @@ function openFeed(
   requests: OpenRequests,
   request: number,
   body: Uint8Array,
-  { role, level }: ConnectedClient,
+  { level }: ConnectedClient,
 ): StartedRequest {
   const asked = readObserve(new ByteReader(body), body.length);
-  requireRole(role, 'read');
   const source = requests.context.service.feed?.();
   if (!source) {
     throw new QuorliteError('NOT_SUPPORTED', 'this node feeds no observers', {
@@ -59,4 +56,4 @@ function openFeed(
 }
 
 /** All of them. */
-export const rareRequests: RareRequests = { openExport, openFeed, requireRoleFor, startCall };
+export const rareRequests: RareRequests = { openExport, openFeed, startCall };

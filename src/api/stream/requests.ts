@@ -22,7 +22,6 @@ import {
   writeResult,
   writeResultHead,
 } from '../../wire/stream-service.ts';
-import { requireRole } from '../access/roles.ts';
 import { answerCall } from './calls.ts';
 import type {
   ConnectedClient,
@@ -38,15 +37,11 @@ import { RowStream } from './rows.ts';
 /** What the body of a long answer has room for at first. */
 const LONG_BODY_BYTES = 256 * 1024;
 
-/** Methods that change more than the data. */
-const OF_ADMINS: readonly string[] = ['admin', 'snapshot', 'backup'];
-
 /** A placeholder until the service has told how to cancel. */
 function nothing(): void {}
 
 /** Starts, answers and forgets the requests of one connection. */
 export class Requests implements OpenRequests {
-  readonly context: RequestContext;
   readonly frames: FrameWriter;
   readonly #connection: ConnectedClient;
   readonly #running: Map<number, RunningRequest> = new Map();
@@ -59,9 +54,12 @@ export class Requests implements OpenRequests {
 
   constructor(connection: ConnectedClient) {
     this.#rareCode = connection.context.rare;
-    this.context = connection.context;
     this.frames = connection.frames;
     this.#connection = connection;
+  }
+
+  get context(): RequestContext {
+    return this.#connection.context;
   }
 
   get size(): number {
@@ -108,7 +106,6 @@ export class Requests implements OpenRequests {
     const timeoutMs = this.#timeout(input.uint());
     const operation = restOfFrame(input, end);
     if (operation.length === 0) throw malformed('a write without operation');
-    requireRole(this.#connection.role, 'write');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
@@ -119,7 +116,7 @@ export class Requests implements OpenRequests {
       );
       this.#replace(request, { bytes, cancel });
     };
-    // Only these may need another role, or code that comes late: a setting may turn the change feed on.
+    // Only these may need code that comes late: a setting may turn the change feed on.
     const isPlain = !hasCalls(operation, 0) && operation[0] !== Op.settings;
     if (isPlain && this.#waiting === null) {
       submit(operation);
@@ -132,10 +129,7 @@ export class Requests implements OpenRequests {
       this.#inOrder(request, Promise.resolve(kept), submit);
       return;
     }
-    this.#withRare(request, (rare) => {
-      rare.requireRoleFor(this.#connection.role, kept);
-      submit(kept);
-    });
+    this.#withRare(request, () => submit(kept));
   }
 
   #answerWrite(request: number, outcome: CommandOutcome): void {
@@ -230,7 +224,6 @@ export class Requests implements OpenRequests {
 
   #call(request: number, bytes: number, input: ByteReader, end: number): void {
     const asked = readCall(input, end);
-    if (OF_ADMINS.includes(asked.method)) requireRole(this.#connection.role, 'admin');
     const call = { ...asked, timeoutMs: this.#timeout(asked.timeoutMs) };
     if (call.method === 'export') {
       this.#rare(request, bytes, (rare) => rare.openExport(this, request, call, this.#connection));

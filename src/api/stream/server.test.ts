@@ -2,6 +2,7 @@
 
 import { beforeEach, describe, expect, test } from 'vitest';
 import { STREAM_LIMITS } from '../../../test/kit/connection-limits.ts';
+import { gateWith } from '../../../test/support/gates.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { VirtualWorld } from '../../runtime/virtual/contract.ts';
@@ -11,7 +12,7 @@ import { ByteReader } from '../../wire/bytes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Role } from '../../wire/module-operation.ts';
 import { Op } from '../../wire/operation.ts';
-import { type CommandOutcome, readError } from '../../wire/result.ts';
+import { type CommandOutcome, readError, readOutcome } from '../../wire/result.ts';
 import { type FrameType, FrameWriter, readFrames } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import { NONCE_BYTES, writeHello } from '../../wire/stream-handshake.ts';
@@ -153,9 +154,9 @@ describe('stream server', () => {
       service: service as unknown as NodeService,
       platform,
       logger: silentLogger,
-      proofs: verifier && new TokenProofs(() => verifier, platform.entropy),
+      proofs: verifier && new TokenProofs(() => verifier),
       limits: { ...STREAM_LIMITS, ...limits },
-      roleOf: () => role,
+      gate: role === 'admin' ? undefined : gateWith(service as unknown as NodeService, role),
       rare: rareRequests,
     });
   }
@@ -219,10 +220,9 @@ describe('stream server', () => {
     });
     world.run(1);
     const forbidden = { code: 'FORBIDDEN', outcome: 'not-applied' };
-    expect(peer.errors()).toMatchObject([
-      { request: 1, error: forbidden },
-      { request: 2, error: forbidden },
-    ]);
+    expect(peer.errors()).toMatchObject([{ request: 2, error: forbidden }]);
+    const { body } = peer.received.find(({ request }) => request === 1)!;
+    expect(readOutcome(new ByteReader(body))).toMatchObject({ error: forbidden });
     expect(peer.received.at(-1)).toMatchObject({ type: StreamFrame.reply, request: 3 });
     expect(service.held).toEqual([]);
   });

@@ -1,12 +1,13 @@
 /** Accepts clients of the client protocol, tells them who leads, and sends them away when the node stops. */
+
 import type { NodeService } from '../../node/contract.ts';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { Role } from '../../wire/module-operation.ts';
 import { writeLeader } from '../../wire/stream-greeting.ts';
+import type { Gate } from '../access/contract.ts';
 import { type ConnectionContext, StreamConnection } from './connection.ts';
 import type { RareRequests, RunningRequest, StreamServer } from './contract.ts';
 import { HttpLink } from './http-link.ts';
@@ -21,8 +22,8 @@ export interface StreamServerOptions {
   /** What clients prove their tokens to; null: this node asks for none. */
   readonly proofs: TokenProofs | null;
   readonly limits: StreamLimits;
-  /** What the holder of a token ('' is the API secret) may do; default: everything. */
-  readonly roleOf?: ((identity: string) => Role) | undefined;
+  /** Absent: the API secret is the only token. */
+  readonly gate?: Gate | undefined;
   /** Requests that few clients make, or what loads them. */
   readonly rare: RareRequests | (() => Promise<RareRequests>);
 }
@@ -52,7 +53,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     limits,
     logger,
     proofs: options.proofs,
-    roleOf: options.roleOf ?? (() => 'admin'),
+    gate: options.gate,
     feeds,
     rare: options.rare,
     leaderBody: () => encodeLeader(service),
@@ -111,9 +112,9 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
       add(connection);
       return connection;
     },
-    exchange(message, remote, role) {
+    exchange(message, remote, caller) {
       const link = new HttpLink();
-      const connection = new StreamConnection(context, link, remote, role);
+      const connection = new StreamConnection(context, link, remote, caller);
       link.listen(connection);
       add(connection);
       connection.messageOnce(message);

@@ -1,48 +1,78 @@
 /** What a node checks the proofs of its clients' tokens with. Loaded only where a node has any. */
+
 import type { Entropy } from '../../platform/contract.ts';
+import { QuorliteError } from '../../wire/error.ts';
 import {
   checkTokenProof,
   createTokenVerifier,
-  decoyVerifier,
   proofTranscript,
   SALT_BYTES,
   type Stretch,
   serverSignature,
   type TokenVerifier,
+  UNSTRETCHED,
 } from '../../wire/token-proof.ts';
+import type { Caller, Gate } from '../access/contract.ts';
+import { Rate } from '../access/rate.ts';
 
-/** Finds the verifier of a token by its name ('' is the API secret); null when there is no such token. */
-export type FindVerifier = (identity: string) => TokenVerifier | null;
+/** What a right proof gives; nothing where none is asked for. */
+export interface Proved {
+  /** Absent: who has the API secret. */
+  readonly caller?: Caller;
+  /** The node's own proof. */
+  readonly signature?: Uint8Array | undefined;
+}
 
-/** The verifiers of a node's tokens, and what is done with them. */
+/** Checks proofs: of the API secret here, of other tokens at the gate. */
 export class TokenProofs {
   readonly transcript: typeof proofTranscript = proofTranscript;
-  readonly isRight: typeof checkTokenProof = checkTokenProof;
-  readonly sign: typeof serverSignature = serverSignature;
-  readonly #find: FindVerifier;
-  /** Random bytes of this process, for verifiers of names that do not exist. */
-  readonly #decoySecret: Uint8Array = new Uint8Array(32);
+  /** Refused clients that are worth a warning each. */
+  readonly refusals: Rate = new Rate(5, 50);
+  readonly #ofSecret: () => TokenVerifier;
 
-  constructor(find: FindVerifier, entropy: Entropy) {
-    this.#find = find;
-    entropy.fill(this.#decoySecret);
+  constructor(ofSecret: () => TokenVerifier) {
+    this.#ofSecret = ofSecret;
   }
 
-  /** One that no token fits, for a name that does not exist. */
-  verifierOf(identity: string): TokenVerifier {
-    return this.#find(identity) ?? decoyVerifier(this.#decoySecret, identity);
+  /** What a challenge says: the same for all tokens, so nobody learns which exist. */
+  derivationOf(identity: string): typeof UNSTRETCHED {
+    return identity === '' ? this.#ofSecret() : UNSTRETCHED;
+  }
+
+  /** Fails with `UNAUTHENTICATED`. */
+  check(
+    identity: string,
+    transcript: Uint8Array,
+    given: Uint8Array,
+    gate: Gate | undefined,
+  ): Proved | Promise<Proved> {
+    if (given.length === 0) {
+      throw new QuorliteError('UNAUTHENTICATED', 'this node asks for a token', {
+        hint: 'pass the API secret or a token to connect()',
+      });
+    }
+    // The frame's buffer is used again.
+    const proof = new Uint8Array(given);
+    let signature: Uint8Array | undefined;
+    function isProved(verifier: TokenVerifier): boolean {
+      if (!checkTokenProof(verifier, transcript, proof)) return false;
+      signature = serverSignature(verifier, transcript);
+      return true;
+    }
+    if (identity !== '' && gate)
+      return gate.prove(identity, isProved).then((caller) => ({ caller, signature }));
+    if (identity === '' && isProved(this.#ofSecret())) return { signature };
+    throw new QuorliteError('UNAUTHENTICATED', 'the token is wrong or was revoked');
   }
 }
 
 /**
- * For a node with one token, its API secret. The verifier is made when the first client proves itself: its thousands of
+ * For a node with an API secret. The verifier is made when the first client proves itself: its thousands of
  * hashes would be a good part of every start.
  */
 export function proofsOfSecret(secret: string, entropy: Entropy, stretch?: Stretch): TokenProofs {
   const salt = new Uint8Array(SALT_BYTES);
   entropy.fill(salt);
   let verifier: TokenVerifier | null = null;
-  const find: FindVerifier = (identity) =>
-    identity === '' ? (verifier ??= createTokenVerifier(secret, salt, stretch)) : null;
-  return new TokenProofs(find, entropy);
+  return new TokenProofs(() => (verifier ??= createTokenVerifier(secret, salt, stretch)));
 }

@@ -1,5 +1,7 @@
 /** Makes a replayed state the storage of the only voter of a new cluster, which refuses the members of the old one. */
+
 import { type RecordsOf, raiseFences, restartFeed } from '../../modules/restore/fences.ts';
+import { tokens } from '../../modules/tokens/state.ts';
 import { RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
 import { epochs, NO_EPOCH } from '../../modules/volatile/state.ts';
 import { webhooks } from '../../modules/webhooks/state.ts';
@@ -7,6 +9,7 @@ import { beginLog, settled, successorIdentity } from '../../node/recovery/succes
 import { idText } from '../../node/reports/id-text.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ActingModule } from '../../state-machine/module.ts';
 import type { IdentityStore, LogStore } from '../../storage/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { soleVoter } from '../../wire/membership.ts';
@@ -26,6 +29,8 @@ export interface Founder {
   readonly log: LogStore;
   /** A copy must not tell the receivers of the original. */
   readonly withoutWebhooks?: boolean | undefined;
+  /** Tokens stay, though some may have been revoked since. */
+  readonly withTokens?: boolean | undefined;
 }
 
 /** Resolves to the id of the new cluster. */
@@ -35,7 +40,8 @@ export async function foundCluster(replayed: Replayed, founder: Founder): Promis
   await bringToPresent(machine, platform.clock.wallMs());
   const first = { index: indexFloor(machine), term: machine.applied.term + 1 };
   if (machine.level > 1) renewModules(machine, first.index);
-  if (founder.withoutWebhooks) dropWebhooks(machine);
+  if (founder.withoutWebhooks) dropAll(machine, webhooks);
+  if (!founder.withTokens) dropAll(machine, tokens);
   const identity = successorIdentity({ cluster: Number.parseInt(report.cluster, 16) }, platform);
   const membership = soleVoter({ replica: identity.replica, node, url });
   const cut = machine.cut(snapshots.newest!.index, membership);
@@ -46,8 +52,8 @@ export async function foundCluster(replayed: Replayed, founder: Founder): Promis
   return idText(identity.cluster);
 }
 
-function dropWebhooks(machine: StateMachine): void {
-  const records = machine.acting?.recordsIfAny(webhooks);
+function dropAll<V>(machine: StateMachine, module: ActingModule<V>): void {
+  const records = machine.acting?.recordsIfAny(module);
   for (const [name] of [...(records?.all() ?? [])]) records?.put(name, null);
 }
 

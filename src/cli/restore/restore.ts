@@ -38,6 +38,10 @@ export const restoreCommand: Command = {
       type: 'boolean',
       help: 'keep what the data folder holds in a folder inside it',
     },
+    'with-tokens': {
+      type: 'boolean',
+      help: 'keep the tokens of that moment, also those revoked since',
+    },
     'without-webhooks': { type: 'boolean', help: 'for a copy, which must not call the receivers' },
     yes: { type: 'boolean', help: 'replace the data of the running cluster at URL' },
   },
@@ -77,7 +81,7 @@ async function intoCluster(invocation: Invocation): Promise<undefined> {
   const result = await askCluster(
     invocation,
     (backups, request) => backups.restore({ ...request, dryRun }),
-    ['if-empty', 'move-aside', 'without-webhooks'],
+    ['if-empty', 'move-aside', 'with-tokens', 'without-webhooks'],
   );
   output.result(result, () => {
     printVerification(result, output);
@@ -114,6 +118,7 @@ async function intoFolder(invocation: Invocation): Promise<undefined> {
       ...source,
       folder: storage.disk.folder,
       url: resolved.advertise,
+      withTokens: flags.on('with-tokens'),
       withoutWebhooks: flags.on('without-webhooks'),
     };
     const reason = flags.on('if-empty')

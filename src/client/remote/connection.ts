@@ -1,4 +1,5 @@
 /** One connection of a remote client: gives up a node that is silent (`limits.ts` says when) or no Quorlite at all. */
+
 import type { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { readError } from '../../wire/result.ts';
@@ -16,6 +17,7 @@ import {
   readLeader,
   type StreamWelcome,
 } from '../../wire/stream-handshake.ts';
+import { isJwt, mayCarry } from '../../wire/token-form.ts';
 import type { Call } from './calls.ts';
 import type { Credentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';
@@ -119,6 +121,11 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
 
   opened(): void {
     if (this.#state !== 'connecting') return;
+    const token = this.#options.credentials?.token ?? '';
+    if (isJwt(token) && !this.#link.carriesToken && !mayCarry(token, streamUrl(this.url))) {
+      this.#fail(new QuorliteError('FORBIDDEN', `${this.url}: a JWT needs https`));
+      return;
+    }
     const nonce = new Uint8Array(NONCE_BYTES);
     this.#options.runtime.entropy.fill(nonce);
     this.#handshake.hello(this.frames, nonce, this.#options.agent);

@@ -1,4 +1,5 @@
 /** A token, and its proofs towards nodes: the client's half of SCRAM, see `wire/token-proof.ts`. */
+import { isJwt, tokenId } from '../../wire/token-form.ts';
 import type { Hashing } from './hashing.ts';
 
 /** What a client says to a challenge, and what it wants to hear then. */
@@ -20,11 +21,14 @@ const KEPT = 64;
 /** A token and the keys derived from it: each node's salt costs milliseconds once. */
 export class Credentials {
   readonly token: string;
+  /** What a hello says of it. */
+  readonly identity: string;
   readonly #findHashing: () => Promise<Hashing>;
   readonly #keys: Map<string, Promise<Keys>> = new Map();
 
   constructor(token: string, findHashing: () => Promise<Hashing>) {
     this.token = token;
+    this.identity = isJwt(token) ? token : (tokenId(token) ?? '');
     this.#findHashing = findHashing;
   }
 

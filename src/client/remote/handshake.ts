@@ -32,7 +32,14 @@ export class ClientHandshake {
     const bodyAt = frames.length;
     const { oldest, newest } = STREAM_PROTOCOL;
     const [, level] = FEATURE_LEVELS;
-    writeHello(frames.out, { oldest, newest, identity: '', agent, nonce, level });
+    writeHello(frames.out, {
+      oldest,
+      newest,
+      identity: this.#credentials?.identity ?? '',
+      agent,
+      nonce,
+      level,
+    });
     this.#hello = frames.out.bytes.slice(bodyAt, frames.length);
     frames.end();
   }
@@ -46,7 +53,8 @@ export class ClientHandshake {
       throw new QuorliteError('NOT_SUPPORTED', `the node chose version ${version} of the protocol`);
     }
     if (this.#credentials === null) return new Uint8Array(0);
-    checkIterations(iterations);
+    // A random token needs no stretching.
+    if (iterations !== 1 || !this.#credentials.identity) checkIterations(iterations);
     const salted = { iterations, salt: salt.slice() };
     return this.#credentials.answer(salted, this.#hello, body).then(({ proof, signature }) => {
       this.#expected = signature;

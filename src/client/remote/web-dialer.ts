@@ -3,6 +3,7 @@
  * nothing of WebSockets refuse the upgrade, or leave it without an answer. So does a node that is merely busy, which
  * requests would make busier: an upgrade stays in the race until a request has been answered.
  */
+import { mayCarry } from '../../wire/token-form.ts';
 import type { HttpLinkOptions } from './http-link.ts';
 import { afterPatience } from './patience.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
@@ -137,10 +138,4 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       },
     };
   };
-}
-
-/** A WebSocket's handshake never shows the token; a request does, so that others must not be able to read it. */
-function mayCarry(token: string | undefined, url: string): boolean {
-  if (token === undefined || url.startsWith('wss:')) return true;
-  return /^(localhost|127(\.\d+){3}|\[::1\])$/.test(new URL(url).hostname);
 }

@@ -61,7 +61,8 @@ function eventsOf([, index, first, had, time, more, body]: BlockRow, asked: Aske
   return events;
 }
 
-function readChange(
+/** Reads an item behind its kind and layout. */
+export function readChange(
   input: ByteReader,
   kind: number,
   layout: TableLayout,

@@ -20,8 +20,3 @@ export const TRIED: ModuleOperation = { code: 83, name: 'webhooks.tried', since:
 
 /** All of them. */
 export const WEBHOOK_OPERATIONS: readonly ModuleOperation[] = [SET, DELETE, LIST, TRIED];
-
-/** Whether the operation with a code is one of them. */
-export function holdsSecrets(code: number): boolean {
-  return code >= SET.code && code <= TRIED.code;
-}

@@ -2,14 +2,17 @@
  * Which tables a query depends on, and whether it also depends on the clock or on chance. Both are read from the program that SQLite
  * compiles it to; where that does not tell, the query depends on every write.
  */
+
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
 import { selectAllOf } from '../../state-machine/database/names.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Rows } from '../../wire/live.ts';
+import type { QueryRequest } from '../contract.ts';
 
-/** A statement with its parameters. */
-export type Query = Pick<ReadRequest, 'sql' | 'params'>;
+/** A statement with its parameters, and the bounds of whoever asks. */
+export type Query = Pick<ReadRequest, 'sql' | 'params'> &
+  Pick<QueryRequest, 'scope' | 'deadlineMs' | 'maxRows' | 'maxBytes'>;
 
 /** What a query depends on, for as long as the schema stays. */
 export interface Sources {

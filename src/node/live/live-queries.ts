@@ -91,8 +91,8 @@ export class LiveQueries implements LiveHost {
   read(query: Query, done: Callback<QueryResult>): () => void {
     const { gate } = this.#host;
     const { maxReadRows, maxReadBytes, readDeadlineMs: timeoutMs } = gate.host.limits;
-    const maxRows = Math.min(maxReadRows, LIVE_ROWS);
-    const maxBytes = Math.min(maxReadBytes, LIVE_BYTES);
+    const maxRows = Math.min(maxReadRows, LIVE_ROWS, query.maxRows ?? Infinity);
+    const maxBytes = Math.min(maxReadBytes, LIVE_BYTES, query.maxBytes ?? Infinity);
     const limits = { maxRows, maxBytes, timeoutMs, client: CLIENT };
     gate.live.runs++;
     return gate.query({ ...query, ...limits, consistency: 'stale' }, (error, result) => {

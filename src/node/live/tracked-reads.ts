@@ -34,9 +34,12 @@ export class TrackedReads {
       const [sql, encoded, version, wait] = argumentsOf(request);
       const query = { sql, params: toSqlParams(readParams(new ByteReader(encoded)) as Params) };
       if (request.sql === CACHED) return this.#cached(request, query, version, done);
-      const { timeoutMs } = request;
+      const { timeoutMs, scope, deadlineMs, maxRows, maxBytes } = request;
       const follower = { version, waitMs: Math.min(wait, timeoutMs), timeoutMs, done };
-      return this.#live.follow(valuesText([sql, encoded]), query, follower);
+      // Rows are shared only by those who may see the same.
+      const bounds = { scope, deadlineMs, maxRows, maxBytes };
+      const key = valuesText([sql, encoded, JSON.stringify(bounds)]);
+      return this.#live.follow(key, { ...query, ...bounds }, follower);
     } catch (error) {
       done(asQuorliteError(error, 'not-applied'), null);
       return () => {};

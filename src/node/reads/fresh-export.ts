@@ -15,19 +15,19 @@ export type OpenExport = ReturnType<NodeService['openExport']>;
  */
 export function openFreshExport(
   service: Pick<NodeService, 'whenFresh' | 'openExport'>,
-  request: ExportRequest,
+  request: ExportRequest & { readonly tables?: readonly string[] | undefined },
   done: Callback<OpenExport>,
 ): () => void {
   return service.whenFresh(request, (error) => {
     if (error) done(error, null);
-    else open(service, done);
+    else open(() => service.openExport(request.tables), done);
   });
 }
 
-function open(service: Pick<NodeService, 'openExport'>, done: Callback<OpenExport>): void {
+function open(pin: () => OpenExport, done: Callback<OpenExport>): void {
   let source: OpenExport;
   try {
-    source = service.openExport();
+    source = pin();
   } catch (error) {
     done(asQuorliteError(error, 'not-applied'), null);
     return;

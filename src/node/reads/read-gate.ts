@@ -301,7 +301,8 @@ export class ReadGate {
     return {
       sql: request.sql,
       params: toSqlParams(request.params),
-      deadlineMs,
+      scope: request.scope,
+      deadlineMs: Math.min(deadlineMs, request.deadlineMs ?? Infinity),
       maxRows: request.maxRows ?? limits.maxReadRows,
       maxBytes: request.maxBytes ?? limits.maxReadBytes,
       maxStepMs: this.#host.electionMs / INLINE_PART,

@@ -2,7 +2,7 @@
  * What people see of the log, and how much of it at once: entries read back into what clients asked for. Nothing here
  * is on the way of a write.
  */
-import { holdsSecrets } from '../../modules/webhooks/operations.ts';
+import { holdsSecrets } from '../../modules/operations.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';

@@ -70,6 +70,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
 
   return {
     now,
+    inside: service.inside,
     backups: service.backups,
     get id() {
       return service.id;

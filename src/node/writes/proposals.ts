@@ -85,7 +85,7 @@ export class Proposals {
     this.#admit();
     const batch = this.#batches.open();
     const { builder } = batch;
-    builder.begin(header.session, header.sequence, header.acknowledged, header.key);
+    builder.begin(header.session, header.sequence, header.acknowledged, header.key, request.scope);
     const bodyAt = builder.writer.length;
     try {
       const { operation } = request;
@@ -103,7 +103,8 @@ export class Proposals {
         else builder.writer.raw(operation);
       }
       const bytes = builder.writer.length - bodyAt + builder.textBytes;
-      if (bytes + 1024 > this.#host.maxEntryBytes()) throw tooLarge(bytes);
+      if (bytes + 1024 + 3 * (request.scope?.length ?? 0) > this.#host.maxEntryBytes())
+        throw tooLarge(bytes);
       return this.#enter(batch, bodyAt, own, header.sequence, request.timeoutMs, done);
     } catch (error) {
       builder.cancel();

@@ -1,12 +1,13 @@
 /** Requests that reach the API without a `Request` get what Hono's adapter would have given them. */
+
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
-import { createSecretAuth } from '../../api/access/auth.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
 import { type Api, createApi } from '../../api/app.ts';
 import type { ApiRequest } from '../../api/messages.ts';
@@ -52,11 +53,12 @@ function requestText(line: string, headers: string[], body: string, chunked = fa
 
 function api(authenticated: boolean): Api {
   let now = 0;
-  const auth = createSecretAuth({ secret: SECRET, monotonicMs: () => (now += 1000) });
+  const service = createRecorder();
+  const gate = gateOf(service, { secret: SECRET, monotonicMs: () => (now += 1000) });
   return createApi({
-    service: createRecorder(),
+    service,
     about: { version: '1' },
-    auth: authenticated ? auth : undefined,
+    gate: authenticated ? gate : gateOf(service),
     origins: createOriginPolicy({ origins: ['https://app.example'], url: '', authenticated }),
     limits: { ...DEFAULT_LIMITS, maxBodyBytes: 1000 },
   });
@@ -144,7 +146,9 @@ test.each([true, false])('the same answers as through the adapter; token: %s', a
 test('pipelined writes keep their order, whichever way each takes', async () => {
   const service = createRecorder();
   const write = vi.spyOn(service, 'write');
-  const server = await serve(createApi({ service, about: { version: '1' } }));
+  const server = await serve(
+    createApi({ service, gate: gateOf(service), about: { version: '1' } }),
+  );
   const numbers = Array.from({ length: 100 }, (_, i) => i + 1);
   const texts = numbers.map((n) => {
     const host = n % 7 === 0 ? 'host: LOCALHOST' : 'host: localhost';

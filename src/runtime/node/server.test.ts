@@ -3,6 +3,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { MESSAGE_LIMITS } from '../../../test/kit/connection-limits.ts';
+import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder, post, type Recorder } from '../../../test/support/recorder-service.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
 import { createApi } from '../../api/app.ts';
@@ -52,7 +53,7 @@ async function listen(options: Partial<ListenOptions> = {}): Promise<NodeServer>
   const server = await listenNode({
     host: '127.0.0.1',
     port: 0,
-    app: createApi({ service, about: { version: '1' } }),
+    app: createApi({ service, gate: gateOf(service), about: { version: '1' } }),
     origins,
     secrets,
     ...MESSAGE_LIMITS,
@@ -131,7 +132,9 @@ describe('HTTP', () => {
 
   test('a body over the limit is not read', async () => {
     const limits = { ...DEFAULT_LIMITS, maxBodyBytes: 1000 };
-    const server = await listen({ app: createApi({ service, about: { version: '1' }, limits }) });
+    const server = await listen({
+      app: createApi({ service, gate: gateOf(service), about: { version: '1' }, limits }),
+    });
     const head =
       'POST /v1/execute HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n';
     const declared = await raw(server, `${head}content-length: 99999999\r\n\r\n{"sql"`);

@@ -1,9 +1,11 @@
 /** How secrets are read from files and variables (`file:`, `env:`), and what a configuration takes from its machine. */
+
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { DEFAULT_LISTEN } from '../../config/address.ts';
 import { resolveBackup } from '../../config/backup.ts';
+import { resolveJwt } from '../../config/jwt.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { configError, type Origins } from '../../config/problem.ts';
 import { resolveConfig } from '../../config/resolve.ts';
@@ -33,6 +35,10 @@ export function resolveNodeConfig(
     origins: options.origins,
     hostname,
     resolveBackup,
+    resolveJwt: (given, context) =>
+      resolveJwt(given, context, async (jwt) =>
+        (await import('../../api/access/credentials/jwks.ts')).jwksVerifier(jwt),
+      ),
     readSecret: (reference, key) => readSecret(reference, key, options.origins),
     defaultListen: options.server === true ? DEFAULT_LISTEN : undefined,
   };

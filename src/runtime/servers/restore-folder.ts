@@ -31,6 +31,7 @@ const CHECKPOINTS = 'checkpoint';
 export interface FolderRestore extends Omit<ReplayPlace, 'prefix' | 'limits'> {
   readonly resolved: ResolvedConfig;
   readonly url: string;
+  readonly withTokens?: boolean | undefined;
   readonly withoutWebhooks?: boolean | undefined;
 }
 

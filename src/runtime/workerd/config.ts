@@ -2,8 +2,10 @@
  * Limits of a node in a Durable Object (memory, reads, requests, messages, a transaction, log between checkpoints), and
  * which variables of the Worker configure it.
  */
+
 import { isLoopback } from '../../config/address.ts';
 import type { ResolvedBackup } from '../../config/backup-config.ts';
+import type { ResolvedJwt } from '../../config/jwt-config.ts';
 import { environmentLayer } from '../../config/layers.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { resolveConfig } from '../../config/resolve.ts';
@@ -84,7 +86,7 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
       checkpoint: { bytes: CHECKPOINT_BYTES, ...config.checkpoint },
       logFormat: config.logFormat ?? 'json',
     },
-    { resolveBackup },
+    { resolveBackup, resolveJwt },
   );
   checkPath(resolved);
   checkSecrets(resolved);
@@ -94,6 +96,13 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
 /** What `backups` of `quorlite/backup` gives: a configuration with its code. */
 export interface ObjectBackup extends ResolvedBackup {
   readonly open: OpenBackups;
+}
+
+function resolveJwt(given: unknown): ResolvedJwt {
+  if (typeof (given as ResolvedJwt).verify === 'function') return given as ResolvedJwt;
+  throw new QuorliteError('CONFIG_INVALID', 'jwt needs its code in a Worker', {
+    hint: "import { jwks } from 'quorlite/jwt', and give jwt: jwks({ jwksUrl, issuer, audience })",
+  });
 }
 
 function resolveBackup(given: unknown): ObjectBackup {

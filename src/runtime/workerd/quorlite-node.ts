@@ -2,10 +2,12 @@
  * When a Durable Object with a node sleeps, and what wakes it, such as an alarm every so often: the class
  * `QuorliteNode`.
  */
+import { checkRight } from '../../api/access/guard/rights.ts';
 import { problemResponse } from '../../api/problem.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { numberOf } from '../../storage/row-storage.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import type { Grant } from '../../wire/grant.ts';
 import { configOfEnvironment, resolveObjectConfig } from './config.ts';
 import {
   ALONE,
@@ -80,10 +82,11 @@ export class QuorliteNode {
     }
   }
 
-  /** Whoever may ask about the cluster, which takes a token where one is set, may do it. */
+  /** For admins. */
   async #delete(node: ObjectNode, { url, headers }: Request): Promise<Response> {
-    const answer = await node.fetch(new Request(`${url}/v1/cluster`, { headers }));
+    const answer = await node.fetch(new Request(`${url}/v1/whoami`, { headers }));
     if (!answer.ok) return answer;
+    checkRight((await answer.json()) as Grant, 'admin');
     if (node.configured > 1) {
       throw new QuorliteError('CONFLICT', 'this object is a node of a cluster: remove it there');
     }

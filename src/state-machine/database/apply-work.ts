@@ -11,6 +11,7 @@ import { type AdmittedEntry, Verdict } from '../admission.ts';
 import { Capture } from '../capture/capture.ts';
 import type { Block } from '../capture/items.ts';
 import { atOnce, Pace } from '../pace.ts';
+import { enforceScope } from '../scope/enforce.ts';
 import { runImport } from '../staging/run-import.ts';
 import { Database } from './database.ts';
 import type { EntryResult, EntryWork } from './entry-work.ts';
@@ -22,7 +23,7 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
   const { index, level, settings } = work;
   const tables = new TableMarks();
   for (const [name, changedAt] of work.tables) tables.changed([name], changedAt);
-  const modules = { ...forecastModules(work.forecast), runImport };
+  const modules = { ...forecastModules(work.forecast), runImport, enforceScope };
   const database = new Database(engine, store, tables, settings, new Pace(null), () => modules);
   const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
   database.setSettings(settings, level, capture);

@@ -228,10 +228,11 @@ export class Commands {
 
   /** The command's operation stands where the context reads. */
   #enter(ordinal: number): void {
-    const { starts, ends, texts, calls } = this.#admission!;
+    const { starts, ends, texts, scopes, calls } = this.#admission!;
     const context = this.#context;
     context.start();
     if (calls > 0) context.answers = context.modules().answersOf(ordinal);
+    context.scope = scopes[ordinal]!;
     context.textAt = texts[ordinal]!;
     context.end = ends[ordinal]!;
     context.input.at = starts[ordinal]!;

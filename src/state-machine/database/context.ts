@@ -33,6 +33,7 @@ export interface CommandModules {
   prepare(ordinal: number, body: Uint8Array): void;
   answersOf(ordinal: number): readonly (StatementResult | undefined)[];
   settle(ok: boolean): void;
+  enforceScope(writer: Writer, statement: Statement, tables: string, moment: number): void;
   runImport(context: CommandContext): Sliced<OperationResult>;
 }
 
@@ -64,6 +65,8 @@ export class CommandContext {
   #distinct = false;
   /** Where the text of an `execute` stands. */
   textAt = 0;
+  /** The tables that the command may touch (`wire/scope.ts`); '' for all. */
+  scope = '';
   index: LogIndex = 0;
   wall = 0;
   /** Statements or files of this command that are not run (again): they ended the transaction and failed. */
@@ -176,6 +179,7 @@ export class CommandContext {
     effect: Effect = text?.effect ?? 'none',
   ): StatementResult {
     const { writer, schema } = this;
+    if (this.scope) this.modules().enforceScope(writer, statement, this.scope, this.index);
     if (this.level > 1) writer.beginStatement();
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
     const before = writer.totalChanges();

@@ -16,7 +16,7 @@ import { type Forecast, runModules } from './forecast.ts';
 
 /** What a thread has to know, as a structured clone carries it. */
 export interface EntryWork
-  extends Pick<AdmittedEntry, 'count' | 'runs' | 'calls' | 'starts' | 'ends' | 'texts'> {
+  extends Pick<AdmittedEntry, 'count' | 'runs' | 'calls' | 'starts' | 'ends' | 'texts' | 'scopes'> {
   readonly index: LogIndex;
   readonly forecast: Forecast;
   readonly level: number;
@@ -118,6 +118,7 @@ function workOf(
     starts: ofCommands(starts),
     ends: ofCommands(ends),
     texts: ofCommands(texts),
+    scopes: entry.scopes.slice(0, count),
   };
 }
 

@@ -59,7 +59,10 @@ function cloneable(answer: StatementResult | undefined): StatementResult | undef
 export class WrongForecast extends Error {}
 
 /** The modules as a thread has them. */
-export function forecastModules({ answers, last }: Forecast): Omit<CommandModules, 'runImport'> {
+export function forecastModules({
+  answers,
+  last,
+}: Forecast): Omit<CommandModules, 'runImport' | 'enforceScope'> {
   let hasBegun = false;
   let current = -1;
   return {

@@ -50,12 +50,16 @@ export interface ReadResult {
 const READ_MEMORY_BYTES = 256 * 1024 * 1024;
 
 /** What reads need of what the state machine was opened with. */
-export type ReadsOptions = Pick<StateMachineOptions, 'engine' | 'readHost' | 'readMemoryBytes'>;
+export type ReadsOptions = Pick<
+  StateMachineOptions,
+  'engine' | 'readHost' | 'readMemoryBytes' | 'modules'
+>;
 
 /** See the file's comment. */
 export class Reads {
   readonly pool: ReaderPool;
   readonly #host: EngineHost;
+  readonly #modules: ReadsOptions['modules'];
   readonly #database: Database;
   readonly #applied: () => LogIndex;
   readonly #limits: () => EngineLimits;
@@ -64,12 +68,13 @@ export class Reads {
   readonly #tables = new WeakMap<object, string[]>();
 
   constructor(
-    { engine, readHost, readMemoryBytes }: ReadsOptions,
+    { engine, readHost, readMemoryBytes, modules }: ReadsOptions,
     database: Database,
     settings: () => ClusterSettings,
     applied: () => LogIndex,
   ) {
     this.#host = readHost;
+    this.#modules = modules;
     this.#database = database;
     this.#applied = applied;
     this.#limits = () => engineLimits(settings());
@@ -98,7 +103,7 @@ export class Reads {
     let statement: Statement | undefined;
     let bound = 0;
     try {
-      statement = prepareRead(reader, sql, this.#limits);
+      statement = this.#prepare(reader, request);
       text = this.#texts.of(statement, sql);
       bound = bindValues(statement, text.shape, params);
       reader.setDeadline(mayGoOn ? patienceWith(text) : deadlineMs);
@@ -124,6 +129,12 @@ export class Reads {
     }
   }
 
+  #prepare(reader: Reader, { sql, scope }: ReadRequest): Statement {
+    const statement = prepareRead(reader, sql, this.#limits);
+    if (scope) this.#modules().enforceReadScope(reader, statement, scope);
+    return statement;
+  }
+
   /** See `StateMachine.openRead`. */
   open(request: ReadRequest): ReadCursor {
     try {
@@ -143,7 +154,7 @@ export class Reads {
       // The read transaction keeps the snapshot of this moment, whose index is known.
       reader.exec('BEGIN');
       reader.exec('SELECT 1 FROM sqlite_schema LIMIT 1');
-      const statement = prepareRead(reader, request.sql, this.#limits);
+      const statement = this.#prepare(reader, request);
       const { shape } = this.#texts.of(statement, request.sql);
       const bound = bindValues(statement, shape, request.params);
       const retained = bound <= RETAINED_BYTES;
@@ -168,8 +179,9 @@ export class Reads {
   }
 
   /** Compiled and bound here, what is wrong with a read is told here; the newest commit is what both see. */
-  #detach({ sql, params }: ReadRequest): DetachedRead {
-    const statement = prepareRead(this.pool.instant(), sql, this.#limits);
+  #detach(request: ReadRequest): DetachedRead {
+    const { sql, params } = request;
+    const statement = this.#prepare(this.pool.instant(), request);
     const { shape } = this.#texts.of(statement, sql);
     const values = valuesOf(shape, params);
     const pin = this.#database.store.pin();

@@ -1,0 +1,174 @@
+/**
+ * What the audit says of who did what, and how long its lines may be. Parameters, literals and comments are left out unless
+ * `auditValues` is set; secrets always are. Refusals are logged at every level, up to a rate.
+ */
+
+import { callName, holdsSecrets } from '../../../modules/operations.ts';
+import { CREATE } from '../../../modules/tokens/operations.ts';
+import type { QueryRequest } from '../../../node/contract.ts';
+import { endOfToken, skipBlank } from '../../../state-machine/sql-text.ts';
+import type { LogFields } from '../../../telemetry/logger.ts';
+import { shorten, statementOf } from '../../../telemetry/statement-text.ts';
+import { ByteReader } from '../../../wire/bytes.ts';
+import type { QuorliteError } from '../../../wire/error.ts';
+import { hexOf } from '../../../wire/hex.ts';
+import { CACHED, LIVE } from '../../../wire/live.ts';
+import { decodeOperation, isStep, Op, readStatement } from '../../../wire/operation.ts';
+import { decodeStep, type Step } from '../../../wire/transaction-steps.ts';
+import { readParams } from '../../../wire/value.ts';
+import type { Holder } from '../contract.ts';
+import { Rate } from '../rate.ts';
+import { callsIn } from './rights.ts';
+
+/** Each includes those before it. */
+const LEVELS = ['admin', 'writes', 'all'] as const;
+const REFUSALS: readonly string[] = ['FORBIDDEN', 'UNAUTHENTICATED', 'RATE_LIMITED'];
+const REFUSALS_PER_SECOND = 20;
+/** Of a larger write no values are told. */
+const VALUES_BYTES = 64 * 1024;
+
+/** From which level on something is audited. */
+export type AuditLevel = (typeof LEVELS)[number];
+
+/** What was done: an encoded write, a read, or words. */
+export type Deed =
+  | Uint8Array
+  | Pick<QueryRequest, 'sql' | 'params' | 'call'>
+  | { readonly op: string; readonly on?: string | undefined };
+
+/** What an audit is made of. */
+export interface AuditOptions {
+  readonly level: AuditLevel;
+  readonly values: boolean;
+  write(fields: LogFields): void;
+  monotonicMs(): number;
+}
+
+/** The audit of one node. */
+export class Audit {
+  readonly #options: AuditOptions;
+  readonly #refusals = new Rate(REFUSALS_PER_SECOND, 5 * REFUSALS_PER_SECOND);
+  /** Lines that are missing since the last one. */
+  #missed = 0;
+
+  constructor(options: AuditOptions) {
+    this.#options = options;
+  }
+
+  get level(): AuditLevel {
+    return this.#options.level;
+  }
+
+  /** Never throws: a log that cannot be written fails no request. A level of null is for what counts only when it is refused. */
+  note(
+    who: Holder,
+    level: AuditLevel | null,
+    deed: Deed,
+    error: QuorliteError | null,
+    index?: number,
+  ): void {
+    const { level: wanted, values, write, monotonicMs } = this.#options;
+    const isRefusal = error !== null && REFUSALS.includes(error.code);
+    if (!isRefusal && (level === null || LEVELS.indexOf(level) > LEVELS.indexOf(wanted))) return;
+    const missed = this.#missed++ || undefined;
+    if (isRefusal && !this.#refusals.take(monotonicMs())) return;
+    try {
+      const result = {
+        code: error?.code ?? 'OK',
+        outcome: error?.outcome,
+        index: index || undefined,
+      };
+      write({
+        who: who.name,
+        by: who.kind,
+        id: who.id,
+        ...fieldsOf(deed, values),
+        ...result,
+        missed,
+      });
+      this.#missed = 0;
+    } catch {
+      // The next line tells.
+    }
+  }
+}
+
+function fieldsOf(deed: Deed, values: boolean): LogFields {
+  try {
+    if (deed instanceof Uint8Array) return ofWrite(deed, values);
+    return 'op' in deed ? { op: deed.op, on: deed.on && shorten(deed.on) } : ofRead(deed, values);
+  } catch {
+    return { op: 'malformed' };
+  }
+}
+
+function ofWrite(operation: Uint8Array, values: boolean): LogFields {
+  const code = operation[0]!;
+  if (isStep(code)) return ofStep(decodeStep(operation), values);
+  const { op = 'session', sql } = statementOf({ operation }, true, callName) ?? {};
+  if (code === Op.settings) return { op, on: sql };
+  const calls = callsIn(operation);
+  return {
+    op,
+    on: shorten(calls.map(([, params]) => nameIn(params)).join()) || undefined,
+    grant: code === CREATE.code ? String((calls[0]![1] as unknown[])[3]) : undefined,
+    sql: sql && (values ? sql : withoutValues(sql)),
+    params: values && !holdsSecrets(code) ? valuesOf(operation) : undefined,
+  };
+}
+
+function ofStep({ action, statement }: Step, values: boolean): LogFields {
+  const read = statement && (readStatement(new ByteReader(statement)) as Pick<QueryRequest, 'sql'>);
+  return { ...(read && ofRead({ ...read, call: false }, values)), op: `transaction.${action}` };
+}
+
+function ofRead(
+  { sql, params, call }: Pick<QueryRequest, 'sql' | 'params' | 'call'>,
+  values: boolean,
+): LogFields {
+  if (call && (sql === LIVE || sql === CACHED)) {
+    const [text, encoded] = params as [string, Uint8Array];
+    const inner = readParams(new ByteReader(encoded)) as QueryRequest['params'];
+    return { ...ofRead({ sql: text, params: inner }, values), op: sql };
+  }
+  const text = shorten(sql);
+  const what = call
+    ? { op: text, on: nameIn(params) }
+    : { op: 'query', sql: values ? text : withoutValues(text) };
+  return { ...what, params: values ? shown(params) : undefined };
+}
+
+/** Of the cache, topic, counter, lock or token; somebody may have given a token in the place of its name. */
+function nameIn(params: unknown): string | undefined {
+  const name: unknown = Array.isArray(params) ? params[0] : undefined;
+  return typeof name === 'string' && !name.startsWith('qlt_') ? shorten(name) : undefined;
+}
+
+function valuesOf(operation: Uint8Array): string | undefined {
+  if (operation.length > VALUES_BYTES) return `(${operation.length} bytes)`;
+  const decoded = decodeOperation(operation);
+  if (decoded.op === 'txn')
+    return shown(decoded.statements.map(({ params, many }) => many ?? params));
+  return 'params' in decoded ? shown(decoded.params) : undefined;
+}
+
+function shown(params: unknown): string | undefined {
+  const json = JSON.stringify(params, (_, value) => {
+    if (value instanceof Uint8Array) return `x'${hexOf(value.subarray(0, 64))}'`;
+    return typeof value === 'bigint' ? String(value) : value;
+  });
+  return json && shorten(json);
+}
+
+/** SQL with `?` for each literal, and without comments. */
+export function withoutValues(sql: string): string {
+  let text = '';
+  for (let at = skipBlank(sql, 0, false); at < sql.length; ) {
+    const end = endOfToken(sql, at);
+    if (!/['\d]/.test(sql[at]!)) text += sql.slice(at, end);
+    else if (!text.endsWith('?')) text += '?';
+    at = skipBlank(sql, end, false);
+    if (at > end) text += ' ';
+  }
+  return text.replaceAll('?.?', '?').trimEnd();
+}

@@ -1,0 +1,144 @@
+/** What each call of a node needs of its caller. The type makes whoever adds a call to `NodeService` decide here who may make it. */
+import type { BackupPart } from '../../../node/backup-contract.ts';
+import type { Callback, NodeService } from '../../../node/contract.ts';
+import { QuorliteError } from '../../../wire/error.ts';
+import type { Caller, Holder, Lifetime } from '../contract.ts';
+import type { Deed } from './audit.ts';
+import { guardedExport } from './export.ts';
+import { Guard, type GuardHost } from './guard.ts';
+import { guardedQuery, guardedStream } from './reads.ts';
+import { notNarrowed } from './rights.ts';
+import type { Share } from './share.ts';
+import { guardedWrite } from './writes.ts';
+
+type EveryCall = { [K in keyof Required<NodeService>]: NodeService[K] };
+
+/** The caller that holds a token. */
+export function guardedCaller(
+  host: GuardHost,
+  holder: Holder,
+  lifetime: Lifetime,
+  share: Share | null,
+): Caller {
+  const guard = new Guard(host, holder, lifetime, share);
+  return {
+    name: holder.name,
+    id: holder.id,
+    holder,
+    service: guardedService(guard) as NodeService,
+    needs: (right, op = right) => guard.act(right, null, { op }, () => {}),
+    onEnd: lifetime.onEnd,
+  };
+}
+
+function guardedService(guard: Guard): EveryCall {
+  const { service } = guard.host;
+  /** What shows all data, whoever wrote it. */
+  function ofAll<T>(op: string, run: () => T): T {
+    return guard.act('read', 'all', { op }, () => {
+      if (guard.isNarrowed || guard.isBounded) throw notNarrowed(`the ${op}`);
+      guard.share?.count('reads');
+      return run();
+    });
+  }
+  return {
+    write: guardedWrite(guard),
+    query: guardedQuery(guard),
+    stream: guardedStream(guard),
+    openExport: (tables) =>
+      guard.act('read', 'admin', { op: 'export', on: tables?.join() }, () =>
+        guardedExport(guard, tables),
+      ),
+    feed:
+      service.feed &&
+      (() => guard.act('observe', 'admin', { op: 'observe' }, () => service.feed!())),
+    log: service.log && ((request) => ofAll('log', () => service.log!(request))),
+    databaseHash: () => ofAll('hash of the database', () => service.databaseHash()),
+    onApplied: (listener, tables) =>
+      ofAll('news of tables', () => service.onApplied(listener, tables)),
+    whenFresh(request, done) {
+      let isWanted = true;
+      const leave = service.whenFresh(request, (error) => {
+        if (error) done(error);
+        else guard.whenAllowed('read', (refusal) => isWanted && done(refusal));
+      });
+      return () => {
+        isWanted = false;
+        leave();
+      };
+    },
+
+    admin(request, timeoutMs, done) {
+      const { op, ...what } = request;
+      asAdmin(guard, { op, on: JSON.stringify(what) }, done, (then) =>
+        service.admin(request, timeoutMs, then),
+      );
+    },
+    checkpoint: (done, timeoutMs) =>
+      asAdmin(guard, { op: 'snapshot' }, done, (then) => service.checkpoint(then, timeoutMs)),
+    backups: service.backups && guardedBackups(guard, service.backups),
+
+    // About the node and the schema, for everybody.
+    id: service.id,
+    url: service.url,
+    get replica() {
+      return service.replica;
+    },
+    now: service.now?.bind(service),
+    ready: (timeoutMs, done) => service.ready(timeoutMs, done),
+    status: () => service.status(),
+    summary: service.summary?.bind(service),
+    leaderStatus: service.leaderStatus?.bind(service),
+    settings: () => service.settings(),
+    tablesRead: (sql) => service.tablesRead(sql),
+    live: () => service.live(),
+    readiness: () => service.readiness(),
+    metrics: () => service.metrics(),
+    loadRest: service.loadRest?.bind(service),
+    whenFailed: service.whenFailed?.bind(service),
+
+    // For nobody who comes through a door.
+    inside: undefined,
+    peek: undefined,
+    schema: undefined,
+    handOver: undefined,
+    shutdown: (done) => done(new QuorliteError('FORBIDDEN', 'no token stops a node')),
+  };
+}
+
+function asAdmin<T>(
+  guard: Guard,
+  deed: Deed,
+  done: Callback<T>,
+  run: (done: Callback<T>) => void,
+): void {
+  const answer: Callback<T> = (error, value) => {
+    guard.note('admin', deed, error);
+    done(error, value);
+  };
+  guard.whenAllowed('admin', (error) => (error ? answer(error, null) : run(answer)));
+}
+
+function guardedBackups(guard: Guard, backups: BackupPart): BackupPart {
+  return {
+    get isReplaying() {
+      return backups.isReplaying;
+    },
+    status: () => backups.status(),
+    numbers: () => backups.numbers(),
+    last: (done) => done(),
+    ask: (request, timeoutMs) =>
+      new Promise((resolve, reject) =>
+        asAdmin(
+          guard,
+          { op: 'backup', on: String(request.op) },
+          (error, value) => (error ? reject(error) : resolve(value)),
+          (done) =>
+            backups.ask(request, timeoutMs).then(
+              (value) => done(null, value),
+              (error) => done(error, null),
+            ),
+        ),
+      ),
+  };
+}

@@ -1,0 +1,188 @@
+/**
+ * The way of a token's read: rate, names, its turn; then it runs with the token's tables and limits. Rows are handed out only while the
+ * token is in force, so a read that has seen a revocation tells nothing.
+ */
+import { narrowPage } from '../../../modules/changes/narrow.ts';
+import { CHANGES } from '../../../modules/changes/operations.ts';
+import { tablesIn } from '../../../modules/changes/state.ts';
+import { moduleOperation } from '../../../modules/operations.ts';
+import { tokenEnded } from '../../../modules/tokens/state.ts';
+import type {
+  Callback,
+  NodeService,
+  QueryRequest,
+  QueryResult,
+  QueryStream,
+} from '../../../node/contract.ts';
+import { QuorliteError } from '../../../wire/error.ts';
+import { CACHED, LIVE } from '../../../wire/live.ts';
+import { mayTouch, type TableScope } from '../../../wire/scope.ts';
+import type { BoundValue } from '../../../wire/value.ts';
+import { type Guard, inTurn, thrownBy } from './guard.ts';
+import { checkCall, notNarrowed } from './rights.ts';
+
+type Run<T> = (request: QueryRequest, done: Callback<T>) => () => void;
+
+/** `NodeService.query` for one caller. */
+export function guardedQuery(guard: Guard): NodeService['query'] {
+  const { service, limits } = guard.host;
+  const run: Run<QueryResult> = (request, done) =>
+    service.query(request, (error, result) => {
+      const shown = result && narrowed(guard, request, result);
+      const refusal = error ?? ended(guard) ?? tooLarge(guard, request, shown!);
+      done(refusal, refusal ? null : shown);
+    });
+  return (request, done) => read(guard, request, limits, run, done);
+}
+
+/** `NodeService.stream` for one caller. */
+export function guardedStream(guard: Guard): NodeService['stream'] {
+  const endless = { maxReadRows: Infinity, maxReadBytes: Infinity };
+  const run: Run<QueryStream> = (request, done) =>
+    guard.host.service.stream(request, (error, stream) => {
+      let guarded: QueryStream | null = null;
+      const refusal = error ?? thrownBy(() => void (guarded = whileInForce(guard, stream!)));
+      if (refusal) stream?.close();
+      done(refusal, guarded);
+    });
+  return (request, done) => read(guard, { ...request, call: false }, endless, run, done);
+}
+
+function read<T>(
+  guard: Guard,
+  given: QueryRequest,
+  defaults: { readonly maxReadRows: number; readonly maxReadBytes: number },
+  run: Run<T>,
+  done: Callback<T>,
+): () => void {
+  const { share, limits, lifetime } = guard;
+  // What may wait for news takes no place, and ends with the token.
+  const mayWait = given.call && given.sql !== CACHED;
+  let { params } = given;
+  let isOver = false;
+  let stop: (() => unknown) | undefined;
+  let stopListening: (() => void) | undefined;
+
+  function leave(): void {
+    isOver = true;
+    stopListening?.();
+    share?.reading.delete(given);
+  }
+  function answer(error: QuorliteError | null, value: T | null): void {
+    if (isOver) return;
+    leave();
+    guard.note('all', given, error);
+    done(error, value);
+  }
+  function start(timeoutMs: number, ran: Callback<T>): () => void {
+    if (!mayWait) share?.reading.add(given);
+    const request: QueryRequest = Object.assign({}, given, {
+      params,
+      timeoutMs,
+      client: share ?? given.client,
+      scope: guard.readScope,
+      deadlineMs: limits.timeMs,
+      maxRows: limits.rows
+        ? Math.min(limits.rows, given.maxRows ?? defaults.maxReadRows)
+        : given.maxRows,
+      maxBytes: limits.bytes
+        ? Math.min(limits.bytes, given.maxBytes ?? defaults.maxReadBytes)
+        : given.maxBytes,
+    });
+    return run(request, ran);
+  }
+
+  guard.whenAllowed('read', (error) => {
+    const refusal = error ?? thrownBy(() => void (params = admitRead(guard, given)));
+    if (refusal) answer(refusal, null);
+    if (isOver) return;
+    const job = {
+      client: given.client ?? guard,
+      bytes: given.sql.length,
+      timeoutMs: given.timeoutMs,
+    };
+    stop = inTurn(mayWait ? undefined : share?.reads, job, start, answer);
+    if (isOver || !mayWait) return;
+    stopListening = lifetime.onEnd((why) => {
+      stop?.();
+      answer(why, null);
+    });
+  });
+  return () => {
+    leave();
+    stop?.();
+  };
+}
+
+/** Returns the parameters that it runs with. Throws `RATE_LIMITED`, `FORBIDDEN`. */
+function admitRead(guard: Guard, request: QueryRequest): QueryRequest['params'] {
+  const { sql, params } = request;
+  guard.share?.count(isSql(request) ? 'reads' : 'calls');
+  if (isSql(request) || !guard.isNarrowed) return params;
+  if (sql === CHANGES.name) return guard.tables ? feedParams(guard.tables, params) : params;
+  checkCall(guard.grant, sql, params);
+  return params;
+}
+
+function isSql({ call, sql }: QueryRequest): boolean {
+  return !call || sql === LIVE || sql === CACHED;
+}
+
+/** Who names no tables follows all of its own. */
+function feedParams(scope: TableScope, params: unknown): BoundValue[] {
+  const [after = null, named = null, waitMs = null]: BoundValue[] = Array.isArray(params)
+    ? params
+    : [];
+  const tables = [...(tablesIn(named) ?? scope.flat())];
+  if (named === null && (tables.length === 0 || tables.some((name) => name.endsWith('*')))) {
+    throw notNarrowed('the feed of all tables', 'name the tables');
+  }
+  const other = tables.find((table) => !mayTouch(scope, table, false));
+  if (other === undefined) return [after, JSON.stringify(tables), waitMs];
+  throw new QuorliteError('FORBIDDEN', `this token may not read the table ${other}`);
+}
+
+function narrowed(
+  { tables }: Guard,
+  { call, sql }: QueryRequest,
+  result: QueryResult,
+): QueryResult {
+  if (!call || sql !== CHANGES.name || tables === null) return result;
+  return { ...result, rows: narrowPage(result.rows, (table) => mayTouch(tables, table, false)) };
+}
+
+/** The node bounds SQL while it runs. It sizes the pages of listeners itself, who could not ask for less. */
+function tooLarge(
+  guard: Guard,
+  request: QueryRequest,
+  { rows }: QueryResult,
+): QuorliteError | null {
+  if (!guard.isBounded || isSql(request) || moduleOperation(request.sql)?.listens) return null;
+  return guard.tooLarge(rows, 'not-applied');
+}
+
+function ended({ lifetime }: Guard): QuorliteError | null {
+  return lifetime.hasEnded() ? tokenEnded() : null;
+}
+
+function whileInForce(guard: Guard, stream: QueryStream): QueryStream {
+  const release = guard.holdStream();
+  function close(): void {
+    release();
+    stream.close();
+  }
+  return {
+    columns: stream.columns,
+    index: stream.index,
+    next(maxRows, callback) {
+      stream.next(maxRows, (error, rows, done) => {
+        const refusal = error ? null : ended(guard);
+        if (error || done) release();
+        if (refusal === null) return callback(error, rows, done);
+        close();
+        callback(refusal, [], true);
+      });
+    },
+    close,
+  };
+}

@@ -1,0 +1,108 @@
+/** Which right a write needs, and which caches, topics, counters and locks a narrowed token reaches. What has no rule here is refused. */
+import { moduleOperation } from '../../../modules/operations.ts';
+import { callsOf } from '../../../state-machine/well-formed.ts';
+import { QuorliteError } from '../../../wire/error.ts';
+import {
+  covers,
+  coversAll,
+  type Grant,
+  hasRight,
+  isNarrowed,
+  type Right,
+  type ScopeName,
+} from '../../../wire/grant.ts';
+import {
+  decodeOperation,
+  FIRST_MODULE_CODE,
+  hasCalls,
+  isImport,
+  Op,
+} from '../../../wire/operation.ts';
+import { tableScopeOf } from '../../../wire/scope.ts';
+
+/** The list that has the first argument of a module's operations. */
+const LISTS: readonly (readonly [RegExp, ScopeName])[] = [
+  [/^(volatile\.)?cache\./, 'caches'],
+  [/^topics\./, 'topics'],
+  [/^counters\./, 'counters'],
+  [/^locks\./, 'locks'],
+];
+/** Operations whose first argument is how names begin. */
+const BY_PREFIX = /\.(list|groups)$/;
+const OF_WRITERS: readonly number[] = [
+  Op.execute,
+  Op.txn,
+  Op.batch,
+  Op.migrate,
+  Op.openSession,
+  Op.closeSession,
+];
+
+/** Throws `FORBIDDEN`. */
+export function checkRight(grant: Grant, right: Right): void {
+  if (hasRight(grant, right)) return;
+  throw new QuorliteError(
+    'FORBIDDEN',
+    `this needs a token with the right ${right}; this one has ${grant.rights.join(', ')}`,
+  );
+}
+
+/** The refusal of what cannot be narrowed. */
+export function notNarrowed(what: string, hint?: string): QuorliteError {
+  return new QuorliteError('FORBIDDEN', `${what} is not for a token that is narrowed`, { hint });
+}
+
+/** The right that an encoded operation needs, whatever its parts may need. */
+export function rightFor(operation: Uint8Array): Right {
+  const [code = 0, flags = 0] = operation;
+  if (code >= FIRST_MODULE_CODE) return rightForCall(code);
+  return OF_WRITERS.includes(code) && !(code === Op.txn && isImport(flags)) ? 'write' : 'admin';
+}
+
+/** Throws `FORBIDDEN` for an encoded operation; its tables are checked when it is applied. */
+export function checkWrite(grant: Grant, operation: Uint8Array): void {
+  if (hasRight(grant, 'admin')) return;
+  checkRight(grant, rightFor(operation));
+  if (operation[0] === Op.migrate && tableScopeOf(grant)) throw notNarrowed('a migration');
+  const narrowed = hasCalls(operation, 0) && isNarrowed(grant);
+  for (const [name, params] of callsIn(operation)) {
+    checkRight(grant, rightForCall(name));
+    if (narrowed) checkCall(grant, name, params);
+  }
+}
+
+/** Names and arguments of the operations of modules in an encoded one. Throws `BAD_REQUEST`. */
+export function callsIn(operation: Uint8Array): (readonly [string, unknown])[] {
+  if (!hasCalls(operation, 0)) return [];
+  if (operation[0] === Op.txn) {
+    return callsOf(operation).flatMap(({ call, sql, params }) => (call ? [[sql, params]] : []));
+  }
+  const decoded = decodeOperation(operation);
+  return decoded.op === 'call' ? [[moduleOperation(decoded.code)?.name ?? '', decoded.params]] : [];
+}
+
+/** Throws `FORBIDDEN` unless a narrowed grant has what an operation of a module is about. */
+export function checkCall(grant: Grant, operation: string, params: unknown): void {
+  const list = LISTS.find(([names]) => names.test(operation))?.[1];
+  if (list === undefined) throw notNarrowed(moduleOperation(operation)?.name ?? 'this operation');
+  const first: unknown = Array.isArray(params) ? params[0] : null;
+  const name = typeof first === 'string' ? first : '';
+  if (name === '' || BY_PREFIX.test(operation)) {
+    if (coversAll(grant[list], name)) return;
+    throw notNarrowed(`a list of all ${list}`, 'it may list by a prefix that it has as PREFIX*');
+  }
+  if (covers(grant[list], name) || (list === 'locks' && isLockOfCache(grant, name))) return;
+  const shown = JSON.stringify(name.slice(0, 256));
+  throw new QuorliteError('FORBIDDEN', `${shown} is not among the ${list} of this token`);
+}
+
+/** Whatever goes into the log is a write. */
+function rightForCall(called: number | string): Right {
+  return (moduleOperation(called)?.role ?? 'admin') === 'admin' ? 'admin' : 'write';
+}
+
+/** `getOrSet` takes the lock `cache LENGTH NAME KEY`. */
+function isLockOfCache({ caches }: Grant, key: string): boolean {
+  const [, length, rest] = /^cache (\d+) (.*)$/s.exec(key) ?? [];
+  return rest !== undefined && covers(caches, rest.slice(0, Number(length)));
+}

@@ -1,0 +1,165 @@
+/** `quorlite token`: makes, lists and revokes tokens. A new token alone goes to standard output, so that scripts can take it. */
+
+import { flagName } from '../config/key-texts.ts';
+import { parseAmount } from '../config/units.ts';
+import type { TokenEntry, TokenOptions } from '../modules/tokens/client.ts';
+import { QuorliteError } from '../wire/error.ts';
+import { RIGHTS, SCOPE_NAMES, SCOPES, TOKEN_LIMITS, type TokenLimits } from '../wire/grant.ts';
+import { type Command, entryOf, type FlagSpecs, type Flags, type Invocation } from './command.ts';
+import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
+import { renderTable } from './table.ts';
+import { UsageError } from './usage.ts';
+
+/** Tokens that are asked for at a time. */
+const PAGE = 100;
+
+const GRANT_FLAGS: FlagSpecs = {
+  read: { type: 'boolean', help: 'it may read; every token may' },
+  write: { type: 'boolean', help: 'it may write' },
+  observe: { type: 'boolean', help: 'an observer may copy the database with it' },
+  admin: { type: 'boolean', help: 'it may do everything, and make tokens' },
+  ...Object.fromEntries(
+    SCOPE_NAMES.map((name) => [
+      flagName(name),
+      { type: 'text', shape: 'NAME,…', help: SCOPES[name] },
+    ]),
+  ),
+  expires: {
+    type: 'text',
+    shape: 'TIME',
+    help: 'how long it is in force: 12h, 30d',
+    fallback: 'until revoked',
+  },
+  limits: { type: 'text', shape: 'NAME=N,…', help: Object.keys(TOKEN_LIMITS).join(', ') },
+};
+
+const COMMON = {
+  words: 'NAME [URL…]',
+  maxWords: 100,
+  flags: CONNECTION_FLAGS,
+  details: URL_DETAILS,
+};
+
+/** `quorlite token`. */
+export const tokenCommand: Command = {
+  name: 'token',
+  summary: 'make, list and revoke tokens with rights and limits',
+  commands: [
+    entryOf({
+      ...COMMON,
+      name: 'create',
+      summary: 'make a token, which is shown once',
+      flags: { ...GRANT_FLAGS, ...CONNECTION_FLAGS },
+      details: `With any list of names a token gets nothing but what its lists name; PREFIX* stands for many. ${URL_DETAILS}`,
+      examples: ['quorlite token create reports --read --tables orders,customers --expires 30d'],
+      run: create,
+    }),
+    entryOf({
+      ...COMMON,
+      name: 'list',
+      summary: 'show the tokens that are in force',
+      words: '[URL…]',
+      run: list,
+    }),
+    entryOf({
+      ...COMMON,
+      name: 'revoke',
+      summary: 'end a token, with its connections and streams',
+      run: revoke,
+    }),
+  ],
+};
+
+async function create(invocation: Invocation): Promise<undefined> {
+  const { flags, words, output } = invocation;
+  const [name, what] = [nameIn(words), optionsOf(flags)];
+  const target = targetOf(invocation, words.slice(1));
+  const { timeoutMs } = target;
+  const made = await withClient(target, ({ tokens }) => tokens.create(name, what, { timeoutMs }));
+  output.result(made, () => {
+    output.line(made.token);
+    output.note('Keep it now: it is not shown again.');
+  });
+  if (target.token === undefined) {
+    output.note('This cluster lets everybody in: tokens count once its nodes have secretApi.');
+  }
+}
+
+async function list(invocation: Invocation): Promise<undefined> {
+  const { words, output } = invocation;
+  const target = targetOf(invocation, words);
+  const all: TokenEntry[] = [];
+  await withClient(target, async ({ tokens }) => {
+    for (let asked = 0; all.length === asked; asked += PAGE) {
+      const page = { after: all.at(-1)?.name, limit: PAGE, timeoutMs: target.timeoutMs };
+      all.push(...(await tokens.list(page)));
+    }
+  });
+  output.result(all, () => {
+    const columns = ['name', 'id', 'rights', 'narrowed to', 'limits', 'expires'].map((title) => ({
+      title,
+    }));
+    const lines = renderTable(columns, all.map(cellsOf), (text) => output.paint('strong', text));
+    for (const line of lines) output.line(line);
+  });
+}
+
+async function revoke(invocation: Invocation): Promise<undefined> {
+  const { words, output } = invocation;
+  const name = nameIn(words);
+  const target = targetOf(invocation, words.slice(1));
+  const { timeoutMs } = target;
+  if (!(await withClient(target, ({ tokens }) => tokens.revoke(name, { timeoutMs })))) {
+    throw new QuorliteError('NOT_FOUND', `there is no token named ${name}`, {
+      hint: 'quorlite token list shows them',
+    });
+  }
+  output.result({ name, revoked: true }, () => output.line(`${name} is revoked`));
+}
+
+function nameIn([name]: readonly string[]): string {
+  if (name === undefined || name.includes('://')) throw new UsageError('NAME is missing');
+  return name;
+}
+
+function optionsOf(flags: Flags): TokenOptions {
+  const rights = RIGHTS.filter((right) => flags.on(right));
+  const lists = SCOPE_NAMES.map((name) => [name, flags.text(flagName(name))?.split(/\s*,\s*/)]);
+  const [expires, limits] = [flags.text('expires'), flags.text('limits')];
+  return {
+    rights: rights.length > 0 ? rights : ['read'],
+    ...Object.fromEntries(lists),
+    limits: limits === undefined ? undefined : limitsIn(limits),
+    ttlMs: expires === undefined ? undefined : ttlIn(expires),
+  };
+}
+
+/** Who writes 30 does not mean milliseconds. */
+function ttlIn(text: string): number {
+  const ttlMs = Math.ceil(parseAmount(text, 'ms'));
+  if (ttlMs > 0 && /[a-z]$/i.test(text)) return ttlMs;
+  throw new UsageError(`--expires takes a time with its unit, such as 12h or 30d, not "${text}"`);
+}
+
+function limitsIn(text: string): TokenLimits {
+  const pairs = text.split(/\s*,\s*/).map((pair) => {
+    const [name = '', value = ''] = pair.split('=');
+    return [name, parseAmount(value, name === 'bytes' ? name : name === 'timeMs' ? 'ms' : 'plain')];
+  });
+  return Object.fromEntries(pairs);
+}
+
+function cellsOf(token: TokenEntry): string[] {
+  const { name, id, rights, limits = {}, expiresAt } = token;
+  const lists = SCOPE_NAMES.flatMap((list) => (token[list] ? `${list}=${token[list]}` : []));
+  return [
+    name,
+    id,
+    rights.join(),
+    lists.join(' ').replace(/\p{C}/gu, '?') || '-',
+    Object.entries(limits)
+      .map((pair) => pair.join('='))
+      .join() || '-',
+    expiresAt === null ? 'never' : `${new Date(expiresAt).toISOString().slice(0, 16)}Z`,
+  ];
+}

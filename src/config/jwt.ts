@@ -1,0 +1,41 @@
+/** Which values `jwt` accepts, and its defaults. */
+import { RIGHTS, type Right } from '../wire/grant.ts';
+import { didYouMean } from '../wire/nearest.ts';
+import { isLoopback } from './address.ts';
+import type { JwtConfig, ResolvedJwt, VerifyJwt } from './jwt-config.ts';
+import { configError } from './problem.ts';
+import type { ResolveContext } from './resolved-config.ts';
+
+const TEXTS = ['jwksUrl', 'issuer', 'audience', 'claim'] as const;
+const NAMES: readonly string[] = [...TEXTS, 'rights'];
+
+/** Checks what was given; `load` brings the code, for the first JWT. Throws `CONFIG_INVALID`. */
+export function resolveJwt(
+  given: JwtConfig,
+  context: ResolveContext,
+  load: (config: JwtConfig) => Promise<VerifyJwt>,
+): ResolvedJwt {
+  const rights = String(given.rights ?? 'read,write').split(/\s*,\s*/) as Right[];
+  const config = { ...given, claim: given.claim ?? 'quorlite', rights };
+  const problem =
+    typeof given === 'object' ? problemOf(config) : `must be a table of ${NAMES.join(', ')}`;
+  if (problem !== null) throw configError('jwt', problem, context);
+  let loaded: Promise<VerifyJwt> | undefined;
+  return { ...config, verify: async (jwt) => (await (loaded ??= load(config)))(jwt) };
+}
+
+function problemOf(config: Omit<ResolvedJwt, 'verify'>): string | null {
+  const unknown = Object.keys(config).find((name) => !NAMES.includes(name));
+  if (unknown !== undefined) return `has no "${unknown}"${didYouMean(unknown, NAMES)}`;
+  const missing = TEXTS.find((name) => typeof config[name] !== 'string' || config[name] === '');
+  if (missing !== undefined) return `.${missing} is needed, as a text`;
+  if (!config.rights.every((right) => RIGHTS.includes(right))) {
+    return `.rights must be some of ${RIGHTS.join(', ')}`;
+  }
+  const url = URL.canParse(config.jwksUrl) ? new URL(config.jwksUrl) : null;
+  const isSafe =
+    url?.protocol === 'https:' || (url?.protocol === 'http:' && isLoopback(url.hostname));
+  return isSafe && url.username + url.password === ''
+    ? null
+    : '.jwksUrl must be an https URL (or http on loopback) without user and password';
+}

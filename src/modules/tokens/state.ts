@@ -1,0 +1,141 @@
+/** How many tokens there may be, what their names look like, and what is kept of each: nothing that opens a node. */
+import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { ModuleRecords } from '../../state-machine/module-records.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { type Grant, readGrant } from '../../wire/grant.ts';
+import { tablesPart } from '../../wire/scope.ts';
+import type { BoundValue } from '../../wire/value.ts';
+import { listIn, wholeIn } from '../arguments.ts';
+import { CREATE, LIST, REVOKE } from './operations.ts';
+
+/** Version of the encoding. */
+const TOKEN_VERSION = 1;
+const MAX_TOKENS = 10_000;
+/** A hundred years. */
+const MAX_TTL_MS = 36_500 * 86_400_000;
+const VERIFIER_BYTES = 64;
+/** Each token stands below its id, and below its name behind this. */
+const BY_NAME = '=';
+
+/** A token as the cluster keeps it. Never changed in place. */
+export interface StoredToken {
+  readonly name: string;
+  readonly id: string;
+  readonly grant: Grant;
+  /** By the leader's calendar, milliseconds since 1970. */
+  readonly createdAt: number;
+  readonly expiresAt: number | null;
+  /** The same end by the log's clock, which no calendar moves. */
+  readonly endsAt: number;
+  readonly verifier: Uint8Array;
+}
+
+const create: Operate<StoredToken> = ([named, id, keys, json, ttl = null]) => {
+  const name = nameIn(named);
+  const isId = typeof id === 'string' && /^[\da-f]{12}$/.test(id);
+  if (!isId || !(keys instanceof Uint8Array) || keys.length !== VERIFIER_BYTES) {
+    throw badRequest('a token needs its id and its verifier');
+  }
+  const grant = readGrant(parsed(json));
+  const ttlMs = ttl === null ? Infinity : wholeIn(ttl, 'ttlMs', 1, MAX_TTL_MS);
+  return (records, { elapsed, wall = 0 }) => {
+    if (records.get(BY_NAME + name) ?? records.get(id)) {
+      throw new QuorliteError('CONFLICT', `there is a token named ${name} already`, {
+        retryable: false,
+        hint: 'revoke it, or choose another name',
+      });
+    }
+    if (records.size >= 2 * MAX_TOKENS) {
+      throw badRequest(`a cluster has up to ${MAX_TOKENS} tokens: revoke some, or use JWTs`);
+    }
+    const createdAt = Math.floor(wall);
+    const expiresAt = ttl === null ? null : createdAt + ttlMs;
+    const verifier = new Uint8Array(keys);
+    const token = { name, id, grant, createdAt, expiresAt, endsAt: elapsed + ttlMs, verifier };
+    records.set(id, token);
+    records.set(BY_NAME + name, token);
+    return answer(entryOf(token));
+  };
+};
+
+const revoke: Operate<StoredToken> = ([name]) => {
+  const key = BY_NAME + nameIn(name);
+  return (records) => {
+    const token = records.get(key);
+    if (token !== undefined) for (const each of [key, token.id]) records.set(each, null);
+    return answer(token !== undefined);
+  };
+};
+
+const list: Operate<StoredToken> = (args) => {
+  const [prefix, after, most] = listIn(args);
+  return (records, { elapsed }) => {
+    const found = records.list(BY_NAME + prefix, BY_NAME + after, most, elapsed);
+    return answer(found.map(([, token]) => entryOf(token)));
+  };
+};
+
+/** It is not repeated: somebody may have given the token itself. */
+function nameIn(name: BoundValue | undefined): string {
+  if (typeof name === 'string' && /^(?!qlt_)\w[\w.@-]{0,63}$/.test(name)) return name;
+  throw badRequest(
+    'the name of a token has 1 to 64 of A-Z a-z 0-9 _ . @ -, and is not the token itself',
+  );
+}
+
+function parsed(json: BoundValue | undefined): unknown {
+  try {
+    return JSON.parse(json as string);
+  } catch {
+    return null;
+  }
+}
+
+function entryOf({ name, id, grant, createdAt, expiresAt }: StoredToken): object {
+  return { name, id, ...grant, createdAt, expiresAt };
+}
+
+function answer(value: unknown): ModuleAnswer {
+  const columns = [{ name: 'json', decltype: 'TEXT' }];
+  return { rowsAffected: 0, lastInsertRowid: 0, columns, rows: [[JSON.stringify(value)]] };
+}
+
+/** What the holder of a token is told that is in force no longer. */
+export function tokenEnded(): QuorliteError {
+  return new QuorliteError('UNAUTHENTICATED', 'the token was revoked or has expired');
+}
+
+/** The tables of a command's scope. Throws `UNAUTHENTICATED` when its token has ended before its entry. */
+export function admitScope(
+  records: ModuleRecords<StoredToken> | undefined,
+  scope: string,
+  elapsed: number,
+): string {
+  const tables = tablesPart(scope);
+  const id = scope.slice(0, scope.length - tables.length);
+  if (id !== '' && records?.committed(id, elapsed) === undefined) throw tokenEnded();
+  return tables;
+}
+
+/** See the file's comment. */
+export const tokens: ActingModule<StoredToken> = {
+  section: 'tokens',
+  isSecret: true,
+  write(out, { verifier, endsAt, ...rest }) {
+    out.u8(TOKEN_VERSION);
+    out.text(JSON.stringify(rest));
+    out.f64(endsAt);
+    out.raw(verifier);
+  },
+  read(input) {
+    const version = input.u8();
+    if (version !== TOKEN_VERSION) {
+      throw new QuorliteError('CORRUPT', `a token has the unknown format version ${version}`);
+    }
+    const rest = JSON.parse(input.text());
+    return { ...rest, endsAt: input.f64(), verifier: new Uint8Array(input.raw(VERIFIER_BYTES)) };
+  },
+  endsAt: ({ endsAt }) => endsAt,
+  stats: (records) => ({ tokens: Math.ceil(records / 2) }),
+  operations: { [CREATE.name]: create, [REVOKE.name]: revoke, [LIST.name]: list },
+};

@@ -1,0 +1,101 @@
+/**
+ * Refuses a statement that touches a table beyond its token's. It is asked just before the statement runs, of the connection that runs
+ * it, so that no change of the schema can come between.
+ */
+import type { Connection, Reader, SqlValue, Statement } from '../../../wasm/engine.ts';
+import { Inspector } from '../../../wasm/sqlite/inspector.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { mayTouch, type TableScope } from '../../wire/scope.ts';
+import { type Footprint, Footprints } from './footprint.ts';
+
+/** What is known of a compiled statement. */
+interface Checked {
+  readonly under: Footprints;
+  readonly footprint: Footprint;
+  /** The scope that passed last. */
+  passed: string;
+}
+
+/** What is known of the statements of one connection. */
+class Checks {
+  readonly #inspector: Inspector;
+  readonly #checked = new WeakMap<Statement, Checked>();
+  #footprints: Footprints | undefined;
+  #cookie: SqlValue = null;
+  #generation = -1;
+  #moment = -1;
+
+  constructor(connection: Connection) {
+    this.#inspector = new Inspector(connection);
+  }
+
+  of(statement: Statement, moment: number): Checked {
+    let checked = this.#checked.get(statement);
+    const isSame = moment === this.#moment && this.#inspector.generation === this.#generation;
+    // A writer that takes a change of the schema back drops its statements.
+    const under = checked && isSame ? this.#footprints! : this.#current(moment);
+    if (checked?.under === under) return checked;
+    checked = { under, footprint: under.of(statement), passed: '' };
+    this.#checked.set(statement, checked);
+    return checked;
+  }
+
+  #current(moment: number): Footprints {
+    const { generation } = this.#inspector;
+    const cookie = this.#inspector.value('PRAGMA schema_version');
+    if (!this.#footprints || cookie !== this.#cookie || generation !== this.#generation) {
+      this.#footprints = new Footprints(this.#inspector);
+    }
+    this.#cookie = cookie;
+    this.#generation = generation;
+    this.#moment = moment;
+    return this.#footprints;
+  }
+}
+
+const known = new WeakMap<Connection, Checks>();
+
+/** Throws `FORBIDDEN`. `tables` is a `TableScope` as JSON; `moment` is another one whenever others may have changed the pages. */
+export function enforceScope(
+  connection: Connection,
+  statement: Statement,
+  tables: string,
+  moment: number,
+): void {
+  let checks = known.get(connection);
+  if (checks === undefined) known.set(connection, (checks = new Checks(connection)));
+  const checked = checks.of(statement, moment);
+  if (checked.passed === tables) return;
+  const refusal = refusalOf(checked.footprint, JSON.parse(tables));
+  if (refusal !== null) {
+    statement.clearBindings();
+    throw refusal;
+  }
+  checked.passed = tables;
+}
+
+/** The same for a reader, which has no deadline afterwards. */
+export function enforceReadScope(reader: Reader, statement: Statement, tables: string): void {
+  reader.setDeadline(Infinity);
+  enforceScope(reader, statement, tables, reader.epoch());
+}
+
+function refusalOf({ read, written, beyond }: Footprint, scope: TableScope): QuorliteError | null {
+  if (beyond !== null) {
+    return new QuorliteError(
+      'FORBIDDEN',
+      `${beyond} is not for a token that is narrowed to tables`,
+      {
+        hint: 'use a token for all tables',
+      },
+    );
+  }
+  // Sorted: every replica keeps the same words.
+  const unwritten = [...written].sort().find((table) => !mayTouch(scope, table, true));
+  const table = unwritten ?? [...read].sort().find((one) => !mayTouch(scope, one, false));
+  if (table === undefined) return null;
+  const verb = unwritten === undefined ? 'read' : 'write';
+  return new QuorliteError('FORBIDDEN', `this token may not ${verb} the table ${table}`, {
+    hint: 'a token needs every table that a statement reaches, also through views, triggers and foreign keys',
+  });
+}

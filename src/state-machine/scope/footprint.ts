@@ -1,0 +1,132 @@
+/**
+ * Which tables a statement reads and writes, through views, triggers, foreign keys and virtual tables; and which statements cannot be
+ * narrowed to tables. SQLite's authorizer tells most. It is silent about joins by USING and about `INSERT … SELECT *`, so the compiled
+ * program is read, too: nothing is read or written that it does not open.
+ */
+import type { Statement } from '../../../wasm/engine.ts';
+import type { Inspector } from '../../../wasm/sqlite/inspector.ts';
+import { contentTableOf } from '../../wire/full-text.ts';
+import { selectAllOf } from '../database/names.ts';
+import { pragmaAt } from '../pragmas.ts';
+import { firstTokens, skipBlank } from '../sql-text.ts';
+
+/** What a statement touches. */
+export interface Footprint {
+  readonly read: Set<string>;
+  readonly written: Set<string>;
+  /** What of it cannot be narrowed; null when all can. */
+  beyond: string | null;
+}
+
+const ABOUT_ROWS = /^(SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
+/** PRAGMAs that tell of the schema alone, and the one that stands for those that do nothing. */
+const OF_SCHEMA =
+  /^(table_(x?info|list)|index_(x?info|list)|foreign_key_list|(user|schema)_version|application_id|no_answer)$/;
+const OF_JSON = /^jsonb?_(each|tree)$/;
+/** The index that a table of `fts5vocab` shows: its last argument but one. */
+const VOCABULARY = /[(,]\s*['"`[]?([^'"`\],(]+?)['"`\]]?\s*,[^,]*$/;
+const SCHEMA =
+  "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";
+
+/** Finds footprints under one schema. */
+export class Footprints {
+  readonly #inspector: Inspector;
+  /** Tables by their root pages and those of their indexes. */
+  readonly #byPage = new Map<unknown, string>([[1, 'sqlite_schema']]);
+  /** Tables by the lower-case names that the authorizer gives; none for a view, whose tables it names as well. */
+  readonly #byName = new Map<string, string[]>();
+  /** How virtual tables were created. */
+  readonly #virtual = new Map<string, string>();
+  readonly #keysAreOff: boolean;
+
+  constructor(inspector: Inspector) {
+    this.#inspector = inspector;
+    this.#keysAreOff = inspector.value('PRAGMA foreign_keys') === 0;
+    inspector.each(SCHEMA, (at) => {
+      const [page, table, type, sql] = at.row() as [number, string, string, string];
+      const alike = this.#byName.get(table.toLowerCase()) ?? [];
+      this.#byName.set(table.toLowerCase(), type === 'table' ? [...alike, table] : alike);
+      if (page) this.#byPage.set(page, table);
+      else if (type === 'table') this.#virtual.set(table, sql);
+    });
+  }
+
+  /** Throws `SqlError`. */
+  of(statement: Statement): Footprint {
+    const found: Footprint = { read: new Set(), written: new Set(), beyond: null };
+    if (statement.explain) return found;
+    const text = this.#inspector.textOf(statement);
+    const sql = text.slice(skipBlank(text, 0, true));
+    found.beyond = this.#beyondIn(sql, statement.readonly);
+    if (found.beyond === null) this.#collect(sql, found, new Set());
+    return found;
+  }
+
+  #beyondIn(sql: string, readonly: boolean): string | null {
+    const pragma = pragmaAt(sql);
+    if (pragma !== null) return readonly && OF_SCHEMA.test(pragma.name) ? null : 'this PRAGMA';
+    const [word = ''] = firstTokens(sql, 0, 1);
+    if (!ABOUT_ROWS.test(word)) return word;
+    return this.#keysAreOff && !readonly ? 'PRAGMA foreign_keys = OFF' : null;
+  }
+
+  #collect(sql: string, found: Footprint, followed: Set<string>): void {
+    const { read, written } = this.#inspector.authorized(sql);
+    for (const name of read) for (const table of this.#tablesOf(name)) found.read.add(table);
+    for (const name of written) for (const table of this.#tablesOf(name)) found.written.add(table);
+    // A program names virtual tables by their addresses: each must be that of one that the authorizer named.
+    const addresses = this.#readProgram(sql, found);
+    if (addresses.size === 0) return;
+    for (const table of [...read, ...written].flatMap((name) => this.#virtualOf(name))) {
+      this.#inspector.each(`EXPLAIN ${selectAllOf(table)}`, (at) => {
+        if (at.column(1) === 'VOpen') addresses.delete(at.column(5));
+      });
+      const source = sourceOf(this.#virtual.get(table) ?? '');
+      if (source === null || followed.has(source)) continue;
+      this.#collect(selectAllOf(source), found, followed.add(source));
+    }
+    if (addresses.size > 0) found.beyond = 'a virtual table of this statement';
+  }
+
+  #tablesOf(name: string): readonly string[] {
+    return this.#byName.get(name) ?? [];
+  }
+
+  #virtualOf(name: string): readonly string[] {
+    if (this.#byName.has(name)) return this.#tablesOf(name).filter((one) => this.#virtual.has(one));
+    const isOfSchema = name.startsWith('pragma_') && OF_SCHEMA.test(name.slice('pragma_'.length));
+    return isOfSchema || OF_JSON.test(name) ? [name] : [];
+  }
+
+  /** Adds what the program opens, its triggers included; returns the addresses of its virtual tables. */
+  #readProgram(sql: string, found: Footprint): Set<unknown> {
+    const addresses = new Set<unknown>();
+    // AUTOINCREMENT opens the counters once to read and once to write: any other read is the statement's own.
+    let counterReads = 0;
+    const open = (page: unknown, into: Set<string>): void => {
+      const table = this.#byPage.get(page);
+      if (table === undefined) found.beyond = 'a table outside the schema';
+      else if (table === 'sqlite_sequence') counterReads += into === found.read ? 1 : -1;
+      else into.add(table);
+    };
+    this.#inspector.each(`EXPLAIN ${sql}`, (at) => {
+      const opcode = at.column(1);
+      if (opcode === 'OpenRead' || opcode === 'ReopenIdx') open(at.column(3), found.read);
+      else if (opcode === 'OpenWrite') open(at.column(3), found.written);
+      else if (opcode === 'Clear') open(at.column(2), found.written);
+      else if (opcode === 'VOpen' || opcode === 'VUpdate') addresses.add(at.column(5));
+      // It runs statements of its own, on a table that its argument names.
+      else if (opcode === 'Function' && /^rtreecheck\(/.test(`${at.column(5)}`)) {
+        found.beyond = 'rtreecheck()';
+      }
+    });
+    if (counterReads > 0) found.read.add('sqlite_sequence');
+    return addresses;
+  }
+}
+
+/** The table whose rows a virtual table shows, where that is another one. */
+function sourceOf(definition: string): string | null {
+  if (!/\busing\W+fts5vocab\b/i.test(definition)) return contentTableOf(definition);
+  return VOCABULARY.exec(definition)?.[1] ?? '';
+}

@@ -1,0 +1,116 @@
+/** What a token may do: its rights, the names that it is narrowed to, its limits; and how large all that may be. */
+import { badRequest } from './error.ts';
+import type { Role } from './module-operation.ts';
+import { didYouMean } from './nearest.ts';
+
+/** Every right includes `read`, and `admin` includes all. `observe` lets an observer copy the database. */
+export type Right = Role | 'observe';
+
+/** All of them. */
+export const RIGHTS: readonly Right[] = ['read', 'write', 'observe', 'admin'];
+
+/** The lists that narrow a token, with what each means. */
+export const SCOPES = {
+  tables: 'tables that it may use',
+  readTables: 'tables that it may only read',
+  caches: 'caches that it may use',
+  topics: 'topics that it may use',
+  counters: 'counters that it may use',
+  locks: 'locks that it may use',
+} as const;
+
+/** The limits of a token, with what each means. Each node counts for itself. */
+export const TOKEN_LIMITS = {
+  readsPerSecond: 'queries a second',
+  writesPerSecond: 'writes of SQL a second',
+  callsPerSecond: 'calls of caches, topics, counters, locks and the change feed a second',
+  rows: 'rows of one answer',
+  bytes: 'bytes of one write, and of one answer',
+  timeMs: 'milliseconds that a query may run; no slow writes',
+  concurrency: 'reads, and writes, that run at once',
+} as const;
+
+/** A list that narrows. */
+export type ScopeName = keyof typeof SCOPES;
+
+/** Limits by their names. */
+export type TokenLimits = { readonly [name in keyof typeof TOKEN_LIMITS]?: number | undefined };
+
+/** With any list, a token gets nothing but what its lists name. A name that ends in `*` stands for all that begin so. */
+export interface Grant extends Readonly<Partial<Record<ScopeName, readonly string[] | undefined>>> {
+  readonly rights: readonly Right[];
+  readonly limits?: TokenLimits | undefined;
+}
+
+/** All lists. */
+export const SCOPE_NAMES: readonly ScopeName[] = Object.keys(SCOPES) as ScopeName[];
+
+/** Characters of a grant as JSON: its tables go into the log with each write. */
+const MAX_GRANT_LENGTH = 4096;
+
+/** Whether a grant includes a right. */
+export function hasRight({ rights }: Grant, right: Right): boolean {
+  return right === 'read' || rights.includes(right) || rights.includes('admin');
+}
+
+/** Whether it has any list. */
+export function isNarrowed(grant: Grant): boolean {
+  return SCOPE_NAMES.some((name) => grant[name] !== undefined);
+}
+
+/** Whether a list has a name. */
+export function covers(patterns: readonly string[] | undefined, name: string): boolean {
+  return patterns !== undefined && (patterns.includes(name) || coversAll(patterns, name));
+}
+
+/** Whether a list has all names that begin with `prefix`. */
+export function coversAll(patterns: readonly string[] | undefined, prefix: string): boolean {
+  return (patterns ?? []).some((one) => one.endsWith('*') && prefix.startsWith(one.slice(0, -1)));
+}
+
+/** Checks a grant from outside. Throws `BAD_REQUEST`. */
+export function readGrant(given: unknown): Grant {
+  const grant = withFields<Grant>(given, 'a token', ['rights', ...SCOPE_NAMES, 'limits']);
+  const { rights, limits = {} } = grant;
+  if (
+    !Array.isArray(rights) ||
+    rights.length === 0 ||
+    !rights.every((one) => RIGHTS.includes(one))
+  ) {
+    throw badRequest(`rights is a list of one or more of ${RIGHTS.join(', ')}`);
+  }
+  for (const name of SCOPE_NAMES) checkNames(name, grant[name]);
+  checkLimits(limits);
+  if (hasRight(grant, 'observe') && (isNarrowed(grant) || limits.rows || limits.bytes)) {
+    throw badRequest(
+      'admin and observe reach the whole database: they cannot be narrowed, nor limited in rows or bytes',
+    );
+  }
+  if (JSON.stringify(grant).length <= MAX_GRANT_LENGTH) return grant;
+  throw badRequest(`the lists of a token have up to ${MAX_GRANT_LENGTH} characters: use PREFIX*`);
+}
+
+function checkNames(list: ScopeName, names: unknown = []): void {
+  const isName = (name: unknown): boolean => typeof name === 'string' && /^[^*]*.$/s.test(name);
+  if (Array.isArray(names) && names.every(isName)) return;
+  throw badRequest(`${list} is a list of names, in which * may stand at the end only`);
+}
+
+function checkLimits(given: unknown): void {
+  const limits = withFields<TokenLimits>(given, 'limits', Object.keys(TOKEN_LIMITS));
+  for (const [name, value = 1] of Object.entries(limits)) {
+    if (!Number.isSafeInteger(value) || value < 1) {
+      throw badRequest(`limits.${name} is a whole number from 1 on`);
+    }
+  }
+}
+
+function withFields<T>(given: unknown, what: string, known: readonly string[]): T {
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
+    throw badRequest(`${what} is described by an object`);
+  }
+  const unknown = Object.keys(given).find((name) => !known.includes(name));
+  if (unknown === undefined) return given as T;
+  const name = unknown.slice(0, 64);
+  throw badRequest(`${what} has no field ${JSON.stringify(name)}${didYouMean(name, known)}`);
+}

@@ -1,0 +1,69 @@
+/** What the tests of tokens share. */
+import type { Client } from '../../src/client/contract.ts';
+import type { TokenOptions } from '../../src/modules/tokens/client.ts';
+// Loaded at once: virtual time would race on while a client waits for it.
+import '../../src/modules/tokens/late.ts';
+import { type RunningCluster, runningCluster } from '../kit/running-cluster.ts';
+
+/** The API secret of every cluster here. */
+export const SECRET = 'the-secret-of-these-tests';
+
+/** `OK`, or the code of the error. */
+export function codeOf(work: Promise<unknown>): Promise<string> {
+  return work.then(
+    () => 'OK',
+    (error) => error.code ?? String(error),
+  );
+}
+
+/** All that comes. */
+export async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const found: T[] = [];
+  for await (const item of items) found.push(item);
+  return found;
+}
+
+/** The first that comes. */
+export async function first<T>(items: AsyncIterable<T>): Promise<T> {
+  for await (const item of items) return item;
+  throw new Error('nothing came');
+}
+
+/** A virtual cluster that asks for tokens. */
+export interface Secured extends RunningCluster {
+  readonly admin: Client;
+  /** A client with a new token; with `node`, of that node alone. */
+  holder(name: string, what: TokenOptions, node?: number): Promise<Client>;
+}
+
+/** Starts one, with a schema. */
+export async function secured(seed: string, schema = 'CREATE TABLE t (a)'): Promise<Secured> {
+  const running = runningCluster(seed, { token: SECRET });
+  const admin = running.cluster.connect([1, 2, 3], { token: SECRET });
+  await admin.batch(schema, { atomic: true });
+  return {
+    ...running,
+    admin,
+    async holder(name, what, node) {
+      const { token } = await admin.tokens.create(name, what);
+      return running.cluster.connect(node ? [node] : [1, 2, 3], { token, followLeader: !node });
+    },
+  };
+}
+
+/** A request with a token; with a body it is a POST unless `route` begins with a method. */
+export function ask(
+  url: string,
+  token: string | null,
+  route: string,
+  body?: unknown,
+  more: object = {},
+): Promise<Response> {
+  const [path, method = body === undefined ? 'GET' : 'POST'] = route.split(' ').reverse();
+  const headers = {
+    'content-type': 'application/json',
+    ...(token && { authorization: `Bearer ${token}` }),
+    ...more,
+  };
+  return fetch(url + path, { method, headers, body: JSON.stringify(body) });
+}

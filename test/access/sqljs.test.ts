@@ -1,0 +1,5 @@
+/** Narrowing holds on the second engine. */
+import { loadSqljsEngine } from '../../wasm/load/sqljs-node.ts';
+import { suitesOn } from '../kit/engine.ts';
+
+await suitesOn('sqljs', loadSqljsEngine, ['test/access/tables.test.ts']);

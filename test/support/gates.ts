@@ -1,0 +1,36 @@
+/** Gates and callers over a service that is no whole node. */
+import type { Gate } from '../../src/api/access/contract.ts';
+import { FOREVER } from '../../src/api/access/credentials/lifetimes.ts';
+import { type GateOptions, NodeGate } from '../../src/api/access/gate.ts';
+import { guardedCaller } from '../../src/api/access/guard/caller.ts';
+import { webClock } from '../../src/client/remote/web-clock.ts';
+import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
+import type { NodeService } from '../../src/node/contract.ts';
+import type { Right } from '../../src/wire/grant.ts';
+
+function hostOf(service: NodeService, monotonicMs = () => 0): Omit<GateOptions, 'secret'> {
+  const platform = { timers: webClock().timers, clock: { monotonicMs, wallMs: Date.now } };
+  return { service, platform, limits: DEFAULT_LIMITS };
+}
+
+/** Without a secret it lets everybody in. */
+export function gateOf(
+  service: NodeService,
+  { monotonicMs, ...options }: Partial<GateOptions> & { monotonicMs?(): number } = {},
+): Gate {
+  return new NodeGate({ ...hostOf(service, monotonicMs), secret: null, ...options });
+}
+
+/** Lets everybody in with one right. */
+export function gateWith(service: NodeService, right: Right): Gate {
+  const holder = {
+    kind: 'jwt',
+    name: right,
+    id: right,
+    grant: { rights: [right] },
+    expiresAt: null,
+  } as const;
+  return Object.assign(gateOf(service), {
+    owner: guardedCaller(hostOf(service), holder, FOREVER, null),
+  });
+}

@@ -1,0 +1,72 @@
+/**
+ * Asks a connection what a statement would do, without running it. Nothing here counts towards the limits of a command, so that
+ * replicas agree whether or not they remember an answer. Apart from the connection, since pages load it late.
+ */
+import type { Connection, SqlValue, Statement } from '../engine.ts';
+import { trustedRights } from './authorizer.ts';
+import type { Compiler } from './compiler.ts';
+import { NO_HEAP_LIMIT, WORD } from './control.ts';
+import { Script } from './script.ts';
+import type { CompiledStatement } from './statement.ts';
+import type { StatementTables } from './tables.ts';
+
+/** See the file's comment. */
+export class Inspector {
+  readonly #connection: Compiler;
+
+  constructor(connection: Connection) {
+    this.#connection = connection as unknown as Compiler;
+  }
+
+  /** Grows with everything that this connection does to the schema. */
+  get generation(): number {
+    return this.#connection.schemaGeneration;
+  }
+
+  /** Exactly what SQLite compiled. */
+  textOf(statement: Statement): string {
+    const { sql, from, end } = (statement as CompiledStatement).text;
+    return sql.slice(from, end);
+  }
+
+  /** The tables that the authorizer is asked about while `sql` is compiled. */
+  authorized(sql: string): StatementTables {
+    return this.#unlimited(() => this.#connection.collectTables(sql, trustedRights('', 0)));
+  }
+
+  /** Calls `visit` at each row of a statement of ours. */
+  each(sql: string, visit: (at: Statement) => void): void {
+    this.#unlimited(() => {
+      const script = new Script(this.#connection.instance, sql);
+      let statement: Statement | null = null;
+      try {
+        ({ statement } = this.#connection.compile(script, 0, true, false));
+        while (statement?.step()) visit(statement);
+      } finally {
+        statement?.finalize();
+        script.free();
+      }
+    });
+  }
+
+  /** The one value of such a statement. */
+  value(sql: string): SqlValue {
+    let value: SqlValue = null;
+    this.each(sql, (at) => {
+      value = at.column(0);
+    });
+    return value;
+  }
+
+  #unlimited<T>(run: () => T): T {
+    const { instance } = this.#connection;
+    const kept = [WORD.armed, WORD.heapLimit].map((word) => [word, instance.word(word)] as const);
+    instance.setWord(WORD.armed, 0);
+    instance.setWord(WORD.heapLimit, NO_HEAP_LIMIT);
+    try {
+      return run();
+    } finally {
+      if (!instance.dead) for (const [word, value] of kept) instance.setWord(word, value);
+    }
+  }
+}
