@@ -30,4 +30,5 @@ export const FEED_LIMITS: RemoteLimits = {
   ...DEFAULT_REMOTE_LIMITS,
   idleMs: 2_500,
   pongMs: 2_000,
+  graceMs: 0,
 };

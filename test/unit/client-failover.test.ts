@@ -329,3 +329,29 @@ describe('tokens', () => {
     expect(error.code).toBe('UNAUTHENTICATED');
   });
 });
+
+test.each([
+  [3000, 200_000],
+  [9000, 'LEADER_CHANGED'],
+])('a stream whose node is silent for %i ms ends with %s', async (ms, expected) => {
+  const nodes = cluster('silent stream');
+  const client = nodes.connect(ALL);
+  const { name } = nodes.world.processes.at(-1)!;
+  const many =
+    'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200000) SELECT i, i AS j, i AS k FROM n';
+  async function read() {
+    let rows = 0;
+    for await (const _ of client.stream(many, [], { timeoutMs: 60_000 })) {
+      if (rows++ > 0) continue;
+      nodes.world.network.isolate(name);
+      nodes.world.after(ms, () => nodes.world.network.healAll());
+    }
+    return rows;
+  }
+  expect(
+    await drive(
+      nodes.world,
+      read().catch((error) => error.code),
+    ),
+  ).toBe(expected);
+});

@@ -228,10 +228,17 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
         this.#askedMs = 0;
         this.sendEmpty(StreamFrame.ping, 0);
       }
-      if (this.#askedMs < limits.pongMs) this.#watchSilence();
+      const overdueMs = this.#askedMs - limits.pongMs;
+      if (overdueMs < 0 || (overdueMs < limits.graceMs && isUrgent && !this.#canMove()))
+        this.#watchSilence();
       else this.#fail(unreachable(this.url, 'the node fell silent'));
     });
     this.#unwatch = () => runtime.timers.cancel(timer);
+  }
+
+  /** Whether a call that waits would gain by another node. */
+  #canMove(): boolean {
+    return [...this.calls].some((call) => call.repeatable && !call.listens);
   }
 
   /** Whether a call waits whose answer should come at once. */

@@ -35,6 +35,8 @@ export interface RemoteLimits {
   readonly idleMs: number;
   /** Milliseconds that the sign of life may take. */
   readonly pongMs: number;
+  /** So many more while only calls wait that no other node can take over, such as a restore or a stream that has begun. */
+  readonly graceMs: number;
   /** Shortest and longest pause before the same node is dialled again, milliseconds. */
   readonly redialMs: readonly [number, number];
   /** Shortest and longest pause before the leader is dialled again while another node serves, milliseconds. */
@@ -60,6 +62,7 @@ export const DEFAULT_REMOTE_LIMITS: RemoteLimits = {
   listenMs: 3_000,
   idleMs: 30_000,
   pongMs: 700,
+  graceMs: 5_000,
   redialMs: [50, 2_000],
   followMs: [200, 30_000],
   retryMs: [10, 500],
