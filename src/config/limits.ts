@@ -44,6 +44,9 @@ export interface NodeLimits {
   readonly maxReadRows: number;
   readonly maxReadBytes: number;
   readonly maxReadMemoryBytes: number;
+  readonly transactionIdleMs: number;
+  readonly transactionMs: number;
+  readonly maxTransactions: number;
   readonly pinIdleMs: number;
   readonly pinMs: number;
   readonly maxPinBytes: number;
@@ -93,6 +96,9 @@ export const NODE_LIMITS: { readonly [N in LimitName]: LimitSpec } = {
   maxReadRows: limit('rows', 100_000, 1, 1e9),
   maxReadBytes: bytes(32 * MIB),
   maxReadMemoryBytes: bytes(256 * MIB, 4 * MIB, 1792 * MIB),
+  transactionIdleMs: ms(5000),
+  transactionMs: ms(30_000),
+  maxTransactions: limit('count', 1000, 0, 1e5),
   pinIdleMs: ms(30_000),
   pinMs: ms(600_000),
   maxPinBytes: bytes(256 * MIB),

@@ -25,7 +25,7 @@ export type Consistency = 'linearizable' | 'session' | 'stale' | { readonly maxL
 export interface WriteRequest {
   /** The operation, encoded, or a function that encodes it (it may throw `BAD_REQUEST`). */
   readonly operation: Uint8Array | ((out: ByteWriter) => void);
-  /** The first byte that such a function writes, where it is an operation of a module. */
+  /** The first byte that such a function writes, where it is an operation of a module or a step of a transaction. */
   readonly code?: number | undefined;
   /** The client's own session (opened before with `openSession`). */
   readonly session?:

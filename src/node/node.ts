@@ -247,6 +247,7 @@ export class Node implements NodeParts {
       },
       forward: (leader, writes) => this.company?.traffic.forward(leader, writes) === true,
       needsOwnEntry,
+      openGate: (write) => this.operators.openGate(write),
       lagMs: () => nodeLag(this),
       history: () => idText(this.identity.cluster),
       isAlone: () => this.options.nodes.size <= 1 && this.options.role === 'voter',

@@ -18,6 +18,8 @@ import type { PartOptions } from './part-options.ts';
 import type { ConnectedNode } from './snapshots/exchange.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import type { VolatileHost } from './volatile/group.ts';
+import type { PendingWrite } from './writes/pending-write.ts';
+import type { WriteGate } from './writes/proposals-host.ts';
 
 /** That code. */
 export type Seldom = typeof import('./operators-late.ts');
@@ -87,6 +89,17 @@ export class Operators {
     done: (error: QuorliteError | null) => void,
   ): void {
     this.#administer((admin) => admin.lead(request, timeoutMs, done), done);
+  }
+
+  /** See `ProposalsHost.openGate`. */
+  openGate(write: PendingWrite): WriteGate | null {
+    if (this.seldom !== null) return new this.seldom.TransactionGate(this.#node);
+    const { proposals } = this.#node.replica;
+    this.load().then(
+      () => proposals.route(write),
+      (error) => proposals.abandon(write, (outcome) => asQuorliteError(error, outcome)),
+    );
+    return null;
   }
 
   /** A leader is known (again). */

@@ -3,6 +3,7 @@
 import { GET, isVolatile, VOLATILE_CODES } from '../modules/cache/operations.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
+import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type {
@@ -31,7 +32,7 @@ import type { ModuleReads } from './reads/module-reads.ts';
 import { idText } from './reports/id-text.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
-import { operationBytes } from './writes/encode-command.ts';
+import { codeOf, operationBytes } from './writes/encode-command.ts';
 import { isPremature } from './writes/premature.ts';
 
 /** Opens the storage, recovers and starts. Throws `CORRUPT`, `STORAGE_FAILED`, `CONFIG_INVALID`. */
@@ -102,8 +103,7 @@ class Service implements NodeService {
   ): () => void {
     try {
       this.#refuseWhenClosing();
-      const { operation, code = typeof operation === 'function' ? 0 : operation[0]! } = request;
-      if (code >= VOLATILE_CODES) return this.#node.operators.volatile.write(request, done);
+      if (codeOf(request) >= VOLATILE_CODES) return this.#node.operators.volatile.write(request, done);
       // What is encoded here is looked at only when the engine is not whole.
       if (this.#machine().mayLackFile) this.#machine().validate(operationBytes(request.operation));
       return this.#submit(request, done);
@@ -148,7 +148,7 @@ class Service implements NodeService {
 
   #submit(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     const { session, key } = request;
-    if (!session && !key) {
+    if (!session && !key && codeOf(request) !== STEP_CODE) {
       const handle = this.#node.session.write(request, done);
       return () => this.#node.session.abandon(handle, gaveUp);
     }

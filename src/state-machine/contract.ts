@@ -4,6 +4,7 @@
  */
 
 import type { Engine, EngineHost, EngineLimits } from '../../wasm/engine.ts';
+import type { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { HashHalves, PageBacking, Pin } from '../../wasm/page-store.ts';
 import type {
   CheckpointContent,
@@ -213,6 +214,8 @@ export interface StateMachine {
    * what `openRead` does. Absent: reads run here.
    */
   detachRead?(request: ReadRequest): DetachedRead;
+  /** The pages of this moment, to be written to and thrown away, in O(1). The caller closes them. */
+  scratch(): ScratchPages;
   /** Index of the last entry that changed one of these tables (for guards and transactions), by lower-case name. */
   tableChangedAt(table: string): LogIndex;
   /** Tables that a read of `sql` touches, lower-case; for an EXPLAIN '' and the tables that the statement would change. */

@@ -27,6 +27,7 @@ import type { AdmittedEntry } from './admission.ts';
 import type { Capture } from './capture/capture.ts';
 import { publicError } from './database/errors.ts';
 import { andThen, KEYS_PER_STEP } from './first-keys.ts';
+import { runTranscript } from './interactive/replay.ts';
 import type {
   ActingModule,
   AnyModule,
@@ -125,9 +126,10 @@ export class Modules {
   #wall = 0;
   #seed = 0;
   #index: LogIndex = 0;
-  /** Imports have no records, but their code is loaded with this. */
+  /** Imports and interactive transactions have no records, but their code is loaded with this. */
   readonly runImport: typeof runImport = runImport;
   readonly enforceScope: typeof enforceScope = enforceScope;
+  readonly runTranscript: typeof runTranscript = runTranscript;
   /** The moment of what readers see. */
   seen = 0;
   /** What operations in transactions answered, by ordinal of the command and position. */

@@ -102,7 +102,7 @@ const ANSWERS: { readonly [name: string]: Answer } = {
   legacy_alter_table: {
     is: '0',
     only: OFF,
-    way: 'create the new table under another name, copy the rows, drop the old table, then rename the new one',
+    way: 'send it together with the statements that rename, as a batch, a transaction or a migration',
   },
   query_only: { is: '0', only: OFF, way: 'what is sent as a query cannot write' },
   ignore_check_constraints: { is: '0', only: OFF, way: 'rebuild the table without the constraint' },

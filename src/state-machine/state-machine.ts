@@ -4,6 +4,7 @@
  * sessions, idempotency keys, and the SQL database with the marks of its tables.
  */
 import type { Engine } from '../../wasm/engine.ts';
+import { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { PageStore } from '../../wasm/page-store.ts';
 import type { CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../wire/assert.ts';
@@ -11,6 +12,7 @@ import { type Entry, EntryKind, entryPayload, type LogIndex, type Term } from '.
 import { QuorliteError } from '../wire/error.ts';
 import { decodeLevelChange } from '../wire/feature-level.ts';
 import type { Membership } from '../wire/membership.ts';
+import { isStep } from '../wire/operation.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { Admission, Verdict } from './admission.ts';
 import { Checkpoints, restoreModules } from './checkpoint.ts';
@@ -320,7 +322,7 @@ class Replica implements StateMachine {
       this.askForFile();
       throw this.awaited;
     }
-    if (!this.mayLackFile) return;
+    if (!this.mayLackFile || isStep(body[0])) return;
     this.#rehearsal ??= new Rehearsal({
       engine: this.#engine,
       store: this.#store,
@@ -358,6 +360,10 @@ class Replica implements StateMachine {
 
   detachRead(request: ReadRequest): DetachedRead {
     return this.#reads.detach(request);
+  }
+
+  scratch(): ScratchPages {
+    return new ScratchPages(this.#store.pin());
   }
 
   tableChangedAt(table: string): LogIndex {

@@ -3,7 +3,8 @@
  * some node cannot apply yet. So its sender learns at once; never needed for safety.
  */
 import { QuorliteError } from '../wire/error.ts';
-import { type DecodedOperation, decodeOperation, hasCalls, Op } from '../wire/operation.ts';
+import { releaseOf } from '../wire/feature-level.ts';
+import { type DecodedOperation, decodeOperation, hasCalls, isStep, Op } from '../wire/operation.ts';
 import type { ModuleCode } from './contract.ts';
 import { isLoosening, type Pragma, pragmaAt } from './pragmas.ts';
 import type { ClusterSettings } from './settings.ts';
@@ -29,7 +30,9 @@ export function validateOperation(
   }
   // A setting may turn the change feed on, whose code must be here by then.
   if (body[0] === Op.settings) modules();
-  if (hasCalls(body, 0)) modules().refuseCalls(body, level);
+  if (isStep(body[0])) {
+    if (level === 1) throw new QuorliteError('NOT_SUPPORTED', `begin needs ${releaseOf(2)} on all nodes`);
+  } else if (hasCalls(body, 0)) modules().refuseCalls(body, level);
   else if (level === 1 && body[0] === Op.batch) refuseLoosened(decodeOperation(body));
   else refuseMalformed(body);
 }

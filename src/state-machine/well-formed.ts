@@ -30,6 +30,13 @@ export function callsOf(body: Uint8Array): readonly DecodedStatement[] {
   return statements;
 }
 
+/** Where the statement of a transaction ends that begins at `at`. Throws `BAD_REQUEST`. */
+export function endOfEncoded(bytes: Uint8Array, at: number, end: number): number {
+  const look = new Look(bytes, at, end);
+  readStatement(look);
+  return look.at;
+}
+
 /** Takes texts for empty that can be decoded. */
 class Look extends ByteReader {
   override text(): string {

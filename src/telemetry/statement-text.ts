@@ -2,7 +2,8 @@
 
 import type { WriteRequest } from '../node/contract.ts';
 import { ByteReader, ByteWriter, SQL_TEXT } from '../wire/bytes.ts';
-import { decodeOperation, FIRST_MODULE_CODE, Op, readOperation } from '../wire/operation.ts';
+import { decodeOperation, FIRST_MODULE_CODE, isStep, Op, readOperation } from '../wire/operation.ts';
+import { decodeStep } from '../wire/transaction-steps.ts';
 
 /** Longest text, characters: a log is read by people. */
 const MAX_SQL_LENGTH = 2000;
@@ -39,6 +40,7 @@ export function statementOf(
     operation instanceof Uint8Array ? operation : beginningOf(operation, withText ? MAX_BYTES : 1);
   const op = NAMES.get(bytes[0]!);
   if (op !== undefined) return withText ? withTexts(op, bytes) : { op, sql: undefined };
+  if (isStep(bytes[0])) return (withText && stepWithText(bytes)) || { op: 'transaction', sql: undefined };
   if (bytes[0] === Op.settings)
     return { op: 'settings', sql: withText ? patchIn(bytes) : undefined };
   if (bytes[0]! >= FIRST_MODULE_CODE) return { op: callName(bytes[0]!), sql: undefined };
@@ -75,15 +77,27 @@ function beginningOf(write: (out: ByteWriter) => void, most: number): Uint8Array
   return out.view();
 }
 
+function stepWithText(bytes: Uint8Array): LoggedStatement | null {
+  const op = 'transaction';
+  try {
+    const { action, statement } = decodeStep(bytes);
+    if (statement !== undefined) return withTexts(op, statement, (texts) => texts.text(SQL_TEXT));
+    const isEnd = action === 'commit' || action === 'rollback';
+    return { op, sql: (isEnd ? action : `begin ${action}`).toUpperCase() };
+  } catch {
+    return null;
+  }
+}
+
 function patchIn(bytes: Uint8Array): string | undefined {
   const decoded = decodeOperation(bytes);
   return decoded.op === 'settings' ? JSON.stringify(decoded.patch) : undefined;
 }
 
-function withTexts(op: string, bytes: Uint8Array): LoggedStatement {
+function withTexts(op: string, bytes: Uint8Array, read: (texts: ByteReader) => unknown = readOperation): LoggedStatement {
   const texts = new SqlTexts(bytes.subarray(0, MAX_BYTES));
   try {
-    readOperation(texts);
+    read(texts);
   } catch {
     // There was enough, the bytes end here, or they are no operation.
   }

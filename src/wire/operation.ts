@@ -84,6 +84,7 @@ export type Operation =
       readonly calls?: boolean | undefined;
       /** It is a request of an import (`import-steps.ts`). */
       readonly imports?: boolean | undefined;
+      readonly transcript?: Uint8Array | undefined;
       readonly guard?: Guard | undefined;
       readonly slow?: boolean | undefined;
       readonly distinct?: boolean | undefined;
@@ -118,6 +119,8 @@ export const FLAG_DISTINCT = 16;
 const FLAG_CALLS = 32;
 /** Its one statement is a request of an import. It has `FLAG_CALLS`, too: its code comes with that of modules. */
 const FLAG_IMPORT = 64;
+/** It is what an interactive transaction has run (`interactive/transcript.ts`); only leaders make one. */
+export const FLAG_TRANSCRIPT = 128;
 
 // Bits of the byte behind the text of a statement in a transaction.
 
@@ -157,8 +160,8 @@ type Described = Exclude<Operation['op'], 'execute' | 'call'>;
  */
 const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
   txn: flagged<Body<'txn'>>(
-    { ...MANNER, guard: FLAG_GUARD, calls: FLAG_CALLS, imports: FLAG_IMPORT },
-    { guard: GUARD },
+    { ...MANNER, guard: FLAG_GUARD, calls: FLAG_CALLS, imports: FLAG_IMPORT, transcript: FLAG_TRANSCRIPT },
+    { transcript: { write: (out, bytes) => out.blob(bytes), read: (input) => input.blob() }, guard: GUARD },
   ),
   batch: flagged<Body<'batch'>>(
     { ...MANNER, atomic: FLAG_ATOMIC },

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, describe } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
+import { testClientBegin } from './client-begin.ts';
 import { testClientCache } from './client-cache.ts';
 import { testClientChanges } from './client-changes.ts';
 import { testClientCluster } from './client-cluster.ts';
@@ -73,6 +74,7 @@ export function testClient(name: string, factory: () => Promise<ClientUnderTest>
     testClientTypedRows(fixture);
     testClientLive(fixture);
     testClientTransactions(fixture);
+    testClientBegin(fixture);
     testClientCounters(fixture);
     testClientCache(fixture);
     testClientLocks(fixture);

@@ -163,6 +163,7 @@ function leaving(engine: Engine): Engine {
 function sameThread(engine: Engine): EntryThread {
   return {
     isUsable: true,
+    runInView: (_work, _store, done) => done(null),
     apply: (...of) =>
       applyInThread(
         (work, store, done) => {

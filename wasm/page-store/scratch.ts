@@ -9,15 +9,18 @@ interface Version {
   kept: number;
 }
 
+/** What is needed of the pin. */
+export type BasePages = Pick<Pin, 'epoch' | 'pageCount' | 'page' | 'release'>;
+
 /** For one writer and no readers. The pin goes with `close`. */
 export class ScratchPages implements PageStore {
   readonly pageSize: number = PAGE_SIZE;
   epoch: number;
-  readonly #pin: Pin;
+  readonly #pin: BasePages;
   #committed: Version;
   #open: Version | null = null;
 
-  constructor(pin: Pin) {
+  constructor(pin: BasePages) {
     const { epoch, pageCount } = pin;
     this.epoch = epoch;
     this.#pin = pin;

@@ -1,6 +1,6 @@
 /**
  * Statements of ours that take parameters and pass the authorizer, and how rows of `sqlite_schema` are edited. Apart from the writer,
- * since only imports need it and pages load that late.
+ * since only imports and interactive transactions need it and pages load that late.
  */
 import type { SqlValue, Statement, Writer } from '../engine.ts';
 import { SQLITE } from './codes.ts';
@@ -10,6 +10,11 @@ import { Script } from './script.ts';
 import type { WriterConnection } from './writer.ts';
 
 const DBCONFIG_DEFENSIVE = 1010;
+
+/** Amid a command: SQLite's generator draws again from its host. */
+export function reseed(writer: Writer): void {
+  (writer as WriterConnection).instance.forgetRandomness();
+}
 
 /** See the file's comment. What these statements do counts towards the budget of the command. */
 export class Trusted {

@@ -11,7 +11,7 @@ import {
   writeLongOutcome,
   writeLongRows,
 } from '../../wire/long-result.ts';
-import { hasCalls, Op } from '../../wire/operation.ts';
+import { FLAG_TRANSCRIPT, hasCalls, Op } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { type FrameType, type FrameWriter, finishFrame, restOfFrame } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -107,6 +107,7 @@ export class Requests implements OpenRequests {
     const operation = restOfFrame(input, end);
     if (operation.length === 0) throw malformed('a write without operation');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
+    if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
     this.#hold(request, { bytes, cancel: nothing });

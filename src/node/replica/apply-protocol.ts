@@ -4,6 +4,7 @@
  */
 import type { EngineParts } from '../../../wasm/engine.ts';
 import type { EntryResult, EntryWork } from '../../state-machine/database/entry-work.ts';
+import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
 
 /** What such a thread is told: first what it is made of, then an entry at a time. */
 export type ToApplier =
@@ -19,7 +20,7 @@ export type ToApplier =
       readonly op: 'apply';
       /** Never 0. */
       readonly id: number;
-      readonly work: EntryWork;
+      readonly work: EntryWork | ViewWork;
       /** The newest commit and its pages. */
       readonly epoch: number;
       readonly pageCount: number;
@@ -37,6 +38,6 @@ export type FromApplier =
   | { readonly op: 'truncated'; readonly pages: number }
   /** What was written since the entry began is dropped. */
   | { readonly op: 'aborted' }
-  | { readonly op: 'applied'; readonly result: EntryResult }
+  | { readonly op: 'applied'; readonly result: EntryResult | ThreadResult }
   /** Nothing came of it. */
   | { readonly op: 'failed'; readonly reason: string };

@@ -10,11 +10,11 @@ import type { Clock, TimerHandle, Timers } from '../../platform/contract.ts';
 import type { ReaderThread, ReaderThreads } from '../../platform/reader-threads.ts';
 import {
   applyInThread,
-  type DoWork,
   type EntryResult,
   type EntryThread,
   type EntryWork,
 } from '../../state-machine/database/entry-work.ts';
+import type { ThreadResult, ViewWork } from '../../state-machine/interactive/view-contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { PageSlot, staleSince } from '../reads/page-slot.ts';
 import type { FromApplier, ToApplier } from './apply-protocol.ts';
@@ -41,9 +41,10 @@ export function applyThreadOver(threads: ReaderThreads | undefined): OpenApplyTh
 }
 
 interface Task {
-  readonly work: EntryWork;
+  readonly work: EntryWork | ViewWork;
   readonly store: PageStore;
-  readonly done: (result: EntryResult | null) => void;
+  /** Hears the kind of result that belongs to the work. */
+  done(result: EntryResult | ThreadResult | null): void;
 }
 
 interface Running {
@@ -75,15 +76,19 @@ class ApplyThread implements EntryThread {
   }
 
   apply(...of: Parameters<EntryThread['apply']>): ReturnType<EntryThread['apply']> {
-    return applyInThread(this.#doWork, ...of);
+    return applyInThread((work, store, done) => this.#take({ work, store, done }), ...of);
   }
 
-  readonly #doWork: DoWork = (work, store, done) => {
-    this.#task = { work, store, done };
+  runInView(...[work, store, done]: Parameters<EntryThread['runInView']>): void {
+    this.#take({ work, store, done });
+  }
+
+  #take(task: Task): void {
+    this.#task = task;
     this.#stopTimer();
     if (this.#running === null) this.#start();
     else this.#begin(this.#running);
-  };
+  }
 
   #start(): void {
     const { engine, clock, timers } = this.#host;
@@ -109,6 +114,11 @@ class ApplyThread implements EntryThread {
 
   #begin(running: Running): void {
     const { work, store } = this.#task!;
+    if ('statement' in work) {
+      const { epoch, pageCount } = store;
+      this.#tell({ op: 'apply', id: ++this.#tasks, work, epoch, pageCount, stale: null });
+      return;
+    }
     const pin = store.pin();
     const { epoch, pageCount } = pin;
     const stale = staleSince(running.epoch, pin);
@@ -168,7 +178,7 @@ class ApplyThread implements EntryThread {
         return;
       case 'failed':
         this.#host.logger.warn('a thread could not apply an entry: it is applied here', {
-          index: task.work.index,
+          index: 'index' in task.work ? task.work.index : undefined,
           reason: message.reason,
         });
         running.epoch = null;
@@ -176,7 +186,7 @@ class ApplyThread implements EntryThread {
     }
   }
 
-  #finish({ store, done }: Task, result: EntryResult | null): void {
+  #finish({ store, done }: Task, result: EntryResult | ThreadResult | null): void {
     this.#task = null;
     this.#timer = this.#host.timers.after(IDLE_MS, () => this.#end());
     if (result === null) store.abort();

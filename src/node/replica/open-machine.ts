@@ -52,13 +52,14 @@ export function openMachine(
   });
 }
 
-function threadOf({
+/** Started with its first work; undefined where there are none. */
+export function threadOf({
   engine: { parts },
   platform: { clock, timers },
   limits,
   logger,
   openApplyThread,
-}: MachinePlace): EntryThread | undefined {
+}: Omit<MachinePlace, 'modules'>): EntryThread | undefined {
   if (parts === undefined || limits.readerThreads === 0) return undefined;
   return openApplyThread?.({ engine: parts, clock, timers, logger });
 }

@@ -38,6 +38,7 @@ export interface ReplicaHooks {
   /** Fills the seed of an entry. */
   seed(): Uint8Array;
   forward: ProposalsHost['forward'];
+  openGate: Required<ProposalsHost>['openGate'];
   needsOwnEntry: ProposalsHost['needsOwnEntry'];
   lagMs(): number | null;
   history(): string;

@@ -84,6 +84,7 @@ export class Replica {
       now,
       seed: hooks.seed,
       wake: () => this.wake(),
+      openGate: hooks.openGate,
       needsOwnEntry: hooks.needsOwnEntry,
       validate: (body) => this.stateMachine.validate(body),
       level: () => this.stateMachine.level,

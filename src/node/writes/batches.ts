@@ -8,6 +8,8 @@ import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 /** Room of the first builder; later ones are as large as what was proposed before them. */
 const FIRST_BYTES = 4096;
+/** A builder that stayed empty, as for each step of a transaction, is used again unless it has more room than this. */
+const SPARE_BYTES = 8192;
 
 /** One log entry to be. */
 export interface Batch {
@@ -32,6 +34,7 @@ export class Batches {
   readonly #limits: Pick<NodeLimits, 'maxBatchBytes' | 'maxBatchCommands'>;
   #batches: Batch[] = [];
   #lastBytes = FIRST_BYTES;
+  #spare: BatchBuilder | null = null;
   /** Some write was given up before it was proposed: it must not be. */
   #withdrawn = false;
 
@@ -59,7 +62,8 @@ export class Batches {
   }
 
   #add(): Batch {
-    const builder = new BatchBuilder(this.#lastBytes);
+    const builder = this.#spare ?? new BatchBuilder(this.#lastBytes);
+    this.#spare = null;
     const batch: Batch = { builder, writes: [], leftOut: 0, slow: false, sealed: false };
     this.#batches.push(batch);
     return batch;
@@ -68,8 +72,7 @@ export class Batches {
   /** The write that was just encoded into `batch` belongs to it, or gets one of its own. */
   enter(batch: Batch, write: PendingWrite, { slow, alone }: Manner): void {
     if (alone && batch.writes.length > 0) {
-      write.command = batch.builder.copy(write);
-      batch.builder.cancelLast(write.start);
+      this.takeOut(batch, write);
       batch.sealed = true;
       this.push(write, { slow, alone });
       return;
@@ -78,6 +81,13 @@ export class Batches {
     batch.leftOut += batch.builder.textBytes;
     batch.slow ||= slow;
     batch.sealed ||= alone;
+  }
+
+  /** The write that was just encoded into `batch` stands alone from now on. */
+  takeOut(batch: Batch, write: PendingWrite): void {
+    write.command = batch.builder.copy(write);
+    batch.builder.cancelLast(write.start);
+    this.refused(batch);
   }
 
   /** Adds a write whose command stands alone. */
@@ -93,7 +103,10 @@ export class Batches {
 
   /** Nothing could be encoded into `batch`, the open one. */
   refused(batch: Batch): void {
-    if (batch.writes.length === 0) this.#batches.pop();
+    if (batch.writes.length > 0) return;
+    this.#batches.pop();
+    if (batch.builder.writer.bytes.length <= SPARE_BYTES) this.#spare = batch.builder;
+    else this.#lastBytes = FIRST_BYTES;
   }
 
   /** A write that may be in here was given up: it will not be proposed. */

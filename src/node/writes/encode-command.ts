@@ -11,6 +11,11 @@ export function encodeCommand(header: CommandHeader, body: Uint8Array): Uint8Arr
   return builder.copy({ start: builder.end(), end: builder.bytes, textAt: 0 });
 }
 
+/** The code of its operation; 0 where that is not known before it is encoded. */
+export function codeOf({ operation, code }: WriteRequest): number {
+  return code ?? (typeof operation === 'function' ? 0 : operation[0]!);
+}
+
 /** Bytes of an operation, encoded now. */
 export function operationBytes(operation: WriteRequest['operation']): Uint8Array {
   if (typeof operation !== 'function') return operation;

@@ -1,5 +1,5 @@
 /** What a node knows of a write that waits for its outcome: deadline, attempts, where its bytes are. */
-import type { BatchBuilder } from '../../wire/command.ts';
+import { type BatchBuilder, decodeCommand } from '../../wire/command.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
 /** One write that waits for its outcome. */
@@ -63,6 +63,11 @@ export function commandBytes(write: PendingWrite): Uint8Array {
   const { builder, start, end, textAt } = write;
   write.command = textAt === 0 ? builder!.writer.bytes.subarray(start, end) : builder!.copy(write);
   return write.command;
+}
+
+/** The operation in it. */
+export function bodyOf(write: PendingWrite): Uint8Array {
+  return decodeCommand(commandBytes(write)).body;
 }
 
 /** A doubly linked list in arrival order; O(1) to add and to remove. */

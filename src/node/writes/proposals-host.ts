@@ -1,6 +1,17 @@
 /** What the writes of a node need of the node around them. */
 import type { NodeLimits } from '../../config/limits.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
+import type { PendingWrite } from './pending-write.ts';
+
+/** Stands before a leader's log while there are interactive transactions. */
+export interface WriteGate {
+  /** Whether operations with this code have to wait. */
+  holds(code: number): boolean;
+  /** Takes such a write, or a step of a transaction. */
+  take(write: PendingWrite): void;
+  /** Ends all transactions; gives the writes that it has neither answered nor let through. */
+  close(): PendingWrite[];
+}
 
 /** See the file's comment. */
 export interface ProposalsHost {
@@ -11,6 +22,8 @@ export interface ProposalsHost {
   forward(leader: ReplicaId, writes: readonly { id: number; command: Uint8Array }[]): boolean;
   /** Fills an entry's seed. */
   seed(): Uint8Array;
+  /** Null while its code is loaded: `write` is routed again then, or answered. Absent where `validate` refuses steps. */
+  openGate?(write: PendingWrite): WriteGate | null;
   /** Wakes the loop. */
   wake(): void;
   /** Whether a command must have an entry to itself. */

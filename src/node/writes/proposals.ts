@@ -14,17 +14,17 @@ import {
 } from '../../wire/entry.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
-import { hasCalls, Op, operationIsSlow, writeOperation } from '../../wire/operation.ts';
+import { hasCalls, isStep, Op, operationIsSlow, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { type Batch, Batches, type Manner } from './batches.ts';
-import { encodeCommand, operationBytes } from './encode-command.ts';
+import { codeOf, encodeCommand, operationBytes } from './encode-command.ts';
 import { Forwarding } from './forwarding.ts';
 import { InFlight } from './in-flight.ts';
 import { NO_SESSION } from './no-session.ts';
-import { commandBytes, PendingList, type PendingWrite, pendingWrite } from './pending-write.ts';
-import type { ProposalsHost } from './proposals-host.ts';
+import { bodyOf, commandBytes, PendingList, type PendingWrite, pendingWrite } from './pending-write.ts';
+import type { ProposalsHost, WriteGate } from './proposals-host.ts';
 import type { Stamper } from './stamps.ts';
 import { isPassing, noAnswer, notDone, refusedInDoubt, tooLarge } from './write-errors.ts';
 
@@ -49,6 +49,7 @@ export class Proposals {
   /** All that are not answered, in the order they came. */
   readonly #waiting = new PendingList();
   #leading = false;
+  #gate: WriteGate | null = null;
   /** The core refused a batch: it is tried again in the next turn, whatever brings it. */
   #held = false;
   #stamper: Stamper | null = null;
@@ -71,6 +72,11 @@ export class Proposals {
     return this.#leading && !this.#held && this.#batches.length > 0 && this.#hasRoom();
   }
 
+  /** Whether writes wait for the next entry. */
+  get isGathering(): boolean {
+    return this.#batches.length > 0;
+  }
+
   #hasRoom(): boolean {
     return this.#inFlight.current < MAX_BATCHES_IN_FLIGHT;
   }
@@ -82,7 +88,7 @@ export class Proposals {
     own: boolean,
     done: (outcome: CommandOutcome) => void,
   ): PendingWrite {
-    this.#admit();
+    this.#admit(codeOf(request));
     const batch = this.#batches.open();
     const { builder } = batch;
     builder.begin(header.session, header.sequence, header.acknowledged, header.key, request.scope);
@@ -115,17 +121,20 @@ export class Proposals {
 
   /** Operations of modules are refused before they are in the log; at level 1 some scripts would lose rows. */
   #wantsLook(bytes: Uint8Array, at: number): boolean {
-    return hasCalls(bytes, at) || (bytes[at] === Op.batch && this.#host.level() === 1);
+    const code = bytes[at];
+    return hasCalls(bytes, at) || ((code === Op.batch || isStep(code)) && this.#host.level() === 1);
   }
 
-  #admit(): void {
+  #admit(code: number): void {
     if (this.#closed) throw this.#closed;
     const { maxPendingWrites, maxPendingBytes } = this.#host.limits;
     const { length, bytes } = this.#waiting;
-    if (length >= maxPendingWrites) {
+    // Those who wait for a transaction must not keep it from its end.
+    const share = isStep(code) ? 2 : 1;
+    if (length >= maxPendingWrites * share) {
       throw overloaded(`${length} writes are waiting on this node`, 'maxPendingWrites');
     }
-    if (bytes >= maxPendingBytes) {
+    if (bytes >= maxPendingBytes * share) {
       throw overloaded(`writes of ${bytes} bytes are waiting on this node`, 'maxPendingBytes');
     }
   }
@@ -147,9 +156,42 @@ export class Proposals {
     write.textAt = builder.textAt;
     write.bytes = write.end - write.start + builder.textBytes;
     this.#waiting.push(write);
-    this.#batches.enter(batch, write, manner);
-    this.#host.wake();
+    if (this.#isForGate(builder.writer.bytes[bodyAt]!)) {
+      this.#batches.takeOut(batch, write);
+      this.route(write);
+    } else {
+      this.#batches.enter(batch, write, manner);
+      this.#host.wake();
+    }
     return write;
+  }
+
+  #isForGate(code: number): boolean {
+    return isStep(code) || this.#gate?.holds(code) === true;
+  }
+
+  /** Sends a write that stands alone on its way: into the next entry, to the gate, or to the leader. */
+  route(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
+    if (!write.done) return;
+    if (!this.#leading) {
+      this.#returnOrKeep(write);
+      this.#host.wake();
+    } else if (this.#isForGate(body[0]!)) (this.#gate ??= this.#host.openGate!(write))?.take(write);
+    else this.enqueue(write, body);
+  }
+
+  /** The same into the next entry, past the gate. */
+  enqueue(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
+    if (!write.done) return;
+    this.#batches.push(write, this.#manner(body, 0, body.length));
+    this.#host.wake();
+  }
+
+  /** Ends all interactive transactions. */
+  closeGate(): void {
+    const gate = this.#gate;
+    this.#gate = null;
+    for (const write of gate?.close() ?? []) this.#returnOrKeep(write);
   }
 
   #manner(bytes: Uint8Array, start: number, end: number): Manner {
@@ -165,15 +207,15 @@ export class Proposals {
       return;
     }
     try {
-      this.#admit();
       const { body, session, sequence } = decodeCommand(command);
+      this.#admit(body[0]!);
       const known = this.#underWay(command, session, sequence);
       if (known !== null) {
         known.done = done;
         return;
       }
       this.#host.validate(body);
-      this.#take(command, sequence, this.#manner(body, 0, body.length), done);
+      this.#take(command, sequence, body, done);
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
     }
@@ -200,15 +242,14 @@ export class Proposals {
   #take(
     command: Uint8Array,
     sequence: number,
-    manner: Manner,
+    body: Uint8Array,
     done: (outcome: CommandOutcome) => void,
   ): void {
     const write = pendingWrite(done, Number.POSITIVE_INFINITY, false, sequence);
     write.command = command;
     write.bytes = command.length;
     this.#waiting.push(write);
-    this.#batches.push(write, manner);
-    this.#host.wake();
+    this.route(write, body);
   }
 
   /**
@@ -219,20 +260,21 @@ export class Proposals {
     if (!this.#leading || this.#closed || this.pending > 0) return Infinity;
     const early = due - this.#stamper!.elapsed();
     if (early > 0) return early;
-    this.#tick(() => {});
+    this.tick(() => {});
     return Infinity;
   }
 
   /** Calls back when what ended while this node slept is gone from `state`; at once, as a rule. */
   whenAwake(state: { readonly elapsed: number; nextExpiry(): number }, run: () => void): void {
     const wokeAt = this.#stamper?.wokeAt ?? 0;
-    if (state.elapsed < wokeAt && state.nextExpiry() <= wokeAt && !this.#closed) this.#tick(run);
+    if (state.elapsed < wokeAt && state.nextExpiry() <= wokeAt && !this.#closed) this.tick(run);
     else run();
   }
 
-  #tick(done: () => void): void {
+  /** Calls back when all that is gathered now has been applied, or this node leads no longer. */
+  tick(done: () => void): void {
     const operation = operationBytes((out) => writeOperation(out, { op: 'tick' }));
-    this.#take(encodeCommand(NO_SESSION, operation), 0, PLAIN, done);
+    this.#take(encodeCommand(NO_SESSION, operation), 0, operation, done);
   }
 
   /** This node leads from now on and stamps entries with `stamper`. */
@@ -250,6 +292,7 @@ export class Proposals {
     if (wasLeading) {
       for (const write of this.#inFlight.leadershipEnded()) this.#returnOrKeep(write);
       for (const write of this.#batches.drain()) this.#returnOrKeep(write);
+      this.closeGate();
     }
     this.#unsent.push(...this.#forwarding.drain());
     if (this.#unsent.length > 0) this.#host.wake();
@@ -273,7 +316,7 @@ export class Proposals {
 
   #proposeAll(raft: Raft): void {
     this.#held = false;
-    if (this.#unsent.length > 0) this.#rebatch();
+    if (this.#unsent.length > 0) for (const write of this.#takeUnsent()) this.route(write);
     while (this.#hasRoom()) {
       const batch = this.#batches.next();
       if (!batch) return;
@@ -281,13 +324,6 @@ export class Proposals {
         this.#held = true;
         return;
       }
-    }
-  }
-
-  #rebatch(): void {
-    for (const write of this.#takeUnsent()) {
-      const { body } = decodeCommand(commandBytes(write));
-      this.#batches.push(write, this.#manner(body, 0, body.length));
     }
   }
 
@@ -389,6 +425,7 @@ export class Proposals {
   close(error: QuorliteError): void {
     this.#closed = error;
     this.answerAll(error);
+    this.closeGate();
   }
 
   /** Answers everything that waits with `error`. */

@@ -6,6 +6,7 @@ import { WriteBatch } from '../../../wasm/reader-thread/write-batch.ts';
 import { WrittenPages } from '../../../wasm/reader-thread/written-pages.ts';
 import type { FromApplier, ToApplier } from '../../node/replica/apply-protocol.ts';
 import { applyWork } from '../../state-machine/database/apply-work.ts';
+import { openThreadView } from '../../state-machine/interactive/view-thread.ts';
 
 /** Pages that the thread keeps besides those in the engine's own cache. */
 const CACHE_PAGES = 8192;
@@ -36,12 +37,13 @@ export async function openApplier(
     truncated: (count) => send({ op: 'truncated', pages: count }),
     aborted: () => send({ op: 'aborted' }),
   });
+  const runInView = openThreadView(engine, pages);
   return ({ id, work, epoch, pageCount, stale }) => {
     sleeper.begin(id);
     batches = 0;
-    pages.become(epoch, pageCount, stale);
+    if (!('statement' in work) || work.opening !== null) pages.become(epoch, pageCount, stale);
     try {
-      const result = applyWork(engine, pages, work);
+      const result = 'statement' in work ? runInView(work) : applyWork(engine, pages, work);
       send({ op: 'applied', result }, [result.outcomes.buffer as ArrayBuffer]);
     } catch (error) {
       send({ op: 'failed', reason: error instanceof Error ? error.message : String(error) });

@@ -10,6 +10,7 @@ import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import { Capture } from '../capture/capture.ts';
 import type { Block } from '../capture/items.ts';
+import { runTranscript } from '../interactive/replay.ts';
 import { atOnce, Pace } from '../pace.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { runImport } from '../staging/run-import.ts';
@@ -23,7 +24,7 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
   const { index, level, settings } = work;
   const tables = new TableMarks();
   for (const [name, changedAt] of work.tables) tables.changed([name], changedAt);
-  const modules = { ...forecastModules(work.forecast), runImport, enforceScope };
+  const modules = { ...forecastModules(work.forecast), runImport, runTranscript, enforceScope };
   const database = new Database(engine, store, tables, settings, new Pace(null), () => modules);
   const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
   database.setSettings(settings, level, capture);

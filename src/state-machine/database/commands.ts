@@ -24,7 +24,7 @@ import { runTxn } from './txn.ts';
 /** A statement of so many bytes is compiled and run in two slices. */
 const LONG_BYTES = 16_384;
 /** Steps of one statement, where a thread takes over what would take longer: some 10 to 30 ms. */
-const LOOP_STEPS = 200;
+export const LOOP_STEPS = 200;
 /** Statements that are run again, at most, since others of the same batch end the transaction: it could be half their square. */
 const AGAIN_MAX = 100_000;
 

@@ -21,6 +21,7 @@ import { rowBytes } from '../kept.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
 import type { Effect } from './effect.ts';
+import { EntryHost } from './entry-host.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { RETAINED_BYTES } from './retained.ts';
 import type { TableMarks } from './tables.ts';
@@ -35,6 +36,7 @@ export interface CommandModules {
   settle(ok: boolean): void;
   enforceScope(writer: Writer, statement: Statement, tables: string, moment: number): void;
   runImport(context: CommandContext): Sliced<OperationResult>;
+  runTranscript(context: CommandContext): Sliced<OperationResult>;
 }
 
 const NO_ANSWERS: readonly never[] = [];
@@ -45,6 +47,7 @@ const MANY_WRITES = 64;
 /** See the file's comment. */
 export class CommandContext {
   readonly texts: SqlTexts = new SqlTexts();
+  readonly host: EntryHost = new EntryHost();
   readonly tables: TableMarks;
   readonly modules: () => CommandModules;
   /** What the operations of modules in this transaction answered, by their position. */
@@ -147,10 +150,15 @@ export class CommandContext {
   /** Forgets what the command before left. */
   start(): void {
     this.capture?.next();
-    this.#distinct = false;
     this.#wholeReals = null;
     this.undone = false;
     this.#forget();
+    this.answerAnew(0);
+  }
+
+  /** What follows is an answer with bounds of its own, to an operation with these flags. */
+  answerAnew(flags: number): void {
+    this.#distinct = (flags & FLAG_DISTINCT) !== 0;
     this.#rows = 0;
     this.#bytes = 0;
   }

@@ -14,7 +14,6 @@ import type { ClusterSettings } from '../settings.ts';
 import type { Maintenance } from '../sql-text.ts';
 import { Commands } from './commands.ts';
 import { CommandContext, type CommandModules } from './context.ts';
-import { EntryHost } from './entry-host.ts';
 import { EntryTransaction } from './entry-transaction.ts';
 import type { EntryThread } from './entry-work.ts';
 import { isCrash, publicError, TakesLong } from './errors.ts';
@@ -58,7 +57,7 @@ export class Database {
     this.#transaction = new EntryTransaction(
       engine,
       store,
-      new EntryHost(),
+      this.#context.host,
       this.#context,
       settings,
       (past) => this.#commands.runAgain(past),

@@ -6,7 +6,7 @@ import { CommandEntropy } from '../entropy.ts';
 
 /** Host of the writer. */
 export class EntryHost implements EngineHost {
-  readonly entropy: CommandEntropy = new CommandEntropy();
+  entropy: CommandEntropy = new CommandEntropy();
   wall = 0;
 
   wallMs(): number {

@@ -9,6 +9,7 @@ import { readLongOutcome } from '../../wire/long-result.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../admission.ts';
 import type { Block } from '../capture/items.ts';
+import type { ThreadResult, ViewWork } from '../interactive/view-contract.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import type { ClusterSettings } from '../settings.ts';
 import type { CommandContext } from './context.ts';
@@ -47,6 +48,8 @@ export interface EntryThread {
     context: CommandContext,
     entry: AdmittedEntry,
   ): Sliced<EntryResult | null>;
+  /** Runs a statement of an interactive transaction over `store`, which stays as it is; null when no thread can. */
+  runInView(work: ViewWork, store: PageStore, done: (result: ThreadResult | null) => void): void;
   close(): void;
 }
 

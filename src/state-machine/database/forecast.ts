@@ -62,7 +62,7 @@ export class WrongForecast extends Error {}
 export function forecastModules({
   answers,
   last,
-}: Forecast): Omit<CommandModules, 'runImport' | 'enforceScope'> {
+}: Forecast): Omit<CommandModules, 'runImport' | 'runTranscript' | 'enforceScope'> {
   let hasBegun = false;
   let current = -1;
   return {

@@ -34,6 +34,8 @@ export class ForeignKeys {
   #shared = false;
   #enforced = true;
   #deferred = false;
+  /** `legacy_alter_table`: a table can be rebuilt though views and triggers name it. */
+  #legacy = false;
   /** What the connection does now. */
   #enforcing = true;
   /** Something ran without enforcement, or its violations were forgotten. */
@@ -47,7 +49,7 @@ export class ForeignKeys {
 
   /** Runs the statements of one command, or of one migration, inside its savepoint. */
   *during<T>(run: () => Sliced<T>): Sliced<T> {
-    this.#shared = true;
+    this.begin();
     try {
       const result = yield* run();
       this.#settle();
@@ -61,11 +63,28 @@ export class ForeignKeys {
     }
   }
 
+  /** Statements follow that share what their PRAGMAs ask for. */
+  begin(): void {
+    this.#shared = true;
+  }
+
+  /** Ends what `begin` began, without a check. */
+  end(): void {
+    this.#restore();
+    this.#forget();
+  }
+
+  /** Whether the end of the command may fail, or has to look at all tables. */
+  get mustCheck(): boolean {
+    return this.#unchecked || this.#unused !== null;
+  }
+
   /** A command begins, on a connection that enforces. */
   #forget(): void {
     this.#shared = false;
     this.#enforced = true;
     this.#deferred = false;
+    this.#legacy = false;
     this.#enforcing = true;
     this.#unchecked = false;
     this.#unused = null;
@@ -79,8 +98,12 @@ export class ForeignKeys {
     const { settings } = this.#context;
     if (!this.#shared) return answerAlone(pragma, settings);
     const { name } = pragma;
-    if (name !== 'foreign_keys' && name !== 'defer_foreign_keys') return answerTo(pragma, settings);
     const on = switchOf(pragma);
+    if (name === 'legacy_alter_table') {
+      this.#alterAsOfOld(on ?? this.#legacy);
+      return on === null ? `SELECT ${Number(this.#legacy)} AS ${name}` : noAnswer();
+    }
+    if (name !== 'foreign_keys' && name !== 'defer_foreign_keys') return answerTo(pragma, settings);
     const enforces = name === 'foreign_keys';
     if (on === null)
       return `SELECT ${Number(enforces ? this.#enforced : this.#deferred)} AS ${name}`;
@@ -88,6 +111,11 @@ export class ForeignKeys {
     if (enforces) this.#enforced = on;
     else this.#defer(on);
     return noAnswer();
+  }
+
+  #alterAsOfOld(on: boolean): void {
+    if (on !== this.#legacy) this.#context.writer.exec(`PRAGMA legacy_alter_table = ${on}`);
+    this.#legacy = on;
   }
 
   #defer(on: boolean): void {
@@ -101,14 +129,16 @@ export class ForeignKeys {
 
   /**
    * Before the statement of `sql` at `from` is compiled. With deferred keys a DROP TABLE deletes no rows of other tables
-   * either: their keys need not hold before the end, when the table may be there again.
+   * either: their keys need not hold before the end, when the table may be there again. Nor does it once something has run without
+   * them: drizzle-kit switches them on again behind the first of a file's rebuilds.
    */
   before(sql: string, from: number): void {
-    if (this.#enforced && this.#enforcing && !this.#deferred) return;
+    const isLoose = this.#deferred || this.#unchecked;
+    if (this.#enforced && this.#enforcing && !isLoose) return;
     const [first, second] = firstTokens(sql, from, 2);
     if (first === undefined) return;
     this.#unused = null;
-    const enforce = this.#enforced && !(this.#deferred && first === 'DROP' && second === 'TABLE');
+    const enforce = this.#enforced && !(isLoose && first === 'DROP' && second === 'TABLE');
     if (!enforce) this.#unchecked = true;
     this.#enforce(enforce);
   }
@@ -129,6 +159,7 @@ export class ForeignKeys {
 
   #restore(): void {
     this.#enforce(true);
+    this.#alterAsOfOld(false);
     if (this.#deferred) this.#context.writer.exec('PRAGMA defer_foreign_keys = OFF');
   }
 }

@@ -8,6 +8,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { EXPECTATION, type Expectation } from '../../wire/expectation.ts';
 import {
+  FLAG_TRANSCRIPT,
   type Guard,
   isImport,
   readGuard,
@@ -33,6 +34,8 @@ export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   const { input } = context;
   const flags = context.flags();
   if (isImport(flags) && context.level > 1) return yield* context.modules().runImport(context);
+  if (flags & FLAG_TRANSCRIPT && context.level > 1)
+    return yield* context.modules().runTranscript(context);
   const guard = readGuard(input, flags);
   if (guard !== undefined) checkGuard(context, guard);
   const count = input.uint();

@@ -1,0 +1,285 @@
+/**
+ * Takes the steps of interactive transactions out of a leader's writes: finds their transaction, knows copies, and ends what idles
+ * (`transactionIdleMs`) or lasts (`transactionMs`). It is there from the first step until the leadership ends or none has come for a while.
+ */
+import type { TimerHandle } from '../../platform/contract.ts';
+import { FLAG_SCRIPT, LOST_TRANSCRIPT } from '../../state-machine/interactive/transcript.ts';
+import { endOfEncoded } from '../../state-machine/well-formed.ts';
+import { ByteReader, malformed } from '../../wire/bytes.ts';
+import { type Command, decodeCommand, SEED_BYTES } from '../../wire/command.ts';
+import { asQuorliteError, badRequest, type QuorliteError } from '../../wire/error.ts';
+import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, isStep, Op } from '../../wire/operation.ts';
+import {
+  decodeStep,
+  type Step,
+  type TransactionMode,
+  transactionEnded,
+} from '../../wire/transaction-steps.ts';
+import type { NodeInside } from '../inside.ts';
+import { overloaded } from '../overloaded.ts';
+import { encodeCommand } from '../writes/encode-command.ts';
+import { commandBytes, type PendingWrite } from '../writes/pending-write.ts';
+import type { WriteGate } from '../writes/proposals-host.ts';
+import { OpenTransactions, outcomeOf } from './open-transactions.ts';
+import type { Transaction } from './transaction.ts';
+
+/** How often the times of transactions are looked at. */
+const LOOK_MS = 100;
+/** Instances of the engine, and why transactions ended, are kept for so long after the last step. */
+const LINGER_MS = 60_000;
+/** Transactions whose end is remembered. */
+const ENDS_KEPT = 1024;
+/** Steps are answered at once for so long: a client in the same process would never let go of the loop. */
+const SLICE_MS = 5;
+const TICKET_BYTES = 6;
+
+/** See the file's comment. */
+export class TransactionGate implements WriteGate {
+  readonly #node: NodeInside;
+  readonly #open: OpenTransactions;
+  readonly #byId = new Map<string, Transaction>();
+  readonly #ends = new Map<string, { ticket: number; why: QuorliteError | null }>();
+  #timer: TimerHandle;
+  #usedAt: number;
+  /** When the first step of this turn of the loop came; null before. */
+  #turnAt: number | null = null;
+
+  constructor(node: NodeInside) {
+    this.#node = node;
+    this.#open = new OpenTransactions(node, ({ id, ticket }, why) => this.#ended(id, ticket, why));
+    this.#usedAt = node.now();
+    this.#timer = node.options.platform.timers.after(LOOK_MS, () => this.#look());
+  }
+
+  holds(code: number): boolean {
+    return code <= Op.migrate && this.#open.lock.isHeld;
+  }
+
+  take(write: PendingWrite): void {
+    const { options, replica } = this.#node;
+    const command = decodeCommand(commandBytes(write));
+    if (!isStep(command.body[0])) this.#open.lock.hold(write);
+    else if (this.#isTurnOver()) options.platform.timers.soon(() => replica.proposals.route(write));
+    else {
+      try {
+        this.#step(write, command, decodeStep(command.body));
+      } catch (error) {
+        this.#conclude(write, asQuorliteError(error, 'not-applied'));
+      }
+    }
+  }
+
+  #isTurnOver(): boolean {
+    this.#usedAt = this.#node.now();
+    if (this.#turnAt !== null) return this.#usedAt - this.#turnAt > SLICE_MS;
+    this.#turnAt = this.#usedAt;
+    this.#node.options.platform.timers.soon(() => {
+      this.#turnAt = null;
+    });
+    return false;
+  }
+
+  #step(write: PendingWrite, command: Command, step: Step): void {
+    const { id, ticket, action } = step;
+    const named = this.#byId.get(id);
+    const transaction = named?.ticket === ticket ? named : undefined;
+    const { proposals } = this.#node.replica;
+    switch (action) {
+      case 'commit':
+        this.#commit(write, command, step, transaction);
+        return;
+      case 'rollback':
+        // Its begin may not be answered yet, or may still come.
+        if (named) this.#open.end(named, null);
+        else if (!this.#ends.has(id)) this.#ended(id, 0, null);
+        proposals.answer(write, outcomeOf(undefined, []));
+        return;
+      case 'statement':
+      case 'script':
+        if (!transaction) proposals.answer(write, outcomeOf(undefined, this.#why(step) ?? gone()));
+        else this.#statement(write, step, transaction);
+        return;
+      default:
+        if (named) this.#repeated(write, step, named);
+        else if (this.#ends.has(id)) throw this.#ends.get(id)!.why ?? gone();
+        else this.#begin(write, step, action);
+    }
+  }
+
+  #begin(write: PendingWrite, { id, number, flags }: Step, mode: TransactionMode): void {
+    const { limits, platform, engine } = this.#node.options;
+    if (this.#byId.size >= limits.maxTransactions)
+      throw overloaded(`${this.#byId.size} transactions are open`, 'maxTransactions');
+    const chance = new Uint8Array(SEED_BYTES + TICKET_BYTES);
+    platform.entropy.fill(chance);
+    const transaction: Transaction = {
+      id,
+      ticket: chance.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1),
+      mode,
+      slow: (flags & FLAG_SLOW) !== 0,
+      seed: chance.slice(0, SEED_BYTES),
+      snapshot: null,
+      holdsLock: false,
+      isInThread: false,
+      needsLog: false,
+      hasEnded: false,
+      transcript: [],
+      settings: [],
+      bytes: 0,
+      numbers: new Set([number]),
+      number,
+      waiting: [write],
+      answer: null,
+      begunAt: Infinity,
+      idleSince: Infinity,
+    };
+    this.#byId.set(id, transaction);
+    const begin = (): void => {
+      if (!transaction.hasEnded) this.#open.begin(transaction);
+    };
+    // No statement can wait in its midst for a file of the engine.
+    if (engine.late?.isHere === false) void engine.late.load().then(begin);
+    else begin();
+  }
+
+  #statement(write: PendingWrite, step: Step, transaction: Transaction): void {
+    if (transaction.answer === null || transaction.numbers.has(step.number)) {
+      this.#repeated(write, step, transaction);
+      return;
+    }
+    // A view would keep the whole frame that it came in.
+    const bytes = new Uint8Array(step.statement!);
+    if (endOfEncoded(bytes, 0, bytes.length) !== bytes.length) throw malformed('statement');
+    transaction.numbers.add(step.number);
+    transaction.number = step.number;
+    transaction.waiting = [write];
+    transaction.answer = null;
+    transaction.idleSince = Infinity;
+    const { options, replica } = this.#node;
+    const statement = {
+      bytes,
+      position: transaction.mode === 'readonly' ? transaction.numbers.size : transaction.transcript.length,
+      flags: (step.flags & FLAG_DISTINCT) | (step.action === 'script' ? FLAG_SCRIPT : 0),
+      wall: Math.max(replica.stateMachine.wall, Math.floor(options.platform.clock.wallMs())),
+      digest: 0,
+    };
+    const isFirstWrite = transaction.mode === 'deferred' && !transaction.holdsLock && writes(bytes);
+    if (isFirstWrite) this.#open.runLocked(transaction, statement);
+    else this.#open.run(transaction, statement);
+  }
+
+  /** A step that is not run: a copy of the newest one gets the same answer. */
+  #repeated(write: PendingWrite, { number }: Step, transaction: Transaction): void {
+    const { proposals } = this.#node.replica;
+    if (number !== transaction.number) proposals.answer(write, outcomeOf(transaction, outOfTurn()));
+    else if (transaction.answer !== null) proposals.answer(write, transaction.answer);
+    else transaction.waiting = [...transaction.waiting.filter(({ done }) => done), write];
+  }
+
+  #commit(write: PendingWrite, command: Command, step: Step, transaction?: Transaction): void {
+    const mayLog = command.body[0] === COMMIT_CODE;
+    const propose = (operation: Uint8Array): void => {
+      write.command = encodeCommand(command, operation);
+      this.#node.replica.proposals.enqueue(write);
+    };
+    if (transaction === undefined) {
+      // Unless it is known to have failed here, only the log can tell whether an earlier copy was committed.
+      const why = this.#why(step);
+      if (why !== null || !mayLog) throw why ?? gone();
+      propose(LOST_TRANSCRIPT);
+    } else if (transaction.answer === null || (transaction.needsLog && !mayLog)) {
+      const why = transactionEnded('its commit came before the answer to its last statement');
+      this.#open.end(transaction, why);
+      throw why;
+    } else if (transaction.needsLog) this.#open.commit(transaction, propose);
+    else {
+      const { snapshot, mode } = transaction;
+      this.#open.end(transaction, null);
+      if (snapshot === null || mode === 'readonly') this.#conclude(write, null, snapshot?.index);
+      else this.#open.whenConfirmed((error) => this.#conclude(write, error, snapshot.index));
+    }
+  }
+
+  /** Answers without the log. Later, since sessions count on no answer before they have numbered the write. */
+  #conclude(write: PendingWrite, error: QuorliteError | null, index: number = 0): void {
+    const { options, replica } = this.#node;
+    options.platform.timers.soon(() =>
+      replica.proposals.answer(
+        write,
+        error ? { ok: false, index: 0, error } : { ok: true, index, result: { type: 'done' } },
+      ),
+    );
+  }
+
+  #ended(id: string, ticket: number, why: QuorliteError | null): void {
+    this.#byId.delete(id);
+    this.#ends.set(id, { ticket, why });
+    if (this.#ends.size < 2 * ENDS_KEPT) return;
+    for (const old of [...this.#ends.keys()].slice(0, ENDS_KEPT)) this.#ends.delete(old);
+  }
+
+  /** The error that has ended the transaction of a step, if that is known. */
+  #why({ id, ticket }: Step): QuorliteError | null {
+    const end = this.#ends.get(id);
+    if (end?.ticket !== ticket || end.why === null) return null;
+    return end.why.code === 'TRANSACTION_ENDED' ? end.why : transactionEnded(end.why.message);
+  }
+
+  #look(): void {
+    const { options, replica, shuttingDown } = this.#node;
+    const now = this.#node.now();
+    for (const transaction of [...this.#byId.values()]) {
+      const isDismissed = shuttingDown && transaction.begunAt < Infinity;
+      const why = isDismissed ? transactionEnded('the leader stops') : this.#overdue(transaction, now);
+      if (why === null) continue;
+      if (transaction.holdsLock)
+        options.logger.warn('the write lock was taken back', { reason: why.message });
+      this.#open.end(transaction, why);
+    }
+    this.#open.lock.prune();
+    this.#timer = options.platform.timers.after(LOOK_MS, () => this.#look());
+    if (this.#byId.size === 0 && now - this.#usedAt > LINGER_MS) replica.proposals.closeGate();
+  }
+
+  #overdue({ idleSince, begunAt }: Transaction, now: number): QuorliteError | null {
+    const { transactionIdleMs, transactionMs } = this.#node.options.limits;
+    if (now - idleSince > transactionIdleMs) {
+      return transactionEnded(
+        `it was idle for ${transactionIdleMs} ms (limit transactionIdleMs)`,
+        'wait for nothing else while it is open; a write outside of it waits for its end',
+      );
+    }
+    if (now - begunAt <= transactionMs) return null;
+    return transactionEnded(
+      `it was open for ${transactionMs} ms (limit transactionMs)`,
+      'make smaller transactions, or raise that limit on all nodes',
+    );
+  }
+
+  close(): PendingWrite[] {
+    this.#node.options.platform.timers.cancel(this.#timer);
+    const writes = this.#open.lock.close();
+    for (const transaction of [...this.#byId.values()]) {
+      // What has not begun begins at the next leader.
+      if (transaction.begunAt === Infinity) writes.push(...transaction.waiting.splice(0));
+      this.#open.end(transaction, transactionEnded('the leader changed'));
+    }
+    this.#open.close();
+    return writes;
+  }
+}
+
+/** Whether the first word says so; of other statements the view finds it out. */
+function writes(statement: Uint8Array): boolean {
+  const input = new ByteReader(statement);
+  const head = input.raw(Math.min(input.uint(), 16));
+  return /^\s*(?:insert|update|delete|replace)\s/i.test(String.fromCharCode(...head));
+}
+
+function gone(): QuorliteError {
+  return transactionEnded('the leader has changed, or does not have it any more');
+}
+
+function outOfTurn(): QuorliteError {
+  return badRequest('a transaction runs one statement at a time, and each of them once');
+}

@@ -1,0 +1,190 @@
+/** What begin, statement, commit and rollback do on the leader: which snapshot they see, when they take the lock, what they answer. */
+import {
+  type Answer,
+  encodeTranscript,
+  NOTE_BYTES,
+  type Recorded,
+} from '../../state-machine/interactive/transcript.ts';
+import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
+import { must } from '../../wire/assert.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
+import { State, stepOutcome, transactionEnded } from '../../wire/transaction-steps.ts';
+import type { NodeInside } from '../inside.ts';
+import { overloaded } from '../overloaded.ts';
+import { type Transaction, takeSnapshot } from './transaction.ts';
+import { Views } from './views.ts';
+import { WriteLock } from './write-lock.ts';
+
+/** Of an entry, what is left for the headers around a transcript. */
+const HEADER_BYTES = 8192;
+
+/** See the file's comment. */
+export class OpenTransactions {
+  readonly lock: WriteLock;
+  readonly #node: NodeInside;
+  readonly #ended: (transaction: Transaction, why: QuorliteError | null) => void;
+  readonly #writing: Views;
+  readonly #reading: Views;
+  /** All that earlier leaders have committed stands at or before this index. */
+  readonly #floor: number;
+  /** Of all transcripts. */
+  #bytes = 0;
+
+  /** `ended` hears of each end, with the error unless the client asked for it. */
+  constructor(node: NodeInside, ended: (it: Transaction, why: QuorliteError | null) => void) {
+    this.#node = node;
+    this.#ended = ended;
+    this.lock = new WriteLock(node.replica, (run) => node.options.platform.timers.soon(run));
+    this.#writing = new Views(node.options);
+    this.#reading = new Views(node.options);
+    this.#floor = node.replica.raft.lastIndex;
+  }
+
+  begin(transaction: Transaction): void {
+    const begun = (): void => {
+      transaction.begunAt = this.#node.now();
+      this.#answer(transaction, []);
+    };
+    if (transaction.mode === 'immediate') this.#whenLocked(transaction, begun);
+    else begun();
+  }
+
+  run(transaction: Transaction, statement: Recorded): void {
+    const again = (): void => this.run(transaction, statement);
+    if (transaction.snapshot === null) this.#whenReadable(transaction, again);
+    else
+      this.#viewsOf(transaction).run(transaction, statement, (result) =>
+        this.#ran(transaction, statement, result),
+      );
+  }
+
+  #ran(transaction: Transaction, statement: Recorded, result: ViewResult): void {
+    if (result.type === 'ended') this.end(transaction, result.answer);
+    else if (result.type === 'answered') {
+      statement.digest = result.digest;
+      // What it has read of commits under way holds only if the log says so.
+      transaction.needsLog ||= result.hasWritten || must(transaction.snapshot).ahead > 0;
+      const refusal = this.#record(transaction, statement, result.isSetting);
+      if (refusal === null) this.#answer(transaction, result.answer);
+      else this.end(transaction, refusal);
+    } else if (transaction.mode === 'readonly') this.#answer(transaction, cannotWrite());
+    else this.runLocked(transaction, statement);
+  }
+
+  /** Runs the first write of a deferred transaction. The view that takes it up finds out whether its reads still hold. */
+  runLocked(transaction: Transaction, statement: Recorded): void {
+    this.#reading.leave(transaction);
+    transaction.snapshot?.pages.close();
+    transaction.snapshot = null;
+    this.#whenLocked(transaction, () => this.run(transaction, statement));
+  }
+
+  #record(transaction: Transaction, statement: Recorded, isSetting: boolean): QuorliteError | null {
+    if (isSetting) transaction.settings.push(statement);
+    else if (transaction.mode === 'readonly') return null;
+    const bytes = statement.bytes.length + NOTE_BYTES;
+    transaction.transcript.push(statement);
+    transaction.bytes += bytes;
+    this.#bytes += bytes;
+    const { entryBytes } = must(transaction.snapshot).settings;
+    if (transaction.bytes + HEADER_BYTES > entryBytes) return tooLong(entryBytes);
+    if (transaction.holdsLock || this.#bytes <= this.#node.options.limits.maxPendingBytes)
+      return null;
+    return overloaded(`open transactions hold ${this.#bytes} bytes`, 'maxPendingBytes');
+  }
+
+  /** Ends one that `needsLog`; `propose` is given its transcript before anybody else gets the lock. */
+  commit(transaction: Transaction, propose: (operation: Uint8Array) => void): void {
+    const { isKept, isSlow } = must(this.#writing.leave(transaction, this.lock.hasHeir));
+    must(transaction.snapshot).ahead++;
+    propose(encodeTranscript(transaction.seed, transaction.transcript, isSlow));
+    this.end(transaction, null, isKept);
+  }
+
+  /** Nothing is left of it afterwards. A step of it that still runs is told `why`. */
+  end(transaction: Transaction, why: QuorliteError | null, isCurrent: boolean = true): void {
+    if (transaction.hasEnded) return;
+    transaction.hasEnded = true;
+    this.#bytes -= transaction.bytes;
+    this.#viewsOf(transaction).leave(transaction);
+    this.#ended(transaction, why);
+    this.lock.release(transaction, isCurrent);
+    if (transaction.waiting.length > 0)
+      this.#answer(transaction, why ?? transactionEnded('it was rolled back'));
+  }
+
+  #whenLocked(transaction: Transaction, run: () => void): void {
+    this.lock.acquire(transaction, () => {
+      if (transaction.hasEnded) return;
+      if (transaction.waiting.some(({ done }) => done !== null)) run();
+      else this.end(transaction, transactionEnded('its client left while it waited for the lock'));
+    });
+  }
+
+  /** A majority confirms the snapshot of one that cannot write now, that of others at their commit. */
+  #whenReadable(transaction: Transaction, run: () => void): void {
+    const { applyWaiters, raft, stateMachine } = this.#node.replica;
+    const take = (): void =>
+      stateMachine.whenStill((isOpen) => {
+        if (transaction.hasEnded || !isOpen) return;
+        transaction.snapshot = takeSnapshot(stateMachine);
+        run();
+      });
+    if (transaction.mode !== 'readonly') applyWaiters.wait(Math.max(this.#floor, raft.commit), take);
+    else this.whenConfirmed((error) => (error ? this.end(transaction, error) : take()));
+  }
+
+  /** Calls back when a majority has said that this node still leads, or with the reason why not. */
+  whenConfirmed(done: (error: QuorliteError | null) => void): void {
+    const { replica, options } = this.#node;
+    const { term } = replica.raft;
+    const timeoutMs = options.limits.requestTimeoutMs;
+    replica.reads.whenFresh({ consistency: 'linearizable', timeoutMs }, (error) => {
+      if (error === null && replica.raft.term === term) done(null);
+      else done(transactionEnded(error?.message ?? 'the leader changed'));
+    });
+  }
+
+  #viewsOf({ holdsLock }: Transaction): Views {
+    return holdsLock ? this.#writing : this.#reading;
+  }
+
+  #answer(transaction: Transaction, results: Answer): void {
+    const { waiting } = transaction;
+    const outcome = outcomeOf(transaction, results);
+    transaction.answer = outcome;
+    transaction.waiting = [];
+    transaction.idleSince = this.#node.now();
+    for (const write of waiting) this.#node.replica.proposals.answer(write, outcome);
+  }
+
+  /** Frees instances and threads; all transactions have ended. */
+  close(): void {
+    this.#writing.close();
+    this.#reading.close();
+  }
+}
+
+/** The answer to a step, with what its transaction is by now. */
+export function outcomeOf(transaction: Transaction | undefined, results: Answer): CommandOutcome {
+  if (transaction === undefined || transaction.hasEnded)
+    return stepOutcome({ state: State.ended, ticket: 0, results });
+  const state = transaction.needsLog ? State.writing : State.reading;
+  return stepOutcome({ state, ticket: transaction.ticket, results });
+}
+
+function cannotWrite(): QuorliteError {
+  return new QuorliteError('SQL_READ_ONLY', 'attempt to write in a read-only transaction', {
+    sqliteCode: 'SQLITE_READONLY',
+    hint: "begin it with another mode than 'readonly', and with a token that may write",
+  });
+}
+
+function tooLong(entryBytes: number): QuorliteError {
+  return new QuorliteError(
+    'ENTRY_TOO_LARGE',
+    `the transaction has ended: its statements do not fit into one log entry of ${entryBytes} bytes`,
+    { hint: 'make smaller transactions, or raise the cluster setting entryBytes' },
+  );
+}

@@ -1,0 +1,164 @@
+/**
+ * Where a statement of an interactive transaction runs. The holder of the lock has a view to itself, all others share one; what takes
+ * long in either moves to a thread, where there are any.
+ */
+import type { EntryThread } from '../../state-machine/database/entry-work.ts';
+import type { Recorded } from '../../state-machine/interactive/transcript.ts';
+import { type Left, View } from '../../state-machine/interactive/view.ts';
+import type {
+  Opening,
+  ThreadResult,
+  ViewResult,
+  ViewWork,
+} from '../../state-machine/interactive/view-contract.ts';
+import { Pace, type Sliced } from '../../state-machine/pace.ts';
+import { must } from '../../wire/assert.ts';
+import { ByteReader } from '../../wire/bytes.ts';
+import { asQuorliteError } from '../../wire/error.ts';
+import { readLongOutcome } from '../../wire/long-result.ts';
+import type { PartOptions } from '../part-options.ts';
+import { threadOf } from '../replica/open-machine.ts';
+import type { Transaction } from './transaction.ts';
+
+type Done = (result: ViewResult) => void;
+
+/** One view, which runs one statement at a time. */
+class Lane {
+  readonly #options: PartOptions;
+  /** The view is in this thread; else it is on the loop. */
+  readonly #thread: EntryThread | undefined;
+  readonly #queue = new Map<Transaction, { statement: Recorded; mayLeave: boolean; done: Done }>();
+  #pace!: Pace;
+  #view!: View;
+  /** Whose statements the view has run. */
+  #current: Transaction | null = null;
+
+  constructor(options: PartOptions, thread?: EntryThread) {
+    this.#options = options;
+    this.#thread = thread;
+    this.#renew();
+  }
+
+  #renew(): void {
+    const { clock, timers } = this.#options.platform;
+    this.#pace = new Pace({ now: () => clock.monotonicMs(), soon: (run) => timers.soon(run) });
+    this.#view = new View(this.#options.engine, this.#pace);
+  }
+
+  run(transaction: Transaction, statement: Recorded, mayLeave: boolean, done: Done): void {
+    this.#queue.set(transaction, { statement, mayLeave, done });
+    this.#next();
+  }
+
+  #next(): void {
+    const [first] = this.#queue;
+    if (first === undefined || this.#pace.busy) return;
+    const [transaction, { statement, mayLeave, done }] = first;
+    this.#queue.delete(transaction);
+    const opening = transaction === this.#current ? null : this.#opening(transaction, mayLeave);
+    this.#current = transaction;
+    const work = { opening, statement };
+    const running = this.#thread
+      ? this.#inThread(this.#thread, transaction, work)
+      : this.#view.run(work, must(transaction.snapshot).pages);
+    let result: ViewResult;
+    function* keep(): Sliced<void> {
+      result = yield* running;
+    }
+    this.#pace.run(keep(), (error) => {
+      if (error !== null) result = { type: 'ended', answer: asQuorliteError(error, 'not-applied') };
+      if (result.type !== 'answered') this.#current = null;
+      done(result);
+      this.#nextSoon();
+    });
+  }
+
+  #nextSoon(): void {
+    if (this.#queue.size > 0) this.#options.platform.timers.soon(() => this.#next());
+  }
+
+  #opening(transaction: Transaction, mayLeave: boolean): Opening {
+    const { seed, holdsLock } = transaction;
+    const { settings, level, schemaAt } = must(transaction.snapshot);
+    const past = holdsLock ? transaction.transcript : transaction.settings;
+    const slow = transaction.slow || this.#thread !== undefined;
+    return { seed, settings, level, schemaAt, mayWrite: holdsLock, mayLeave, slow, past };
+  }
+
+  /** `takesLong` when the thread cannot do it. */
+  *#inThread(thread: EntryThread, transaction: Transaction, work: ViewWork): Sliced<ViewResult> {
+    const { pages } = must(transaction.snapshot);
+    const ask = (asked: ViewWork): Sliced<ThreadResult | null> =>
+      this.#pace.until((done) => thread.runInView(asked, pages, done));
+    let result = yield* ask(work);
+    if (work.opening === null)
+      result ??= yield* ask({ ...work, opening: this.#opening(transaction, false) });
+    if (result === null) return { type: 'takesLong' };
+    const outcome = yield* readLongOutcome(new ByteReader(result.outcomes));
+    const answer = outcome.ok ? (outcome.result as { results: unknown }).results : outcome.error;
+    return { ...result.rest, answer } as ViewResult;
+  }
+
+  /** Forgets a transaction, also amid its statement. Null when the view did not have it. */
+  leave(transaction: Transaction, keep: boolean): Left | null {
+    this.#queue.delete(transaction);
+    if (transaction !== this.#current) return null;
+    this.#current = null;
+    if (this.#pace.busy) {
+      this.close();
+      this.#renew();
+      this.#nextSoon();
+    }
+    return this.#view.leave(keep);
+  }
+
+  close(): void {
+    this.#pace.stop();
+    this.#view.close();
+    this.#thread?.close();
+  }
+}
+
+/** A view on the loop and one in a thread; instance and thread are made when they are first needed. */
+export class Views {
+  readonly #thread: EntryThread | undefined;
+  readonly #here: Lane;
+  readonly #away: Lane;
+
+  constructor(options: PartOptions) {
+    this.#thread = threadOf(options);
+    this.#here = new Lane(options);
+    this.#away = new Lane(options, this.#thread);
+  }
+
+  /** `done` is not called once the transaction was left, and never with `takesLong`. */
+  run(transaction: Transaction, statement: Recorded, done: Done): void {
+    if (transaction.isInThread) {
+      this.#runAway(transaction, statement, done);
+      return;
+    }
+    this.#here.run(transaction, statement, this.#thread?.isUsable === true, (result) => {
+      if (result.type === 'takesLong') this.#runAway(transaction, statement, done);
+      else done(result);
+    });
+  }
+
+  #runAway(transaction: Transaction, statement: Recorded, done: Done): void {
+    this.#away.run(transaction, statement, false, (result) => {
+      transaction.isInThread = transaction.holdsLock && result.type === 'answered';
+      if (!transaction.isInThread) this.#away.leave(transaction, false);
+      if (result.type === 'takesLong') this.#here.run(transaction, statement, false, done);
+      else done(result);
+    });
+  }
+
+  /** See `View.leave`. Null when no view has the transaction. */
+  leave(transaction: Transaction, keep: boolean = false): Left | null {
+    return this.#away.leave(transaction, false) ?? this.#here.leave(transaction, keep);
+  }
+
+  close(): void {
+    this.#here.close();
+    this.#away.close();
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * Runs the statements of an interactive transaction, alike in the leader's view and on every replica: what a failed one leaves, and
+ * what SAVEPOINT, RELEASE and ROLLBACK TO do.
+ */
+import { reseed } from '../../../wasm/sqlite/trusted.ts';
+import { malformed } from '../../wire/bytes.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import type { CommandContext } from '../database/context.ts';
+import { isCrash, isLimit, publicError } from '../database/errors.ts';
+import { prepareText, refuseUnlessAlone } from '../database/execute.ts';
+import { beginOfNext } from '../database/next-statement.ts';
+import { bindEncoded } from '../database/params.ts';
+import { runScriptStep } from '../database/script.ts';
+import type { SqlText } from '../database/texts.ts';
+import type { Sliced } from '../pace.ts';
+import { pragmaAt, refuseMore } from '../pragmas.ts';
+import { endOfStatement } from '../sql-text.ts';
+import { type Control, controlOf } from './control.ts';
+import { type Answer, type Circumstances, FLAG_SCRIPT } from './transcript.ts';
+
+/** Savepoints that may be open: SQLite looks at each for every page that it changes. */
+const SAVEPOINTS_MAX = 10_000;
+const NOTHING: StatementResult = { rowsAffected: 0, lastInsertRowid: 0 };
+const SELECT = /\s*select\b/iy;
+
+interface Savepoint {
+  readonly name: string;
+  /** Items of the change feed before it. */
+  readonly noted: number;
+}
+
+/** See the file's comment. One for each run of a transaction. */
+export class Statements {
+  /** Counts what later statements depend on though it writes nothing: savepoints and PRAGMAs. */
+  settings = 0;
+  readonly #context: CommandContext;
+  /** SQLite knows them by their depth, so that no name of a user meets one of ours. */
+  readonly #savepoints: Savepoint[] = [];
+  /** Items of the change feed before the running statement; null unless it has a savepoint to undo it. */
+  #undoTo: number | null = null;
+
+  constructor(context: CommandContext) {
+    this.#context = context;
+  }
+
+  /** Runs what stands at the context's `input`. An error is an answer if the transaction outlives it, else it is thrown. */
+  *run({ position, flags, wall }: Circumstances): Sliced<Answer> {
+    const context = this.#context;
+    const { host, input, writer } = context;
+    host.wall = wall;
+    host.entropy.start(position);
+    reseed(writer);
+    context.answerAnew(flags);
+    const text = context.texts.read(input);
+    if (input.u8() !== 0) throw malformed('statement of a transaction');
+    const results: StatementResult[] = [];
+    try {
+      if (flags & FLAG_SCRIPT) yield* this.#runScript(text.sql, results);
+      else results.push(this.#runOne(text));
+      return results;
+    } catch (error) {
+      if (isCrash(error) || isLimit(error) || writer.autocommit()) throw error;
+      this.#undo();
+      return publicError(error, flags & FLAG_SCRIPT ? results.length : undefined);
+    }
+  }
+
+  #runOne(text: SqlText): StatementResult {
+    const context = this.#context;
+    const control = controlOf(text.sql);
+    if (control !== null) {
+      refuseMore(text.sql);
+      return this.#control(control);
+    }
+    const run = (): StatementResult => {
+      const statement = prepareText(context, text);
+      const bound = bindEncoded(statement, text.shape(statement), context.input, null);
+      return context.run(statement, text, bound);
+    };
+    if (text.maintenance !== null) refuseUnlessAlone(context, text.maintenance);
+    this.#before(text.sql, 0);
+    const result = text.maintenance === null ? run() : context.writer.privileged(run);
+    this.#keep();
+    return result;
+  }
+
+  *#runScript(sql: string, results: StatementResult[]): Sliced<void> {
+    const context = this.#context;
+    for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
+      const control = controlOf(sql, from);
+      if (control === null) {
+        this.#before(sql, from);
+        const { result, next } = yield* runScriptStep(context, sql, from);
+        this.#keep();
+        if (result === null) return;
+        results.push(result);
+        from = next;
+      } else {
+        results.push(this.#control(control));
+        from = endOfStatement(sql, from);
+      }
+      if (context.pace.due()) yield;
+      from = yield* beginOfNext(context, sql, from);
+    }
+  }
+
+  /** SQLite would leave the rows of `OR FAIL`, and those of a statement whose result is refused. */
+  #before(sql: string, from: number): void {
+    SELECT.lastIndex = from;
+    if (SELECT.test(sql)) return;
+    if (pragmaAt(sql, from) !== null) this.settings++;
+    this.#context.writer.exec('SAVEPOINT statement');
+    this.#undoTo = this.#context.capture?.count ?? 0;
+  }
+
+  #keep(): void {
+    if (this.#undoTo !== null) this.#context.writer.exec('RELEASE statement');
+    this.#undoTo = null;
+  }
+
+  #undo(): void {
+    if (this.#undoTo !== null) this.#rollBackTo('statement', this.#undoTo);
+    this.#keep();
+  }
+
+  #rollBackTo(savepoint: string, noted: number): void {
+    const context = this.#context;
+    context.writer.exec(`ROLLBACK TO ${savepoint}`);
+    context.capture?.undo(noted);
+    context.schema++;
+  }
+
+  #control(control: Control): StatementResult {
+    if (!('name' in control)) throw notInside(control.verb);
+    const { writer, capture } = this.#context;
+    const savepoints = this.#savepoints;
+    const name = control.name.replace(/[A-Z]+/g, (upper) => upper.toLowerCase());
+    this.settings++;
+    if (control.verb === 'savepoint') {
+      if (savepoints.length === SAVEPOINTS_MAX)
+        throw sqlError(`${SAVEPOINTS_MAX} savepoints are open: release some`);
+      writer.exec(`SAVEPOINT depth${savepoints.length}`);
+      savepoints.push({ name, noted: capture?.count ?? 0 });
+      return NOTHING;
+    }
+    const depth = savepoints.findLastIndex((savepoint) => savepoint.name === name);
+    if (depth < 0) throw sqlError(`no such savepoint: ${control.name.slice(0, 200)}`);
+    if (control.verb === 'release') writer.exec(`RELEASE depth${depth}`);
+    else this.#rollBackTo(`depth${depth}`, savepoints[depth]!.noted);
+    savepoints.length = control.verb === 'release' ? depth : depth + 1;
+    return NOTHING;
+  }
+}
+
+function sqlError(message: string, hint?: string): QuorliteError {
+  return new QuorliteError('SQL_ERROR', message, { sqliteCode: 'SQLITE_ERROR', hint });
+}
+
+function notInside(verb: string): QuorliteError {
+  if (verb === 'begin')
+    return sqlError('cannot start a transaction within a transaction', 'savepoints nest');
+  return sqlError(`${verb.toUpperCase()} is no statement here`, `call the transaction's ${verb}`);
+}
+
+/** A statement would not answer any more what it has answered. */
+export function staleRead(position: number): QuorliteError {
+  return new QuorliteError('CONFLICT', 'what this transaction has read has changed meanwhile', {
+    sqliteCode: 'SQLITE_BUSY_SNAPSHOT',
+    statement: position,
+    hint: "it is rolled back: run it again, or begin it with the mode 'immediate'",
+  });
+}

@@ -1,0 +1,39 @@
+/** The view of a transaction whose statements take long, in a thread: it reads the node's pages and keeps what it writes. */
+import type { Engine } from '../../../wasm/engine.ts';
+import { ScratchPages } from '../../../wasm/page-store/scratch.ts';
+import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
+import { encodeOutcome } from '../../wire/result.ts';
+import { atOnce, Pace } from '../pace.ts';
+import { View } from './view.ts';
+import type { ThreadResult, ViewWork } from './view-contract.ts';
+
+/** Gives what runs a statement. That throws when it is to go on with a transaction that this thread never had. */
+export function openThreadView(engine: Engine, store: PageStore): (work: ViewWork) => ThreadResult {
+  const view = new View(engine, new Pace(null));
+  let pages: ScratchPages | null = null;
+  return (work) => {
+    if (work.opening !== null) {
+      view.close();
+      pages = scratchOver(store);
+    }
+    if (pages === null) throw new Error('the thread of the transaction has ended meanwhile');
+    const { answer = [], ...rest } = atOnce(view.run(work, pages));
+    const outcomes = encodeOutcome(
+      'code' in answer
+        ? { ok: false, index: 0, error: answer }
+        : { ok: true, index: 0, result: { type: 'statements', results: answer } },
+    );
+    return { rest, outcomes };
+  };
+}
+
+function scratchOver(store: PageStore): ScratchPages {
+  const { epoch, pageCount } = store;
+  const bytes = new Uint8Array(PAGE_SIZE);
+  return new ScratchPages({
+    epoch,
+    pageCount,
+    page: (page) => (store.read(epoch, (page - 1) * PAGE_SIZE, bytes) ? bytes : null),
+    release() {},
+  });
+}
