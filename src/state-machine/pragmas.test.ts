@@ -62,7 +62,7 @@ const ANSWERED: readonly (readonly [sql: string, columns: string[], rows: unknow
 const REFUSED: readonly (readonly [sql: string, hint: RegExp])[] = [
   ['PRAGMA recursive_triggers = ON', /ON CONFLICT DO UPDATE/],
   ['PRAGMA case_sensitive_like = ON', /GLOB/],
-  ['PRAGMA legacy_alter_table = ON', /rename the new one/],
+  ['PRAGMA legacy_alter_table = ON', /together with the statements that rename/],
   ['PRAGMA encoding = "UTF-16"', /UTF-8/],
   ['PRAGMA writable_schema = 1', /ALTER/],
   ['PRAGMA query_only(1)', /query/],
