@@ -103,7 +103,8 @@ class Service implements NodeService {
   ): () => void {
     try {
       this.#refuseWhenClosing();
-      if (codeOf(request) >= VOLATILE_CODES) return this.#node.operators.volatile.write(request, done);
+      if (codeOf(request) >= VOLATILE_CODES)
+        return this.#node.operators.volatile.write(request, done);
       // What is encoded here is looked at only when the engine is not whole.
       if (this.#machine().mayLackFile) this.#machine().validate(operationBytes(request.operation));
       return this.#submit(request, done);

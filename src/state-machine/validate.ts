@@ -31,7 +31,8 @@ export function validateOperation(
   // A setting may turn the change feed on, whose code must be here by then.
   if (body[0] === Op.settings) modules();
   if (isStep(body[0])) {
-    if (level === 1) throw new QuorliteError('NOT_SUPPORTED', `begin needs ${releaseOf(2)} on all nodes`);
+    if (level === 1)
+      throw new QuorliteError('NOT_SUPPORTED', `begin needs ${releaseOf(2)} on all nodes`);
   } else if (hasCalls(body, 0)) modules().refuseCalls(body, level);
   else if (level === 1 && body[0] === Op.batch) refuseLoosened(decodeOperation(body));
   else refuseMalformed(body);

@@ -2,7 +2,13 @@
 
 import type { WriteRequest } from '../node/contract.ts';
 import { ByteReader, ByteWriter, SQL_TEXT } from '../wire/bytes.ts';
-import { decodeOperation, FIRST_MODULE_CODE, isStep, Op, readOperation } from '../wire/operation.ts';
+import {
+  decodeOperation,
+  FIRST_MODULE_CODE,
+  isStep,
+  Op,
+  readOperation,
+} from '../wire/operation.ts';
 import { decodeStep } from '../wire/transaction-steps.ts';
 
 /** Longest text, characters: a log is read by people. */
@@ -40,7 +46,8 @@ export function statementOf(
     operation instanceof Uint8Array ? operation : beginningOf(operation, withText ? MAX_BYTES : 1);
   const op = NAMES.get(bytes[0]!);
   if (op !== undefined) return withText ? withTexts(op, bytes) : { op, sql: undefined };
-  if (isStep(bytes[0])) return (withText && stepWithText(bytes)) || { op: 'transaction', sql: undefined };
+  if (isStep(bytes[0]))
+    return (withText && stepWithText(bytes)) || { op: 'transaction', sql: undefined };
   if (bytes[0] === Op.settings)
     return { op: 'settings', sql: withText ? patchIn(bytes) : undefined };
   if (bytes[0]! >= FIRST_MODULE_CODE) return { op: callName(bytes[0]!), sql: undefined };
@@ -94,7 +101,11 @@ function patchIn(bytes: Uint8Array): string | undefined {
   return decoded.op === 'settings' ? JSON.stringify(decoded.patch) : undefined;
 }
 
-function withTexts(op: string, bytes: Uint8Array, read: (texts: ByteReader) => unknown = readOperation): LoggedStatement {
+function withTexts(
+  op: string,
+  bytes: Uint8Array,
+  read: (texts: ByteReader) => unknown = readOperation,
+): LoggedStatement {
   const texts = new SqlTexts(bytes.subarray(0, MAX_BYTES));
   try {
     read(texts);

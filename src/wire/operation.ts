@@ -160,8 +160,17 @@ type Described = Exclude<Operation['op'], 'execute' | 'call'>;
  */
 const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
   txn: flagged<Body<'txn'>>(
-    { ...MANNER, guard: FLAG_GUARD, calls: FLAG_CALLS, imports: FLAG_IMPORT, transcript: FLAG_TRANSCRIPT },
-    { transcript: { write: (out, bytes) => out.blob(bytes), read: (input) => input.blob() }, guard: GUARD },
+    {
+      ...MANNER,
+      guard: FLAG_GUARD,
+      calls: FLAG_CALLS,
+      imports: FLAG_IMPORT,
+      transcript: FLAG_TRANSCRIPT,
+    },
+    {
+      transcript: { write: (out, bytes) => out.blob(bytes), read: (input) => input.blob() },
+      guard: GUARD,
+    },
   ),
   batch: flagged<Body<'batch'>>(
     { ...MANNER, atomic: FLAG_ATOMIC },

@@ -20,7 +20,10 @@ export function testClientBegin(fixture: ClientFixture): void {
       ]);
       expect(second).toMatchObject({ rowsAffected: 1, lastInsertRowid: 2 });
       expect(second.rows[0]!['chance']).not.toEqual(first.rows[0]!['chance']);
-      expect(await tx.queryOne('SELECT last_insert_rowid() a, changes() b')).toEqual({ a: 2, b: 1 });
+      expect(await tx.queryOne('SELECT last_insert_rowid() a, changes() b')).toEqual({
+        a: 2,
+        b: 1,
+      });
       expect(await column(table)).toEqual([]);
       expect((await tx.commit()).index).toBeGreaterThan(0);
       const rows = await fixture.second.query(`SELECT * FROM ${table}`);
@@ -45,7 +48,10 @@ export function testClientBegin(fixture: ClientFixture): void {
       await tx.commit();
       const next = await fixture.client.begin();
       await next.execute(`INSERT INTO ${table} VALUES (4)`);
-      await expectCode(next.execute(`INSERT OR ROLLBACK INTO ${table} VALUES (1)`), 'SQL_CONSTRAINT');
+      await expectCode(
+        next.execute(`INSERT OR ROLLBACK INTO ${table} VALUES (1)`),
+        'SQL_CONSTRAINT',
+      );
       expect(next.isOpen).toBe(false);
       await expectCode(next.commit(), 'TRANSACTION_ENDED');
       expect(await column(table)).toEqual([1, 3]);

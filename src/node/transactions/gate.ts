@@ -158,7 +158,8 @@ export class TransactionGate implements WriteGate {
     const { options, replica } = this.#node;
     const statement = {
       bytes,
-      position: transaction.mode === 'readonly' ? transaction.numbers.size : transaction.transcript.length,
+      position:
+        transaction.mode === 'readonly' ? transaction.numbers.size : transaction.transcript.length,
       flags: (step.flags & FLAG_DISTINCT) | (step.action === 'script' ? FLAG_SCRIPT : 0),
       wall: Math.max(replica.stateMachine.wall, Math.floor(options.platform.clock.wallMs())),
       digest: 0,
@@ -230,7 +231,9 @@ export class TransactionGate implements WriteGate {
     const now = this.#node.now();
     for (const transaction of [...this.#byId.values()]) {
       const isDismissed = shuttingDown && transaction.begunAt < Infinity;
-      const why = isDismissed ? transactionEnded('the leader stops') : this.#overdue(transaction, now);
+      const why = isDismissed
+        ? transactionEnded('the leader stops')
+        : this.#overdue(transaction, now);
       if (why === null) continue;
       if (transaction.holdsLock)
         options.logger.warn('the write lock was taken back', { reason: why.message });

@@ -131,7 +131,8 @@ export class OpenTransactions {
         transaction.snapshot = takeSnapshot(stateMachine);
         run();
       });
-    if (transaction.mode !== 'readonly') applyWaiters.wait(Math.max(this.#floor, raft.commit), take);
+    if (transaction.mode !== 'readonly')
+      applyWaiters.wait(Math.max(this.#floor, raft.commit), take);
     else this.whenConfirmed((error) => (error ? this.end(transaction, error) : take()));
   }
 

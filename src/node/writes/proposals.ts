@@ -23,7 +23,13 @@ import { codeOf, encodeCommand, operationBytes } from './encode-command.ts';
 import { Forwarding } from './forwarding.ts';
 import { InFlight } from './in-flight.ts';
 import { NO_SESSION } from './no-session.ts';
-import { bodyOf, commandBytes, PendingList, type PendingWrite, pendingWrite } from './pending-write.ts';
+import {
+  bodyOf,
+  commandBytes,
+  PendingList,
+  type PendingWrite,
+  pendingWrite,
+} from './pending-write.ts';
 import type { ProposalsHost, WriteGate } from './proposals-host.ts';
 import type { Stamper } from './stamps.ts';
 import { isPassing, noAnswer, notDone, refusedInDoubt, tooLarge } from './write-errors.ts';

@@ -38,7 +38,12 @@ export interface Recorded extends Circumstances {
 export type Answer = readonly StatementResult[] | QuorliteError;
 
 /** Stands for a transaction that the leader does not have. It fails, unless its session or key shows that it is committed already. */
-export const LOST_TRANSCRIPT: Uint8Array = /* @__PURE__ */ Uint8Array.of(Op.txn, FLAG_TRANSCRIPT, 0, 0);
+export const LOST_TRANSCRIPT: Uint8Array = /* @__PURE__ */ Uint8Array.of(
+  Op.txn,
+  FLAG_TRANSCRIPT,
+  0,
+  0,
+);
 
 /** The operation. */
 export function encodeTranscript(
