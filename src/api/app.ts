@@ -42,6 +42,7 @@ import { settingsRoutes } from './routes/settings.ts';
 import { snapshotRoutes } from './routes/snapshot.ts';
 import { sqlRoutes } from './routes/sql.ts';
 import { streamRoutes } from './routes/stream.ts';
+import { transactionRoutes } from './routes/transactions.ts';
 import { admitOrigin, type Serve, serveRoute } from './serve-route.ts';
 
 /** What an API is made of. */
@@ -80,6 +81,7 @@ export interface Api {
 /** All routes. */
 export const ROUTES: readonly AnyRoute[] = [
   ...sqlRoutes,
+  ...transactionRoutes,
   ...liveRoutes,
   ...migrateRoutes,
   ...clusterRoutes,

@@ -63,19 +63,25 @@ async function toRequest(
   if (key === null && !isLong) {
     return { operation: (out) => writeWith(texts, out, operation), code, timeoutMs };
   }
-  if (key !== null && (key === '' || key.length > MAX_KEY_LENGTH || !/^[\x20-\x7e]+$/.test(key))) {
-    const rule = `1 to ${MAX_KEY_LENGTH} printable ASCII characters`;
-    throw new QuorliteError('BAD_REQUEST', `the Idempotency-Key must have ${rule}`);
-  }
   const out = new ByteWriter(256);
   if (isLong) await writeInTurns(call.api, out, operation);
   else writeWith(texts, out, operation);
   const bytes = out.view();
   // As a function: bytes that were encoded here need no look whether they are well formed.
   const encoded = (to: ByteWriter): void => to.raw(bytes);
-  if (key === null) return { operation: encoded, code, timeoutMs };
+  return { operation: encoded, code, key: await keyOf(call, bytes), timeoutMs };
+}
+
+/** The key of a request whose operation has these bytes, if it names one. Throws `BAD_REQUEST`. */
+export async function keyOf(call: Call<unknown>, bytes: Uint8Array): Promise<WriteRequest['key']> {
+  const key = call.request.headers.get('idempotency-key');
+  if (key === null) return undefined;
+  if (key === '' || key.length > MAX_KEY_LENGTH || !/^[\x20-\x7e]+$/.test(key)) {
+    const rule = `1 to ${MAX_KEY_LENGTH} printable ASCII characters`;
+    throw new QuorliteError('BAD_REQUEST', `the Idempotency-Key must have ${rule}`);
+  }
   const hash = (await hashInTurns(call.api, bytes)).slice(0, KEY_HASH_BYTES);
-  return { operation: encoded, code, key: { scope: call.caller.id, key, hash }, timeoutMs };
+  return { scope: call.caller.id, key, hash };
 }
 
 /** Appends an operation, whose `texts` need not be encoded. */

@@ -49,7 +49,7 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_NOT_ALLOWED',
     /^(migration .* failed: )?(BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE) is not allowed/,
-    'leave it out of a batch or a migration, which are transactions already; statements known beforehand go into txn([…]) (POST /v1/txn), reads that decide about writes into transaction(async (tx) => …), changes of the schema into migrate',
+    'leave it out of a batch or a migration, which are transactions already; statements known beforehand go into txn([…]) (POST /v1/txn), reads that decide about writes into transaction(async (tx) => …) or begin() (POST /v1/transactions), which has savepoints, changes of the schema into migrate',
   ],
   [
     'SQL_NOT_ALLOWED',

@@ -52,6 +52,8 @@ export interface CommandHeader {
 
 /** A command as read from an entry; `body` is a view. */
 export interface Command extends CommandHeader {
+  /** The tables that it may touch (`scope.ts`); absent: all. */
+  readonly scope?: string | undefined;
   readonly body: Uint8Array;
 }
 
@@ -256,7 +258,15 @@ export function readCommand(input: ByteReader): Command {
   const command = new CommandReader();
   command.next(input);
   const { session, sequence, acknowledged, key, start } = command;
-  return { session, sequence, acknowledged, key, body: input.bytes.subarray(start, input.at) };
+  const scope = command.scope || undefined;
+  return {
+    session,
+    sequence,
+    acknowledged,
+    key,
+    scope,
+    body: input.bytes.subarray(start, input.at),
+  };
 }
 
 /** Reads one command that stands alone (forwarding). */

@@ -9,6 +9,7 @@ import { describeLive } from './http-live.ts';
 import { describeLocks } from './http-locks.ts';
 import { expectProblem, HttpCaller, type HttpTarget } from './http-support.ts';
 import { describeTopics } from './http-topics.ts';
+import { describeTransactions } from './http-transactions.ts';
 
 export type { HttpTarget } from './http-support.ts';
 
@@ -38,6 +39,7 @@ export function testHttpApi(name: string, factory: () => Promise<HttpTarget>): v
     describe('batch and migrate', () => describeBatch(() => api));
     describe('counters', () => describeCounters(() => api));
     describe('caches', () => describeCache(() => api));
+    describe('transactions', () => describeTransactions(() => api));
     describe('locks', () => describeLocks(() => api));
     describe('topics', () => describeTopics(() => api));
     describe('change feed', () => describeChanges(() => api));

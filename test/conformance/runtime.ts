@@ -80,6 +80,11 @@ export async function runWorkload(client: Client): Promise<WorkloadResult> {
     { counter: 'deletions é 漢', add: 2n ** 62n },
   ]);
   answers.push(await client.counter('deletions é 漢').get());
+  const tx = await client.begin();
+  answers.push(await tx.query('SELECT count(*) AS n FROM item'));
+  await tx.batch('SAVEPOINT a; DELETE FROM item; ROLLBACK TO a');
+  answers.push(await tx.query('UPDATE item SET weight = weight / 7 WHERE id < 4 RETURNING weight'));
+  await tx.commit();
   const dump =
     "CREATE TABLE brought (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE); INSERT INTO brought VALUES (7, 'é');";
   answers.push((await client.import(new TextEncoder().encode(dump))).tables);

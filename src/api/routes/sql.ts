@@ -36,7 +36,8 @@ const count = integer('a number of rows');
 /** So many results are written at once. */
 const FEW_RESULTS = 100;
 type Result = StatementResult | StatementFailure;
-const formatShape: Shape<RowFormat> = oneOf(
+/** How rows are written. */
+export const formatShape: Shape<RowFormat> = oneOf(
   'rows as arrays (default) or as objects keyed by column name',
   ['arrays', 'objects'],
 );
@@ -71,7 +72,8 @@ async function execute(call: Call<ExecuteBody>): Promise<Answer> {
   return answerAt(call, statementFields(result.result, shown), index);
 }
 
-function statementFields(
+/** What one statement did, with its `rows` as text. */
+export function statementFields(
   { rowsAffected, lastInsertRowid, columns }: StatementResult,
   rows: JsonText,
 ): JsonText {
@@ -235,7 +237,7 @@ async function batch(call: Call<BatchBody>): Promise<Answer> {
 }
 
 /** What several statements did. */
-function resultsText(results: readonly Result[], format: RowFormat | undefined): JsonText {
+export function resultsText(results: readonly Result[], format: RowFormat | undefined): JsonText {
   if (format === 'objects') {
     for (const one of results) if ('columns' in one) refuseRepeated(one.columns ?? [], 'applied');
   }

@@ -2,7 +2,9 @@
  * How the shell sends the SQL of a script: single statements, and those that belong together as one batch; how much
  * longer it waits for a long one.
  */
+import type { AsArrays, BatchResult, Client, WriteOptions } from '../../client/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import type { SqlValue } from '../../wire/value.ts';
 import { UsageError } from '../usage.ts';
 import { refuseTooLarge } from './entry-size.ts';
 import { printWrite, runStatement, type Shell, type ShellSettings } from './runner.ts';
@@ -42,6 +44,7 @@ async function runBatch(
   const timeoutMs = Math.ceil(shell.timeoutMs * (1 + text.length / TEXT_PER_WAIT));
   const options = { signal, timeoutMs, slow: settings.slow, format: 'arrays' } as const;
   const answer = await client.batch(text, options).catch((error: unknown) => {
+    if (hasSavepoint(error)) return runInteractively(client, text, options);
     // Programs need the results, people want to know that it is done.
     if (!isForPeople(settings) || !isDone(error)) throw error;
     return null;
@@ -62,6 +65,26 @@ async function runBatch(
   }
   if (shell.tally !== null || !isForPeople(settings)) return;
   output.note(output.paintNote('dim', `${tally}, log index ${index}`));
+}
+
+function hasSavepoint(error: unknown): boolean {
+  const { code, message } = error as QuorliteError;
+  return code === 'SQL_NOT_ALLOWED' && message.startsWith('SAVEPOINT is not allowed');
+}
+
+/** Savepoints need an interactive transaction. */
+async function runInteractively(
+  client: Client,
+  text: string,
+  { format, ...options }: AsArrays<WriteOptions>,
+): Promise<BatchResult<SqlValue[]>> {
+  const transaction = await client.begin({ ...options, mode: 'immediate' });
+  try {
+    const { results } = await transaction.batch(text, { format });
+    return { results, ...(await transaction.commit()) };
+  } finally {
+    await transaction.rollback();
+  }
 }
 
 function isDone(error: unknown): boolean {

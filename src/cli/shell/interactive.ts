@@ -1,5 +1,6 @@
 /** The SQL shell at a terminal: its prompt, statements over several lines, what Ctrl-C and Ctrl-D do. */
 import { createInterface, type Interface } from 'node:readline';
+import { controlOf } from '../../state-machine/interactive/control.ts';
 import { Fifo } from '../../wire/fifo.ts';
 import { ExitCode } from '../command.ts';
 import { notInTransaction, runSql } from './batch.ts';
@@ -9,12 +10,15 @@ import { HISTORY_LINES, historyFile, isWorthKeeping, loadHistory, saveHistory } 
 import { JoiningSplitter } from './joining-splitter.ts';
 import { reportStatementError } from './report.ts';
 import type { Shell } from './runner.ts';
+import type { ScriptPart } from './script-splitter.ts';
+import { TypedTransaction } from './typed-transaction.ts';
 
 const PROMPT = 'quorlite> ';
+const IN_TRANSACTION = 'quorlite*> ';
 const MORE = '     ...> ';
 
 /** Statements after which the names to complete have changed. */
-const CHANGES_NAMES = /^\s*(create|drop|alter)\b/i;
+const CHANGES_NAMES = /^\s*(create|drop|alter|commit)\b/i;
 
 /** Talks with the user until they leave; resolves to the exit code. */
 export function runInteractive(
@@ -48,7 +52,8 @@ class Dialogue {
   readonly #readline: Interface;
   readonly #completer: Completer;
   /** Holds the lines of a statement that has not ended. */
-  #splitter = new JoiningSplitter();
+  #splitter = this.#newSplitter();
+  readonly #transaction: TypedTransaction;
   /** Typed or pasted while a statement runs. */
   readonly #queue = new Fifo<string>();
   #running: AbortController | null = null;
@@ -57,6 +62,21 @@ class Dialogue {
     this.#shell = shell;
     this.#readline = readline;
     this.#completer = completer;
+    this.#transaction = new TypedTransaction(shell);
+  }
+
+  #newSplitter(): JoiningSplitter {
+    const splitter = new JoiningSplitter();
+    splitter.passes = (sql) => this.#transaction.isEntered || controlOf(sql)?.verb === 'begin';
+    return splitter;
+  }
+
+  get #inTransaction(): boolean {
+    return this.#transaction.isEntered || this.#splitter.inTransaction;
+  }
+
+  get #prompt(): string {
+    return this.#transaction.isEntered ? IN_TRANSACTION : PROMPT;
   }
 
   run(): Promise<number> {
@@ -68,8 +88,7 @@ class Dialogue {
       this.#readline.on('SIGINT', () => this.#interrupt());
       this.#readline.on('close', () => {
         this.#running?.abort();
-        if (this.#splitter.inTransaction)
-          this.#tell('no COMMIT: nothing of the transaction was applied');
+        if (this.#inTransaction) this.#tell('no COMMIT: nothing of the transaction was applied');
         resolve(ExitCode.ok);
       });
       this.#readline.prompt();
@@ -86,7 +105,7 @@ class Dialogue {
       }
     }
     this.#running = null;
-    this.#readline.setPrompt(this.#splitter.idle ? PROMPT : MORE);
+    this.#readline.setPrompt(this.#splitter.idle ? this.#prompt : MORE);
     this.#readline.prompt();
   }
 
@@ -100,10 +119,10 @@ class Dialogue {
       const { kind, text } = taken;
       const leave = await this.#attempt(text, async () => {
         if (kind === 'dot') {
-          if (this.#splitter.inTransaction && /^\.read\b/.test(text)) throw notInTransaction();
-          return (await runDotCommand(this.#shell, text, signal)) === 'quit';
+          if (this.#inTransaction && /^\.(read|import)\b/.test(text)) throw notInTransaction();
+          return (await runDotCommand(this.#transaction.shell, text, signal)) === 'quit';
         }
-        await runSql(this.#shell, taken, signal);
+        await this.#runSql(taken, signal);
         if (kind === 'batch' || CHANGES_NAMES.test(text)) void this.#completer.refresh();
         return false;
       });
@@ -113,6 +132,16 @@ class Dialogue {
       this.#tell('statements wait for COMMIT and run together then; ROLLBACK forgets them');
     }
     return false;
+  }
+
+  async #runSql(part: ScriptPart, signal: AbortSignal): Promise<void> {
+    const transaction = this.#transaction;
+    if (part.error !== undefined) throw part.error;
+    if (transaction.isEntered) return transaction.run(part.text, signal);
+    const control = part.kind === 'batch' ? null : controlOf(part.text);
+    if (control?.verb !== 'begin') return runSql(this.#shell, part, signal);
+    if (!(await transaction.begin(control.mode, signal))) this.#splitter.gatherFrom(part);
+    else this.#tell("once it has the write lock, everybody's writes wait for COMMIT or ROLLBACK");
   }
 
   #tell(text: string): void {
@@ -138,10 +167,10 @@ class Dialogue {
       return;
     }
     const idle = this.#splitter.idle && this.#readline.line === '';
-    this.#splitter = new JoiningSplitter();
+    this.#splitter = this.#newSplitter();
     output.line();
     if (idle) output.line(output.paint('dim', 'Ctrl-D or .quit leaves'));
-    this.#readline.setPrompt(PROMPT);
+    this.#readline.setPrompt(this.#prompt);
     if (this.#readline.line !== '') {
       this.#readline.write(null, { ctrl: true, name: 'e' });
       this.#readline.write(null, { ctrl: true, name: 'u' });

@@ -26,6 +26,8 @@ interface OpenTransaction {
 
 /** See the file's comment. */
 export class JoiningSplitter extends ScriptSplitter {
+  /** Whether a statement is handed on as it is, where nothing waits: at a terminal, those of a transaction. */
+  passes: (sql: string) => boolean = () => false;
   /** The switches that loosen foreign keys now. */
   #loose = new Set<string>();
   #held = new HeldParts();
@@ -47,6 +49,7 @@ export class JoiningSplitter extends ScriptSplitter {
   override next(last: boolean = false): ScriptPart | null {
     for (let part = super.next(last); part !== null; part = super.next(last)) {
       if (part.kind === 'dot') return part;
+      if (this.#isFree && this.passes(part.text)) return part;
       if (!this.#isFrame(part) && !this.#open?.counters.take(part.text)) {
         this.#note(part.text);
         if (this.#isFree && this.#held.isEmpty) return part;
@@ -55,6 +58,11 @@ export class JoiningSplitter extends ScriptSplitter {
       if (this.#isFree && !this.#held.isEmpty) return this.#whole();
     }
     return last ? this.#rest() : null;
+  }
+
+  /** Takes back a BEGIN that has passed: what follows waits for its COMMIT. */
+  gatherFrom({ line }: ScriptPart): void {
+    this.#isFrame({ kind: 'statement', text: 'BEGIN', line });
   }
 
   get #isFree(): boolean {

@@ -109,6 +109,11 @@ export async function printWrite(shell: Shell, result: ExecuteResult<SqlValue[]>
     shell.tally.rowsChanged += rowsAffected;
   } else if (settings.format === 'table' || settings.format === 'line') {
     const rows = rowsAffected === 1 ? '1 row' : `${rowsAffected} rows`;
-    output.note(output.paintNote('dim', `${rows} changed, log index ${index}`));
+    output.note(
+      output.paintNote(
+        'dim',
+        `${rows} changed, ${index ? `log index ${index}` : 'not committed yet'}`,
+      ),
+    );
   }
 }

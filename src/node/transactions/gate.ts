@@ -82,7 +82,8 @@ export class TransactionGate implements WriteGate {
   #step(write: PendingWrite, command: Command, step: Step): void {
     const { id, ticket, action } = step;
     const named = this.#byId.get(id);
-    const transaction = named?.ticket === ticket ? named : undefined;
+    const { scope = '' } = command;
+    const transaction = named?.ticket === ticket && named.scope === scope ? named : undefined;
     const { proposals } = this.#node.replica;
     switch (action) {
       case 'commit':
@@ -102,11 +103,16 @@ export class TransactionGate implements WriteGate {
       default:
         if (named) this.#repeated(write, step, named);
         else if (this.#ends.has(id)) throw this.#ends.get(id)!.why ?? gone();
-        else this.#begin(write, step, action);
+        else this.#begin(write, step, action, scope);
     }
   }
 
-  #begin(write: PendingWrite, { id, number, flags }: Step, mode: TransactionMode): void {
+  #begin(
+    write: PendingWrite,
+    { id, number, flags }: Step,
+    mode: TransactionMode,
+    scope: string,
+  ): void {
     const { limits, platform, engine } = this.#node.options;
     if (this.#byId.size >= limits.maxTransactions)
       throw overloaded(`${this.#byId.size} transactions are open`, 'maxTransactions');
@@ -116,6 +122,7 @@ export class TransactionGate implements WriteGate {
       id,
       ticket: chance.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1),
       mode,
+      scope,
       slow: (flags & FLAG_SLOW) !== 0,
       seed: chance.slice(0, SEED_BYTES),
       snapshot: null,
@@ -180,7 +187,7 @@ export class TransactionGate implements WriteGate {
   #commit(write: PendingWrite, command: Command, step: Step, transaction?: Transaction): void {
     const mayLog = command.body[0] === COMMIT_CODE;
     const propose = (operation: Uint8Array): void => {
-      write.command = encodeCommand(command, operation);
+      write.command = encodeCommand(command, operation, command.scope);
       this.#node.replica.proposals.enqueue(write);
     };
     if (transaction === undefined) {

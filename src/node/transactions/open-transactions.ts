@@ -88,7 +88,8 @@ export class OpenTransactions {
     transaction.bytes += bytes;
     this.#bytes += bytes;
     const { entryBytes } = must(transaction.snapshot).settings;
-    if (transaction.bytes + HEADER_BYTES > entryBytes) return tooLong(entryBytes);
+    if (transaction.bytes + HEADER_BYTES + 3 * transaction.scope.length > entryBytes)
+      return tooLong(entryBytes);
     if (transaction.holdsLock || this.#bytes <= this.#node.options.limits.maxPendingBytes)
       return null;
     return overloaded(`open transactions hold ${this.#bytes} bytes`, 'maxPendingBytes');

@@ -34,6 +34,8 @@ export interface Transaction {
   readonly id: string;
   readonly ticket: number;
   readonly mode: TransactionMode;
+  /** The tables that it may touch; '' for all. */
+  readonly scope: string;
   readonly slow: boolean;
   readonly seed: Uint8Array;
   /** Null before its first statement, and while it waits for the lock. */

@@ -78,11 +78,11 @@ class Lane {
   }
 
   #opening(transaction: Transaction, mayLeave: boolean): Opening {
-    const { seed, holdsLock } = transaction;
+    const { seed, scope, holdsLock } = transaction;
     const { settings, level, schemaAt } = must(transaction.snapshot);
     const past = holdsLock ? transaction.transcript : transaction.settings;
     const slow = transaction.slow || this.#thread !== undefined;
-    return { seed, settings, level, schemaAt, mayWrite: holdsLock, mayLeave, slow, past };
+    return { seed, scope, settings, level, schemaAt, mayWrite: holdsLock, mayLeave, slow, past };
   }
 
   /** `takesLong` when the thread cannot do it. */

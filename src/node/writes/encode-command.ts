@@ -4,9 +4,9 @@ import { BatchBuilder, type CommandHeader } from '../../wire/command.ts';
 import type { WriteRequest } from '../contract.ts';
 
 /** Encodes one command that stands alone. */
-export function encodeCommand(header: CommandHeader, body: Uint8Array): Uint8Array {
+export function encodeCommand(header: CommandHeader, body: Uint8Array, scope?: string): Uint8Array {
   const builder = new BatchBuilder(body.length + 512);
-  builder.begin(header.session, header.sequence, header.acknowledged, header.key);
+  builder.begin(header.session, header.sequence, header.acknowledged, header.key, scope);
   builder.writer.raw(body);
   return builder.copy({ start: builder.end(), end: builder.bytes, textAt: 0 });
 }

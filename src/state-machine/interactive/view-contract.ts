@@ -6,6 +6,7 @@ import type { Answer, Recorded } from './transcript.ts';
 /** How a view takes up a transaction. */
 export interface Opening {
   readonly seed: Uint8Array;
+  readonly scope: string;
   readonly settings: ClusterSettings;
   readonly level: number;
   /** Equal for pages that have the same schema. */

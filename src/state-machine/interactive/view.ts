@@ -13,10 +13,11 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { LOOP_STEPS } from '../database/commands.ts';
-import { CommandContext } from '../database/context.ts';
+import { CommandContext, type CommandModules } from '../database/context.ts';
 import { isCrash, isLimit, missingFile, publicError } from '../database/errors.ts';
 import { TableMarks } from '../database/tables.ts';
 import type { Pace, Sliced } from '../pace.ts';
+import { enforceScope } from '../scope/enforce.ts';
 import { engineLimits } from '../settings-module.ts';
 import { Statements, staleRead } from './statements.ts';
 import { digestOf, type Recorded } from './transcript.ts';
@@ -26,6 +27,9 @@ import type { Opening, ViewResult, ViewWork } from './view-contract.ts';
 const KEPT_BYTES = 32 * 1024 * 1024;
 /** Thrown before a statement writes without the lock. */
 const WRITES = Symbol('writes');
+
+/** All that SQL alone needs of them. */
+const MODULES = { enforceScope } as unknown as CommandModules;
 
 class ViewContext extends CommandContext {
   mayWrite = false;
@@ -83,6 +87,9 @@ export class View {
     this.leave();
     const context = this.#contextOver(opening, pages);
     context.start();
+    context.scope = opening.scope;
+    // What was found out about scopes holds for one index.
+    context.index++;
     context.level = opening.level;
     context.mayLeave = mayLeave;
     context.mayWrite = opening.mayWrite;
@@ -107,7 +114,7 @@ export class View {
     if (this.#instance?.context.settings !== settings) this.close();
     if (this.#instance === null) {
       const pages = new SwitchedPages(target, settings.hardMemoryBytes);
-      const context = new ViewContext(new TableMarks(), this.#pace, () => must<never>(null));
+      const context = new ViewContext(new TableMarks(), this.#pace, () => MODULES);
       context.settings = settings;
       context.writer = this.#engine.openWriter(pages, context.host, engineLimits(settings));
       // SQLite lets go of its lock with the next read.

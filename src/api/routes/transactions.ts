@@ -1,0 +1,233 @@
+/** `/v1/transactions`: interactive transactions in JSON. The leader has them, so each request may go to any node. */
+import type { WriteRequest } from '../../node/contract.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import { hexOf } from '../../wire/hex.ts';
+import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
+import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
+import {
+  encodeStatement,
+  MODES,
+  type Step,
+  stepAnswer,
+  type TransactionMode,
+  writeStep,
+} from '../../wire/transaction-steps.ts';
+import type { Params } from '../../wire/value.ts';
+import {
+  answerAt,
+  POSITION_SCHEMA,
+  timeoutOf,
+  timeoutQuery,
+  timeoutShape,
+  untilDone,
+} from '../answer.ts';
+import type { Call } from '../context.ts';
+import { type RowFormat, rowsText } from '../json/rows.ts';
+import { paramsShape, sqlShape } from '../json/values.ts';
+import type { Answer } from '../messages.ts';
+import { executeAnswer, txnAnswer } from '../openapi/schemas.ts';
+import { type AnyRoute, route } from '../route.ts';
+import { described, flag, integer, object, oneOf, text } from '../shape.ts';
+import { keyOf } from '../write.ts';
+import { formatShape, resultsText, statementFields } from './sql.ts';
+
+/** Statements without a `sequence` get a number by chance, above this one. */
+const SEQUENCE_MAX = 2 ** 32;
+
+interface BeginBody {
+  readonly mode?: TransactionMode;
+  readonly slow?: boolean;
+  readonly timeoutMs?: number;
+}
+
+interface ScriptBody {
+  readonly sql: string;
+  readonly sequence?: number;
+  readonly format?: RowFormat;
+  readonly timeoutMs?: number;
+}
+
+interface StatementBody extends ScriptBody {
+  readonly params?: Params;
+}
+
+async function begin(call: Call<BeginBody>): Promise<Answer> {
+  const { mode = 'deferred', slow } = call.body;
+  const id = randomHex(12);
+  const step = { action: mode, id, ticket: 0, number: 0, flags: slow ? FLAG_SLOW : 0 };
+  const { ticket } = await ask(call, step, call.body.timeoutMs, false);
+  return answerAt(call, `"id":"${id}-${ticket}"`, 0);
+}
+
+async function execute(call: Call<StatementBody>): Promise<Answer> {
+  const result = (await run(call, 'statement'))[0]!;
+  const rows = rowsText(result.columns ?? [], result.rows ?? [], call.body.format, 'not-applied');
+  return answerAt(call, statementFields(result, rows), 0);
+}
+
+async function batch(call: Call<ScriptBody>): Promise<Answer> {
+  return answerAt(call, resultsText(await run(call, 'script'), call.body.format), 0);
+}
+
+async function commit(call: Call<unknown>): Promise<Answer> {
+  const operation = encoded(COMMIT_CODE, stepOf(call, 'commit'));
+  const key = await keyOf(call, operation);
+  const timeoutMs = timeoutOf(call, (call.body as BeginBody).timeoutMs);
+  call.outcome = 'unknown';
+  const outcome = await send(call, { operation, key, timeoutMs });
+  if (outcome.ok) return answerAt(call, `"id":"${call.params['id']}"`, outcome.index);
+  // The leader did not have it: an earlier request may have committed it.
+  if (key === undefined && outcome.index > 0 && outcome.error.code === 'TRANSACTION_ENDED') {
+    const hint = 'if this was its first commit, nothing is applied; an Idempotency-Key tells';
+    throw amendError(outcome.error, { outcome: 'unknown', retryable: false, hint });
+  }
+  throw outcome.error;
+}
+
+async function rollback(call: Call<undefined>): Promise<Answer> {
+  await ask(call, stepOf(call, 'rollback'), timeoutQuery(call), true);
+  return answerAt(call, `"id":"${call.params['id']}"`, 0);
+}
+
+async function run(
+  call: Call<StatementBody>,
+  action: Step['action'],
+): Promise<readonly StatementResult[]> {
+  const { sql, params, sequence, format, timeoutMs } = call.body;
+  const step = {
+    ...stepOf(call, action),
+    number: sequence ?? SEQUENCE_MAX + 1 + Number.parseInt(randomHex(6), 16),
+    flags: format === 'objects' ? FLAG_DISTINCT : 0,
+    statement: encodeStatement(sql, params),
+  };
+  return (await ask(call, step, timeoutMs, sequence !== undefined)).results;
+}
+
+/** A step without an answer may have run: unless the caller can repeat it, the transaction is rolled back. */
+async function ask(
+  call: Call<unknown>,
+  step: Step,
+  namedMs: number | undefined,
+  isRepeatable: boolean,
+): Promise<{ ticket: number; results: readonly StatementResult[] }> {
+  const timeoutMs = timeoutOf(call, namedMs);
+  const outcome = await send(call, { operation: encoded(STEP_CODE, step), timeoutMs }).catch(
+    (error: QuorliteError) => ({ ok: false, error }) as const,
+  );
+  if (!outcome.ok) {
+    const operation = encoded(STEP_CODE, { ...step, action: 'rollback', statement: undefined });
+    if (!isRepeatable) call.api.service.write({ operation, timeoutMs }, () => {});
+    throw isRepeatable ? outcome.error : amendError(outcome.error, { outcome: 'not-applied' });
+  }
+  const parts = outcome.result.type === 'statements' ? outcome.result.results : [];
+  const { ticket, results } = stepAnswer(parts);
+  if ('code' in results) throw results;
+  return { ticket, results };
+}
+
+function send(call: Call<unknown>, request: WriteRequest): Promise<CommandOutcome> {
+  return untilDone(call, (resolve) => call.api.service.write(request, resolve));
+}
+
+function stepOf({ params }: Call<unknown>, action: Step['action']): Step {
+  const [, id, ticket] = /^([\da-f]{24})-(\d{1,15})$/.exec(params['id'] ?? '') ?? [];
+  if (id !== undefined) return { action, id, ticket: Number(ticket), number: 0, flags: 0 };
+  throw new QuorliteError('BAD_REQUEST', 'this is no id of a transaction', {
+    hint: 'POST /v1/transactions answers with one',
+  });
+}
+
+function encoded(code: number, step: Step): Uint8Array {
+  const out = new ByteWriter();
+  writeStep(out, code, step);
+  return out.view();
+}
+
+function randomHex(bytes: number): string {
+  return hexOf(crypto.getRandomValues(new Uint8Array(bytes)));
+}
+
+const transactionAnswer = described('TransactionAnswer', {
+  type: 'object',
+  required: ['id', 'index', 'history'],
+  properties: { id: { type: 'string', description: 'of the transaction' }, ...POSITION_SCHEMA },
+});
+
+const STATEMENT_FIELDS = {
+  sequence: integer(
+    'numbers the statement: sent again, it is answered and not run',
+    1,
+    SEQUENCE_MAX,
+  ),
+  format: formatShape,
+  timeoutMs: timeoutShape,
+};
+const PATH = '/v1/transactions';
+
+/** The routes. A token that may not write gets read-only transactions. */
+export const transactionRoutes: readonly AnyRoute[] = [
+  route<BeginBody>({
+    method: 'POST',
+    path: PATH,
+    summary: 'Begin an interactive transaction',
+    access: 'read',
+    body: object<BeginBody>(
+      {
+        mode: oneOf(
+          'it takes the write lock at its first write (default), at once, or never',
+          MODES,
+        ),
+        slow: flag('its statements may run long on a leader without threads'),
+        timeoutMs: timeoutShape,
+      },
+      [],
+    ),
+    bodyOptional: true,
+    answer: transactionAnswer,
+    handle: begin,
+  }),
+  route<StatementBody>({
+    method: 'POST',
+    path: `${PATH}/:id/execute`,
+    summary: 'Run one statement in a transaction, a read or a write',
+    access: 'read',
+    body: object<StatementBody>({ sql: sqlShape, params: paramsShape, ...STATEMENT_FIELDS }, [
+      'sql',
+    ]),
+    answer: executeAnswer,
+    handle: execute,
+  }),
+  route<ScriptBody>({
+    method: 'POST',
+    path: `${PATH}/:id/batch`,
+    summary: 'Run a script in a transaction, up to its first error',
+    access: 'read',
+    body: object<ScriptBody>(
+      { sql: text('statements, separated by semicolons', 1), ...STATEMENT_FIELDS },
+      ['sql'],
+    ),
+    answer: txnAnswer,
+    handle: batch,
+  }),
+  route({
+    method: 'POST',
+    path: `${PATH}/:id/commit`,
+    summary: 'Commit a transaction',
+    access: 'read',
+    body: object<Pick<BeginBody, 'timeoutMs'>>({ timeoutMs: timeoutShape }, []),
+    bodyOptional: true,
+    keyed: true,
+    answer: transactionAnswer,
+    handle: commit,
+  }),
+  route({
+    method: 'DELETE',
+    path: `${PATH}/:id`,
+    summary: 'Roll a transaction back, unless it has ended',
+    access: 'read',
+    query: { timeoutMs: 'how long to wait for the answer, milliseconds' },
+    answer: transactionAnswer,
+    handle: rollback,
+  }),
+];
