@@ -43,18 +43,25 @@ export async function rqlite() {
     launch('rqlited', [...args, newFolder()], { stdio: 'ignore' });
     await untilOk(`http://${http}/readyz`);
   }
+  const url = `http://${addresses[0]}`;
+  const requests = rqliteRequests(url);
+  await post({ url: `${url}/db/execute`, body: [CREATE] });
+  await post(requests.insert);
+  return wrk(requests);
+}
+
+/** The loads in rqlite's API, for a server of either kind. */
+export function rqliteRequests(url, password) {
   const to = (route, { sql, params = [] }) => ({
-    url: `http://${addresses[0]}/db/${route}`,
+    url: `${url}/db/${route}`,
     body: [[sql, ...params]],
+    password,
   });
-  const insert = to('execute', HTTP_INSERT);
-  await post(to('execute', { sql: CREATE }));
-  await post(insert);
-  return wrk({
-    insert,
+  return {
+    insert: to('execute', HTTP_INSERT),
     stale: to('query?level=none', HTTP_SELECT),
     linearizable: to('query?level=linearizable', HTTP_SELECT),
-  });
+  };
 }
 
 /** Gets the `requests` of another server, and answers what that one did. */

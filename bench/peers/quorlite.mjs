@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { connect } from '../../dist/node/client.js';
 import { giveOrders } from './orders.mjs';
+import { rqliteRequests } from './peers.mjs';
 import { freePorts, launch, newFolder, untilOk } from './processes.mjs';
 import { CREATE, HTTP_INSERT, HTTP_SELECT } from './workload.mjs';
 import { post, requireWrk, wrk } from './wrk.mjs';
@@ -46,6 +47,13 @@ export async function overHttp(root, id) {
   await post(to('execute', { sql: CREATE }));
   await post(requests.insert);
   return Object.assign(wrk(requests), { requests });
+}
+
+/** rqlite's API at the leader, with Basic auth. `own` measures our own API on the same nodes. */
+export async function overRqliteApi(root) {
+  const own = await overHttp(root, 1);
+  const { origin } = new URL(own.requests.insert.url);
+  return Object.assign(wrk(rqliteRequests(origin, token)), { own });
 }
 
 /** Starts these of the three. `restart(id, signal)` resolves when that node is ready again. */

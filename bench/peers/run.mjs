@@ -1,9 +1,9 @@
 /**
  * Quorlite beside its prototype, hiqlite, rqlite and a bare HTTP server, in alternating rounds: one table of medians.
  *
- *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500] [--against OTHER]…
+ *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500] [--warm-ms 6000] [--against OTHER]…
  *
- * Sections: inserts, transactions, cache, http, websocket, follower, cores. `--ms`: how long one side runs in a round. `--against`: another
+ * Sections: inserts, transactions, cache, http, rqlite, websocket, follower, cores. `--ms`: how long one side runs in a round. `--against`: another
  * checkout, built, is one more side. `README.md` beside this file says what is needed and what is measured.
  */
 import { resolve } from 'node:path';
@@ -15,7 +15,7 @@ import { SECTIONS } from './sections.mjs';
 
 const ROOT = resolve(import.meta.dirname, '../..');
 /** Unmeasured, with few outstanding: code that runs once for each log entry is optimized only after thousands of them. */
-const WARM_UP = { outstanding: 4, ms: 6000 };
+const WARM_UP_OUTSTANDING = 4;
 /** Between two sides: followers apply what is left. */
 const SETTLE_MS = 100;
 const COLUMNS = [
@@ -34,6 +34,7 @@ const { values: flags, positionals } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     ms: { type: 'string', default: '500' },
+    'warm-ms': { type: 'string', default: '6000' },
     against: { type: 'string', multiple: true, default: [] },
   },
 });
@@ -43,7 +44,7 @@ async function main() {
   const known = Object.keys(SECTIONS);
   const unknown = positionals.find((name) => !known.includes(name));
   if (unknown) throw new Error(`there is no section ${unknown}; known: ${known.join(', ')}`);
-  for (const name of ['rounds', 'ms']) {
+  for (const name of ['rounds', 'ms', 'warm-ms']) {
     if (!/^[1-9]\d*$/.test(flags[name])) throw new Error(`--${name} takes a whole number from 1`);
   }
   printRow(COLUMNS);
@@ -82,7 +83,7 @@ async function start(name, begin) {
 /** Each load, also as its last line has it. */
 async function warmUp(lines, measure) {
   for (const [load, { outstanding, ms }] of new Map(lines.map((line) => [line.load, line]))) {
-    await measure(load, WARM_UP.outstanding, ms ?? WARM_UP.ms);
+    await measure(load, WARM_UP_OUTSTANDING, ms ?? Number(flags['warm-ms']));
     await measure(load, outstanding, ms ?? Number(flags.ms));
   }
 }

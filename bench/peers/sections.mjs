@@ -1,6 +1,6 @@
 /** What is compared with what. Writes are synced on a majority of three processes, unless a name says otherwise. */
 import { bareServer, hiqlite, prototype, rqlite } from './peers.mjs';
-import { alone, embedded, overHttp, overWebSocket } from './quorlite.mjs';
+import { alone, embedded, overHttp, overRqliteApi, overWebSocket } from './quorlite.mjs';
 import { TRANSACTION_ROWS } from './workload.mjs';
 
 function lines(what, load, counts, rest) {
@@ -38,6 +38,15 @@ export const SECTIONS = {
       ...lines('stale read, HTTP', 'stale', [64]),
       ...lines('linearizable read, HTTP', 'linearizable', [64]),
       ...lines('INSERT, HTTP', 'insert', [64]),
+    ],
+  },
+  rqlite: {
+    ours: overRqliteApi,
+    others: { 'Quorlite, own API': (_, { own }) => own, rqlite },
+    lines: [
+      ...lines("stale read, rqlite's API", 'stale', [64]),
+      ...lines("linearizable read, rqlite's API", 'linearizable', [64]),
+      ...lines("INSERT, rqlite's API", 'insert', [64]),
     ],
   },
   websocket: {

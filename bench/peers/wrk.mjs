@@ -8,10 +8,15 @@ export function requireWrk() {
   requireProgram('wrk', 'install it, as with apt-get install wrk');
 }
 
+function authorizationOf({ token, password }) {
+  return password ? `Basic ${btoa(`bench:${password}`)}` : token && `Bearer ${token}`;
+}
+
 /** Sends a request once. Throws unless it is answered well; rqlite tells of errors with status 200. */
-export async function post({ url, body, token }) {
+export async function post({ url, body, ...login }) {
+  const authorization = authorizationOf(login);
   const headers = { 'content-type': 'application/json' };
-  if (token) headers.authorization = `Bearer ${token}`;
+  if (authorization) headers.authorization = authorization;
   const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
   const text = await response.text();
   if (!response.ok || text.includes('"error"')) throw new Error(`${url} answered ${text}`);
@@ -21,10 +26,11 @@ export async function post({ url, body, token }) {
 /** `measure(load, outstanding, ms)` for `requests` by load. wrk runs for whole seconds. */
 export function wrk(requests) {
   return async (load, outstanding, ms) => {
-    const { url, body, token } = requests[load];
+    const { url, body, ...login } = requests[load];
+    const authorization = authorizationOf(login);
     const script = join(import.meta.dirname, 'wrk.lua');
     const args = ['-t1', '-T10', `-c${outstanding}`, `-d${Math.ceil(ms / 1000)}`, '-s', script];
-    if (token) args.push('-H', `authorization: Bearer ${token}`);
+    if (authorization) args.push('-H', `authorization: ${authorization}`);
     const { stdout } = await promisify(execFile)('wrk', [...args, url, '--', JSON.stringify(body)]);
     const { refused, lost, ...result } = JSON.parse(stdout.trim().split('\n').at(-1));
     if (refused + lost > 0) throw new Error(`${url}: ${refused} requests refused, ${lost} lost`);

@@ -35,6 +35,15 @@ export function answerAt(
   const headers = answerHeaders(api, leader);
   if (etag !== undefined) headers['etag'] = etag;
   if (typeof text === 'string') return new WholeAnswer(text, headers);
+  return inPiecesResponse(text, api, headers);
+}
+
+/** An answer that is made while it is sent. */
+export function inPiecesResponse(
+  text: Iterable<string>,
+  api: ApiContext,
+  headers: Record<string, string>,
+): Response {
   const response = new Response(bodyOf(text, api), { headers });
   inPieces.add(response);
   return response;

@@ -22,14 +22,15 @@ export interface Written<T extends OperationResult['type']> {
   readonly result: OperationResult & { readonly type: T };
 }
 
-/** Runs an operation; `type` is the result that it has. Throws what the node answers. */
+/** Runs an operation; `type` is the result that it has, `step` its place among the writes of one request. Throws what the node answers. */
 export async function write<T extends OperationResult['type']>(
   call: Call<unknown>,
   operation: Operation,
   timeoutMs: number,
   type: T,
+  step: number = 0,
 ): Promise<Written<T>> {
-  const request = await toRequest(call, operation, timeoutMs);
+  const request = await toRequest(call, operation, timeoutMs, step);
   const { index, result } = await untilDone<{ index: number; result: OperationResult }>(
     call,
     (resolve, reject) => {
@@ -54,6 +55,7 @@ async function toRequest(
   call: Call<unknown>,
   operation: Operation,
   timeoutMs: number,
+  step: number,
 ): Promise<WriteRequest> {
   const { headers } = call.request;
   const key = headers.get('idempotency-key');
@@ -69,11 +71,15 @@ async function toRequest(
   const bytes = out.view();
   // As a function: bytes that were encoded here need no look whether they are well formed.
   const encoded = (to: ByteWriter): void => to.raw(bytes);
-  return { operation: encoded, code, key: await keyOf(call, bytes), timeoutMs };
+  return { operation: encoded, code, key: await keyOf(call, bytes, step), timeoutMs };
 }
 
 /** The key of a request whose operation has these bytes, if it names one. Throws `BAD_REQUEST`. */
-export async function keyOf(call: Call<unknown>, bytes: Uint8Array): Promise<WriteRequest['key']> {
+export async function keyOf(
+  call: Call<unknown>,
+  bytes: Uint8Array,
+  step: number = 0,
+): Promise<WriteRequest['key']> {
   const key = call.request.headers.get('idempotency-key');
   if (key === null) return undefined;
   if (key === '' || key.length > MAX_KEY_LENGTH || !/^[\x20-\x7e]+$/.test(key)) {
@@ -81,7 +87,8 @@ export async function keyOf(call: Call<unknown>, bytes: Uint8Array): Promise<Wri
     throw new QuorliteError('BAD_REQUEST', `the Idempotency-Key must have ${rule}`);
   }
   const hash = (await hashInTurns(call.api, bytes)).slice(0, KEY_HASH_BYTES);
-  return { scope: call.caller.id, key, hash };
+  // No key of a caller holds a line feed.
+  return { scope: call.caller.id, key: step === 0 ? key : `${key}\n${step}`, hash };
 }
 
 /** Appends an operation, whose `texts` need not be encoded. */

@@ -44,13 +44,15 @@ export interface Moto {
   close(): void;
 }
 
-/** The environment in which `python3` finds the packages of `requirements.txt`. */
-export async function pythonEnvironment(): Promise<NodeJS.ProcessEnv> {
-  const hash = createHash('sha256').update(readFileSync(REQUIREMENTS)).digest('hex').slice(0, 8);
+/** The environment in which `python3` finds the packages of a `requirements.txt`. */
+export async function pythonEnvironment(
+  requirements: string = REQUIREMENTS,
+): Promise<NodeJS.ProcessEnv> {
+  const hash = createHash('sha256').update(readFileSync(requirements)).digest('hex').slice(0, 8);
   const folder = join(import.meta.dirname, '../runtimes/node_modules', `.python-${hash}`);
   if (!existsSync(folder)) {
     const own = `${folder}-${process.pid}`;
-    const flags = ['--quiet', '--no-compile', '--target', own, '-r', REQUIREMENTS];
+    const flags = ['--quiet', '--no-compile', '--target', own, '-r', requirements];
     await promisify(execFile)('python3', ['-m', 'pip', 'install', ...flags]);
     // Another test file may have been faster.
     await rename(own, folder).catch(() => rm(own, { recursive: true }));

@@ -17,6 +17,8 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/client/': 'client',
   'src/client/embedded': 'embedded',
   'src/client/remote/': 'remote',
+  'src/client/rqlite/': 'rqlite',
+  'src/client/rqlite/blob-literal.ts': 'wire',
   'src/import/': 'import',
   'src/import/option-texts.ts': 'import-options',
   // It says where the code of imports is loaded from.
@@ -110,6 +112,7 @@ const SHARED = [
   'client',
   'embedded',
   'remote',
+  'rqlite',
   'observer',
   'import',
   'import-options',
@@ -138,6 +141,8 @@ const USES: { readonly [room: string]: readonly string[] } = {
   import: ['import-options', 'wire', 'client', 'state-machine'],
   // The parts of the client's room see `wire` alone too.
   remote: ['wire', 'client'],
+  // Of the state machine it takes where a statement ends.
+  rqlite: ['wire', 'client', 'remote', 'state-machine'],
   // Of the API it takes how options are checked, and how values stand in JSON.
   export: [...BASE, 'page-stores', 'node', 'api'],
   embedded: [...BASE, 'export', 'config', 'telemetry', 'node', 'client'],

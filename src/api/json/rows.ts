@@ -75,7 +75,8 @@ function* longRow(keys: readonly string[] | null, row: Row): Generator<string> {
   yield close!;
 }
 
-function* textPieces(text: string): Generator<string> {
+/** A long text as JSON. */
+export function* textPieces(text: string): Generator<string> {
   yield '"';
   for (let at = 0; at < text.length; ) {
     let end = Math.min(at + PIECE_BYTES, text.length);

@@ -18,6 +18,11 @@ function show(call: Call, { ok, reasons }: Health): Response {
   return jsonResponse(call.api, JSON.stringify({ ok, reasons }), ok ? 200 : 503);
 }
 
+/** `noleader` is what the probes of rqlite ask. */
+function readiness({ api, request }: Call): Health {
+  return /[?&]noleader\b/.test(request.url) ? api.service.live() : api.service.readiness();
+}
+
 /** The routes of health. */
 export const healthRoutes: readonly AnyRoute[] = [
   route({
@@ -35,7 +40,7 @@ export const healthRoutes: readonly AnyRoute[] = [
     access: 'open',
     answer: healthAnswer,
     handle(call) {
-      const response = show(call, call.api.service.readiness());
+      const response = show(call, readiness(call));
       // A proxy has no token, and must not take nodes of two clusters for one.
       response.headers.set('quorlite-history', summaryOf(call.api).clusterId);
       return response;

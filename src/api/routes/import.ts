@@ -18,11 +18,11 @@ const importing = new WeakSet<ApiContext>();
 
 async function importBody(call: Call): Promise<Response> {
   if (call.request.headers.get('accept')?.includes(LINES)) return inLines(call);
-  return answer(call, JSON_TYPE, JSON.stringify(await run(call, new AbortController())));
+  return answer(call, JSON_TYPE, JSON.stringify(await importFrom(call, new AbortController())));
 }
 
-/** Stops when the caller hangs up. */
-async function run(
+/** Imports the body of a request. Stops when the caller hangs up. */
+export async function importFrom(
   { api, request, query }: Call,
   stop: AbortController,
   listeners?: ImportOptions,
@@ -68,7 +68,7 @@ function inLines(call: Call): Promise<Response> {
       [next, phase] = [now + PROGRESS_MS, progress.phase];
       send({ progress });
     }
-    run(call, stop, { onProgress, onPlan: (plan) => send({ plan }) }).then(
+    importFrom(call, stop, { onProgress, onPlan: (plan) => send({ plan }) }).then(
       (result) => send({ result }, true),
       (error: unknown) => {
         reject(error);

@@ -4,8 +4,11 @@ import type { Client } from '../../client/contract.ts';
 import { provideImporter } from '../../client/importer.ts';
 import { LateDispatcher } from '../../client/remote/late-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from '../../client/remote/remote-client.ts';
+import { connectRqlite, isRqlite } from '../../client/rqlite/connect.ts';
+import type { RqliteOptions } from '../../client/rqlite/options.ts';
 import { resolveTls } from '../../config/tls.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
+import { Late } from '../../platform/late.ts';
 import { badRequest } from '../../wire/error.ts';
 import { withoutUser } from '../../wire/without-user.ts';
 import { loadImporter } from './importer.ts';
@@ -13,12 +16,13 @@ import { withMigrationFolders } from './migration-folder.ts';
 import { findWebSocket } from './web-socket.ts';
 
 /**
- * A client of a cluster; see `connect` of the client.
+ * A client of a cluster; see `connect` of the client. With `rqlite://host:4001,host2:4001` it runs SQL on a cluster of rqlite.
  *
  * @example
  * const db = connect('http://127.0.0.1:4001');
  */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
+  if (isRqlite(urls)) return connectRqlite(urls, trusting([urls].flat(), options));
   provideImporter(loadImporter);
   const { tls, ...given } = { webSocket: findWebSocket(), ...options };
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
@@ -31,6 +35,16 @@ export function connect(urls: string | readonly string[], options: ConnectOption
     });
   });
   return withMigrationFolders(client);
+}
+
+/** The options with a `fetch` in the place of `tls`. */
+function trusting(urls: readonly string[], options: ConnectOptions): RqliteOptions {
+  const { tls, ...rest } = options;
+  if (tls === undefined) return rest;
+  const trust = resolveTls(tls);
+  if (/(^|,)\s*rqlite:/i.test(urls.join())) throw badRequest('tls is set: write rqlites://');
+  const opened = new Late(async () => (await import('../tls/tls.ts')).openTls(trust));
+  return { ...rest, fetch: async (url, init) => (await opened.get()).fetch(url, init) };
 }
 
 /** Whatever would go round `tls` is refused. */

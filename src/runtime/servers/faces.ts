@@ -3,6 +3,7 @@
  * embedded alone never loads it.
  */
 import { pbkdf2Sync } from 'node:crypto';
+import { provideProtocol, RQLITE } from '../../api/protocols.ts';
 import { type Faces, type FacesParts, openFaces } from '../api-and-clients.ts';
 import { consoleOf } from './console.ts';
 
@@ -10,6 +11,7 @@ export { createLinkTransport } from '../../transport/link-transport.ts';
 
 /** Makes them. */
 export function openNodeFaces(parts: Omit<FacesParts, 'console' | 'stretch'>): Faces {
+  provideProtocol(RQLITE, () => import('../../api/rqlite/routes.ts'));
   return openFaces({
     ...parts,
     console: consoleOf(parts.resolved),

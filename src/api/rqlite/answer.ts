@@ -1,0 +1,86 @@
+/** Headers, escapes and indentation of the answers of rqlite's API, the version that they name, and redirects to the leader. */
+import { QuorliteError } from '../../wire/error.ts';
+import { inPiecesResponse, summaryOf } from '../answer.ts';
+import type { Call } from '../context.ts';
+import { type Answer, type ApiRequest, WholeAnswer } from '../messages.ts';
+import type { Options } from './options.ts';
+
+/** The release whose API this is. */
+export const RQLITE_VERSION = 'v10.2.7+quorlite';
+
+/** Go escapes these, which in JSON stand in texts alone. */
+const ESCAPED = /[<>&\u2028\u2029]/g;
+
+/** An answer of JSON: a text, or pieces of which the last is returned. */
+export function answerJson(
+  { api }: Call,
+  { given }: Options,
+  json: string | Generator<string, string>,
+): Answer {
+  const headers = {
+    'content-type': 'application/json; charset=utf-8',
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    'x-rqlite-version': RQLITE_VERSION,
+    'x-rqlite-served-by': api.service.url,
+  };
+  const format = given.has('pretty') ? createIndenter() : escaped;
+  if (typeof json === 'string') return new WholeAnswer(format(json), headers);
+  const first = json.next();
+  if (first.done) return new WholeAnswer(format(first.value), headers);
+  return inPiecesResponse(formatted(first, json, format), api, headers);
+}
+
+function* formatted(
+  first: IteratorResult<string, string>,
+  rest: Generator<string, string>,
+  format: (piece: string) => string,
+): Generator<string> {
+  for (let piece = first; ; piece = rest.next()) {
+    yield format(piece.value);
+    if (piece.done) return;
+  }
+}
+
+function escaped(json: string): string {
+  return json.replace(ESCAPED, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+/** Indents JSON piece by piece. None ends within an escape, `[]` or `{}`. */
+function createIndenter(): (piece: string) => string {
+  let [depth, isInText] = [0, false];
+  const newLine = (change: number): string => `\n${'    '.repeat((depth += change))}`;
+  return (piece) =>
+    escaped(piece).replace(/\\.|\[\]|\{\}|["[\]{},:]/g, (token) => {
+      if (token === '"') isInText = !isInText;
+      if (isInText || token === '"' || token.length > 1) return token;
+      if (token === ':') return ': ';
+      if (token === ']' || token === '}') return newLine(-1) + token;
+      return token + newLine(token === ',' ? 0 : 1);
+    });
+}
+
+/** 301 for a request with `redirect` that has reached a follower, else null. Throws `NO_QUORUM`. */
+export function redirection({ api, request }: Call, { given }: Options): Response | null {
+  if (!given.has('redirect') || summaryOf(api).leader === api.service.id) return null;
+  if (proxyOf(request) !== null) return null;
+  const { leaderUrl, role } = api.service.status();
+  if (role === 'observer') return null;
+  if (leaderUrl === null) throw noLeader();
+  const { pathname, search } = new URL(request.url);
+  const [path] = /\/remove$|\/db\/\w+$/.exec(decodeURIComponent(pathname))!;
+  const headers = { location: leaderUrl + path + search, 'cache-control': 'no-store' };
+  return new Response(null, { status: 301, headers });
+}
+
+/** The origin of the proxy that a request came through. Its caller may not reach the nodes, and is told of no other address. */
+export function proxyOf({ headers }: ApiRequest): string | null {
+  const host = headers.get('x-forwarded-host')?.split(',')[0];
+  const url = `${headers.get('x-forwarded-proto')?.startsWith('https') ? 'https' : 'http'}://${host}`;
+  return host && URL.canParse(url) ? new URL(url).origin : null;
+}
+
+/** While this node knows of none. */
+export function noLeader(): QuorliteError {
+  return new QuorliteError('NO_QUORUM', 'leader not found');
+}

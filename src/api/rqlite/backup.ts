@@ -1,0 +1,56 @@
+/** `/db/backup`, `/db/load` and `/boot` of rqlite's API, as exports and imports; which scripts are short enough for one write. */
+import { badRequest } from '../../wire/error.ts';
+import type { Call } from '../context.ts';
+import type { Answer } from '../messages.ts';
+import { importFrom } from '../routes/import.ts';
+import { answerJson, redirection } from './answer.ts';
+import { textOf } from './body.ts';
+import type { Options } from './options.ts';
+import { askOwnRoute } from './own-routes.ts';
+import { execute } from './sql.ts';
+
+const MAX_SCRIPT_BYTES = 1024 * 1024;
+/** How a script begins that is neither a dump, nor a SQLite file, nor compressed. */
+const SCRIPT = /^\s*(?:CREATE|INSERT|REPLACE|UPDATE|DELETE|ALTER|DROP|WITH)\b/i;
+const HEAD_BYTES = 64;
+
+/** `GET /db/backup`. */
+export async function backup(call: Call, options: Options): Promise<Answer> {
+  const { given } = options;
+  const format = given.get('fmt') || 'binary';
+  if (!/^(binary|delete|sql)$/.test(format)) throw badRequest('fmt is binary, delete or sql');
+  const elsewhere = given.has('noleader') ? null : redirection(call, options);
+  if (elsewhere !== null) return elsewhere;
+  const query = new URLSearchParams({
+    format: format === 'sql' ? 'sql' : 'sqlite',
+    consistency: given.has('noleader') ? 'stale' : 'linearizable',
+  });
+  for (const table of given.get('tables')?.split(',').filter(Boolean) ?? [])
+    query.append('table', table.trim());
+  const response = await askOwnRoute(call, 'GET', '/v1/export', { query });
+  const { headers } = response;
+  const isPlainSql = format === 'sql' && !given.has('compress');
+  headers.set('content-type', isPlainSql ? 'application/sql' : 'application/octet-stream');
+  if (!given.has('compress')) return response;
+  headers.delete('content-length');
+  headers.delete('content-disposition');
+  return new Response(response.body?.pipeThrough(new CompressionStream('gzip')), { headers });
+}
+
+/** `POST /db/load` and `/boot`. Foreign keys are off in rqlite unless they are asked for, so its rows may refer to nothing. */
+export async function load(call: Call, options: Options): Promise<Answer> {
+  let { request } = call;
+  if (Number(request.headers.get('content-length') ?? Infinity) <= MAX_SCRIPT_BYTES) {
+    const bytes = await call.api.bodies.bytes(request, MAX_SCRIPT_BYTES);
+    const head = String.fromCharCode(...bytes.subarray(0, HEAD_BYTES));
+    if (SCRIPT.test(head)) return execute(call, options, textOf(bytes));
+    request = new Request(request.url, {
+      method: 'POST',
+      body: bytes.slice(),
+      signal: request.signal,
+    });
+  }
+  const query = new URLSearchParams({ existing: 'replace', allowDangling: '', name: 'the body' });
+  await importFrom({ ...call, request, query }, new AbortController());
+  return answerJson(call, options, '{"results":[]}');
+}

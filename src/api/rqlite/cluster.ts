@@ -1,0 +1,135 @@
+/** `/status`, `/nodes`, `/leader`, `/remove` and `/snapshot` of rqlite's API: the cluster in its words. */
+import type { ClusterStatus, MemberStatus } from '../../node/contract.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import type { Call } from '../context.ts';
+import type { Answer } from '../messages.ts';
+import { isObject } from '../shape.ts';
+import { answerJson, noLeader, proxyOf, RQLITE_VERSION, redirection } from './answer.ts';
+import { readJson } from './body.ts';
+import type { Options } from './options.ts';
+import { askOwnRoute } from './own-routes.ts';
+
+const STATES: { readonly [role: string]: string } = { leader: 'Leader', candidate: 'Candidate' };
+
+/** `GET /status`, or the part of it that `key` names. */
+export function status(call: Call, options: Options): Answer {
+  const { service, about, gate } = call.api;
+  let shown: unknown = {
+    build: { quorlite: about.version, version: RQLITE_VERSION },
+    http: { auth: gate.required ? 'enabled' : 'disabled', bind_addr: hostOf(service.url) },
+    node: { current_time: new Date().toISOString() },
+    runtime: { version: about.runtime },
+    store: storeOf(call),
+  };
+  for (const key of options.given.get('key')?.split('.').filter(Boolean) ?? []) {
+    shown = isObject(shown) && Object.hasOwn(shown, key) ? shown[key] : undefined;
+  }
+  return answerJson(call, options, JSON.stringify(shown ?? {}));
+}
+
+function storeOf({ api: { service } }: Call): object {
+  const { node, role, term, index, leader, leaderUrl, members } = service.status();
+  const own = members.find(({ id }) => id === node);
+  return {
+    addr: hostOf(service.url),
+    db_applied_index: index,
+    db_conf: { fk_constraints: true },
+    fsm_index: index,
+    leader: { addr: hostOf(leaderUrl ?? ''), node_id: String(leader ?? '') },
+    node_id: String(node),
+    nodes: members.map(({ id, url, voter }) => ({
+      id: String(id),
+      addr: hostOf(url),
+      suffrage: voter ? 'Voter' : 'Nonvoter',
+    })),
+    open: true,
+    raft: {
+      applied_index: index,
+      commit_index: index,
+      last_log_index: own?.matchIndex ?? index,
+      num_peers: members.filter(({ id, voter }) => voter && id !== node).length,
+      state: STATES[role] ?? 'Follower',
+      term,
+      voter: own?.voter ?? false,
+    },
+    ready: service.readiness().ok,
+  };
+}
+
+/** `GET /nodes`, by their ids or as a list. */
+export function nodes(call: Call, options: Options): Answer {
+  const { given } = options;
+  if (!/^[12]?$/.test(given.get('ver') ?? '')) throw badRequest('ver is 1 or 2');
+  const cluster = call.api.service.status();
+  const list = cluster.members
+    .filter(({ voter }) => voter || given.has('nonvoters'))
+    .map((member) => nodeOf(call, member, cluster));
+  const shown =
+    given.get('ver') === '2'
+      ? { nodes: list }
+      : Object.fromEntries(list.map((one) => [one.id, one]));
+  return answerJson(call, options, JSON.stringify(shown));
+}
+
+/** `GET /leader`. */
+export function leader(call: Call, options: Options): Answer {
+  const cluster = call.api.service.status();
+  const member = cluster.members.find(({ id }) => id === cluster.leader);
+  if (member === undefined) throw noLeader();
+  return answerJson(call, options, JSON.stringify(nodeOf(call, member, cluster)));
+}
+
+function nodeOf(
+  { request }: Call,
+  { id, url, voter, reachable }: MemberStatus,
+  cluster: ClusterStatus,
+): { readonly id: string; readonly [field: string]: unknown } {
+  return {
+    id: String(id),
+    api_addr: reachable ? (proxyOf(request) ?? url) : undefined,
+    addr: hostOf(url),
+    version: RQLITE_VERSION,
+    voter,
+    reachable,
+    leader: id === cluster.leader,
+    error: reachable ? undefined : `node ${cluster.node} is not connected to it`,
+  };
+}
+
+function hostOf(url: string): string {
+  return URL.canParse(url) ? new URL(url).host : '';
+}
+
+/** `POST /leader`: it always waits. */
+export async function stepDown(call: Call): Promise<Answer> {
+  const body = await readJson(call);
+  const isAnybody = body === undefined || (isObject(body) && !body['id']);
+  const to = isAnybody ? undefined : memberIn(call, body);
+  await askOwnRoute(call, 'POST', '/v1/cluster/transfer', { body: { to } });
+  return new Response(null);
+}
+
+/** `DELETE /remove`. */
+export async function remove(call: Call, options: Options): Promise<Answer> {
+  const id = String(memberIn(call, await readJson(call)));
+  const elsewhere = redirection(call, options);
+  if (elsewhere !== null) return elsewhere;
+  await askOwnRoute(call, 'DELETE', '/v1/cluster/members/:id', { path: { id } });
+  return new Response(null);
+}
+
+/** `POST /snapshot`. */
+export async function snapshot(call: Call): Promise<Answer> {
+  await askOwnRoute(call, 'POST', '/v1/snapshot');
+  return new Response(null);
+}
+
+function memberIn({ api }: Call, body: unknown): number {
+  if (!isObject(body) || typeof body['id'] !== 'string' || Object.keys(body).length > 1) {
+    throw badRequest('the body names a node, such as {"id":"3"}');
+  }
+  const ids = api.service.status().members.map(({ id }) => id);
+  const found = ids.find((id) => String(id) === body['id']);
+  if (found !== undefined) return found;
+  throw new QuorliteError('NOT_FOUND', `no node has this id; there are ${ids.join(', ')}`);
+}

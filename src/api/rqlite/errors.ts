@@ -1,0 +1,65 @@
+/** Which errors of rqlite's API stand among the results and which have a status, and their words. */
+import type { ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { codeNumber } from '../../wire/sqlite-codes.ts';
+import { problemHeaders } from '../problem.ts';
+import type { Result } from './results.ts';
+
+/** What a write gets that was sent as a query. */
+export const NOT_A_QUERY = 'attempt to change database via query operation';
+
+const OF_STATEMENTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'BAD_REQUEST',
+  'SQL_ERROR',
+  'SQL_CONSTRAINT',
+  'SQL_READ_ONLY',
+  'SQL_NOT_ALLOWED',
+  'SQL_TIMEOUT',
+  'ENTRY_TOO_LARGE',
+  'TRANSACTION_TOO_LARGE',
+  'RESULT_TOO_LARGE',
+]);
+
+/** Whether it is about what was sent, and left nothing behind. */
+export function isOfStatement({ code, outcome }: QuorliteError): boolean {
+  return outcome === 'not-applied' && OF_STATEMENTS.has(code);
+}
+
+/** The result of a statement that failed. */
+export function failedResult(error: QuorliteError, operation: 'execute' | 'query'): Result {
+  return {
+    error: statementText(error, operation),
+    sqliteErrno: codeNumber(error.sqliteCode ?? ''),
+  };
+}
+
+/** Programs match SQLite's own messages, so nothing is added to those. */
+function statementText(error: QuorliteError, operation: 'execute' | 'query'): string {
+  const { code, message } = error;
+  if (code === 'SQL_READ_ONLY' && operation === 'query') return NOT_A_QUERY;
+  if (code === 'SQL_TIMEOUT') return `${operation} timeout`;
+  const control = /^(BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE) is not allowed/.exec(message);
+  if (control)
+    return `${control[0]} here: send a whole transaction in one request, with ?transaction`;
+  return code === 'SQL_ERROR' || code === 'SQL_CONSTRAINT' ? message : failureText(error);
+}
+
+/** An error in one line. */
+export function failureText({ message, hint }: QuorliteError): string {
+  return hint === undefined ? message : `${message}; ${hint}`;
+}
+
+/** The answer to a request that failed as a whole. rqlite has 401 for missing rights, too. */
+export function refusal(error: QuorliteError): Response {
+  const status = error.code === 'FORBIDDEN' ? 401 : error.status;
+  const headers = new Headers(problemHeaders(error));
+  headers.set('content-type', 'text/plain; charset=utf-8');
+  if (error.code === 'UNAUTHENTICATED') headers.set('www-authenticate', 'Basic realm="rqlite"');
+  return new Response(`${refusalText(error)}\n`, { status, headers });
+}
+
+function refusalText(error: QuorliteError): string {
+  if (error.code === 'UNAUTHENTICATED')
+    return `${error.message}; with Basic auth the token is the password`;
+  if (error.outcome !== 'not-applied') return `${failureText(error)} (outcome: ${error.outcome})`;
+  return error.code === 'NO_QUORUM' ? 'leader not found' : failureText(error);
+}

@@ -1,0 +1,47 @@
+/** Which statements of a request to rqlite's API take effect together or not at all. */
+import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
+import { firstTokens } from '../../state-machine/sql-text.ts';
+import type { Steps } from '../../wire/long-result.ts';
+import type { Part } from './statements.ts';
+
+/** All or nothing. */
+export interface Group {
+  /** Without its BEGIN and COMMIT. */
+  readonly parts: Part[];
+  /** Position of its last result. */
+  lastItem: number;
+}
+
+const CONTROL = /^(?:BEGIN|COMMIT|END|PRAGMA)\b/i;
+
+/**
+ * Together stand the statements of one text, those from BEGIN to COMMIT, and all behind a PRAGMA that switches foreign keys off: it
+ * holds within one command, and a DROP TABLE without it would delete rows of other tables. A BEGIN without its COMMIT stays, and is
+ * refused with all that follows it.
+ */
+export function* groupsOf(parts: readonly Part[], isTransaction: boolean): Steps<Group[]> {
+  const groups: Group[] = [];
+  let isToTheEnd = isTransaction;
+  /** Where the open BEGIN stands in the last group. */
+  let begin = -1;
+  for (const part of parts) {
+    let group = groups.at(-1);
+    if (group !== undefined) yield;
+    if (group === undefined || !(isToTheEnd || begin >= 0 || group.lastItem === part.item)) {
+      group = { parts: [], lastItem: 0 };
+      groups.push(group);
+    }
+    group.lastItem = part.item;
+    const verb = CONTROL.test(part.sql) ? firstTokens(part.sql, 0, 1)[0] : '';
+    if (begin >= 0 && (verb === 'COMMIT' || verb === 'END')) {
+      group.parts.splice(begin, 1);
+      begin = -1;
+      continue;
+    }
+    if (verb === 'BEGIN') begin = group.parts.length;
+    const pragma = verb === 'PRAGMA' ? pragmaAt(part.sql) : null;
+    if (pragma !== null && isLoosening(pragma)) isToTheEnd = true;
+    group.parts.push(part);
+  }
+  return groups;
+}

@@ -1,0 +1,133 @@
+/** Which consistency each of rqlite's levels gets, and how much the queries of one request may return together. */
+import { handleOver } from '../../client/interactive/handle.ts';
+import type { Consistency } from '../../node/contract.ts';
+import { rowBytes } from '../../state-machine/kept.ts';
+import { refuseLongStatement } from '../../state-machine/long-statement.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { Call } from '../context.ts';
+import { readOnce } from '../read.ts';
+import { Slice } from '../turns.ts';
+import { requoteRefused } from './double-quotes.ts';
+import { failedResult, isOfStatement } from './errors.ts';
+import { type Options, waitOf } from './options.ts';
+import type { Report, Result } from './results.ts';
+import type { Part } from './statements.ts';
+
+/** Texts in double quotes that are looked for in one statement, each by compiling it. */
+const MAX_REQUOTES = 1000;
+
+type Read = (part: Part) => Promise<Result>;
+
+/** A linearizable read costs no entry of the log and runs on any node, so `weak` and `strong` are that, too. */
+export function consistencyOf({ api }: Call, { given, freshnessMs }: Options): Consistency {
+  const level = given.get('level')?.toLowerCase();
+  const isLocal =
+    level === 'none' || (level === 'auto' && /learner|observer/.test(api.service.status().role));
+  if (!isLocal) return 'linearizable';
+  return freshnessMs === undefined ? 'stale' : { maxLagMs: freshnessMs };
+}
+
+/** Runs queries; one that fails does not stop the others. */
+export async function runReads(
+  call: Call,
+  options: Options,
+  parts: readonly Part[],
+): Promise<Report> {
+  const timeoutMs = waitOf(call, options.dbTimeoutMs ?? options.timeoutMs);
+  let consistency = consistencyOf(call, options);
+  let [index, isOneMoment] = [-1, true];
+  try {
+    const report = await readEach(call, parts, async ({ sql, params }) => {
+      const result = await readOnce(call, { sql, params, consistency, timeoutMs });
+      // The node has shown that it is fresh enough for this request.
+      consistency = 'stale';
+      isOneMoment &&= index < 0 || index === result.index;
+      index = result.index;
+      return result;
+    });
+    if (isOneMoment || !options.given.has('transaction')) return report;
+    return await readInTransaction(call, parts, timeoutMs);
+  } catch (error) {
+    if (typeof consistency !== 'object' || (error as QuorliteError).code !== 'NOT_READY')
+      throw error;
+    return { results: [], error: 'stale read' };
+  }
+}
+
+/** Again, since a write came between them. */
+async function readInTransaction(
+  call: Call,
+  parts: readonly Part[],
+  timeoutMs: number,
+): Promise<Report> {
+  const transaction = handleOver(call.api.service);
+  const limits = { timeoutMs, signal: undefined };
+  try {
+    await transaction.begin('readonly', limits);
+    return await readEach(call, parts, async (part) => (await transaction.run(part, limits))[0]!);
+  } finally {
+    void transaction.rollback();
+  }
+}
+
+async function readEach(call: Call, parts: readonly Part[], read: Read): Promise<Report> {
+  const { maxReadBytes } = call.api.limits;
+  const results: Result[] = [];
+  const slice = parts.length > 1 ? new Slice(call.api) : null;
+  let bytes = 0;
+  for (const part of parts) {
+    if (slice?.isOver) {
+      await slice.next();
+      if (call.request.signal.aborted) throw new QuorliteError('ABORTED', 'the caller hung up');
+    }
+    if (results[part.item]?.error !== undefined) continue;
+    if (bytes > maxReadBytes) throw tooMuch(maxReadBytes);
+    try {
+      const result = await readRequoting(call, part, read);
+      if (slice) for (const row of result.rows ?? []) bytes += rowBytes(row);
+      results[part.item] = result;
+    } catch (error) {
+      if (!(error instanceof QuorliteError && isOfStatement(error))) throw error;
+      results[part.item] = failedResult(error, 'query');
+    }
+  }
+  return { results };
+}
+
+async function readRequoting(call: Call, part: Part, read: Read): Promise<Result> {
+  refuseLongStatement(part.sql, 0, call.api.service.settings()['sqlBytes']!);
+  let slice: Slice | undefined;
+  for (let requotes = 0; ; requotes++) {
+    try {
+      return await read(part);
+    } catch (error) {
+      const requoted = error instanceof QuorliteError ? requoteRefused(part.sql, error) : null;
+      if (requoted === null || requotes === MAX_REQUOTES) throw error;
+      part.sql = requoted;
+    }
+    slice ??= new Slice(call.api);
+    if (slice.isOver) await slice.next();
+  }
+}
+
+/** Finds the texts in double quotes of a write without running it, on a node that has just applied an entry of this request. */
+export async function requoteByCompiling(call: Call, part: Part): Promise<void> {
+  const prefix = 'EXPLAIN ';
+  const explained = { ...part, sql: prefix + part.sql };
+  const timeoutMs = waitOf(call, undefined);
+  try {
+    await readRequoting(call, explained, ({ sql, params }) =>
+      readOnce(call, { sql, params, consistency: 'stale', timeoutMs }),
+    );
+  } catch (error) {
+    // The write will tell what else is wrong with it.
+    if (!(error instanceof QuorliteError)) throw error;
+  }
+  part.sql = explained.sql.slice(prefix.length);
+}
+
+function tooMuch(bytes: number): QuorliteError {
+  return new QuorliteError('RESULT_TOO_LARGE', `these queries return more than ${bytes} bytes`, {
+    hint: 'send several requests, or raise limits.maxReadBytes of the node',
+  });
+}

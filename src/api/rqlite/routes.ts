@@ -1,0 +1,67 @@
+/** The routes of rqlite's HTTP API, the right that each needs, and how Basic auth brings a token. */
+import { decodeBase64 } from '../../wire/base64.ts';
+import { badRequest } from '../../wire/error.ts';
+import type { Role } from '../../wire/module-operation.ts';
+import type { Call } from '../context.ts';
+import type { Answer, ApiRequest } from '../messages.ts';
+import { type AnyRoute, route } from '../route.ts';
+import type { Method } from '../route-description.ts';
+import { backup, load } from './backup.ts';
+import { leader, nodes, remove, snapshot, status, stepDown } from './cluster.ts';
+import { refusal } from './errors.ts';
+import { type Options, optionsOf } from './options.ts';
+import { execute, query, request } from './sql.ts';
+
+type Handler = (call: Call, options: Options) => Answer | Promise<Answer>;
+
+const TABLE: readonly (readonly [Method, path: string, Role, Handler])[] = [
+  ['POST', '/db/execute', 'write', execute],
+  ['GET', '/db/query', 'read', query],
+  ['POST', '/db/query', 'read', query],
+  ['POST', '/db/request', 'read', request],
+  ['GET', '/db/backup', 'read', backup],
+  ['POST', '/db/load', 'admin', load],
+  ['POST', '/boot', 'admin', load],
+  ['GET', '/status', 'read', status],
+  ['GET', '/nodes', 'read', nodes],
+  ['GET', '/leader', 'read', leader],
+  ['POST', '/leader', 'admin', stepDown],
+  ['DELETE', '/remove', 'admin', remove],
+  ['POST', '/snapshot', 'admin', snapshot],
+];
+
+/** All of them; `protocols.ts` knows their paths before they are loaded. */
+export const routes: readonly AnyRoute[] = TABLE.map(([method, path, access, handler]) =>
+  route({
+    method,
+    path,
+    access,
+    summary: "rqlite's API",
+    answer: 'application/json',
+    token: tokenOf,
+    foreign: refusal,
+    handle(call) {
+      if (method === 'POST') refuseFormsOfPages(call.request);
+      return handler(call, optionsOf(call));
+    },
+  }),
+);
+
+const decoder = new TextDecoder();
+
+/** The password, whatever the user is called, or a bearer token. */
+function tokenOf({ headers }: ApiRequest): string | null {
+  const [, scheme, credentials] =
+    /^(basic|bearer) +(.+)/i.exec(headers.get('authorization') ?? '') ?? [];
+  if (scheme?.toLowerCase() !== 'basic') return credentials ?? null;
+  const bytes = decodeBase64(credentials!);
+  const pair = bytes === null ? '' : decoder.decode(bytes);
+  return pair.slice(pair.indexOf(':') + 1) || null;
+}
+
+/** A browser remembers a password, and would send it along with the form of any page that `origins` lets in. */
+function refuseFormsOfPages({ headers }: ApiRequest): void {
+  if (!headers.has('origin')) return;
+  if (/^application\/(json|octet-stream)\s*(;|$)/.test(headers.get('content-type') ?? '')) return;
+  throw badRequest('a page sends content-type: application/json, or application/octet-stream');
+}

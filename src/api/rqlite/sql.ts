@@ -1,0 +1,106 @@
+/** `/db/execute`, `/db/query` and `/db/request` of rqlite's API: what is read, what goes through the log, and what `queue` does. */
+import { badRequest } from '../../wire/error.ts';
+import type { Steps } from '../../wire/long-result.ts';
+import { mayRead } from '../../wire/may-read.ts';
+import type { Call } from '../context.ts';
+import type { Answer } from '../messages.ts';
+import { answerJson, redirection } from './answer.ts';
+import { readList } from './body.ts';
+import { NOT_A_QUERY } from './errors.ts';
+import { groupsOf } from './groups.ts';
+import type { Options } from './options.ts';
+import { consistencyOf, runReads } from './reads.ts';
+import { type Report, reportJson } from './results.ts';
+import { type Part, readParts } from './statements.ts';
+import { finish } from './steps.ts';
+import { Writes } from './writes.ts';
+
+/** Of the last queued write; it begins at the time in nanoseconds. */
+let sequence = 0n;
+
+/** `POST /db/execute`, or the same for `script`. A queued write is answered when it is committed, like any other. */
+export async function execute(call: Call, options: Options, script?: string): Promise<Answer> {
+  const started = startOf(call, options);
+  const list = script === undefined ? await readList(call) : [script];
+  const isQueued = options.given.has('queue');
+  const parts = isQueued && list.length === 0 ? [] : await partsOf(call, list);
+  const elsewhere = redirection(call, options);
+  if (elsewhere !== null) return elsewhere;
+  const report = await runWrites(call, options, parts);
+  if (!isQueued || report.error !== undefined) return answer(call, options, report, started);
+  sequence = (sequence || BigInt(Date.now()) * 1_000_000n) + 1n;
+  return answer(call, options, { results: [], sequence }, started);
+}
+
+/** `GET` and `POST /db/query`. */
+export async function query(call: Call, options: Options): Promise<Answer> {
+  const started = startOf(call, options);
+  const list = call.request.method === 'POST' ? await readList(call) : [textOfQuery(options)];
+  const parts = await partsOf(call, list);
+  return (
+    redirectionOfRead(call, options) ??
+    answer(call, options, await runReads(call, options, parts), started, true)
+  );
+}
+
+/** `POST /db/request`: when one statement writes, all go through the log. */
+export async function request(call: Call, options: Options): Promise<Answer> {
+  const started = startOf(call, options);
+  const parts = await partsOf(call, await readList(call));
+  if (await finish(mayAllRead(parts), call.api)) {
+    const elsewhere = redirectionOfRead(call, options);
+    if (elsewhere !== null) return elsewhere;
+    const report = await runReads(call, options, parts);
+    const writes = report.results.some(({ error }) => error === NOT_A_QUERY);
+    if (!writes) return answer(call, options, report, started);
+  }
+  return (
+    redirection(call, options) ??
+    answer(call, options, await runWrites(call, options, parts), started)
+  );
+}
+
+function textOfQuery({ given }: Options): string {
+  const text = given.get('q');
+  if (!text) throw badRequest('query parameter not set');
+  return text;
+}
+
+function partsOf({ api }: Call, list: readonly unknown[]): Part[] | Promise<Part[]> {
+  if (list.length === 0) throw badRequest('no statements');
+  return finish(readParts(list), api);
+}
+
+function* mayAllRead(parts: readonly Part[]): Steps<boolean> {
+  for (const { sql } of parts) {
+    if (!mayRead(sql)) return false;
+    yield;
+  }
+  return true;
+}
+
+function redirectionOfRead(call: Call, options: Options): Response | null {
+  const needsLeader =
+    options.given.has('redirect') && consistencyOf(call, options) === 'linearizable';
+  return needsLeader ? redirection(call, options) : null;
+}
+
+async function runWrites(call: Call, options: Options, parts: readonly Part[]): Promise<Report> {
+  const groups = await finish(groupsOf(parts, options.given.has('transaction')), call.api);
+  return await new Writes(call, options, groups).run();
+}
+
+function startOf({ api }: Call, { given }: Options): number | undefined {
+  return given.has('timings') ? api.monotonicMs() : undefined;
+}
+
+function answer(
+  call: Call,
+  options: Options,
+  report: Report,
+  startedMs: number | undefined,
+  isQuery: boolean = false,
+): Answer {
+  const seconds = startedMs === undefined ? undefined : (call.api.monotonicMs() - startedMs) / 1000;
+  return answerJson(call, options, reportJson(report, { given: options.given, isQuery, seconds }));
+}

@@ -1,0 +1,52 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { atOnce } from '../../state-machine/pace.ts';
+import { groupsOf } from './groups.ts';
+import { readParts } from './statements.ts';
+
+const RUNS = { seed: 1, numRuns: 1000 };
+const awkward = fc.string({
+  unit: fc.constantFrom(
+    ...'\'"`[];:?$@1a (),\né',
+    '--',
+    '/*',
+    '*/',
+    'BEGIN;',
+    'COMMIT;',
+    'INSERT VALUES',
+    'CREATE TRIGGER ',
+  ),
+});
+
+test('any list is read or refused, and no result is left out', () => {
+  const element = fc.oneof(awkward, fc.tuple(awkward, fc.jsonValue(), fc.integer()));
+  fc.assert(
+    fc.property(fc.array(element, { maxLength: 4 }), (list) => {
+      try {
+        const parts = atOnce(readParts(list));
+        const items = [...new Set(parts.map(({ item }) => item))];
+        expect(items).toEqual([...items.keys()]);
+        expect(atOnce(groupsOf(parts, false)).at(-1)?.lastItem).toBe(items.at(-1));
+      } catch (error) {
+        expect(error).toMatchObject({ code: 'BAD_REQUEST' });
+      }
+    }),
+    RUNS,
+  );
+});
+
+test('a text in quotes stays one text, and a name stays a name', () => {
+  fc.assert(
+    fc.property(awkward, (text) => {
+      const [single, double] = ["'", '"'].map(
+        (quote) => quote + text.replaceAll(quote, quote + quote) + quote,
+      );
+      const insert = (first: unknown, parameter: string): string =>
+        `INSERT INTO t(${double}) VALUES (${first}, ${single}, ${parameter}, (SELECT 1, ${double})) ON CONFLICT (${double}) DO NOTHING;`;
+      expect(atOnce(readParts([[insert(double, ':a'), { a: 1 }]]))).toEqual([
+        { sql: insert(single, '?'), params: [1], item: 0 },
+      ]);
+    }),
+    RUNS,
+  );
+});

@@ -1,0 +1,110 @@
+/**
+ * Cuts the texts of a request to rqlite's API into statements, and says which value goes to which parameter: by name where one is
+ * given, else in order. How many statements a request may have.
+ */
+import { endOfToken, findEndOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { Steps } from '../../wire/long-result.ts';
+import type { SqlInput } from '../../wire/value.ts';
+import { MAX_PARAMS } from '../json/values.ts';
+import { type Item, readItem } from './body.ts';
+import { hasQuotesInValues, requoteValues } from './double-quotes.ts';
+
+/** One statement of a request. */
+export interface Part {
+  /** Changes when a text in double quotes is found. */
+  sql: string;
+  readonly params: readonly SqlInput[];
+  /** Position of the result that it gives, unless a later statement of the same text does. */
+  readonly item: number;
+}
+
+const MAX_STATEMENTS = 500_000;
+/** Characters that are passed between two looks at the clock. */
+const STEP = 65_536;
+/** A text without these is one statement with plain parameters. */
+const NOT_PLAIN = /^[^a-z]|[;:@$]|^$/i;
+const NAME_START = /[\w\u0080-\uffff]/;
+
+/** All statements in their order; empty texts have none. Throws `BAD_REQUEST`, `ENTRY_TOO_LARGE`. */
+export function* readParts(list: readonly unknown[]): Steps<Part[]> {
+  const parts: Part[] = [];
+  for (let position = 0; position < list.length; position++) {
+    if (position > 0) yield;
+    const given = yield* readItem(list[position], position);
+    const { sql, values, named } = given;
+    const item = (parts.at(-1)?.item ?? -1) + 1;
+    if (named || sql.length > STEP || NOT_PLAIN.test(sql)) yield* split(given, item, parts);
+    else add(parts, { sql, params: values, item });
+  }
+  for (const part of parts) {
+    if (hasQuotesInValues(part.sql)) part.sql = yield* requoteValues(part.sql);
+    if (parts.length > 1) yield;
+  }
+  return parts;
+}
+
+function add(parts: Part[], part: Part): void {
+  if (parts.push(part) <= MAX_STATEMENTS) return;
+  throw new QuorliteError('ENTRY_TOO_LARGE', `a request may have ${MAX_STATEMENTS} statements`, {
+    hint: 'send several, or use /db/load',
+  });
+}
+
+function* split({ sql: text, values, named }: Item, item: number, parts: Part[]): Steps<void> {
+  const left = values.toReversed();
+  for (let from = yield* beginOfNext(text, 0); from < text.length; ) {
+    const end = yield* findEndOfStatement(text, from, STEP);
+    const whole = { sql: text.slice(from, end), params: [] };
+    const { sql, params } = named || left.length > 0 ? yield* bind(whole.sql, named, left) : whole;
+    from = yield* beginOfNext(text, end);
+    // Values that are left over make the last statement fail.
+    add(parts, { sql, params: from < text.length ? params : [...params, ...left.reverse()], item });
+  }
+}
+
+function* beginOfNext(text: string, from: number): Steps<number> {
+  for (let at = from; ; ) {
+    yield;
+    const until = Math.min(at + STEP, text.length);
+    at = skipBlank(text, at, true, until);
+    if (at < until || at >= text.length) return at;
+  }
+}
+
+/** The statement with `?` for every parameter. It takes values from the end of `left`; where one is missing it will fail. */
+function* bind(text: string, named: Item['named'], left: SqlInput[]): Steps<Omit<Part, 'item'>> {
+  /** SQLite's number of each name, and of each place where a parameter stands. */
+  const numbers = new Map<string, number>();
+  const places: number[] = [];
+  const values: (SqlInput | undefined)[] = [];
+  let [sql, copied, count] = ['', 0, 0];
+  for (let at = 0; at < text.length && places.length <= MAX_PARAMS; ) {
+    const name = parameterAt(text, at);
+    if (name !== '') {
+      const own = name[0] === '?' ? Number(name.slice(1)) : numbers.get(name);
+      const number = own || count + 1;
+      if (number > MAX_PARAMS) break;
+      count = Math.max(count, number);
+      numbers.set(name, number);
+      places.push(number);
+      if (name[0] !== '?') values[number] = named?.get(name.slice(1));
+      sql += `${text.slice(copied, at)}?`;
+      copied = at + name.length;
+    }
+    at = skipBlank(text, name === '' ? endOfToken(text, at) : copied);
+    yield;
+  }
+  for (let n = 1; n <= count && left.length > 0; n++)
+    if (values[n] === undefined) values[n] = left.pop();
+  const params = places.map((number) => values[number]).filter((value) => value !== undefined);
+  return { sql: sql + text.slice(copied), params };
+}
+
+/** '' for any other token. */
+function parameterAt(sql: string, at: number): string {
+  const first = sql[at]!;
+  if (first === '?') return /^\?\d*/.exec(sql.slice(at, at + 16))![0];
+  const isNamed = ':@$'.includes(first) && NAME_START.test(sql[at + 1] ?? '');
+  return isNamed ? sql.slice(at, endOfToken(sql, at + 1)) : '';
+}

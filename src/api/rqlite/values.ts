@@ -1,0 +1,66 @@
+/** How SQL values look in rqlite's JSON. Its driver turns some into booleans, times and texts by their column's declared type. */
+import { encodeBase64 } from '../../wire/base64.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import type { JsonText } from '../json/pieces.ts';
+import { textPieces } from '../json/rows.ts';
+
+/** Longer values come in pieces; whole groups of three bytes, for Base64. */
+const PIECE = 48 * 1024;
+const TEXT_TYPE = /^(?:text$|json$|n?varchar|nchar|clob|(?:varying|native) character)/;
+const TIME = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d)(?:(:\d\d)(\.\d{1,9})?([+-]\d\d:\d\d)?)?)?Z?$/;
+/** Integers beyond it are milliseconds since 1970, others seconds. */
+const MAX_SECONDS = 1e12;
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** `declared` is in lower case, '' for an expression. */
+export function valueJson(value: SqlValue, declared: string, blobsAsArrays: boolean): JsonText {
+  if (value === null) return 'null';
+  if (typeof value === 'object') return blobJson(value, declared, blobsAsArrays);
+  if (declared === 'date' || declared === 'datetime' || declared === 'timestamp') {
+    const time = timeOf(value);
+    if (time !== null) return `"${time}"`;
+  }
+  if (typeof value === 'string')
+    return value.length > PIECE ? textPieces(value) : JSON.stringify(value);
+  if (declared === 'boolean' && typeOf(value) === 'integer') return String(value > 0);
+  // As SQLite writes it: parsers read that as infinity.
+  return String(value).replace('Infinity', '9e999');
+}
+
+/** The type of an expression that has this value. */
+export function typeOf(value: SqlValue): string {
+  if (typeof value === 'object') return value === null ? '' : 'blob';
+  if (typeof value === 'string') return 'text';
+  return typeof value === 'bigint' || Number.isSafeInteger(value) ? 'integer' : 'real';
+}
+
+function blobJson(bytes: Uint8Array, declared: string, asArray: boolean): JsonText {
+  try {
+    if (TEXT_TYPE.test(declared)) return valueJson(decoder.decode(bytes), '', false);
+  } catch {
+    // What is no UTF-8 stays bytes.
+  }
+  const pieces = blobPieces(bytes, asArray);
+  return bytes.length > PIECE ? pieces : [...pieces].join('');
+}
+
+function* blobPieces(bytes: Uint8Array, asArray: boolean): Generator<string> {
+  yield asArray ? '[' : '"';
+  for (let at = 0; at < bytes.length; at += PIECE) {
+    const piece = bytes.subarray(at, at + PIECE);
+    yield asArray ? (at > 0 ? ',' : '') + piece.join() : encodeBase64(piece);
+  }
+  yield asArray ? ']' : '"';
+}
+
+/** In RFC 3339; null for what is no time. */
+function timeOf(value: string | number | bigint): string | null {
+  if (typeof value !== 'string') {
+    if (typeof value === 'bigint' || !Number.isInteger(value)) return null;
+    return timeOf(new Date(Math.abs(value) > MAX_SECONDS ? value : value * 1000).toJSON() ?? '');
+  }
+  const [, day, minute = '00:00', second = ':00', fraction = '', zone = 'Z'] =
+    TIME.exec(value) ?? [];
+  if (day === undefined) return null;
+  return `${day}T${minute}${second}${fraction.replace(/\.?0*$/, '')}${zone.replace(/^.00:00/, 'Z')}`;
+}

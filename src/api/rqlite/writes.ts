@@ -1,0 +1,143 @@
+/**
+ * How the statements of a request to rqlite's API become commands of the log, and how many go into one. They are sent as one
+ * transaction. When one fails that should stand alone, nothing was applied: those before it are sent again, then those behind it.
+ */
+import { effectOf } from '../../state-machine/database/effect.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { mayRead } from '../../wire/may-read.ts';
+import type { Call } from '../context.ts';
+import { Slice } from '../turns.ts';
+import { write } from '../write.ts';
+import { requoteRefused } from './double-quotes.ts';
+import { failedResult, failureText, isOfStatement } from './errors.ts';
+import type { Group } from './groups.ts';
+import { type Options, waitOf } from './options.ts';
+import { requoteByCompiling } from './reads.ts';
+import type { Report, Result } from './results.ts';
+import type { Part } from './statements.ts';
+
+/** Groups in one command. */
+const MAX_GROUPS = 10_000;
+/** How often one group is sent again for texts in double quotes. */
+const MAX_REQUOTES = 100;
+const NOTHING: Result = {};
+
+/** The writes of one request. */
+export class Writes {
+  readonly #call: Call;
+  readonly #options: Options;
+  readonly #groups: readonly Group[];
+  readonly #results: Result[] = [];
+  /** The first group that has no result yet, and how many are sent next. */
+  #at = 0;
+  #size = MAX_GROUPS;
+  #isSlow = false;
+  #requotes = 0;
+  #commands = 0;
+  /** Of the last command that took effect. */
+  #index = 0;
+
+  constructor(call: Call, options: Options, groups: readonly Group[]) {
+    this.#call = call;
+    this.#options = options;
+    this.#groups = groups;
+  }
+
+  /** Throws only when nothing was applied, since clients send a request again that has a bad status. */
+  async run(): Promise<Report> {
+    let slice: Slice | undefined;
+    while (this.#at < this.#groups.length) {
+      const groups = this.#groups.slice(this.#at, this.#at + this.#size);
+      const parts = groups.length === 1 ? groups[0]!.parts : groups.flatMap((one) => one.parts);
+      try {
+        this.#succeeded(groups, parts, await this.#send(parts));
+      } catch (error) {
+        if (!(error instanceof QuorliteError)) throw error;
+        if (!isOfStatement(error)) return this.#brokenOff(groups, error);
+        slice ??= new Slice(this.#call.api);
+        await this.#refused(groups, parts, error, slice);
+        if (slice.isOver) await slice.next();
+      }
+    }
+    return { results: this.#results, index: this.#index };
+  }
+
+  async #send(statements: readonly Part[]): Promise<readonly Result[]> {
+    if (statements.length === 0) return [];
+    const [call, slow, step] = [this.#call, this.#isSlow, this.#commands++];
+    const timeoutMs = waitOf(call, this.#options.timeoutMs ?? (slow ? Infinity : undefined));
+    const { sql, params } = statements[0]!;
+    const { index, result } = await (statements.length === 1
+      ? write(call, { op: 'execute', sql, params, slow }, timeoutMs, 'statement', step)
+      : write(call, { op: 'txn', statements, slow }, timeoutMs, 'statements', step));
+    this.#index = index;
+    // A transaction that took effect has no failures among its results.
+    return result.type === 'statement' ? [result.result] : (result.results as readonly Result[]);
+  }
+
+  #succeeded(groups: readonly Group[], parts: readonly Part[], results: readonly Result[]): void {
+    this.#fill(groups.at(-1)!.lastItem, NOTHING);
+    for (let i = 0; i < parts.length; i++) this.#results[parts[i]!.item] = results[i]!;
+    this.#pass(groups.length, Math.min(2 * groups.length, MAX_GROUPS));
+  }
+
+  /** Decides what is sent next. Limits name no statement: halving finds it. */
+  async #refused(
+    groups: readonly Group[],
+    parts: readonly Part[],
+    error: QuorliteError,
+    slice: Slice,
+  ): Promise<void> {
+    const failed = parts.length === 1 ? parts[0] : parts[error.statement ?? -1];
+    const before = failed ? groups.findIndex(({ lastItem }) => lastItem >= failed.item) : 0;
+    const requoted = failed && before === 0 ? requoteRefused(failed.sql, error) : null;
+    if (requoted !== null && this.#requotes++ < MAX_REQUOTES) {
+      failed!.sql = requoted;
+      await this.#requoteOthers(parts, slice);
+    } else if (groups.length > 1) {
+      this.#size = failed ? Math.max(before, 1) : groups.length >> 1;
+    } else if (error.code === 'SQL_TIMEOUT' && !this.#isSlow && !this.#options.dbTimeoutMs) {
+      this.#isSlow = true;
+    } else {
+      this.#failed(groups[0]!, failed, failedResult(error, 'execute'));
+    }
+  }
+
+  /** Saves an entry of the log for each further text. Behind a change of the schema only the log knows which columns there are. */
+  async #requoteOthers(parts: readonly Part[], slice: Slice): Promise<void> {
+    for (const part of parts) {
+      if (part.sql.includes('"')) await requoteByCompiling(this.#call, part);
+      if (effectOf(part.sql) === 'none' && !mayRead(part.sql)) return;
+      if (slice.isOver) await slice.next();
+    }
+  }
+
+  #failed({ lastItem }: Group, failed: Part | undefined, result: Result): void {
+    const item = failed?.item ?? lastItem;
+    if (this.#options.given.has('transaction')) this.#fill(item, NOTHING);
+    else
+      this.#fill(lastItem, { error: `not applied: statement ${item} of its transaction failed` });
+    this.#results[item] = result;
+    this.#pass(1, 1);
+  }
+
+  /** Some clients look at nothing but the results, so these tell it, too. */
+  #brokenOff(sent: readonly Group[], failure: QuorliteError): Report {
+    if (this.#index === 0 && failure.outcome === 'not-applied') throw failure;
+    const error = `${failureText(failure)} (outcome: ${failure.outcome})`;
+    this.#fill(sent.at(-1)!.lastItem, { error });
+    this.#fill(this.#groups.at(-1)!.lastItem, { error: 'not applied: the request broke off' });
+    return { results: this.#results, index: this.#index, error };
+  }
+
+  #fill(lastItem: number, result: Result): void {
+    while (this.#results.length <= lastItem) this.#results.push(result);
+  }
+
+  #pass(groups: number, nextSize: number): void {
+    this.#at += groups;
+    this.#size = nextSize;
+    this.#isSlow = false;
+    this.#requotes = 0;
+  }
+}

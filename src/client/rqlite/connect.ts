@@ -1,0 +1,100 @@
+/** `connect('rqlite://…')`: which calls it refuses. What speaks to rqlite is loaded with the first call. */
+import { ByteWriter } from '../../wire/bytes.ts';
+import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { toSqlParams } from '../../wire/value.ts';
+import { checkOptions } from '../call-options.ts';
+import type { Client } from '../contract.ts';
+import type { Driver, DriverQuery } from '../driver.ts';
+import { remoteClient } from '../remote/remote-client.ts';
+import { type Address, parseAddress } from './address.ts';
+import { OPTIONS, type RqliteOptions } from './options.ts';
+import type { Rqlite } from './rqlite.ts';
+
+/** Whether `connect` is given a cluster of rqlite. */
+export function isRqlite(urls: string | readonly string[]): boolean {
+  return /^rqlites?:/i.test(String(urls));
+}
+
+/**
+ * A client of a cluster of rqlite, with the calls that run SQL; others fail with `NOT_SUPPORTED`. Throws `BAD_REQUEST`.
+ *
+ * @example
+ * const db = connectRqlite('rqlite://10.0.0.1:4001,10.0.0.2:4001');
+ */
+export function connectRqlite(
+  urls: string | readonly string[],
+  options: RqliteOptions = {},
+): Client {
+  checkOptions('a client of rqlite', options, [...OPTIONS, 'fetch']);
+  const { fetch: _, ...shared } = options;
+  const address = parseAddress([urls].flat());
+  const http = (): Driver => driverOf(address, options);
+  const client = remoteClient(address.urls, { ...shared, webSocket: false, http }, refuse);
+  const cluster = { ...client.cluster, status: reject };
+  return { ...client, cluster, status: reject, begin: reject, transaction: reject, import: reject };
+}
+
+function driverOf(address: Address, options: RqliteOptions): Driver {
+  let rqlite: Rqlite | undefined;
+
+  async function load(): Promise<Rqlite> {
+    if (rqlite) return rqlite;
+    const { Rqlite } = await import('./rqlite.ts');
+    rqlite ??= new Rqlite(address, options);
+    return rqlite;
+  }
+
+  async function read(
+    ...[given, limits]: Parameters<Driver['stream']>
+  ): ReturnType<Rqlite['query']> {
+    if (given.call || given.tables) refuse();
+    const query: DriverQuery = { ...given, params: structuredClone(toSqlParams(given.params)) };
+    return (await load()).query(query, limits);
+  }
+
+  return {
+    async write(encode, limits, done) {
+      try {
+        const out = new ByteWriter(256);
+        encode(out);
+        done((await (await load()).write(out.view(), limits)) ?? refuse());
+      } catch (error) {
+        done({ ok: false, index: 0, error: asQuorliteError(error) });
+      }
+    },
+    query(query, limits, done) {
+      read(query, limits).then(
+        (result) => done(null, result),
+        (error) => done(asQuorliteError(error, 'not-applied'), null),
+      );
+    },
+    async stream(query, limits) {
+      const { columns, rows } = await read(query, limits);
+      const portions = [rows];
+      return { columns, next: async () => portions.pop() ?? null, close() {} };
+    },
+    ready: async (limits) => (await load()).ready(limits),
+    close: async () => (await load()).close(),
+    // Asked only how a Date is written.
+    status: async () => ({ dates: 'iso' }) as Awaited<ReturnType<Driver['status']>>,
+    export: refuse,
+    settings: reject,
+    metrics: reject,
+    admin: reject,
+    backup: reject,
+    snapshot: reject,
+    pause: reject,
+    monotonicMs: () => performance.now(),
+    random: Math.random,
+  };
+}
+
+function refuse(): never {
+  throw new QuorliteError('NOT_SUPPORTED', 'rqlite cannot do this', {
+    hint: 'it has queries, stream, execute, run, txn and batch',
+  });
+}
+
+async function reject(): Promise<never> {
+  refuse();
+}

@@ -1,0 +1,76 @@
+/** Which code an error of rqlite gets, by its words or SQLite's number, and when a write is known not to be applied. */
+import { type ErrorCode, type Outcome, QuorliteError, withReading } from '../../wire/error.ts';
+import { codeName } from '../../wire/sqlite-codes.ts';
+import { readSqlite } from '../../wire/sqlite-reading.ts';
+import type { Result } from './json.ts';
+
+const OF_STATEMENTS: readonly (readonly [RegExp, ErrorCode])[] = [
+  [/^attempt to (change database|write a readonly)/, 'SQL_READ_ONLY'],
+  [/^(execute|query) timeout/, 'SQL_TIMEOUT'],
+  [/^not enough args/, 'BAD_REQUEST'],
+];
+/** What is said before anything is logged. */
+const REFUSALS: readonly (readonly [RegExp, ErrorCode])[] = [
+  [/^leader not found/, 'NO_QUORUM'],
+  [/^not leader/, 'NOT_LEADER'],
+  [/^(store )?not (ready|open)|^stale read/, 'NOT_READY'],
+  [/^disallowed pragma/, 'SQL_NOT_ALLOWED'],
+];
+const OF_STATUS: { readonly [status: number]: ErrorCode } = {
+  400: 'BAD_REQUEST',
+  401: 'UNAUTHENTICATED',
+  403: 'FORBIDDEN',
+  404: 'NOT_FOUND',
+  405: 'BAD_REQUEST',
+  413: 'ENTRY_TOO_LARGE',
+  429: 'RATE_LIMITED',
+};
+const MESSAGE_UNITS = 300;
+
+/** Of one statement; `statement` is its position among several. */
+export function statementError(
+  { error: message = '', error_v2: more }: Result,
+  statement?: number,
+): QuorliteError {
+  const kind = /^(UNIQUE|NOT NULL|CHECK|FOREIGN KEY) constraint failed/.exec(message)?.[1];
+  const sqliteCode = more?.sqlite
+    ? codeName(more.sqlite.extended_code)
+    : kind && `SQLITE_CONSTRAINT_${kind.replace(' ', '')}`;
+  const code = sqliteCode?.startsWith('SQLITE_CONSTRAINT')
+    ? 'SQL_CONSTRAINT'
+    : (OF_STATEMENTS.find(([pattern]) => pattern.test(message))?.[1] ?? 'SQL_ERROR');
+  return withReading(new QuorliteError(code, message, { statement, sqliteCode }), readSqlite);
+}
+
+/** Of a whole request. `inDoubt` is its outcome unless the answer rules that out: a 503 may be that of a proxy which has sent it on. */
+export function requestError(
+  url: string,
+  status: number,
+  text: string,
+  inDoubt: Outcome,
+): QuorliteError {
+  const said = text
+    .slice(0, MESSAGE_UNITS)
+    .replace(/\p{Cc}+/gu, ' ')
+    .trim();
+  const message = `${url} answered ${status === 200 ? '' : `${status} `}${said}`.trim();
+  const code = OF_STATUS[status] ?? REFUSALS.find(([pattern]) => pattern.test(said))?.[1];
+  const hint = status === 401 ? "check user, password and the user's permissions" : undefined;
+  if (code !== undefined && !said.includes('(outcome: '))
+    return new QuorliteError(code, message, { hint });
+  return unsettled(/leadership/.test(said) ? 'LEADER_CHANGED' : 'NOT_READY', message, inDoubt);
+}
+
+/** What may be tried again only when it was certainly not applied. */
+export function unsettled(code: ErrorCode, message: string, outcome: Outcome): QuorliteError {
+  if (outcome === 'not-applied') return new QuorliteError(code, message);
+  const hint = 'rqlite would apply it twice if it were sent again: look whether it is there';
+  return new QuorliteError(code, message, { outcome, retryable: false, hint });
+}
+
+/** Of an answer that does not fit its request. */
+export function strangeAnswer(outcome: Outcome): QuorliteError {
+  return new QuorliteError('CORRUPT', 'the answer is not that of rqlite: check host and port', {
+    outcome,
+  });
+}

@@ -1,0 +1,226 @@
+/**
+ * How a request reaches a cluster of rqlite: greetings, redirects, pauses and timeouts. A read is sent again until its time is over, a
+ * write only while it is certain that it was not applied: rqlite cannot tell a retry from a second write.
+ */
+import { encodeBase64 } from '../../wire/base64.ts';
+import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import { aborted, clientClosed, onAbort } from '../abort.ts';
+import type { CallLimits } from '../driver.ts';
+import { requestError, strangeAnswer, unsettled } from './errors.ts';
+import { type Answer, parseAnswer } from './json.ts';
+import { Nodes } from './nodes.ts';
+import type { RqliteOptions } from './options.ts';
+
+/** What is asked. Without a body only the status counts. */
+export interface Asked {
+  readonly path: string;
+  readonly body: string | null;
+  readonly writes: boolean;
+}
+
+/** A node that takes longer to name the others counts as away. */
+const GREETING_MS = 3000;
+const GREETING_PATH = '/nodes?ver=2&timeout=500ms';
+/** Pauses between attempts double from the first to the longest. */
+const FIRST_PAUSE_MS = 10;
+const MAX_PAUSE_MS = 500;
+const MAX_REDIRECTS = 3;
+/** How long nodes are left to forward after a redirect that led nowhere. */
+const FORWARD_MS = 30_000;
+/** What Node, Deno and Bun say when no connection came about. */
+const NOT_CONNECTED =
+  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|Connection ?refused/i;
+
+/** The requests of one client. */
+export class Exchange {
+  readonly #nodes: Nodes;
+  readonly #request: typeof fetch;
+  readonly #follows: boolean;
+  readonly #headers: Record<string, string> = { 'content-type': 'application/json' };
+  /** Of nodes that have not failed since. */
+  readonly #greetings = new Map<string, Promise<void>>();
+  readonly #running = new Set<AbortController>();
+  #forwardsUntil = 0;
+  #isClosed = false;
+
+  constructor(
+    urls: readonly string[],
+    { token: login, followLeader = true, fetch: request = fetch }: RqliteOptions,
+  ) {
+    this.#nodes = new Nodes(urls);
+    this.#follows = followLeader;
+    // A page's own must not be called as a method.
+    this.#request = (url, init) => request(url, init);
+    if (login === undefined) return;
+    const pair = new TextEncoder().encode(login.includes(':') ? login : `:${login}`);
+    this.#headers['authorization'] = `Basic ${encodeBase64(pair)}`;
+  }
+
+  /** Throws what became of the last attempt. */
+  send(asked: Asked, { signal, timeoutMs }: CallLimits): Promise<Answer> {
+    return this.#within(timeoutMs, signal, async (stop) => {
+      let failure: QuorliteError | undefined;
+      for (
+        let pauseMs = FIRST_PAUSE_MS;
+        !stop.aborted;
+        pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
+      ) {
+        try {
+          return await this.#attempt(asked, stop);
+        } catch (error) {
+          if (!(error instanceof QuorliteError) || !(error.retryable || stop.aborted)) throw error;
+          if (!stop.aborted || error.outcome === 'unknown') failure = error;
+        }
+        await this.#within(pauseMs * (0.5 + Math.random()), stop, untilAborted);
+      }
+      const outcome = failure?.outcome ?? 'not-applied';
+      if (signal?.aborted) throw aborted(signal, outcome);
+      if (this.#isClosed) throw clientClosed(outcome);
+      if (failure?.outcome === 'not-applied') throw failure;
+      throw unsettled('TIMEOUT', `rqlite did not answer within ${timeoutMs} ms`, outcome);
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const one of this.#running) one.abort();
+  }
+
+  async #attempt({ path, body, writes }: Asked, stop: AbortSignal): Promise<Answer> {
+    const inDoubt = writes ? 'unknown' : 'not-applied';
+    for (let redirects = 0; ; redirects++) {
+      const url = await this.#greeted(stop);
+      const asks = this.#follows && body !== null && performance.now() >= this.#forwardsUntil;
+      const { response, text } = await this.#fetch(
+        url,
+        asks ? `${path}&redirect` : path,
+        body,
+        stop,
+        inDoubt,
+      );
+      if (!isRedirect(response))
+        return this.#answerOf(
+          url,
+          response.status,
+          body === null && response.ok ? null : text,
+          inDoubt,
+        );
+      if (!asks)
+        throw new QuorliteError('NOT_LEADER', `${url} redirects, and is not followed`, {
+          retryable: false,
+        });
+      // A page is not told where to, and a leader may name an address of a private network.
+      if (
+        redirects >= MAX_REDIRECTS ||
+        !this.#nodes.follow(url, response.headers.get('location'))
+      ) {
+        this.#forwardsUntil = performance.now() + FORWARD_MS;
+      }
+    }
+  }
+
+  #answerOf(url: string, status: number, text: string | null, inDoubt: Outcome): Answer {
+    if (text === null) return { results: [] };
+    const answer = status === 200 ? parseAnswer(text) : { results: [], error: text };
+    if (answer === null) throw strangeAnswer(inDoubt);
+    if (answer.error === undefined) return answer;
+    const error = requestError(url, status, answer.error, inDoubt);
+    if (error.status === 503) this.#failed(url);
+    throw error;
+  }
+
+  /** The next node, once it has answered something: a write to an address where nobody answers would be in doubt. */
+  async #greeted(stop: AbortSignal): Promise<string> {
+    for (;;) {
+      const url = this.#nodes.next();
+      if (!this.#greetings.has(url)) this.#greetings.set(url, this.#greet(url));
+      await untilAborted(stop, this.#greetings.get(url));
+      if (stop.aborted) throw aborted(stop, 'not-applied');
+      if (this.#nodes.next() === url) return url;
+    }
+  }
+
+  /** Any status will do: the user may lack the permission. */
+  #greet(url: string): Promise<void> {
+    return this.#within(GREETING_MS, undefined, async (stop) => {
+      const { response, text } = await this.#fetch(url, GREETING_PATH, null, stop, 'not-applied');
+      if (this.#follows && response.ok) this.#nodes.learn(url, text);
+    });
+  }
+
+  async #fetch(
+    url: string,
+    path: string,
+    body: string | null,
+    signal: AbortSignal,
+    inDoubt: Outcome,
+  ): Promise<{ readonly response: Response; readonly text: string }> {
+    try {
+      const method = body === null ? 'GET' : 'POST';
+      const response = await this.#request(url + path, {
+        method,
+        body,
+        signal,
+        headers: this.#headers,
+        redirect: 'manual',
+      });
+      const text = await response.text();
+      // Where the connection was to be closed, `fetch` takes a cut for the end.
+      if (text.startsWith('{') && !text.trimEnd().endsWith('}')) throw new Error('it was cut off');
+      return { response, text };
+    } catch (error) {
+      if (error instanceof QuorliteError && error.code === 'CONFIG_INVALID') throw error;
+      this.#failed(url);
+      const reason = reasonOf(error);
+      const outcome = NOT_CONNECTED.test(reason) ? 'not-applied' : inDoubt;
+      throw unsettled('NOT_READY', `no answer from ${url}: ${reason}`, outcome);
+    }
+  }
+
+  #failed(url: string): void {
+    this.#nodes.failed(url);
+    this.#greetings.delete(url);
+  }
+
+  /** Runs `work` with a signal that fires after `ms`, with `outer`, and when the client is closed. */
+  async #within<T>(
+    ms: number,
+    outer: AbortSignal | undefined,
+    work: (stop: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const controller = new AbortController();
+    const stop = (): void => controller.abort();
+    const timer = setTimeout(stop, ms);
+    const forget = outer && onAbort(outer, stop);
+    if (this.#isClosed || outer?.aborted) stop();
+    this.#running.add(controller);
+    try {
+      return await work(controller.signal);
+    } finally {
+      clearTimeout(timer);
+      forget?.();
+      this.#running.delete(controller);
+    }
+  }
+}
+
+function isRedirect({ type, status }: Response): boolean {
+  return type === 'opaqueredirect' || [301, 302, 307, 308].includes(status);
+}
+
+/** Waits for `work`, or no longer. */
+function untilAborted(signal: AbortSignal, work?: Promise<void>): Promise<void> {
+  return new Promise((resolve, reject) => {
+    if (signal.aborted) resolve();
+    const forget = onAbort(signal, () => resolve());
+    work?.then(resolve, reject).finally(forget);
+  });
+}
+
+function reasonOf(error: unknown): string {
+  const { code, message } = ((error as Error).cause ?? error) as {
+    code?: unknown;
+    message?: string;
+  };
+  return typeof code === 'string' ? code : String(message);
+}

@@ -1,0 +1,127 @@
+/** Statements in rqlite's JSON, and its results as ours; integers keep all their digits. */
+import { endOfToken, firstTokens, skipBlank } from '../../state-machine/sql-text.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { hexOf } from '../../wire/hex.ts';
+import type { DecodedStatement } from '../../wire/operation.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import type { BoundValue, Ref, SqlValue } from '../../wire/value.ts';
+import { isBlobLiteral } from './blob-literal.ts';
+
+/** One run of a statement. */
+export type Sent = Pick<DecodedStatement, 'sql' | 'params'>;
+
+/** `digits` stands for a number that `JSON.parse` might round. */
+type Cell = null | boolean | number | string | number[] | { readonly digits: string };
+
+/** What rqlite says of a statement. */
+export interface Result {
+  readonly error?: string;
+  /** Since rqlite 10.6. */
+  readonly error_v2?: { readonly sqlite?: { readonly extended_code: number } };
+  readonly last_insert_id?: Cell;
+  readonly rows_affected?: number;
+  readonly columns?: readonly string[];
+  readonly types?: readonly string[];
+  readonly values?: readonly (readonly Cell[])[];
+}
+
+/** What it says of a request. */
+export interface Answer {
+  readonly results: readonly Result[];
+  readonly error?: string;
+  readonly raft_index?: number;
+}
+
+/** The body of a request. Throws `BAD_REQUEST` and `NOT_SUPPORTED` for values that would not arrive as they are. */
+export function statementsJson(statements: readonly Sent[]): string {
+  const texts = statements.map(({ sql, params = [] }) => {
+    if (Array.isArray(params))
+      return `[${[JSON.stringify(inOrder(sql)), ...params.map(valueJson)].join()}]`;
+    const fields = Object.entries(params).map(
+      ([name, value]) => `${JSON.stringify(name.replace(/^[:@$]/, ''))}:${valueJson(value)}`,
+    );
+    return `[${JSON.stringify(sql)},{${fields.join()}}]`;
+  });
+  return `[${texts.join()}]`;
+}
+
+/** `$2` is the second value here; rqlite would give it the first where it stands first. */
+function inOrder(sql: string): string {
+  if (!/\$\d/.test(sql)) return sql;
+  let text = '';
+  for (let at = 0; at < sql.length; ) {
+    const end = Math.max(skipBlank(sql, at), endOfToken(sql, at));
+    text += sql.slice(at, end).replace(/^\$(?=[1-9]\d*$)/, '?');
+    at = end;
+  }
+  return text;
+}
+
+function valueJson(value: BoundValue | Ref): string {
+  if (typeof value === 'string' && isBlobLiteral(value)) {
+    throw badRequest(
+      "rqlite would store a text like x'01' as bytes: pass its bytes to CAST(? AS TEXT)",
+    );
+  }
+  if (typeof value === 'string' || value === null) return JSON.stringify(value);
+  if (value instanceof Uint8Array) return value.length === 0 ? '[]' : `"x'${hexOf(value)}'"`;
+  if (typeof value === 'bigint' || Number.isSafeInteger(value)) return String(value);
+  if (typeof value === 'object' && '$ref' in value) {
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      'rqlite has no ref: use last_insert_rowid() or a subquery',
+    );
+  }
+  const real = typeof value === 'number' ? value : value.$real;
+  if (!Number.isFinite(real)) throw badRequest('rqlite takes no infinity as a parameter');
+  return real.toExponential();
+}
+
+/** Null for what is no answer of rqlite. */
+export function parseAnswer(text: string): Answer | null {
+  try {
+    const answer = JSON.parse(/\d{16}/.test(text) ? withDigits(text) : text);
+    if (typeof answer.error === 'string') return { results: [], error: answer.error };
+    return answer.results.every((one: unknown) => typeof one === 'object' && one) ? answer : null;
+  } catch {
+    return null;
+  }
+}
+
+function withDigits(json: string): string {
+  let isInText = false;
+  return json.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
+    if (token === '"') isInText = !isInText;
+    return !isInText && /^-?\d{16,19}$/.test(token) ? `{"digits":"${token}"}` : token;
+  });
+}
+
+/** The first word, in upper case. */
+export function verbOf(sql: string): string {
+  return firstTokens(sql, 0, 1)[0] ?? '';
+}
+
+/** rqlite repeats the counts of an earlier write for a statement that has none, and gives none beside rows. */
+export function resultOf(result: Result, sql: string): StatementResult {
+  const { columns: names, types = [], values = [], last_insert_id: id = 0 } = result;
+  const verb = verbOf(sql);
+  const inserts = verb === 'INSERT' || verb === 'REPLACE' || verb === 'WITH';
+  const counts = inserts || verb === 'UPDATE' || verb === 'DELETE';
+  const rowsAffected = counts ? (result.rows_affected ?? values.length) : 0;
+  return {
+    rowsAffected,
+    lastInsertRowid: inserts && rowsAffected > 0 ? (cellValue(id) as number | bigint) : 0,
+    columns: names?.map((name, at) => ({ name, decltype: types[at]?.toUpperCase() || null })),
+    rows: values.map((row) => row.map((cell, at) => cellValue(cell, types[at]))),
+  };
+}
+
+/** Go writes a large REAL like an integer. */
+function cellValue(cell: Cell, type: string = ''): SqlValue {
+  if (typeof cell === 'boolean') return Number(cell);
+  if (typeof cell !== 'object' || cell === null) return cell;
+  if (Array.isArray(cell)) return Uint8Array.from(cell);
+  const [number, integer] = [Number(cell.digits), BigInt(cell.digits)];
+  const isReal = /real|floa|doub/.test(type) || integer !== BigInt.asIntN(64, integer);
+  return isReal || Number.isSafeInteger(number) ? number : integer;
+}

@@ -1,0 +1,170 @@
+/** Which request to rqlite a query or a write becomes, and which level each consistency gets. */
+import { endOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { type DecodedStatement, decodeOperation } from '../../wire/operation.ts';
+import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
+import type { CallLimits, DriverQuery, DriverResult } from '../driver.ts';
+import type { Address } from './address.ts';
+import { statementError, strangeAnswer } from './errors.ts';
+import { Exchange } from './exchange.ts';
+import { type Answer, resultOf, type Sent, statementsJson, verbOf } from './json.ts';
+import type { RqliteOptions } from './options.ts';
+
+/** A cluster of rqlite. */
+export class Rqlite {
+  readonly #exchange: Exchange;
+  readonly #level: string;
+
+  constructor({ urls, login, level }: Address, options: RqliteOptions) {
+    this.#exchange = new Exchange(urls, { ...options, token: options.token ?? login });
+    this.#level = level;
+  }
+
+  async query(query: DriverQuery, limits: CallLimits): Promise<DriverResult> {
+    const path = `/db/query?blob_array&level=${this.#levelOf(query)}`;
+    const body = statementsJson([alone(query as Sent)]);
+    const [result] = (await this.#exchange.send({ path, body, writes: false }, limits)).results;
+    if (result === undefined) throw strangeAnswer('not-applied');
+    if (result.error !== undefined) throw statementError(result);
+    const { columns = [], rows = [] } = resultOf(result, query.sql);
+    return { columns, rows, index: 0, lagMs: null };
+  }
+
+  /** rqlite cannot wait for an index, so what must see a write is read as all others are. */
+  #levelOf({ consistency, minIndex }: DriverQuery): string {
+    if (minIndex || consistency === 'linearizable' || consistency === 'session') return this.#level;
+    if (consistency === 'stale' || consistency.maxLagMs > 2 ** 40) return 'none';
+    // A freshness of zero would be no bound.
+    if (consistency.maxLagMs < 1) return this.#level;
+    return `none&freshness=${Math.floor(consistency.maxLagMs)}ms&freshness_strict`;
+  }
+
+  /** Null for an operation that is no SQL. */
+  async write(encoded: Uint8Array, limits: CallLimits): Promise<CommandOutcome | null> {
+    const operation = decodeOperation(encoded);
+    switch (operation.op) {
+      case 'execute':
+        return this.#execute(alone(operation), limits);
+      case 'txn':
+        if (operation.guard || operation.statements.some(({ call, expect }) => call || expect)) {
+          throw new QuorliteError(
+            'NOT_SUPPORTED',
+            'a txn for rqlite holds SQL alone, without expect, guard or lock',
+          );
+        }
+        return this.#txn(operation.statements, limits);
+      case 'batch':
+        return this.#batch(statementsOf(operation.sql), operation.atomic, limits);
+      default:
+        return null;
+    }
+  }
+
+  async #execute(statement: Sent, limits: CallLimits): Promise<CommandOutcome> {
+    const { results, raft_index: index = 0 } = await this.#send([statement], false, limits);
+    const first = results[0]!;
+    if (first.error !== undefined) throw statementError(first);
+    return {
+      ok: true,
+      index,
+      result: { type: 'statement', result: resultOf(first, statement.sql) },
+    };
+  }
+
+  async #txn(statements: readonly DecodedStatement[], limits: CallLimits): Promise<CommandOutcome> {
+    const runs = statements
+      .map(alone)
+      .flatMap(({ sql, params, many = [params] }, at) =>
+        many.map((list) => ({ sql, params: list, at })),
+      );
+    const answer = await this.#send(runs, true, limits);
+    const byStatement = statements.map((): StatementResult[] => []);
+    answer.results.forEach((result, i) => {
+      const { sql, at } = runs[i]!;
+      if (result.error !== undefined) throw statementError(result, at);
+      byStatement[at]!.push(resultOf(result, sql));
+    });
+    const results = byStatement.map(sumOf);
+    return { ok: true, index: answer.raft_index ?? 0, result: { type: 'statements', results } };
+  }
+
+  async #batch(
+    statements: readonly Sent[],
+    atomic: boolean,
+    limits: CallLimits,
+  ): Promise<CommandOutcome> {
+    const answer = await this.#send(statements, atomic, limits);
+    const results = answer.results.map((result, at) => {
+      if (result.error === undefined) return resultOf(result, statements[at]!.sql);
+      const error = statementError(result, at);
+      if (atomic) throw error;
+      return { error };
+    });
+    return { ok: true, index: answer.raft_index ?? 0, result: { type: 'statements', results } };
+  }
+
+  /** Never `/db/request`: there a transaction goes on behind a statement that does not compile, and commits. */
+  async #send(statements: readonly Sent[], atomic: boolean, limits: CallLimits): Promise<Answer> {
+    if (statements.length === 0) return { results: [] };
+    for (const { sql } of statements) refuseOutOfPlace(sql);
+    const path = `/db/execute?blob_array&raft_index${atomic ? '&transaction' : ''}`;
+    const answer = await this.#exchange.send(
+      { path, body: statementsJson(statements), writes: true },
+      limits,
+    );
+    const missing = statements.length - answer.results.length;
+    const hasStopped = atomic && answer.results.at(-1)?.error !== undefined;
+    if (missing < 0 || (missing > 0 && !hasStopped)) throw strangeAnswer('unknown');
+    return answer;
+  }
+
+  async ready(limits: CallLimits): Promise<void> {
+    await this.#exchange.send({ path: '/readyz', body: null, writes: false }, limits);
+  }
+
+  close(): void {
+    this.#exchange.close();
+  }
+}
+
+function statementsOf(script: string): Sent[] {
+  const statements: Sent[] = [];
+  for (let from = skipBlank(script, 0, true); from < script.length; ) {
+    const end = endOfStatement(script, from);
+    statements.push({ sql: script.slice(from, end), params: undefined });
+    from = skipBlank(script, end, true);
+  }
+  return statements;
+}
+
+/** Of several statements in one text rqlite would keep those before a failure. */
+function alone<S extends Sent>(statement: S): S {
+  const { length } = statementsOf(statement.sql);
+  if (length === 1) return statement;
+  if (length === 0) throw badRequest('the text holds no statement');
+  throw new QuorliteError('SQL_ERROR', 'more than one statement: send a batch or a transaction');
+}
+
+/** A BEGIN would take in the writes of all clients; a SELECT among writes gives no rows there. */
+function refuseOutOfPlace(sql: string): void {
+  const verb = verbOf(sql);
+  if (/^(BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)$/.test(verb)) {
+    throw new QuorliteError('SQL_NOT_ALLOWED', `${verb} is not allowed: use txn or batch`);
+  }
+  if (verb === 'SELECT' || verb === 'VALUES') {
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `rqlite gives no rows for ${verb} in a write: use query, or RETURNING`,
+    );
+  }
+}
+
+/** Of the runs of one statement. */
+function sumOf(runs: readonly StatementResult[]): StatementResult {
+  return {
+    rowsAffected: runs.reduce((sum, { rowsAffected }) => sum + rowsAffected, 0),
+    lastInsertRowid: runs.findLast((run) => run.lastInsertRowid !== 0)?.lastInsertRowid ?? 0,
+    columns: runs[0]?.columns,
+    rows: runs.flatMap(({ rows = [] }) => rows),
+  };
+}
