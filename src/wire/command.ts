@@ -52,7 +52,7 @@ export interface CommandHeader {
 
 /** A command as read from an entry; `body` is a view. */
 export interface Command extends CommandHeader {
-  /** The tables that it may touch (`scope.ts`); absent: all. */
+  /** Its token and tables (`scope.ts`). */
   readonly scope?: string | undefined;
   readonly body: Uint8Array;
 }

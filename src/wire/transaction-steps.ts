@@ -27,6 +27,9 @@ const ACTIONS = [
 /** Characters of an id, with those of its owners. */
 const ID_MAX = 2048;
 
+/** Of a begin: all its statements together keep to `hardSteps`, also where threads could do more. */
+export const FLAG_BRIEF = 2;
+
 /** One step. */
 export interface Step {
   readonly action: (typeof ACTIONS)[number];
@@ -36,7 +39,7 @@ export interface Step {
   readonly ticket: number;
   /** Tells a statement from all others of its transaction: a copy is not run again. */
   readonly number: number;
-  /** `FLAG_SLOW` of a begin, `FLAG_DISTINCT` of a statement. */
+  /** `FLAG_SLOW` and `FLAG_BRIEF` of a begin, `FLAG_DISTINCT` of a statement. */
   readonly flags: number;
   /** From `encodeStatement`. */
   readonly statement?: Uint8Array | undefined;
@@ -86,12 +89,18 @@ export function decodeStep(bytes: Uint8Array): Step {
  * The step as that of `owner`: nobody else's steps name the same transaction. Whoever may not write gets one that cannot. Throws
  * `BAD_REQUEST`.
  */
-export function ownedStep(bytes: Uint8Array, owner: string, mayWrite: boolean): Uint8Array {
+export function ownedStep(
+  bytes: Uint8Array,
+  owner: string,
+  mayWrite: boolean,
+  isBrief: boolean,
+): Uint8Array {
   const step = decodeStep(bytes);
   const isBegin = step.action === 'deferred' || step.action === 'immediate';
   const out = new ByteWriter(bytes.length + 3 * owner.length + 256);
   writeStep(out, mayWrite && bytes[0] === COMMIT_CODE ? COMMIT_CODE : STEP_CODE, {
     ...step,
+    flags: step.flags | (isBrief ? FLAG_BRIEF : 0),
     action: isBegin && !mayWrite ? 'readonly' : step.action,
     id: `${owner.length} ${owner}${step.id}`,
   });

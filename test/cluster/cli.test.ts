@@ -80,7 +80,7 @@ while True:
     except OSError: break
     if not data: break
     seen += data; shown += data
-    if b'quorlite> ' in seen and lines:
+    if b'quorlite> ' in seen.replace(b'*', b'') and lines:
         seen = b''
         os.write(fd, lines.pop(0).encode())
 sys.stdout.buffer.write(shown)
@@ -345,6 +345,27 @@ describe('dev', () => {
       const again = await session('\u001b[A\u001b[A\r.quit\r');
       expect(again).toMatch(/\btyped before\b/);
       expect(again).not.toContain('hidden');
+    },
+  );
+
+  test.skipIf(!python)(
+    'BEGIN at a terminal answers at once, and nothing escapes its end',
+    async () => {
+      const lines = [
+        'CREATE TABLE typed (n UNIQUE);',
+        'BEGIN; INSERT INTO typed VALUES (1);',
+        "SELECT 'inside ' || n FROM typed;",
+        'INSERT OR ROLLBACK INTO typed VALUES (1); INSERT INTO typed VALUES (2); COMMIT;',
+        'BEGIN IMMEDIATE; INSERT INTO typed VALUES (3); END;',
+        'BEGIN; INSERT INTO typed VALUES (4);',
+        '.quit\r',
+      ];
+      const shown = await atTerminal(['sql', urls[0]!], lines.join('\r'), join(folder, 'typed'));
+      expect(shown).toMatch(/inside 1.*ROLLBACK leaves it.*committed, log index.*no COMMIT/s);
+      const script = `BEGIN; SAVEPOINT a; DELETE FROM typed; ROLLBACK TO a; INSERT INTO typed VALUES (5); COMMIT;
+      SELECT n FROM typed`;
+      const { stdout } = await run(['sql', urls[0]!, '-c', script, '--format', 'csv']);
+      expect(stdout.trim().split(/\s+/)).toEqual(['n', '3', '5']);
     },
   );
 

@@ -6,6 +6,7 @@ await suitesOn('sqljs', loadSqljsEngine, [
   'test/sim/node.test.ts',
   'test/sim/node-writes.test.ts',
   'test/sim/node-reads.test.ts',
+  'test/sim/node-transactions.test.ts',
   'test/sim/live.test.ts',
   'test/sim/query-cache.test.ts',
 ]);

@@ -76,7 +76,7 @@ async function commit(call: Call<unknown>): Promise<Answer> {
   const timeoutMs = timeoutOf(call, (call.body as BeginBody).timeoutMs);
   call.outcome = 'unknown';
   const outcome = await send(call, { operation, key, timeoutMs });
-  if (outcome.ok) return answerAt(call, `"id":"${call.params['id']}"`, outcome.index);
+  if (outcome.ok) return answerAt(call, `"id":"${call.path['id']}"`, outcome.index);
   // The leader did not have it: an earlier request may have committed it.
   if (key === undefined && outcome.index > 0 && outcome.error.code === 'TRANSACTION_ENDED') {
     const hint = 'if this was its first commit, nothing is applied; an Idempotency-Key tells';
@@ -87,7 +87,7 @@ async function commit(call: Call<unknown>): Promise<Answer> {
 
 async function rollback(call: Call<undefined>): Promise<Answer> {
   await ask(call, stepOf(call, 'rollback'), timeoutQuery(call), true);
-  return answerAt(call, `"id":"${call.params['id']}"`, 0);
+  return answerAt(call, `"id":"${call.path['id']}"`, 0);
 }
 
 async function run(
@@ -130,8 +130,8 @@ function send(call: Call<unknown>, request: WriteRequest): Promise<CommandOutcom
   return untilDone(call, (resolve) => call.api.service.write(request, resolve));
 }
 
-function stepOf({ params }: Call<unknown>, action: Step['action']): Step {
-  const [, id, ticket] = /^([\da-f]{24})-(\d{1,15})$/.exec(params['id'] ?? '') ?? [];
+function stepOf({ path }: Call<unknown>, action: Step['action']): Step {
+  const [, id, ticket] = /^([\da-f]{24})-(\d{1,15})$/.exec(path['id'] ?? '') ?? [];
   if (id !== undefined) return { action, id, ticket: Number(ticket), number: 0, flags: 0 };
   throw new QuorliteError('BAD_REQUEST', 'this is no id of a transaction', {
     hint: 'POST /v1/transactions answers with one',

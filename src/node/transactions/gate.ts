@@ -11,6 +11,7 @@ import { asQuorliteError, badRequest, type QuorliteError } from '../../wire/erro
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, isStep, Op } from '../../wire/operation.ts';
 import {
   decodeStep,
+  FLAG_BRIEF,
   type Step,
   type TransactionMode,
   transactionEnded,
@@ -124,6 +125,7 @@ export class TransactionGate implements WriteGate {
       mode,
       scope,
       slow: (flags & FLAG_SLOW) !== 0,
+      isBrief: (flags & FLAG_BRIEF) !== 0,
       seed: chance.slice(0, SEED_BYTES),
       snapshot: null,
       holdsLock: false,

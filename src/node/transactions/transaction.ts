@@ -34,9 +34,10 @@ export interface Transaction {
   readonly id: string;
   readonly ticket: number;
   readonly mode: TransactionMode;
-  /** The tables that it may touch; '' for all. */
+  /** Its token and tables (`wire/scope.ts`). */
   readonly scope: string;
   readonly slow: boolean;
+  readonly isBrief: boolean;
   readonly seed: Uint8Array;
   /** Null before its first statement, and while it waits for the lock. */
   snapshot: Snapshot | null;

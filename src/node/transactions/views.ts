@@ -16,6 +16,7 @@ import { must } from '../../wire/assert.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
+import { tablesPart } from '../../wire/scope.ts';
 import type { PartOptions } from '../part-options.ts';
 import { threadOf } from '../replica/open-machine.ts';
 import type { Transaction } from './transaction.ts';
@@ -78,11 +79,24 @@ class Lane {
   }
 
   #opening(transaction: Transaction, mayLeave: boolean): Opening {
-    const { seed, scope, holdsLock } = transaction;
+    const { seed, holdsLock } = transaction;
+    const scope = tablesPart(transaction.scope);
     const { settings, level, schemaAt } = must(transaction.snapshot);
     const past = holdsLock ? transaction.transcript : transaction.settings;
     const slow = transaction.slow || this.#thread !== undefined;
-    return { seed, scope, settings, level, schemaAt, mayWrite: holdsLock, mayLeave, slow, past };
+    const steps = transaction.isBrief ? settings.hardSteps : settings.slowSteps;
+    return {
+      steps,
+      seed,
+      scope,
+      settings,
+      level,
+      schemaAt,
+      mayWrite: holdsLock,
+      mayLeave,
+      slow,
+      past,
+    };
   }
 
   /** `takesLong` when the thread cannot do it. */

@@ -6,6 +6,7 @@ import type { Answer, Recorded } from './transcript.ts';
 /** How a view takes up a transaction. */
 export interface Opening {
   readonly seed: Uint8Array;
+  /** The tables that it may touch; '' for all. */
   readonly scope: string;
   readonly settings: ClusterSettings;
   readonly level: number;
@@ -13,9 +14,11 @@ export interface Opening {
   readonly schemaAt: number;
   /** It holds the write lock. */
   readonly mayWrite: boolean;
+  /** Of all its statements together. */
+  readonly steps: number;
   /** A thread takes over what would take long. */
   readonly mayLeave: boolean;
-  /** Else a statement may take `slowSteps` if this is set, and `hardSteps` if not. */
+  /** Else a statement may take all `steps` if this is set, and `hardSteps` if not. */
   readonly slow: boolean;
   /** What it has run so far, which has to answer the same again. */
   readonly past: readonly Recorded[];

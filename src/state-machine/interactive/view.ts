@@ -97,7 +97,7 @@ export class View {
     context.host.entropy.seed(opening.seed);
     context.writer.exec('BEGIN');
     context.writer.beginCommand({
-      steps: settings.slowSteps,
+      steps: opening.steps,
       memoryBytes: settings.softMemoryBytes,
       prepareBytes: mayLeave ? PREPARE_BYTES.soft : PREPARE_BYTES.hard,
       statementSteps: mayLeave ? LOOP_STEPS : slow ? Infinity : settings.hardSteps,

@@ -100,7 +100,7 @@ function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
     guard.share?.count(mayWrite ? 'writes' : 'reads');
     checkBounds(guard, statement ?? NOTHING, (flags & FLAG_SLOW) !== 0);
   }
-  return ownedStep(step, guard.holder.id, mayWrite);
+  return ownedStep(step, guard.holder.id, mayWrite, guard.limits.timeMs !== undefined);
 }
 
 function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void {
