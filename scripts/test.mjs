@@ -20,7 +20,7 @@ import {
 /** Folders without processes and long simulations. */
 const FAST = ['src', 'wasm', 'test/scenarios', 'test/tidy', 'test/unit'];
 /** Folders of `test` with packages of their own, which their tests import. */
-const PACKAGES = ['operations', 'protocols'];
+const PACKAGES = ['operations', 'orms', 'protocols'];
 const SHOWN_FILES = 15;
 const fast = process.argv.includes('--fast');
 const slowest = process.argv.includes('--slowest');

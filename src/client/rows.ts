@@ -2,7 +2,7 @@
 import { type Outcome, QuorliteError } from '../wire/error.ts';
 import { type Column, repeatedColumn } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
-import type { IntegerMode } from './contract.ts';
+import type { ExecuteResult, IntegerMode, Row } from './contract.ts';
 import { type Decode, decodeRows } from './decode.ts';
 import { convertIntegers } from './integers.ts';
 
@@ -22,6 +22,15 @@ export function toObjects<T>(
   const toObject = columns.some(isPrototype) ? carefulObject : plainObject;
   const values = decodeRows(columns, toArrays(columns, rows, integers), decode, outcome);
   return values.map((row) => toObject(columns, row)) as T[];
+}
+
+/** Objects as other drivers make them: of two columns of one name the last one stays. */
+export function lastWins({
+  columns,
+  rows,
+}: Pick<ExecuteResult<SqlValue[]>, 'columns' | 'rows'>): Row[] {
+  const toObject = columns.some(isPrototype) ? carefulObject : plainObject;
+  return rows.map((row) => toObject(columns, row) as Row);
 }
 
 function ambiguous(name: string, outcome: Outcome): QuorliteError {

@@ -38,6 +38,9 @@ describe('blocks that are run', () => {
     const bin = join(folder, 'node_modules', '.bin');
     mkdirSync(bin, { recursive: true });
     symlinkSync(ROOT, join(folder, 'node_modules', 'quorlite'));
+    for (const orm of ['drizzle-orm', 'kysely']) {
+      symlinkSync(join(ROOT, 'node_modules', orm), join(folder, 'node_modules', orm));
+    }
     writeFileSync(join(folder, 'package.json'), '{"private": true, "type": "module"}');
     // Else curl is content with any answer.
     writeFileSync(join(folder, '.curlrc'), 'fail\n');

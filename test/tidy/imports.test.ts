@@ -19,6 +19,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/client/remote/': 'remote',
   'src/client/rqlite/': 'rqlite',
   'src/client/rqlite/blob-literal.ts': 'wire',
+  'src/adapters/': 'adapters',
   'src/import/': 'import',
   'src/import/option-texts.ts': 'import-options',
   // It says where the code of imports is loaded from.
@@ -137,6 +138,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   'state-machine': ['wire', 'engine', 'page-stores', 'row-hook', 'storage', 'config'],
   node: [...BASE, 'config', 'telemetry'],
   client: ['wire'],
+  adapters: ['wire', 'client'],
   'import-options': [],
   import: ['import-options', 'wire', 'client', 'state-machine'],
   // The parts of the client's room see `wire` alone too.
@@ -154,7 +156,7 @@ const USES: { readonly [room: string]: readonly string[] } = {
   'client-entry': ['import', 'wire', 'client', 'remote'],
   proxy: [...SHARED, 'runtime'],
   cli: [...SHARED, 'engines', 'runtime', 'proxy'],
-  entry: [...SHARED, 'engines', 'runtime', 'client-entry'],
+  entry: [...SHARED, 'engines', 'runtime', 'client-entry', 'adapters'],
 };
 
 /** Rooms of which a room may know the types, besides those that it uses. */
@@ -164,11 +166,15 @@ const SEES: { readonly [room: string]: readonly string[] } = {
   storage: ['telemetry'],
   'state-machine': ['telemetry', 'platform'],
   client: ['node', 'import'],
+  adapters: ['node', 'remote'],
   'import-options': ['import'],
   api: ['import'],
   remote: ['node', 'platform', 'telemetry'],
   'client-entry': ['node', 'import'],
 };
+
+/** Files of other rooms that adapters use. They bring nothing of a node with them. */
+const LENT = /^src\/(state-machine\/sql-text|export\/text\/literals|runtime\/local-files)\.ts$/;
 
 function roomOf(path: string): string {
   const face = /^src\/modules\/(?:[\w-]+\/)?([\w-]+)\.ts$/.exec(path)?.[1];
@@ -191,7 +197,9 @@ describe('imports point one way', () => {
       const room = roomOf(path);
       for (const { specifier, typeOnly, line } of importsOf(readSource(path))) {
         if (!specifier.startsWith('.')) continue;
-        const target = roomOf(posix.normalize(posix.join(posix.dirname(path), specifier)));
+        const file = posix.normalize(posix.join(posix.dirname(path), specifier));
+        if (room === 'adapters' && LENT.test(file)) continue;
+        const target = roomOf(file);
         const used = target === room || USES[room]?.includes(target);
         const seen = typeOnly && SEES[room]?.includes(target);
         if (!used && !seen) wrong.push(`${path}:${line} imports ${specifier}`);

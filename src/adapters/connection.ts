@@ -1,0 +1,181 @@
+/** How every adapter sends a statement (rows as arrays, read or write), which options they share, and how their transactions begin. */
+import { checkOptions, createCallLimits, freshness } from '../client/call-options.ts';
+import type { Client, ExecuteResult } from '../client/contract.ts';
+import type { InteractiveTransaction } from '../client/interactive/contract.ts';
+import type { SqlClient } from '../client/remote/sql-client.ts';
+import { createRun } from '../client/run.ts';
+import type { Consistency } from '../node/contract.ts';
+import { amendError, badRequest, QuorliteError } from '../wire/error.ts';
+import { mayRead } from '../wire/may-read.ts';
+import type { TransactionMode } from '../wire/transaction-steps.ts';
+import type { SqlInput, SqlValue } from '../wire/value.ts';
+import { withoutLimit } from './limited-writes.ts';
+
+/** Any client. That of `connectSql` has no transactions, streams and migrations. */
+export type AnyClient = Pick<SqlClient, 'execute' | 'queryRaw' | 'txn' | 'batch' | 'close'> &
+  Partial<Pick<Client, 'begin' | 'stream' | 'lock' | 'migrate' | 'export'>>;
+
+/** Options of every adapter. */
+export interface StatementDefaults {
+  /** Of reads outside transactions; default `linearizable`. */
+  readonly consistency?: Consistency | undefined;
+  /** Of each statement; default: the client's. */
+  readonly timeoutMs?: number | undefined;
+  /** Lets writes run long, such as an index on a big table. */
+  readonly slow?: boolean | undefined;
+}
+
+/** Options of the adapters that have transactions. */
+export interface AdapterOptions extends StatementDefaults {
+  /** Default `immediate`, which waits for other writers and so meets no conflict. */
+  readonly transactionMode?: TransactionMode | undefined;
+}
+
+/** What a statement did, with its rows as arrays. */
+export type ArrayResult = ExecuteResult<SqlValue[]>;
+
+/** A statement as ORMs have it. The client checks the parameters. */
+export interface OrmStatement {
+  readonly sql: string;
+  readonly params: readonly unknown[];
+}
+
+/** Where statements go: to the cluster, or into a transaction. */
+export interface Runner {
+  run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult>;
+}
+
+/** So many reads of a batch are sent side by side; they hold if all have seen one index. */
+const READS_AT_ONCE = 256;
+const MODES: readonly unknown[] = [undefined, 'immediate', 'deferred', 'readonly'];
+
+/** Throws `BAD_REQUEST` for options that `what` does not take; `own` are those beside `StatementDefaults`. */
+export function checkAdapterOptions(
+  what: string,
+  options: AdapterOptions,
+  own: readonly string[],
+): void {
+  checkOptions(what, options, [...own, 'consistency', 'timeoutMs', 'slow']);
+  freshness(options);
+  if (options.timeoutMs !== undefined) createCallLimits(options.timeoutMs);
+  if (MODES.includes(options.transactionMode)) return;
+  throw badRequest("transactionMode is 'immediate', 'deferred' or 'readonly'");
+}
+
+/** The client, when it has `call`. Throws `NOT_SUPPORTED`. */
+export function having<K extends keyof AnyClient>(client: AnyClient, call: K): Pick<Client, K> {
+  if (client[call] !== undefined) return client as Client;
+  throw new QuorliteError('NOT_SUPPORTED', `this client has no ${call}()`, {
+    hint: "take connect() of 'quorlite/client'",
+  });
+}
+
+/** A client with an adapter's options. It holds nothing, so any number of statements may be under way. */
+export class Connection implements Runner {
+  readonly client: AnyClient;
+  readonly options: AdapterOptions;
+  readonly #run: Client['run'];
+  readonly #asArrays: StatementDefaults & { readonly format: 'arrays' };
+
+  constructor(client: AnyClient, options: AdapterOptions & { readonly minIndex?: number }) {
+    if (typeof client?.queryRaw !== 'function') {
+      throw badRequest('an adapter needs a client: connect(urls), or node.client');
+    }
+    const { consistency, timeoutMs, slow, minIndex } = options;
+    const asArrays = { consistency, timeoutMs, slow, minIndex, format: 'arrays' } as const;
+    this.client = client;
+    this.options = options;
+    this.#run = createRun(client.queryRaw, client.execute, 'auto');
+    this.#asArrays = asArrays;
+  }
+
+  run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {
+    const options = signal === undefined ? this.#asArrays : { ...this.#asArrays, signal };
+    return this.#run(withoutLimit(sql), params as SqlInput[], options);
+  }
+
+  /** All or nothing, at one moment. Reads alone need no entry of the log, and no right to write. */
+  async atomically(statements: readonly OrmStatement[]): Promise<ArrayResult[]> {
+    const list = statements.map(({ sql, params }) => ({
+      sql: withoutLimit(sql),
+      params: params as SqlInput[],
+    }));
+    const isRead = list.every(({ sql }) => mayRead(sql) && !/foreign_keys/i.test(sql));
+    return (isRead && (await this.#read(list))) || this.client.txn(list, this.#asArrays);
+  }
+
+  /** A script without parameters, all or nothing; the number of its statements. */
+  async script(sql: string): Promise<number> {
+    return (await this.client.batch(sql, this.#asArrays)).results.length;
+  }
+
+  async begin(mode?: TransactionMode): Promise<OpenTransaction> {
+    const { transactionMode = 'immediate', timeoutMs, slow } = this.options;
+    const options = { mode: mode ?? transactionMode, timeoutMs, slow };
+    return new OpenTransaction(await having(this.client, 'begin').begin(options));
+  }
+
+  /** Null when it takes the log after all. */
+  async #read(list: readonly OrmStatement[]): Promise<ArrayResult[] | null> {
+    const read = async ({ sql, params }: OrmStatement): Promise<ArrayResult> => {
+      const answer = await this.client.queryRaw(sql, params as SqlInput[], this.#asArrays);
+      const { columns, rows, index } = answer;
+      return { rowsAffected: 0, lastInsertRowid: 0, columns, rows, index };
+    };
+    try {
+      if (list.length <= READS_AT_ONCE) {
+        const results = await Promise.all(list.map(numbered(read)));
+        if (results.every(({ index }) => index === results[0]!.index)) return results;
+      }
+      return this.client.begin === undefined ? null : await this.#readSnapshot(list);
+    } catch (error) {
+      if ((error as QuorliteError).code === 'SQL_READ_ONLY') return null;
+      throw error;
+    }
+  }
+
+  async #readSnapshot(list: readonly OrmStatement[]): Promise<ArrayResult[]> {
+    const open = await this.begin('readonly');
+    try {
+      const results = await Promise.all(
+        list.map(numbered(({ sql, params }) => open.run(sql, params))),
+      );
+      const { index } = await open.tx.commit();
+      return results.map((result) => ({ ...result, index }));
+    } finally {
+      await open.tx.rollback();
+    }
+  }
+}
+
+/** Errors of `read` say which statement of the list failed, as those of `txn` do. */
+function numbered(read: (statement: OrmStatement) => Promise<ArrayResult>) {
+  return (one: OrmStatement, statement: number): Promise<ArrayResult> =>
+    read(one).catch((error) => Promise.reject(amendError(error, { statement })));
+}
+
+/** Sends statements into a transaction. */
+export class OpenTransaction implements Runner {
+  readonly tx: InteractiveTransaction;
+
+  constructor(tx: InteractiveTransaction) {
+    this.tx = tx;
+  }
+
+  run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {
+    return this.tx.execute(withoutLimit(sql), params as SqlInput[], { format: 'arrays', signal });
+  }
+}
+
+/** A client, which stays its owner's to close; or a function that makes one, which the ORM closes when it ends. */
+export type ClientSource = AnyClient | (() => AnyClient | Promise<AnyClient>);
+
+/** The connection to a source, and what ends it. */
+export async function openSource(
+  source: ClientSource,
+  options: AdapterOptions,
+): Promise<{ connection: Connection; close(): Promise<void> }> {
+  const isOwn = typeof source === 'function';
+  const connection = new Connection(isOwn ? await source() : source, options);
+  return { connection, close: async () => (isOwn ? connection.client.close() : undefined) };
+}

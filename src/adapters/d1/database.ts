@@ -1,0 +1,112 @@
+/** `d1(client)`: a `D1Database` with its sessions, and how fresh the reads of each are. */
+
+import { skipBlank } from '../../state-machine/sql-text.ts';
+import { type AnyClient, Connection, checkAdapterOptions, having } from '../connection.ts';
+import { isClientError } from '../sqlite-error.ts';
+import { d1Error, throwAsD1 } from './errors.ts';
+import { type D1Options, Executor, statementsOf } from './executor.ts';
+import { D1PreparedStatement, type D1Result, toD1Result } from './statement.ts';
+
+/** An index of the log, so wide that bookmarks sort as texts. */
+const BOOKMARK = /^q-([01][0-9a-f]{13})$/;
+
+/** What a database and a session share. */
+class D1Queries {
+  protected readonly executor: Executor;
+
+  constructor(executor: Executor) {
+    this.executor = executor;
+  }
+
+  prepare(query: string): D1PreparedStatement {
+    if (typeof query !== 'string') throw d1Error('D1_TYPE_ERROR', 'prepare takes SQL as a string');
+    return new D1PreparedStatement(this.executor, query, []);
+  }
+
+  /** All or nothing. */
+  async batch<T = unknown>(
+    statements: readonly Pick<D1PreparedStatement, 'run'>[],
+  ): Promise<D1Result<T>[]> {
+    const list = statements as readonly D1PreparedStatement[];
+    if (!Array.isArray(list) || !list.every((one) => typeof one?.statement === 'string')) {
+      throw d1Error('D1_TYPE_ERROR', 'batch takes a list of prepared statements');
+    }
+    return (await this.executor.send(list)).map(toD1Result<T>);
+  }
+}
+
+/** Queries that never see less than the one before, at any node. */
+export class D1DatabaseSession extends D1Queries {
+  /** Where a later session goes on; null before the first query. */
+  getBookmark(): string | null {
+    const { seen } = this.executor;
+    return seen ? `q-${seen.toString(16).padStart(14, '0')}` : null;
+  }
+}
+
+/** What passes for a binding of D1. */
+export class D1Database extends D1Queries {
+  /** A script, all or nothing. Its statements may span lines. */
+  async exec(query: string): Promise<{ count: number; duration: number }> {
+    const start = performance.now();
+    const count = await runScript(this.executor.connection, query).catch((error) =>
+      throwAsD1(error, 'D1_EXEC_ERROR'),
+    );
+    return { count, duration: performance.now() - start };
+  }
+
+  /** Takes `first-unconstrained` (default), `first-primary` or a bookmark. One of D1 itself counts as `first-primary`. */
+  withSession(constraintOrBookmark?: string | null): D1DatabaseSession {
+    const start = constraintOrBookmark?.trim() || 'first-unconstrained';
+    const index = start === 'first-unconstrained' ? '0' : BOOKMARK.exec(start)?.[1];
+    return new D1DatabaseSession(
+      this.executor.session(index === undefined ? null : Number.parseInt(index, 16)),
+    );
+  }
+
+  /** The database as a SQLite file, in memory. */
+  async dump(): Promise<ArrayBuffer> {
+    const parts: Uint8Array<ArrayBuffer>[] = [];
+    try {
+      for await (const part of having(this.executor.connection.client, 'export').export())
+        parts.push(new Uint8Array(part));
+    } catch (error) {
+      throwAsD1(error, 'D1_DUMP_ERROR');
+    }
+    return new Blob(parts).arrayBuffer();
+  }
+}
+
+/** For D1 the end of a line ends a statement. That is tried when the text is no script as it stands. */
+async function runScript(connection: Connection, sql: string): Promise<number> {
+  try {
+    return await connection.script(sql);
+  } catch (error) {
+    if (!isSyntaxError(error) || !sql.includes('\n')) throw error;
+    const lines = sql.split('\n').filter((line) => skipBlank(line, 0, true) < line.length);
+    const results = await connection
+      .atomically(lines.flatMap((statement) => statementsOf({ statement, params: [] })))
+      .catch((second) => Promise.reject(isSyntaxError(second) ? error : second));
+    return results.length;
+  }
+}
+
+function isSyntaxError(error: unknown): boolean {
+  return (
+    isClientError(error) &&
+    error.code === 'SQL_ERROR' &&
+    /syntax error|incomplete input|unrecognized token/.test(error.message)
+  );
+}
+
+/**
+ * A `D1Database` over any client, on any runtime. Throws `BAD_REQUEST`.
+ *
+ * @example
+ * const DB = d1(connect(env.QUORLITE));
+ * const user = await DB.prepare('SELECT * FROM users WHERE id = ?').bind(7).first();
+ */
+export function d1(client: AnyClient, options: D1Options = {}): D1Database {
+  checkAdapterOptions('d1', options, ['doubleQuotedStrings']);
+  return new D1Database(new Executor(new Connection(client, options), options, false));
+}

@@ -1,0 +1,164 @@
+/** Sends D1's statements: texts that hold several, strings in double quotes, what a session has seen, and the numbers of `meta`. */
+import { quotedText } from '../../export/text/literals.ts';
+import {
+  endOfStatement,
+  endOfToken,
+  firstTokens,
+  skipBlank,
+} from '../../state-machine/sql-text.ts';
+import {
+  type ArrayResult,
+  Connection,
+  type OrmStatement,
+  type StatementDefaults,
+} from '../connection.ts';
+import { withoutLimit } from '../limited-writes.ts';
+import { isClientError } from '../sqlite-error.ts';
+import { throwAsD1 } from './errors.ts';
+
+/** Each string in double quotes costs a request; a call may have so many. */
+const DOUBLE_QUOTED_MAX = 100;
+
+/** Options of `d1`. */
+export interface D1Options extends StatementDefaults {
+  /** Takes `"text"` for a string where no column has that name, as D1 does. That hides misspelt columns; default false. */
+  readonly doubleQuotedStrings?: boolean | undefined;
+}
+
+/** What D1 tells of a statement. */
+export type D1Meta = {
+  /** Of the whole call as the client saw it, milliseconds. */
+  duration: number;
+  changes: number;
+  /** Of the last insert through this database or session. */
+  last_row_id: number;
+  changed_db: boolean;
+  /** Rows that were returned, not those that were scanned. */
+  rows_read: number;
+  /** The same as `changes`. */
+  rows_written: number;
+  /** Always 0. */
+  size_after: number;
+};
+
+/** A statement as D1 keeps it. */
+export interface Bound {
+  readonly statement: string;
+  readonly params: readonly unknown[];
+}
+
+/** Its result. */
+export interface Answer extends Pick<ArrayResult, 'columns' | 'rows'> {
+  readonly meta: D1Meta;
+}
+
+/** See the file's comment. */
+export class Executor {
+  readonly connection: Connection;
+  /** The index that a session's reads wait for; null while they ask the leader. */
+  seen: number | null = null;
+  readonly #options: D1Options;
+  readonly #isSession: boolean;
+  #lastRowId = 0;
+
+  constructor(connection: Connection, options: D1Options, isSession: boolean) {
+    this.connection = connection;
+    this.#options = options;
+    this.#isSession = isSession;
+  }
+
+  session(seen: number | null): Executor {
+    return Object.assign(new Executor(this.connection, this.#options, true), { seen });
+  }
+
+  /** All or nothing; an answer for each. */
+  async send(list: readonly Bound[]): Promise<Answer[]> {
+    const start = performance.now();
+    const groups = list.map(statementsOf);
+    const results = await this.#run(groups.flat()).catch((error) => throwAsD1(error, 'D1_ERROR'));
+    const duration = performance.now() - start;
+    let end = 0;
+    return groups.map((group) => {
+      end += group.length;
+      return this.#answer(group, results.slice(end - group.length, end), duration);
+    });
+  }
+
+  async #run(statements: OrmStatement[]): Promise<ArrayResult[]> {
+    const connection = this.#isSession ? this.#ofSession() : this.connection;
+    for (let left = this.#options.doubleQuotedStrings ? DOUBLE_QUOTED_MAX : 0; ; left--) {
+      try {
+        if (statements.length !== 1) return await connection.atomically(statements);
+        return [await connection.run(statements[0]!.sql, statements[0]!.params)];
+      } catch (error) {
+        if (left === 0 || !requote(statements, error)) throw error;
+      }
+    }
+  }
+
+  #ofSession(): Connection {
+    const consistency = this.seen === null ? 'linearizable' : 'session';
+    return new Connection(this.connection.client, {
+      ...this.#options,
+      consistency,
+      minIndex: this.seen ?? 0,
+    });
+  }
+
+  #answer(
+    group: readonly OrmStatement[],
+    results: readonly ArrayResult[],
+    duration: number,
+  ): Answer {
+    const { columns, rows, index } = results.at(-1)!;
+    let changes = 0;
+    for (const { rowsAffected, lastInsertRowid } of results) {
+      changes += rowsAffected;
+      if (lastInsertRowid) this.#lastRowId = Number(lastInsertRowid);
+    }
+    this.seen = Math.max(this.seen ?? 0, index);
+    const meta = {
+      duration,
+      changes,
+      last_row_id: this.#lastRowId,
+      changed_db: changes > 0 || group.some(changesSchema),
+      rows_read: rows.length,
+      rows_written: changes,
+      size_after: 0,
+    };
+    return { columns, rows, meta };
+  }
+}
+
+function changesSchema({ sql }: OrmStatement): boolean {
+  return ['CREATE', 'ALTER', 'DROP'].includes(firstTokens(sql, 0, 1)[0] ?? '');
+}
+
+/** Of several statements in one text, the last has the parameters. */
+export function statementsOf({ statement: sql, params }: Bound): OrmStatement[] {
+  const statements: OrmStatement[] = [];
+  for (let from = 0; ; ) {
+    const end = endOfStatement(sql, from);
+    if (skipBlank(sql, end, true) === sql.length)
+      return [...statements, { sql: sql.slice(from), params }];
+    statements.push({ sql: sql.slice(from, end), params: [] });
+    from = end;
+  }
+}
+
+/** Makes a string of the name that SQLite found no column for; false when the error is another. Nothing was applied then. */
+function requote(statements: OrmStatement[], error: unknown): boolean {
+  if (!isClientError(error) || error.outcome !== 'not-applied') return false;
+  const { statement = 0, offset, message } = error;
+  const failed = statements[statement];
+  if (failed === undefined || offset === undefined) return false;
+  const sql = withoutLimit(failed.sql);
+  const end = endOfToken(sql, offset);
+  const text = sql.slice(offset + 1, end - 1).replaceAll('""', '"');
+  if (sql[offset] !== '"' || !message.startsWith(`no such column: "${text}" - `)) return false;
+  statements[statement] = {
+    ...failed,
+    sql: `${sql.slice(0, offset)} ${quotedText(text)} ${sql.slice(end)}`,
+  };
+  return true;
+}

@@ -1,0 +1,45 @@
+/** Applies wrangler's folder of migrations in the place of `wrangler d1 migrations apply`, and keeps `d1_migrations` as that does. */
+import { quotedText } from '../../export/text/literals.ts';
+import { listFolder, readText } from '../../runtime/local-files.ts';
+import { badRequest } from '../../wire/error.ts';
+import type { AnyClient } from '../connection.ts';
+import {
+  applyPending,
+  filesOf,
+  type Ledger,
+  type Migrated,
+  type MigrationFile,
+  type MigrationSource,
+} from '../migrations.ts';
+
+/**
+ * Applies the files that `d1_migrations` does not have. A table that is rebuilt keeps the rows that refer to it.
+ *
+ * @example
+ * await migrate(client, { migrationsFolder: './migrations' });
+ */
+export async function migrate(
+  client: AnyClient,
+  source: MigrationSource & { readonly migrationsTable?: string | undefined },
+): Promise<Migrated> {
+  const files = filesOf(source, ['migrationsTable'], readFolder);
+  const ledger: Ledger<MigrationFile> = {
+    table: source.migrationsTable ?? 'd1_migrations',
+    definition:
+      'id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE, applied_at TIMESTAMP DEFAULT CURRENT_TIMESTAMP NOT NULL',
+    selected: 'name',
+    next(rows) {
+      const applied = new Set(rows.flat());
+      return files.find(({ name }) => !applied.has(name));
+    },
+    rowOf: ({ name }) => `(name) VALUES (${quotedText(name)})`,
+  };
+  return applyPending(client, ledger, source);
+}
+
+function readFolder(folder: string): MigrationFile[] {
+  const names = listFolder(folder).filter((path) => /^[^/]+\.sql$/.test(path));
+  if (names.length === 0) throw badRequest(`${folder} holds no .sql file`);
+  names.sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10) || 0);
+  return names.map((name) => ({ name, sql: readText(`${folder}/${name}`) }));
+}

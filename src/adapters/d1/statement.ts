@@ -1,0 +1,102 @@
+/** D1's prepared statement: which values it binds, and how rows come out (numbers, and blobs as arrays of bytes). */
+import { lastWins } from '../../client/rows.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import { d1Error } from './errors.ts';
+import type { Answer, D1Meta, Executor } from './executor.ts';
+
+/** What `run`, `all` and `batch` answer. */
+export interface D1Result<T = unknown> {
+  success: true;
+  meta: D1Meta;
+  results: T[];
+}
+
+/** It never changes: `bind` gives another one. */
+export class D1PreparedStatement {
+  readonly statement: string;
+  readonly params: readonly unknown[];
+  // Not `#`: tracers wrap statements in proxies.
+  private readonly executor: Executor;
+
+  constructor(executor: Executor, statement: string, params: readonly unknown[]) {
+    this.executor = executor;
+    this.statement = statement;
+    this.params = params;
+  }
+
+  bind(...values: unknown[]): D1PreparedStatement {
+    return new D1PreparedStatement(this.executor, this.statement, values.map(toParameter));
+  }
+
+  /** The first row, or one of its values; null without rows. */
+  first<T = unknown>(column: string): Promise<T | null>;
+  first<T = Record<string, unknown>>(): Promise<T | null>;
+  async first(column?: string): Promise<unknown> {
+    const answer = await this.answer();
+    const [row] = toD1Result<Record<string, unknown>>({
+      ...answer,
+      rows: answer.rows.slice(0, 1),
+    }).results;
+    if (row === undefined || column === undefined) return row ?? null;
+    if (Object.hasOwn(row, column)) return row[column];
+    throw new Error(`D1_COLUMN_NOTFOUND: Column not found (${column})`, {
+      cause: new Error('Column not found'),
+    });
+  }
+
+  async run<T = Record<string, unknown>>(): Promise<D1Result<T>> {
+    return toD1Result(await this.answer());
+  }
+
+  async all<T = Record<string, unknown>>(): Promise<D1Result<T>> {
+    return toD1Result(await this.answer());
+  }
+
+  /** Rows as arrays, which keep columns of one name. */
+  raw<T = unknown[]>(options: { columnNames: true }): Promise<[string[], ...T[]]>;
+  raw<T = unknown[]>(options?: { columnNames?: false }): Promise<T[]>;
+  async raw(options?: { columnNames?: boolean }): Promise<unknown[]> {
+    const { columns, rows } = await this.answer();
+    const names = options?.columnNames ? [columns.map(({ name }) => name)] : [];
+    return [...names, ...rows.map(toD1Row)];
+  }
+
+  private async answer(): Promise<Answer> {
+    return (await this.executor.send([this]))[0]!;
+  }
+}
+
+/** An answer with its rows as objects. */
+export function toD1Result<T>({ columns, rows, meta }: Answer): D1Result<T> {
+  return {
+    success: true,
+    meta,
+    results: lastWins({ columns, rows: rows.map(toD1Row) as SqlValue[][] }) as T[],
+  };
+}
+
+function toD1Row(row: readonly SqlValue[]): unknown[] {
+  return row.map((value) => {
+    if (typeof value === 'bigint') return Number(value);
+    return ArrayBuffer.isView(value) ? Array.from(value) : value;
+  });
+}
+
+function toParameter(value: unknown): unknown {
+  if (value === null || typeof value === 'string') return value;
+  // D1 sends JSON, which has no NaN and no infinity.
+  if (typeof value === 'number') return Number.isFinite(value) ? value : null;
+  if (typeof value === 'boolean') return Number(value);
+  if (value instanceof ArrayBuffer) return new Uint8Array(value).slice();
+  if (ArrayBuffer.isView(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
+  if (Array.isArray(value) && value.every(isByte)) return Uint8Array.from(value);
+  throw d1Error(
+    'D1_TYPE_ERROR',
+    `Type '${typeof value}' not supported for value '${String(value)}'`,
+  );
+}
+
+function isByte(value: unknown): boolean {
+  return typeof value === 'number' && value >= 0 && value < 256;
+}

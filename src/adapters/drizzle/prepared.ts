@@ -1,0 +1,139 @@
+/** One query of drizzle: how it is sent, and how its rows become what was selected. */
+import { Column, DrizzleQueryError, fillPlaceholders, type Logger } from 'drizzle-orm';
+import type { Cache } from 'drizzle-orm/cache/core';
+import {
+  type PreparedQueryConfig,
+  type SelectedFieldsOrdered,
+  SQLitePreparedQuery,
+  type SQLiteSession,
+} from 'drizzle-orm/sqlite-core';
+import * as utilities from 'drizzle-orm/utils';
+import type { ExecuteResult } from '../../client/contract.ts';
+import { lastWins } from '../../client/rows.ts';
+import type { ArrayResult, Runner } from '../connection.ts';
+import { isClientError, SqliteError, throwAsSqlite } from '../sqlite-error.ts';
+
+/** What drizzle tells a driver of a query. */
+export type QueryParts = Parameters<SQLiteSession<'async', unknown, never, never>['prepareQuery']>;
+
+/** Who hears of queries. */
+export interface Observers {
+  readonly logger: Logger | undefined;
+  readonly cache: Cache | undefined;
+  /** Gathers the tables that a transaction writes to. */
+  readonly written?: Set<string> | undefined;
+}
+
+type Values = Record<string, unknown>;
+type Joins = Record<string, boolean> | undefined;
+
+/** What all of drizzle's drivers use, and its types leave out. */
+interface Utilities {
+  mapResultRow(fields: SelectedFieldsOrdered, row: unknown[], joins: Joins): unknown;
+}
+
+/** See the file's comment. */
+export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'async' }> {
+  /** The tables that it changes, as far as drizzle knows. */
+  readonly written: readonly string[] | undefined;
+  // These two are the base class's, and not in its types either.
+  declare private readonly joinsNotNullableMap: Joins;
+  declare private readonly queryWithCache: <T>(
+    sql: string,
+    params: unknown[],
+    ask: () => Promise<T>,
+  ) => Promise<T>;
+  readonly #runner: Runner;
+  readonly #observers: Observers;
+  readonly #fields: QueryParts[1];
+  readonly #mapper: QueryParts[4];
+
+  constructor(runner: Runner, observers: Observers, parts: QueryParts) {
+    const [query, fields, method, , mapper, about, caching] = parts;
+    super('async', method, query, observers.cache, about, caching);
+    this.written = about?.type === 'select' ? undefined : about?.tables;
+    this.#runner = runner;
+    this.#observers = observers;
+    this.#fields = fields;
+    this.#mapper = mapper;
+  }
+
+  run(values?: Values): Promise<unknown> {
+    return this.#send(values, withObjects);
+  }
+
+  all(values?: Values): Promise<unknown> {
+    return this.#send(values, this.mapAllResult);
+  }
+
+  get(values?: Values): Promise<unknown> {
+    return this.#send(values, this.mapGetResult);
+  }
+
+  values(values?: Values): Promise<unknown> {
+    return this.#send(values, ({ rows }) => rows);
+  }
+
+  override mapRunResult(result: ArrayResult): unknown {
+    return withObjects(result);
+  }
+
+  override mapAllResult(result: ArrayResult): unknown {
+    if (this.#mapper) return this.#mapper(result.rows);
+    const fields = this.#fields;
+    if (fields === undefined) return lastWins(result);
+    if (fields.every(isPlainColumn)) return result.rows.map((row) => plainRow(fields, row));
+    const joins = this.joinsNotNullableMap;
+    return result.rows.map((row) =>
+      (utilities as unknown as Utilities).mapResultRow(fields, row, joins),
+    );
+  }
+
+  override mapGetResult(result: ArrayResult): unknown {
+    const { rows } = result;
+    if (rows.length === 0) return undefined;
+    const mapped = this.mapAllResult(
+      rows.length === 1 ? result : { ...result, rows: rows.slice(0, 1) },
+    );
+    return this.#mapper ? mapped : (mapped as unknown[])[0];
+  }
+
+  async #send(values: Values | undefined, map: (result: ArrayResult) => unknown): Promise<unknown> {
+    const { logger, cache, written } = this.#observers;
+    const { sql } = this.query;
+    const params = fillPlaceholders(this.query.params, values ?? {});
+    logger?.logQuery(sql, params);
+    if (written) for (const table of this.written ?? []) written.add(table);
+    const ask = (): Promise<ArrayResult> => this.#runner.run(sql, params);
+    try {
+      const asked = cache
+        ? this.queryWithCache(sql, params, () => ask().catch(throwAsSqlite))
+        : ask();
+      return map.call(this, await asked);
+    } catch (error) {
+      throw isClientError(error)
+        ? new DrizzleQueryError(sql, params, new SqliteError(error))
+        : error;
+    }
+  }
+}
+
+/** What `run` answers. */
+export function withObjects(result: ArrayResult): ExecuteResult {
+  const { rowsAffected, lastInsertRowid, columns, index } = result;
+  return { rowsAffected, lastInsertRowid, rows: lastWins(result), columns, index };
+}
+
+function isPlainColumn({ path, field }: SelectedFieldsOrdered[number]): boolean {
+  return path.length === 1 && field instanceof Column;
+}
+
+/** The usual selection. drizzle's own mapper finds out anew for each value what its field is. */
+function plainRow(fields: SelectedFieldsOrdered, row: unknown[]): Values {
+  const object: Values = {};
+  for (let i = 0; i < fields.length; i++) {
+    const { path, field } = fields[i]!;
+    object[path[0]!] = row[i] === null ? null : (field as Column).mapFromDriverValue(row[i]);
+  }
+  return object;
+}

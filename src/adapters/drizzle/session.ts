@@ -1,0 +1,149 @@
+/** drizzle's batches and transactions: how they begin and nest, and when `retries` runs one again. */
+import type { ExtractTablesWithRelations, RelationalSchemaConfig } from 'drizzle-orm';
+import type { BatchItem } from 'drizzle-orm/batch';
+import { type SQLiteAsyncDialect, SQLiteSession, SQLiteTransaction } from 'drizzle-orm/sqlite-core';
+import { checkOptions } from '../../client/call-options.ts';
+import type { ExecuteResult } from '../../client/contract.ts';
+import { lastWins } from '../../client/rows.ts';
+import { badRequest } from '../../wire/error.ts';
+import type { TransactionMode } from '../../wire/transaction-steps.ts';
+import type { ArrayResult, Connection, OpenTransaction, Runner } from '../connection.ts';
+import { SqliteError, throwAsSqlite } from '../sqlite-error.ts';
+import { type Observers, Prepared, type QueryParts, withObjects } from './prepared.ts';
+
+/** Tables and relations by their names. */
+export type Schema = Record<string, unknown>;
+
+/** Options of `db.transaction`. */
+export interface TransactionConfig {
+  /** Default: the adapter's `transactionMode`. `exclusive` is `immediate`. */
+  readonly behavior?: TransactionMode | 'exclusive';
+  /** How often the body runs again after a conflict or a lost leader, when nothing was written; default 0. */
+  readonly retries?: number;
+}
+
+/** What a database and its transactions share. */
+export interface SessionParts<S extends Schema> extends Observers {
+  readonly connection: Connection;
+  readonly dialect: SQLiteAsyncDialect;
+  readonly schema: RelationalSchemaConfig<ExtractTablesWithRelations<S>> | undefined;
+}
+
+type Body<S extends Schema, T> = (tx: QuorliteTransaction<S>) => Promise<T>;
+
+/** Where drizzle's queries go. */
+export class Session<S extends Schema> extends SQLiteSession<
+  'async',
+  ExecuteResult,
+  S,
+  ExtractTablesWithRelations<S>
+> {
+  readonly #parts: SessionParts<S>;
+  readonly #runner: Runner;
+
+  constructor(parts: SessionParts<S>, runner: Runner) {
+    super(parts.dialect);
+    this.#parts = parts;
+    this.#runner = runner;
+  }
+
+  prepareQuery(...query: QueryParts): Prepared {
+    return new Prepared(this.#runner, this.#parts, query);
+  }
+
+  async batch(queries: readonly BatchItem<'sqlite'>[]): Promise<unknown[]> {
+    const { connection, logger, cache } = this.#parts;
+    const prepared = queries.map((query) =>
+      (query as unknown as { _prepare(): Prepared })._prepare(),
+    );
+    const statements = prepared.map((one) => one.getQuery());
+    for (const { sql, params } of statements) logger?.logQuery(sql, params);
+    const results = await connection.atomically(statements).catch(throwAsSqlite);
+    const tables = prepared.flatMap((one) => one.written ?? []);
+    if (tables.length > 0) await cache?.onMutate({ tables });
+    return results.map((result, i) => prepared[i]!.mapResult(result, true));
+  }
+
+  async transaction<T>(body: Body<S, T>, config: TransactionConfig = {}): Promise<T> {
+    checkOptions('transaction', config, ['behavior', 'retries']);
+    const { behavior, retries = 0 } = config;
+    if (!Number.isInteger(retries) || retries < 0)
+      throw badRequest('retries is a whole number from 0');
+    let mode = behavior === 'exclusive' ? 'immediate' : behavior;
+    for (let left = retries; ; left--) {
+      try {
+        return await this.#attempt(body, mode);
+      } catch (error) {
+        const failure = [error, (error as Error | null)?.cause].find(
+          (one) => one instanceof SqliteError,
+        );
+        if (left === 0 || !failure?.retryable || failure.outcome !== 'not-applied') throw error;
+        // It is known to write now, and with the lock it cannot lose again.
+        if (failure.cause.code === 'CONFLICT') mode = 'immediate';
+      }
+    }
+  }
+
+  async #attempt<T>(body: Body<S, T>, mode: TransactionMode | undefined): Promise<T> {
+    const { connection, cache } = this.#parts;
+    const open = await connection.begin(mode).catch(throwAsSqlite);
+    // What is not committed must not get into the cache, and what is in it holds until the commit.
+    const written = cache && new Set<string>();
+    try {
+      const result = await body(
+        new QuorliteTransaction({ ...this.#parts, cache: undefined, written }, open, 0),
+      );
+      await open.tx.commit().catch(throwAsSqlite);
+      return result;
+    } finally {
+      await open.tx.rollback();
+      if (written?.size) await cache?.onMutate({ tables: [...written] });
+    }
+  }
+
+  // drizzle calls these four for `db.run`, `db.all`, `db.get` and `db.values` in a batch.
+  extractRawRunValueFromBatchResult(result: ArrayResult): unknown {
+    return withObjects(result);
+  }
+
+  extractRawAllValueFromBatchResult(result: ArrayResult): unknown {
+    return lastWins(result);
+  }
+
+  extractRawGetValueFromBatchResult(result: ArrayResult): unknown {
+    return lastWins(result)[0];
+  }
+
+  extractRawValuesValueFromBatchResult(result: ArrayResult): unknown {
+    return result.rows;
+  }
+}
+
+/** The `tx` of `db.transaction`. One inside it is a savepoint. */
+export class QuorliteTransaction<
+  S extends Schema = Record<string, never>,
+> extends SQLiteTransaction<'async', ExecuteResult, S, ExtractTablesWithRelations<S>> {
+  private readonly parts: SessionParts<S>;
+  private readonly open: OpenTransaction;
+
+  constructor(parts: SessionParts<S>, open: OpenTransaction, depth: number) {
+    super('async', parts.dialect, new Session(parts, open), parts.schema, depth);
+    this.parts = parts;
+    this.open = open;
+  }
+
+  override async transaction<T>(body: Body<S, T>): Promise<T> {
+    const { parts, open, nestedIndex } = this;
+    const name = `sp${nestedIndex}`;
+    await open.tx.savepoint(name).catch(throwAsSqlite);
+    try {
+      return await body(new QuorliteTransaction(parts, open, nestedIndex + 1));
+    } catch (error) {
+      // What cannot be undone alone must not be committed.
+      await open.tx.rollbackTo(name).catch(() => open.tx.rollback());
+      throw error;
+    } finally {
+      if (open.tx.isOpen) await open.tx.release(name).catch(throwAsSqlite);
+    }
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * `UPDATE` and `DELETE` with `ORDER BY … LIMIT`, which ORMs write and our builds of SQLite do not parse. They become what SQLite
+ * itself makes of them: `WHERE _rowid_ IN (SELECT _rowid_ … ORDER BY … LIMIT …)`.
+ */
+import { endOfToken, skipBlank } from '../state-machine/sql-text.ts';
+
+const OTHER = /^(?:select|insert)/i;
+const LIMIT = /\blimit\b/i;
+const VERBS = new Set(['SELECT', 'VALUES', 'INSERT', 'UPDATE', 'DELETE']);
+const CLAUSES = new Set(['SET', 'FROM', 'WHERE', 'RETURNING', 'ORDER', 'LIMIT']);
+
+/** A token outside all parentheses. */
+interface Word {
+  /** Upper case. */
+  readonly word: string;
+  /** Its place in `Scanned.text`. */
+  readonly at: number;
+}
+
+interface Scanned {
+  /** Without comments and the semicolon; parameters have their numbers, so that clauses may move. */
+  readonly text: string;
+  readonly words: readonly Word[];
+}
+
+/** The same statement without that clause. Any other text stays as it is, for SQLite to judge. */
+export function withoutLimit(sql: string): string {
+  if (OTHER.test(sql) || !LIMIT.test(sql)) return sql;
+  const scanned = scan(sql);
+  return (scanned && rewrite(scanned)) ?? sql;
+}
+
+function rewrite({ text, words }: Scanned): string | null {
+  const verb = words[0]?.word === 'WITH' ? words.findIndex(({ word }) => VERBS.has(word)) : 0;
+  const [first, second] = words.slice(verb).map(({ word }) => word);
+  if (first !== 'UPDATE' && first !== 'DELETE') return null;
+  const rest = words.slice(verb + (first === 'DELETE' ? 2 : second === 'OR' ? 3 : 1));
+  const starts = rest.filter(
+    ({ word }, i) => CLAUSES.has(word) && rest[i - 1]?.word !== 'DISTINCT',
+  );
+  const clauses = new Map(
+    starts.map(({ word, at }, i) => [word, text.slice(at, starts[i + 1]?.at)]),
+  );
+  if (!clauses.has('LIMIT') || clauses.has('FROM') || clauses.size < starts.length) return null;
+  const joined = (...names: string[]): string => names.map((name) => clauses.get(name)).join(' ');
+  const head = text.slice(0, starts[0]!.at);
+  const rows = `SELECT _rowid_ FROM ${head.slice(rest[0]!.at)} ${joined('WHERE', 'ORDER', 'LIMIT')}`;
+  return `${head} ${joined('SET')} WHERE _rowid_ IN (${rows}) ${joined('RETURNING')}`;
+}
+
+/** Null for several statements, named parameters and parentheses that do not pair. */
+function scan(sql: string): Scanned | null {
+  const words: Word[] = [];
+  let [text, depth, parameters] = ['', 0, 0];
+  for (let at = skipBlank(sql, 0); skipBlank(sql, at, true) < sql.length; ) {
+    let end = endOfToken(sql, at);
+    if (sql[at] === '?') while (/\d/.test(sql[end] ?? '')) end++;
+    let token = sql.slice(at, end);
+    if (token === '?') token += parameters + 1;
+    if (token[0] === '?') parameters = Math.max(parameters, Number(token.slice(1)));
+    if (token === '(') depth++;
+    if (depth === 0) words.push({ word: token.toUpperCase(), at: text.length });
+    if (token === ')') depth--;
+    if (depth < 0 || /^[;:@$]/.test(token)) return null;
+    at = skipBlank(sql, end);
+    text += at > end ? `${token} ` : token;
+  }
+  return depth === 0 ? { text, words } : null;
+}

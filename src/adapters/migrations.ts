@@ -1,0 +1,134 @@
+/**
+ * How the migration files of drizzle, Prisma and wrangler are applied: each once, whole or not at all, also when servers start
+ * together. The tool's own table says what is pending, so an imported database goes on where it was.
+ */
+import { checkOptions } from '../client/call-options.ts';
+import type { CallOptions } from '../client/contract.ts';
+import { amendError, badRequest } from '../wire/error.ts';
+import { hexOf } from '../wire/hex.ts';
+import { quotedName } from '../wire/sql-names.ts';
+import type { SqlValue } from '../wire/value.ts';
+import { type AnyClient, having } from './connection.ts';
+import { isClientError } from './sqlite-error.ts';
+
+/** How long one file may take unless the caller says otherwise, milliseconds. */
+export const MIGRATION_TIMEOUT_MS = 600_000;
+/** Statements that stand in front of a file's own. */
+const PREFIXED = 3;
+
+/** A migration file. */
+export interface MigrationFile {
+  readonly name: string;
+  readonly sql: string;
+}
+
+/** What `migrate` did. */
+export interface Migrated {
+  /** Names of the files that this call applied. */
+  readonly applied: readonly string[];
+}
+
+/** The table in which a tool remembers what is applied. */
+export interface Ledger<F extends MigrationFile> {
+  readonly table: string;
+  /** Its columns, as in CREATE TABLE. */
+  readonly definition: string;
+  /** What `next` reads of it, as in SELECT. */
+  readonly selected: string;
+  /** The first file that is not applied. */
+  next(rows: readonly SqlValue[][]): F | undefined;
+  /** Columns and values of a file's row, as in INSERT; the same text on every server. */
+  rowOf(file: F, sha256: string): string;
+  /** The file as a script, where it is none as it stands. */
+  statementsOf?(file: F): string;
+}
+
+/** Applies what is pending, each file under the next free id of `db.migrate`. */
+export async function applyPending<F extends MigrationFile>(
+  client: AnyClient,
+  ledger: Ledger<F>,
+  { signal, timeoutMs = MIGRATION_TIMEOUT_MS }: CallOptions,
+): Promise<Migrated> {
+  const migrator = having(client, 'migrate');
+  const applied: string[] = [];
+  for (let taken = 0; ; ) {
+    // In this order: whoever applies a file after the first read takes this id, and so stops us.
+    const [last] = await rowsOf(client, 'max(id)', 'quorlite_migrations', signal);
+    const file = ledger.next(await rowsOf(client, ledger.selected, ledger.table, signal));
+    if (file === undefined) return { applied };
+    const { name } = file;
+    if (applied.includes(name))
+      throw badRequest(
+        `migration "${name}" was applied, but it or a later one deletes its row in ${ledger.table}`,
+      );
+    const migration = { id: Number(last?.[0] ?? 0) + 1, name, sql: await scriptOf(ledger, file) };
+    try {
+      const result = await migrator.migrate([migration], { signal, timeoutMs });
+      if (result.applied.length > 0) applied.push(name);
+    } catch (error) {
+      if (!isClientError(error)) throw error;
+      if (error.code !== 'MIGRATION_MISMATCH' || migration.id <= taken) {
+        const statement = (error.statement ?? 0) - PREFIXED;
+        throw amendError(error, { statement: statement < 0 ? undefined : statement });
+      }
+      taken = migration.id;
+    }
+  }
+}
+
+/**
+ * With deferred keys DROP TABLE deletes no rows of other tables. Files need not ask for that: libSQL migrates without foreign
+ * keys, so those written for it may hold no PRAGMA.
+ */
+async function scriptOf<F extends MigrationFile>(ledger: Ledger<F>, file: F): Promise<string> {
+  const table = quotedName(ledger.table);
+  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(file.sql));
+  return `PRAGMA defer_foreign_keys = ON;
+CREATE TABLE IF NOT EXISTS ${table} (${ledger.definition});
+INSERT INTO ${table} ${ledger.rowOf(file, hexOf(new Uint8Array(digest)))};
+${ledger.statementsOf?.(file) ?? file.sql}`;
+}
+
+/** None while the table is not there. */
+async function rowsOf(
+  client: AnyClient,
+  selected: string,
+  table: string,
+  signal: AbortSignal | undefined,
+): Promise<SqlValue[][]> {
+  try {
+    return (await client.queryRaw(`SELECT ${selected} FROM ${quotedName(table)}`, [], { signal }))
+      .rows;
+  } catch (error) {
+    if (isClientError(error) && error.message.startsWith('no such table')) return [];
+    throw error;
+  }
+}
+
+/** Where the files of Prisma or wrangler are: in a folder, or, where there are no folders, in a list in their order. */
+export type MigrationSource = CallOptions &
+  ({ readonly migrationsFolder: string } | { readonly migrations: readonly MigrationFile[] });
+
+/** The files of a source. Throws `BAD_REQUEST`; `own` are further options of the caller. */
+export function filesOf(
+  source: MigrationSource,
+  own: readonly string[],
+  readFolder: (folder: string) => MigrationFile[],
+): readonly MigrationFile[] {
+  checkOptions('migrate', source, [
+    'migrationsFolder',
+    'migrations',
+    ...own,
+    'timeoutMs',
+    'signal',
+  ]);
+  if (source && 'migrationsFolder' in source) return readFolder(source.migrationsFolder);
+  const files = source?.migrations;
+  const isFile = (file: MigrationFile): boolean =>
+    typeof file?.name === 'string' && typeof file.sql === 'string';
+  if (!Array.isArray(files) || !files.every(isFile)) {
+    throw badRequest('migrate needs { migrationsFolder } or { migrations: [{ name, sql }] }');
+  }
+  if (new Set(files.map(({ name }) => name)).size === files.length) return files;
+  throw badRequest('two migrations have one name');
+}

@@ -1,0 +1,98 @@
+/** `PrismaQuorlite`: Prisma's driver adapter, its options and its transactions. */
+import { badRequest } from '../../wire/error.ts';
+import {
+  type AdapterOptions,
+  type ArrayResult,
+  type ClientSource,
+  checkAdapterOptions,
+  type OpenTransaction,
+  openSource,
+  type Runner,
+} from '../connection.ts';
+import type {
+  PrismaConnection,
+  PrismaQuery,
+  PrismaQueryable,
+  PrismaTransaction,
+} from './contract.ts';
+import { adapterError, throwAsPrisma, throwWithCode } from './errors.ts';
+import { type TimestampFormat, toParameter, toPrismaRows } from './values.ts';
+
+const NAME = 'quorlite/prisma';
+
+/** Options of `PrismaQuorlite`. */
+export interface PrismaOptions extends AdapterOptions {
+  /** How a DateTime is stored; default `iso8601`. Prisma without a driver adapter wrote `unixepoch-ms`. */
+  readonly timestampFormat?: TimestampFormat | undefined;
+}
+
+/**
+ * Prisma over any client, embedded or remote. Throws `BAD_REQUEST`.
+ *
+ * @example
+ * const prisma = new PrismaClient({ adapter: new PrismaQuorlite(connect(urls, { token })) });
+ */
+export class PrismaQuorlite {
+  readonly provider = 'sqlite';
+  readonly adapterName: string = NAME;
+  readonly #source: ClientSource;
+  readonly #options: PrismaOptions;
+  readonly #format: TimestampFormat;
+
+  constructor(client: ClientSource, options: PrismaOptions = {}) {
+    checkAdapterOptions('PrismaQuorlite', options, ['timestampFormat', 'transactionMode']);
+    const { timestampFormat = 'iso8601' } = options;
+    if (timestampFormat !== 'iso8601' && timestampFormat !== 'unixepoch-ms') {
+      throw badRequest("timestampFormat is 'iso8601' or 'unixepoch-ms'");
+    }
+    this.#source = client;
+    this.#options = options;
+    this.#format = timestampFormat;
+  }
+
+  /** Prisma calls it. */
+  async connect(): Promise<PrismaConnection> {
+    const { connection, close } = await openSource(this.#source, this.#options);
+    const format = this.#format;
+    return {
+      ...queryable(connection, format),
+      async executeScript(script) {
+        await connection.script(script).catch(throwAsPrisma);
+      },
+      async startTransaction(level) {
+        if (level && level !== 'SERIALIZABLE')
+          throw adapterError({ kind: 'InvalidIsolationLevel', level });
+        return transaction(await connection.begin().catch(throwWithCode), format);
+      },
+      dispose: close,
+    };
+  }
+}
+
+function queryable(runner: Runner, format: TimestampFormat): PrismaQueryable {
+  function run({ sql, args, argTypes }: PrismaQuery): Promise<ArrayResult> {
+    const params = args.map((value, i) => toParameter(value, argTypes[i]?.scalarType, format));
+    return runner.run(sql, params).catch(throwAsPrisma);
+  }
+  return {
+    provider: 'sqlite',
+    adapterName: NAME,
+    queryRaw: async (query) => toPrismaRows(await run(query)),
+    executeRaw: async (query) => (await run(query)).rowsAffected,
+  };
+}
+
+function transaction(open: OpenTransaction, format: TimestampFormat): PrismaTransaction {
+  const { tx } = open;
+  return {
+    ...queryable(open, format),
+    options: { usePhantomQuery: true },
+    async commit() {
+      await tx.commit().catch(throwWithCode);
+    },
+    rollback: () => tx.rollback(),
+    createSavepoint: (name) => tx.savepoint(name).catch(throwWithCode),
+    rollbackToSavepoint: (name) => tx.rollbackTo(name).catch(throwWithCode),
+    releaseSavepoint: (name) => tx.release(name).catch(throwWithCode),
+  };
+}

@@ -1,0 +1,44 @@
+/** The errors that programs on drizzle and kysely expect: their `code` is SQLite's name, such as `SQLITE_CONSTRAINT_UNIQUE`. */
+import type { Constraint } from '../wire/constraint.ts';
+import type { Outcome, QuorliteError } from '../wire/error.ts';
+
+const BUSY_SNAPSHOT = 517;
+
+/** A failed statement or commit. `cause` is the client's own error. */
+export class SqliteError extends Error {
+  override readonly name = 'SqliteError';
+  /** SQLite's extended name. What SQLite has no name for keeps the client's code, such as `NO_QUORUM`. */
+  readonly code: string;
+  /** SQLite's extended number, such as 2067. */
+  readonly rawCode: number | undefined;
+  readonly constraint: Constraint | undefined;
+  readonly outcome: Outcome;
+  readonly retryable: boolean;
+  declare readonly cause: QuorliteError;
+
+  constructor(cause: QuorliteError) {
+    super(cause.message, { cause });
+    const isConflict = cause.code === 'CONFLICT';
+    this.code = isConflict ? 'SQLITE_BUSY_SNAPSHOT' : (cause.sqliteCode ?? cause.code);
+    this.rawCode = isConflict ? BUSY_SNAPSHOT : cause.sqliteErrno;
+    this.constraint = cause.constraint;
+    this.outcome = cause.outcome;
+    this.retryable = cause.retryable;
+  }
+}
+
+/** By its name: a bundle may hold the class twice. */
+export function isClientError(error: unknown): error is QuorliteError {
+  return (error as Error | null)?.name === 'QuorliteError';
+}
+
+/** Throws a client's error as `SqliteError`, any other as it is. */
+export function throwAsSqlite(error: unknown): never {
+  throw isClientError(error) ? new SqliteError(error) : error;
+}
+
+/** For ORMs that pass nothing on but a message: with the outcome where something may be written, and the hint. */
+export function wholeMessage({ message, outcome, hint }: QuorliteError): string {
+  const notes = [outcome !== 'not-applied' && `outcome: ${outcome}`, hint].filter(Boolean);
+  return notes.length === 0 ? message : `${message} (${notes.join('; ')})`;
+}

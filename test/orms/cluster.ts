@@ -1,0 +1,70 @@
+/** Three processes for the tests of one file, a folder that looks like a user's project, and the tools of the ORMs. */
+import { execFile } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll } from 'vitest';
+import type { Client } from '../../src/client/contract.ts';
+import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
+import { ROOT } from '../tidy/source.ts';
+
+export const MODULES = join(import.meta.dirname, 'node_modules');
+
+/** Prisma neither looks for updates nor reports, and downloads no engine when it is told of one: `generate` never starts it. */
+const OFFLINE = { CHECKPOINT_DISABLE: '1', PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CI: '1' };
+
+class Project {
+  cluster!: ProcessCluster;
+  client!: Client;
+  folder = '';
+
+  /** Writes a file of the project, and gives its path. */
+  write(name: string, text: string): string {
+    const path = join(this.folder, name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
+    return path;
+  }
+
+  async node(...args: string[]): Promise<string> {
+    const options = { cwd: this.folder, env: { ...process.env, ...OFFLINE, HOME: this.folder } };
+    return (await promisify(execFile)(process.execPath, args, options)).stdout;
+  }
+
+  tool(name: string, ...args: string[]): Promise<string> {
+    return this.node(join(MODULES, '.bin', name), ...args);
+  }
+
+  /** For a file's last test: two nodes are left. */
+  async killLeader(): Promise<void> {
+    await (await this.cluster.leader()).stop('SIGKILL');
+  }
+}
+
+export function useProject(): Project {
+  const project = new Project();
+  beforeAll(async () => {
+    project.folder = mkdtempSync(join(tmpdir(), 'quorlite-orms-'));
+    project.write('package.json', '{"private": true, "type": "module"}');
+    const modules = join(project.folder, 'node_modules');
+    mkdirSync(modules);
+    symlinkSync(ROOT, join(modules, 'quorlite'));
+    symlinkSync(join(ROOT, 'node_modules', 'drizzle-orm'), join(modules, 'drizzle-orm'));
+    for (const name of ['@prisma', 'prisma']) symlinkSync(join(MODULES, name), join(modules, name));
+    project.cluster = await ProcessCluster.create(3);
+    await project.cluster.start();
+    project.client = patientClient(project.cluster.urls);
+  }, 120_000);
+  afterAll(async () => {
+    await project.client?.close();
+    await project.cluster?.dispose();
+    rmSync(project.folder, { recursive: true, force: true });
+  });
+  return project;
+}
+
+/** So many calls at a time. */
+export function together<T>(count: number, call: (i: number) => PromiseLike<T>): Promise<T[]> {
+  return Promise.all(Array.from({ length: count }, (_, i) => call(i)));
+}

@@ -1,0 +1,170 @@
+/** `quorlite/d1` on three nodes, beside the binding of workerd itself where that is installed. */
+import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import type { D1Database } from '@cloudflare/workers-types/index.ts';
+import { drizzle } from 'drizzle-orm/d1';
+import { integer, sqliteTable } from 'drizzle-orm/sqlite-core';
+import { beforeEach, expect, onTestFinished, test } from 'vitest';
+import { connectSql } from '../../src/exports/client-sql.ts';
+import { d1, migrate } from '../../src/exports/d1.ts';
+import { ROOT } from '../tidy/source.ts';
+import { together, useProject } from './cluster.ts';
+
+const MINIFLARE = join(ROOT, 'test', 'runtimes', 'node_modules', 'miniflare');
+const TABLES = `DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS t;
+  CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE);
+  CREATE TABLE child (t REFERENCES t ON DELETE CASCADE)`;
+const REBUILD = [
+  'PRAGMA defer_foreign_keys = on',
+  'CREATE TABLE next (id INTEGER PRIMARY KEY, v)',
+  'INSERT INTO next SELECT * FROM t',
+  'DROP TABLE t',
+  'ALTER TABLE next RENAME TO t',
+];
+
+const project = useProject();
+/** Of Cloudflare's own type. */
+let DB: D1Database;
+
+beforeEach(async () => {
+  DB = d1(project.client);
+  await DB.exec(TABLES);
+});
+
+/** What a program sees, but for what `meta` cannot count. It runs in workerd too, as text. */
+async function tour(db: D1Database): Promise<string[]> {
+  const add = db.prepare('INSERT INTO t (v) VALUES (?1)');
+  const all = db.prepare('SELECT * FROM t ORDER BY id');
+  const none = db.prepare('SELECT id, v FROM t WHERE 0');
+  const values = [
+    'a',
+    1.5,
+    true,
+    null,
+    Number.NaN,
+    [1],
+    new Uint8Array([1, 2, 3]).subarray(1),
+    new ArrayBuffer(2),
+  ];
+  const calls = [
+    ...[...values, 'a', undefined, 1n, {}, [256]].map((value) => () => add.bind(value).run()),
+    () => db.batch([add.bind('b'), add.bind('a')]),
+    () => db.batch([add.bind('c'), all]),
+    () => db.batch([none, all]),
+    () => all.raw(),
+    () => all.first(),
+    () => all.first('v'),
+    () => all.first('w'),
+    () => none.first('w'),
+    () => none.raw({ columnNames: true }),
+    ...[
+      'SELECT 1 AS a, 2 AS a, 9007199254740993 AS b',
+      'SELECT * FROM missing',
+      'INSERT INTO child VALUES (99)',
+      'DELETE FROM t WHERE 0',
+      'CREATE INDEX i ON child (t)',
+      'DELETE FROM t RETURNING id ORDER BY id DESC LIMIT 2',
+      `UPDATE t SET v = "it's ""é""" WHERE "v" = "a" RETURNING "v" LIMIT 1`,
+      "INSERT INTO t (v) VALUES (';'); SELECT count(*) FROM t;",
+      'WITH n AS (SELECT 77) INSERT INTO t (v) SELECT * FROM n',
+    ].map((sql) => () => db.prepare(sql).all()),
+  ];
+  const seen = [];
+  for (const call of calls) {
+    try {
+      seen.push(
+        JSON.stringify(await call(), (key, value) =>
+          key === 'meta' ? [value.changes, value.last_row_id, value.changed_db] : value,
+        ),
+      );
+    } catch (error) {
+      seen.push(`${error} | ${(error as Error).cause}`);
+    }
+  }
+  return seen;
+}
+
+test.skipIf(!existsSync(MINIFLARE))("answers as workerd's binding does", async () => {
+  const { Miniflare } = createRequire(import.meta.url)(MINIFLARE);
+  const script = `export default { async fetch(request, { DB }) {
+    await DB.exec(${JSON.stringify(TABLES)});
+    return Response.json(await (${tour})(DB));
+  } }`;
+  const theirs = new Miniflare({
+    script,
+    modules: true,
+    d1Databases: ['DB'],
+    host: '127.0.0.1',
+    cf: false,
+  });
+  onTestFinished(() => theirs.dispose());
+  const expected = await (await fetch(await theirs.ready)).json();
+  expect(await tour(d1(project.client, { doubleQuotedStrings: true }))).toEqual(expected);
+});
+
+test('a misspelt column is no string unless that is asked for', async () => {
+  await expect(DB.prepare('SELECT "w" FROM t').all()).rejects.toThrow('no such column');
+});
+
+test('exec is all or nothing', async () => {
+  expect(await DB.exec('INSERT INTO t\nVALUES (1, 1); SELECT 1')).toMatchObject({ count: 2 });
+  await expect(DB.exec('DELETE FROM t; nonsense')).rejects.toThrow(
+    'D1_EXEC_ERROR: Error in statement 2',
+  );
+  expect(await DB.prepare('SELECT v FROM t').first('v')).toBe(1);
+});
+
+test('exec takes a statement a line, without semicolons', async () => {
+  expect(
+    await DB.exec('INSERT INTO t VALUES (1, 1) -- one\nINSERT INTO t VALUES (2, 2)'),
+  ).toMatchObject({ count: 2 });
+  await expect(DB.exec('DELETE FROM t\nWHERE id = = 1')).rejects.toThrow('near "="');
+  expect(await DB.prepare('SELECT v FROM t').raw()).toEqual([[1], [2]]);
+});
+
+test.each([8, 300])('a batch of %i reads sees one moment, beside writes', async (length) => {
+  const reads = Array.from({ length }, () => DB.prepare('SELECT count(*) AS n FROM t'));
+  await together(4, async () => {
+    const [results] = await Promise.all([
+      DB.batch<{ n: number }>(reads),
+      DB.exec('INSERT INTO t DEFAULT VALUES'),
+    ]);
+    expect(new Set(results.map(({ results: [row] }) => row!.n)).size).toBe(1);
+  });
+});
+
+test('a bookmark carries a write to every node', async () => {
+  const session = DB.withSession();
+  expect(session.getBookmark()).toBe(null);
+  for (const [i, url] of project.cluster.urls.entries()) {
+    const before = session.getBookmark() ?? '';
+    await session.prepare('INSERT INTO t (v) VALUES (?)').bind(i).run();
+    expect(session.getBookmark()! > before).toBe(true);
+    for (const start of [session.getBookmark(), 'first-primary', '00000085-0000024c']) {
+      const there = d1(connectSql(url)).withSession(start);
+      expect(await there.prepare('SELECT max(v) AS v FROM t').first('v')).toBe(i);
+    }
+  }
+  const ahead = d1(project.client, { timeoutMs: 200 }).withSession('q-0000ffffffffff');
+  await expect(ahead.prepare('SELECT 1').all()).rejects.toThrow('D1_ERROR');
+});
+
+test('rebuilds keep the children: by batch, exec and migrations', async () => {
+  await DB.exec('INSERT INTO t VALUES (1, 1); INSERT INTO child VALUES (1)');
+  await DB.batch(REBUILD.map((sql) => DB.prepare(sql)));
+  await DB.exec(REBUILD.join(';'));
+  for (const name of ["10_it's.sql", '9_a.sql'])
+    project.write(`migrations/${name}`, REBUILD.slice(1).join(';'));
+  const source = { migrationsFolder: join(project.folder, 'migrations') };
+  expect(await migrate(project.client, source)).toEqual({ applied: ['9_a.sql', "10_it's.sql"] });
+  expect(await migrate(project.client, source)).toEqual({ applied: [] });
+  expect(await DB.prepare('SELECT * FROM child').raw()).toEqual([[1]]);
+});
+
+test("drizzle's driver for D1 takes it, and dump gives a file", async () => {
+  const t = sqliteTable('t', { id: integer().primaryKey() });
+  const db = drizzle(DB);
+  expect((await db.batch([db.insert(t).values({}), db.select().from(t)]))[1]).toEqual([{ id: 1 }]);
+  expect(Buffer.from(await DB.dump(), 0, 15).toString()).toBe('SQLite format 3');
+});

@@ -1,0 +1,139 @@
+/** kysely and its migrator on three nodes. */
+import { type Generated, Kysely, sql } from 'kysely';
+import { Migrator } from 'kysely/migration';
+import { beforeEach, expect, test } from 'vitest';
+import { QuorliteDialect } from '../../src/exports/kysely.ts';
+import { patientClient } from '../kit/process-cluster.ts';
+import { together, useProject } from './cluster.ts';
+
+interface Tables {
+  users: { id: Generated<number>; name: string };
+}
+
+const project = useProject();
+let db: Kysely<Tables>;
+let logged: string[];
+
+beforeEach(async () => {
+  logged = [];
+  db = new Kysely({
+    dialect: new QuorliteDialect(project.client),
+    log: ({ query }) => void logged.push(query.sql),
+  });
+  await project.client.batch(`DROP TABLE IF EXISTS posts; DROP TABLE IF EXISTS users; DROP TABLE IF EXISTS kysely_migration;
+    CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE);
+    CREATE TABLE posts (user REFERENCES users ON DELETE CASCADE)`);
+});
+
+function add(to: Kysely<Tables>, name: string) {
+  return to.insertInto('users').values({ name }).executeTakeFirstOrThrow();
+}
+
+async function names(of: Kysely<Tables> = db): Promise<string[]> {
+  return (await of.selectFrom('users').selectAll().orderBy('id').execute()).map(({ name }) => name);
+}
+
+function migrate(statements: readonly string[], disableTransactions = false) {
+  async function up(on: Kysely<unknown>): Promise<void> {
+    for (const text of statements) await sql.raw(text).execute(on);
+  }
+  const provider = { getMigrations: async () => ({ first: { up } }) };
+  return new Migrator({ db, provider, disableTransactions }).migrateToLatest();
+}
+
+const REBUILD = [
+  'PRAGMA foreign_keys = OFF',
+  'CREATE TABLE next (id INTEGER PRIMARY KEY, name TEXT NOT NULL)',
+  'INSERT INTO next SELECT * FROM users',
+  'DROP TABLE users',
+  'ALTER TABLE next RENAME TO users',
+  'PRAGMA foreign_keys = ON',
+];
+
+test('ids, counts, values and errors', async () => {
+  expect(await add(db, 'a')).toEqual({ insertId: 1n, numInsertedOrUpdatedRows: 1n });
+  await expect(add(db, 'a')).rejects.toMatchObject({ code: 'SQLITE_CONSTRAINT_UNIQUE' });
+  const { rows } =
+    await sql`SELECT 0 AS a, ${true} AS a, ${2n ** 60n} AS b, ${new Date(0)} AS c`.execute(db);
+  expect(rows).toEqual([{ a: 1, b: 2n ** 60n, c: '1970-01-01 00:00:00' }]);
+  await add(db, 'b');
+  expect(
+    await db.deleteFrom('users').orderBy('id', 'desc').limit(1).returning('name').execute(),
+  ).toEqual([{ name: 'b' }]);
+});
+
+test('streams, also of writes', async () => {
+  await together(25, (i) => add(db, `${i}`));
+  const ids = [];
+  for await (const { id } of db.selectFrom('users').select('id').stream(10)) ids.push(id);
+  for await (const { id } of db.deleteFrom('users').returning('id').stream(10)) ids.push(id);
+  expect([ids.length, new Set(ids).size]).toEqual([50, 25]);
+});
+
+test('a transaction has savepoints, is logged, and holds up no read', async () => {
+  const trx = await db.startTransaction().execute();
+  await add(trx, 'a');
+  const saved = await trx.savepoint('x"y').execute();
+  await add(saved, 'b');
+  await saved.rollbackToSavepoint('x"y').execute();
+  expect([await names(trx), await names()]).toEqual([['a'], []]);
+  await trx.commit().execute();
+  expect([logged[0], logged.at(-1)]).toEqual(['begin', 'commit']);
+  expect(await names()).toEqual(['a']);
+});
+
+test('sixteen transactions at a time lose nothing', async () => {
+  await together(16, () =>
+    db.transaction().execute(async (trx) => add(trx, `${(await names(trx)).length}`)),
+  );
+  expect(await names()).toHaveLength(16);
+});
+
+test('a write in a read-only transaction and a begin of its own are refused', async () => {
+  const reading = db.transaction().setAccessMode('read only');
+  await expect(reading.execute((trx) => add(trx, 'a'))).rejects.toMatchObject({
+    cause: { code: 'SQL_READ_ONLY' },
+  });
+  await expect(sql`begin`.execute(db)).rejects.toMatchObject({
+    cause: { code: 'SQL_NOT_ALLOWED' },
+  });
+});
+
+test('a rebuild keeps the children; without a transaction it is refused', async () => {
+  await add(db, 'a');
+  await sql`INSERT INTO posts VALUES (1)`.execute(db);
+  expect(String((await migrate(REBUILD, true)).error)).toContain(
+    'foreign_keys = OFF is not allowed',
+  );
+  expect(String((await migrate(REBUILD.toSpliced(2, 1))).error)).toContain('FOREIGN KEY');
+  expect(await migrate(REBUILD)).toMatchObject({ results: [{ status: 'Success' }] });
+  expect(await project.client.queryColumn('SELECT * FROM posts')).toEqual([1]);
+});
+
+test.each([false, true])(
+  'servers that start together migrate once (no transactions: %s)',
+  async (plain) => {
+    const all = await together(4, () => migrate(["INSERT INTO users (name) VALUES ('a')"], plain));
+    expect(all.map(({ error, results }) => error ?? results!.length).sort()).toEqual([0, 0, 0, 1]);
+  },
+);
+
+test('destroy closes only a client that the dialect made', async () => {
+  const made = patientClient(project.cluster.urls);
+  for (const one of [db, new Kysely<Tables>({ dialect: new QuorliteDialect(() => made) })]) {
+    await names(one);
+    await one.destroy();
+  }
+  expect(await project.client.queryValue('SELECT 1')).toBe(1);
+  await expect(made.query('SELECT 1')).rejects.toThrow('closed');
+});
+
+test('a transaction whose leader dies leaves nothing, also when it is used on', async () => {
+  const trx = await db.startTransaction().execute();
+  await add(trx, 'a');
+  await project.killLeader();
+  await expect(trx.commit().execute()).rejects.toMatchObject({ outcome: 'not-applied' });
+  await expect(add(trx, 'b')).rejects.toThrow();
+  await add(db, 'c');
+  expect(await names()).toEqual(['c']);
+});

@@ -1,0 +1,201 @@
+/** Prisma on three nodes: a client that its command generates, and migrations that its schema engine writes. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { bindSqlAdapterFactory } from '@prisma/driver-adapter-utils';
+import type { DiffTarget, SchemaEngine } from '@prisma/schema-engine-wasm';
+import * as glue from '@prisma/schema-engine-wasm/schema_engine_bg';
+import { build } from 'esbuild';
+import { beforeAll, beforeEach, expect, test } from 'vitest';
+import { migrate, type PrismaOptions, PrismaQuorlite } from '../../src/exports/prisma.ts';
+import { fencedBlocks } from '../docs/blocks.ts';
+import { MODULES, together, useProject } from './cluster.ts';
+
+// biome-ignore lint/suspicious/noExplicitAny: the client and its types are generated while the tests run
+type Generated = any;
+
+const GUIDE = fencedBlocks('docs/guides/prisma.md');
+const SCHEMA = `${GUIDE.find(({ language }) => language === 'prisma')!.code}
+model Sample {
+  id Int @id @default(autoincrement())
+  on Boolean?
+  at DateTime?
+  big BigInt?
+  real Float?
+  price Decimal?
+  bytes Bytes?
+  json Json?
+  @@unique([on, big])
+}`;
+
+const project = useProject();
+let PrismaClient: Generated;
+let prisma: Generated;
+let engine: SchemaEngine;
+
+function open(options?: PrismaOptions): Generated {
+  const transactionOptions = { maxWait: 25_000, timeout: 25_000 };
+  return new PrismaClient({
+    adapter: new PrismaQuorlite(project.client, options),
+    transactionOptions,
+  });
+}
+
+/** The engine of `prisma migrate`, in the build that npm has. */
+async function loadEngine(): Promise<SchemaEngine> {
+  const bytes = readFileSync(join(MODULES, '@prisma/schema-engine-wasm/schema_engine_bg.wasm'));
+  const bindings: Generated = glue;
+  const { instance } = await WebAssembly.instantiate(bytes, { './schema_engine_bg.js': bindings });
+  bindings.__wbg_set_wasm(instance.exports);
+  (instance.exports['__wbindgen_start'] as () => void)();
+  return bindings.SchemaEngine.new(
+    {},
+    () => {},
+    bindSqlAdapterFactory(new PrismaQuorlite(project.client)),
+  );
+}
+
+async function migrateTo(name: string, from: string | null, to: string) {
+  const target = (content: string | null): DiffTarget =>
+    content
+      ? { tag: 'schemaDatamodel', files: [{ path: 'schema.prisma', content }] }
+      : { tag: 'empty' };
+  const filters = { externalTables: [], externalEnums: [] };
+  const { stdout } = await engine.diff({
+    from: target(from),
+    to: target(to),
+    script: true,
+    exitCode: null,
+    filters,
+  });
+  project.write(`prisma/migrations/${name}/migration.sql`, stdout!);
+  const migrationsFolder = join(project.folder, 'prisma', 'migrations');
+  return { script: stdout, ...(await migrate(project.client, { migrationsFolder })) };
+}
+
+beforeAll(async () => {
+  project.write('prisma/schema.prisma', SCHEMA);
+  await project.tool('prisma', 'generate', '--no-hints');
+  ({ PrismaClient } = await import(join(project.folder, 'generated', 'client.ts')));
+  prisma = open();
+  engine = await loadEngine();
+  await migrateTo('1_init', null, SCHEMA);
+}, 120_000);
+
+beforeEach(() => project.client.batch('DELETE FROM User; DELETE FROM Sample'));
+
+function add(to: Generated, email: string): Promise<unknown> {
+  return to.user.create({ data: { email, posts: { create: { title: 'first' } } } });
+}
+
+test("the guide's program runs", async () => {
+  const { code } = GUIDE.find(({ language }) => language === 'ts')!;
+  const app = project.write(
+    'app.ts',
+    code.replace('http://127.0.0.1:4001', project.cluster.urls[0]!),
+  );
+  await build({
+    entryPoints: [app],
+    outfile: `${app}.js`,
+    bundle: true,
+    packages: 'external',
+    format: 'esm',
+  });
+  expect(await project.node(`${app}.js`)).toContain('Hello');
+});
+
+test('values come back as they went in', async () => {
+  const data = {
+    on: true,
+    at: new Date(1234),
+    big: 2n ** 63n - 1n,
+    real: 2,
+    bytes: new Uint8Array([0, 255]),
+    json: { a: [1] },
+  };
+  const made = await prisma.sample.create({ data: { ...data, price: '1.25' } });
+  expect(made).toMatchObject(data);
+  expect(String(made.price)).toBe('1.25');
+  expect(await prisma.sample.findFirst({ where: { at: data.at, big: data.big } })).toEqual(made);
+  for (const json of [1, 1.5, '1', true])
+    expect(await prisma.sample.create({ data: { json } })).toMatchObject({ json });
+  expect(await prisma.$queryRaw`SELECT 2 AS a, 2.0 AS b, 2.5 AS c`).toEqual([
+    { a: 2n, b: 2, c: 2.5 },
+  ]);
+});
+
+test.each([
+  ['iso8601', '1970-01-01T00:00:01.234+00:00'],
+  ['unixepoch-ms', 1234],
+] as const)('dates are stored as %s', async (timestampFormat, stored) => {
+  const data = { at: new Date(1234) };
+  expect(await open({ timestampFormat }).sample.create({ data })).toMatchObject(data);
+  expect(await project.client.queryValue('SELECT at FROM Sample')).toBe(stored);
+});
+
+test("errors have Prisma's codes", async () => {
+  const data = { on: true, big: 1 };
+  await expect(prisma.sample.createMany({ data: [data, data] })).rejects.toMatchObject({
+    code: 'P2002',
+    message: expect.stringContaining('(`on`, `big`)'),
+  });
+  await expect(prisma.post.create({ data: { title: '', userId: -1 } })).rejects.toMatchObject({
+    code: 'P2003',
+  });
+  await expect(prisma.$queryRaw`nonsense`).rejects.toMatchObject({ code: 'P2010' });
+  const late = open({ transactionMode: 'deferred' }).$transaction(async (tx: Generated) => {
+    await tx.user.count();
+    await add(prisma, 'a');
+    await add(tx, 'b');
+  });
+  await expect(late).rejects.toMatchObject({ code: 'P2034' });
+});
+
+test('transactions are all or nothing, and nest', async () => {
+  await expect(prisma.$transaction([add(prisma, 'a'), add(prisma, 'a')])).rejects.toThrow('Unique');
+  await prisma.$transaction(async (tx: Generated) => {
+    await add(tx, 'b');
+    await expect(
+      tx.$transaction((inner: Generated) => add(inner, 'c').then(() => add(inner, 'b'))),
+    ).rejects.toThrow('Unique');
+  });
+  expect(await prisma.user.findMany()).toMatchObject([{ email: 'b' }]);
+});
+
+test('sixteen transactions at a time lose nothing', async () => {
+  await together(16, () =>
+    prisma.$transaction(async (tx: Generated) => add(tx, `${await tx.user.count()}`)),
+  );
+  expect(await prisma.post.count()).toBe(16);
+});
+
+test('ten thousand rows go in at once', async () => {
+  const data = Array.from({ length: 10_000 }, (_, i) => ({ email: `${i}` }));
+  expect(await prisma.user.createMany({ data })).toEqual({ count: 10_000 });
+});
+
+test('a rebuild keeps the children', async () => {
+  await add(prisma, 'a');
+  const changed = SCHEMA.replace('@unique', '@unique @default("")');
+  expect(await migrateTo('2_default', SCHEMA, changed)).toEqual({
+    script: expect.stringContaining('DROP TABLE "User"'),
+    applied: ['2_default'],
+  });
+  expect(await prisma.post.count()).toBe(1);
+});
+
+test('a migration that Prisma left half done stops the others', async () => {
+  await project.client.execute(
+    "INSERT INTO _prisma_migrations (id, checksum, migration_name) VALUES ('', '', 'half')",
+  );
+  await expect(migrate(project.client, { migrations: [] })).rejects.toThrow('"half" was begun');
+});
+
+test('a transaction whose leader dies asks to be run again', async () => {
+  const doomed = prisma.$transaction(async (tx: Generated) => {
+    await add(tx, 'a');
+    await project.killLeader();
+  });
+  await expect(doomed).rejects.toMatchObject({ code: 'P2034' });
+  await add(prisma, 'a');
+  expect(await prisma.post.count()).toBe(1);
+});
