@@ -21,7 +21,9 @@ export function resolveJwt(
     typeof given === 'object' ? problemOf(config) : `must be a table of ${NAMES.join(', ')}`;
   if (problem !== null) throw configError('jwt', problem, context);
   let loaded: Promise<VerifyJwt> | undefined;
-  return { ...config, verify: async (jwt) => (await (loaded ??= load(config)))(jwt) };
+  const verify: VerifyJwt = async (jwt) => (await (loaded ??= load(config)))(jwt);
+  // Not enumerable: configurations are shown and compared by their values.
+  return Object.defineProperty(config, 'verify', { value: verify }) as ResolvedJwt;
 }
 
 function problemOf(config: Omit<ResolvedJwt, 'verify'>): string | null {

@@ -59,9 +59,6 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
       return resolved.backup && Object.fromEntries(Object.entries(resolved.backup).map(redacted));
     case 'tls':
       return resolved.tls ? shownTls(resolved.tls) : null;
-    case 'jwt':
-      // Without its code.
-      return JSON.parse(JSON.stringify(resolved.jwt));
     case 'engine':
       return typeof resolved.engine === 'string' ? resolved.engine : resolved.engine.id.name;
     case 'observe':

@@ -91,17 +91,16 @@ function openGate({ resolved, platform, logger, service, stretch }: FacesParts):
     limits,
     audit: level,
     auditValues: values,
-    log,
   } = resolved;
   // Who asks for an audit gets it from a quiet log, too.
-  const loudness = log === 'warn' || log === 'error' ? log : 'info';
+  const loudness = ({ log }: ResolvedConfig) => (log === 'warn' || log === 'error' ? log : 'info');
   const audit =
     level === 'off'
       ? undefined
       : new Audit({
           level,
           values,
-          write: (fields) => logger[loudness]('audit', fields),
+          write: (fields) => logger[loudness(resolved)]('audit', fields),
           monotonicMs: () => platform.clock.monotonicMs(),
         });
   const failed = (): void => logger.warn('a request with a bad token was refused');

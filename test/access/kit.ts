@@ -67,3 +67,6 @@ export function ask(
   };
   return fetch(url + path, { method, headers, body: JSON.stringify(body) });
 }
+
+/** A query whose rows never end. */
+export const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, zeroblob(9000) FROM n';

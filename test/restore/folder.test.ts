@@ -116,6 +116,21 @@ test('a copy can leave webhooks out', async () => {
   expect(await (await site.start('copy')).client.webhooks.list()).toEqual([]);
 });
 
+test('no restore brings a revoked token back unasked', async () => {
+  const site = new Site();
+  const { client: db } = await site.begin();
+  await db.tokens.create('revoked', { rights: ['read'] });
+  const index = await insert(db, 1);
+  await db.tokens.revoke('revoked');
+  await db.tokens.create('newer', { rights: ['read'] });
+  await site.restored('new', '--index', index);
+  await site.restored('asked', '--index', index, '--with-tokens');
+  await db.backups.restore({ index });
+  expect(await db.tokens.list()).toMatchObject([{ name: 'newer' }]);
+  expect(await (await site.start('new')).client.tokens.list()).toEqual([]);
+  expect(await (await site.start('asked')).client.tokens.list()).toMatchObject([{ name: 'revoked' }]);
+});
+
 test('the indexes of a new cluster pass through HTTP, live queries and observers', async () => {
   const site = new Site();
   await insert((await site.begin()).client, 1);

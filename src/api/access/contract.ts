@@ -26,6 +26,8 @@ export interface Caller {
   readonly service: NodeService;
   /** Throws `FORBIDDEN` without that right, `UNAUTHENTICATED` when the token has ended. `what` is for the audit. */
   needs(right: Right, what?: string): void;
+  /** Audits what an admin does beside the service. */
+  did(what: string): void;
   /** Calls back once when the token is revoked or expires, never before this returns; returns how to withdraw that. */
   onEnd(listener: (error: QuorliteError) => void): () => void;
 }

@@ -89,7 +89,7 @@ export class NodeGate implements Gate {
     const holder: Holder = { kind, name, id: name, grant: { rights: ['admin'] }, expiresAt: null };
     this.owner = audit
       ? guardedCaller(options, holder, FOREVER, null)
-      : { name, id: name, holder, service, needs() {}, onEnd: FOREVER.onEnd };
+      : { name, id: name, holder, service, needs() {}, did() {}, onEnd: FOREVER.onEnd };
   }
 
   admit(token: string | null): Caller | Promise<Caller> {

@@ -21,11 +21,12 @@ const SLOW_QUERY = {
 } as const;
 
 async function answer(
-  { api }: Call,
+  { api, caller, request }: Call,
   ask: (node: Operations) => Promise<object>,
 ): Promise<Response> {
   if (!api.operations)
     throw new QuorliteError('NOT_SUPPORTED', 'only nodes on Node, Deno and Bun have this');
+  if (request.method === 'POST') caller.did('reload');
   return jsonResponse(api, JSON.stringify(await ask(api.operations)));
 }
 

@@ -70,6 +70,7 @@ export function withOutcome(error: QuorliteError, outcome: Outcome): QuorliteErr
 
 /** The connection was lost before the answer, and the call cannot be sent again. */
 export function connectionLost(cause: QuorliteError, outcome: Outcome): QuorliteError {
+  if (cause.code === 'UNAUTHENTICATED') return withOutcome(cause, outcome);
   return new QuorliteError('LEADER_CHANGED', 'the connection was lost before the answer', {
     outcome,
     cause,

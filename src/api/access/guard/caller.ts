@@ -27,6 +27,7 @@ export function guardedCaller(
     holder,
     service: guardedService(guard) as NodeService,
     needs: (right, op = right) => guard.act(right, null, { op }, () => {}),
+    did: (op) => guard.note('admin', { op }, null),
     onEnd: lifetime.onEnd,
   };
 }

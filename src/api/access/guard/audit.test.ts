@@ -1,0 +1,43 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { operationBytes } from '../../../../test/kit/entries.ts';
+import { SET } from '../../../modules/webhooks/operations.ts';
+import type { LogFields } from '../../../telemetry/logger.ts';
+import { QuorliteError } from '../../../wire/error.ts';
+import type { Holder } from '../contract.ts';
+import { Audit, withoutValues } from './audit.ts';
+
+const WHO: Holder = { kind: 'token', name: 'app', id: '1', grant: { rights: ['admin'] }, expiresAt: null };
+
+function auditInto(lines: LogFields[]): Audit {
+  return new Audit({ level: 'writes', values: true, write: (line) => lines.push(line), monotonicMs: () => 0 });
+}
+
+test('no literal and no comment is left, also in a text that was cut', () => {
+  const property = fc.property(fc.string(), fc.nat(), (text, n) => {
+    const open = `'${text.replaceAll("'", "''")}`;
+    const sql = `SELECT "it's", a1, ${open}', ${n}.5, 0x${n.toString(16)} /* ' */ -- ${text}\n, ${open}`;
+    expect(withoutValues(sql)).toBe(`SELECT "it's", a1, ?, ?, ? , ?`);
+  });
+  fc.assert(property, { seed: 1 });
+});
+
+test('values when they are asked for, secrets never, reads from their level on', () => {
+  const lines: LogFields[] = [];
+  const audit = auditInto(lines);
+  audit.note(WHO, 'writes', operationBytes({ op: 'execute', sql: 'SELECT 7, ?', params: ['a'] }), null);
+  audit.note(WHO, 'admin', operationBytes({ op: 'call', code: SET.code, params: ['hook', 'url', 'secret'] }), null);
+  audit.note(WHO, 'all', { sql: 'SELECT 1' }, null);
+  expect(lines).toMatchObject([{ sql: 'SELECT 7, ?', params: '["a"]' }, { on: 'hook', params: undefined }]);
+});
+
+test('a flood of refusals is counted, and a log that cannot be written harms nobody', () => {
+  const lines: LogFields[] = [];
+  const audit = auditInto(lines);
+  const refusal = new QuorliteError('FORBIDDEN', 'no');
+  for (let n = 0; n < 1000; n++) audit.note(WHO, null, { op: 'x' }, refusal);
+  audit.note(WHO, 'admin', { op: 'x' }, null);
+  expect([lines.length, lines.at(-1)!['missed']]).toEqual([101, 900]);
+  Object.freeze(lines);
+  expect(() => audit.note(WHO, 'admin', { op: 'x' }, null)).not.toThrow();
+});

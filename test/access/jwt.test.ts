@@ -1,0 +1,77 @@
+/** JWTs of an identity provider. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { NodeConfig } from '../../src/config/node-config.ts';
+import { connect, startNode } from '../../src/exports/index.ts';
+import { eventually } from '../kit/process-cluster.ts';
+import { all, ask, codeOf, SECRET, secured } from './kit.ts';
+import { Provider } from './provider.ts';
+
+const NODE = { storage: 'memory', listen: '127.0.0.1:0', log: 'silent', secretApi: SECRET } as const;
+
+async function start(more: NodeConfig = {}) {
+  const provider = new Provider();
+  onTestFinished(() => provider.close());
+  const node = await startNode({ ...NODE, jwt: await provider.listen(), ...more });
+  onTestFinished(() => node.shutdown());
+  await node.client.execute('CREATE TABLE t (a)');
+  const status = async (jwt: string) => (await ask(node.url, jwt, '/v1/whoami')).status;
+  return { provider, url: node.url, status };
+}
+
+test('only what the provider has signed for this node, and no more than the node allows', async () => {
+  const { provider, status } = await start();
+  const right = provider.issue();
+  expect(await status(right)).toBe(200);
+  const wrong = [
+    ...[{ iss: 'x' }, { aud: 'x' }, { exp: Date.now() / 1000 - 1 }, { exp: undefined }, { nbf: 4e9 }, { sub: 7 }, { scope: 'openid' }, { scope: 'quorlite:admin' }, { quorlite: { rights: ['read'], table: ['t'] } }].map((claims) => provider.issue(claims)),
+    ...[{ alg: 'none' }, { alg: 'HS256' }, { kid: 'x' }].map((header) => provider.issue({}, header)),
+    new Provider().issue(),
+    provider.issue({ sub: 'bob' }).replace(/[^.]+$/, right.split('.')[2]!),
+  ];
+  expect(await Promise.all(wrong.map(status))).toEqual(wrong.map(() => 401));
+});
+
+test('a provider that is away is spared, and a new key is fetched', async () => {
+  const { provider, status } = await start();
+  provider.isAway = true;
+  for (let n = 0; n < 30; n++) expect(await status(provider.issue())).toBe(503);
+  expect(provider.requests).toBeLessThan(16);
+  provider.isAway = false;
+  await eventually(async () => (await status(provider.issue())) === 200);
+  provider.rotate('RS256');
+  await eventually(async () => (await status(provider.issue())) === 200);
+});
+
+test('its connection ends when it expires', async () => {
+  const { provider, url } = await start();
+  const db = connect(url, { token: provider.issue() });
+  onTestFinished(() => db.close());
+  await db.query('SELECT 1');
+  const ended = codeOf(all(db.listen('news')));
+  const later = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 3_601_000);
+  onTestFinished(() => later.mockRestore());
+  expect(await ended).toBe('UNAUTHENTICATED');
+});
+
+test('at feature level 1 no scope goes into the log', async () => {
+  const { provider, url } = await start({ featureLevel: 1 });
+  const jwt = provider.issue({ quorlite: { rights: ['write'], tables: ['t'] } });
+  expect((await ask(url, jwt, '/v1/query', { sql: 'SELECT * FROM t' })).status).toBe(200);
+  expect((await ask(url, jwt, '/v1/execute', { sql: 'DELETE FROM t' })).status).toBe(501);
+  expect((await ask(url, SECRET, '/v1/tokens', { name: 'a', rights: ['read'] })).status).toBe(501);
+});
+
+test('a client does not send one unencrypted', async () => {
+  const { cluster } = await secured('plain');
+  await expect(cluster.connect([1], { token: new Provider().issue() }).query('SELECT 1')).rejects.toThrow('a JWT needs https');
+});
+
+test.each([
+  [{ audience: undefined }, 'audience'],
+  [{ jwksUrl: 'ftp://127.0.0.1/' }, 'https'],
+  [{ isuer: 'x' }, 'issuer'],
+  [{ rights: ['root'] }, 'rights'],
+])('the option refuses %j', async (more: object, reason) => {
+  const jwt = { jwksUrl: 'http://127.0.0.1:1/', issuer: 'a', audience: 'b', ...more };
+  await expect(startNode({ ...NODE, jwt })).rejects.toThrow(reason);
+});
