@@ -2,7 +2,7 @@
  * What tokens cost: a check after the first, reads and writes beside those of the API secret, and what a modest client notices of
  * wrong tokens and of a flood. One node; whoever disturbs it is a process of its own.
  *
- *     npm run build && node bench/tokens.mjs [--seconds 3]
+ *     npm run build && node bench/tokens.mjs [--seconds 3] 2>/dev/null
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -32,9 +32,14 @@ function loop(outstanding, call) {
 }
 
 async function checks() {
-  const node = await startNode({ storage: 'memory', log: 'warn' });
+  const node = await startNode({ storage: 'memory', log: 'error' });
   const { token } = await node.client.tokens.create('app', { rights: ['read'], ttlMs: 3_600_000 });
-  const gate = new NodeGate({ service: node.service, platform: createNodePlatform(), limits: DEFAULT_LIMITS, secret: SECRET });
+  const gate = new NodeGate({
+    service: node.service,
+    platform: createNodePlatform(),
+    limits: DEFAULT_LIMITS,
+    secret: SECRET,
+  });
   for (const [what, given] of Object.entries({ secret: SECRET, token })) {
     const times = [];
     for (let round = 0; round < 5; round++) {
@@ -54,7 +59,10 @@ async function rates(urls, tokens) {
   for (const [what, token] of Object.entries(tokens)) {
     const db = connect(urls, { token });
     const [reads, writes] = [await loop(64, () => read(db)), await loop(64, () => write(db))];
-    say(`${what}, 64 outstanding`, `${reads.rate.toFixed(0)} reads/s, ${writes.rate.toFixed(0)} writes/s`);
+    say(
+      `${what}, 64 outstanding`,
+      `${reads.rate.toFixed(0)} reads/s, ${writes.rate.toFixed(0)} writes/s`,
+    );
     await db.close();
   }
 }
@@ -70,11 +78,14 @@ async function beside(what, db, job) {
   const [rate] = await once(child, 'message');
   child.kill();
   await once(child, 'exit');
-  say(`a write beside ${what}`, `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms; those: ${rate}/s`);
+  say(
+    `a write beside ${what}`,
+    `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms; those: ${rate}/s`,
+  );
 }
 
 await checks();
-const { urls, end } = await startNodes([1], { more: ['--secret-api', SECRET, '--log', 'error'] });
+const { urls, end } = await startNodes([1], { more: ['--secret-api', SECRET] });
 const admin = connect(urls, { token: SECRET, timeoutMs: 30_000 });
 try {
   await admin.execute('CREATE TABLE t (a)');

@@ -6,7 +6,12 @@ import { eventually } from '../kit/process-cluster.ts';
 import { all, ask, codeOf, SECRET, secured } from './kit.ts';
 import { Provider } from './provider.ts';
 
-const NODE = { storage: 'memory', listen: '127.0.0.1:0', log: 'silent', secretApi: SECRET } as const;
+const NODE = {
+  storage: 'memory',
+  listen: '127.0.0.1:0',
+  log: 'silent',
+  secretApi: SECRET,
+} as const;
 
 async function start(more: NodeConfig = {}) {
   const provider = new Provider();
@@ -23,8 +28,20 @@ test('only what the provider has signed for this node, and no more than the node
   const right = provider.issue();
   expect(await status(right)).toBe(200);
   const wrong = [
-    ...[{ iss: 'x' }, { aud: 'x' }, { exp: Date.now() / 1000 - 1 }, { exp: undefined }, { nbf: 4e9 }, { sub: 7 }, { scope: 'openid' }, { scope: 'quorlite:admin' }, { quorlite: { rights: ['read'], table: ['t'] } }].map((claims) => provider.issue(claims)),
-    ...[{ alg: 'none' }, { alg: 'HS256' }, { kid: 'x' }].map((header) => provider.issue({}, header)),
+    ...[
+      { iss: 'x' },
+      { aud: 'x' },
+      { exp: Date.now() / 1000 - 1 },
+      { exp: undefined },
+      { nbf: 4e9 },
+      { sub: 7 },
+      { scope: 'openid' },
+      { scope: 'quorlite:admin' },
+      { quorlite: { rights: ['read'], table: ['t'] } },
+    ].map((claims) => provider.issue(claims)),
+    ...[{ alg: 'none' }, { alg: 'HS256' }, { kid: 'x' }].map((header) =>
+      provider.issue({}, header),
+    ),
     new Provider().issue(),
     provider.issue({ sub: 'bob' }).replace(/[^.]+$/, right.split('.')[2]!),
   ];
@@ -63,7 +80,9 @@ test('at feature level 1 no scope goes into the log', async () => {
 
 test('a client does not send one unencrypted', async () => {
   const { cluster } = await secured('plain');
-  await expect(cluster.connect([1], { token: new Provider().issue() }).query('SELECT 1')).rejects.toThrow('a JWT needs https');
+  await expect(
+    cluster.connect([1], { token: new Provider().issue() }).query('SELECT 1'),
+  ).rejects.toThrow('a JWT needs https');
 });
 
 test.each([

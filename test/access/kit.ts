@@ -3,6 +3,7 @@ import type { Client } from '../../src/client/contract.ts';
 import type { TokenOptions } from '../../src/modules/tokens/client.ts';
 // Loaded at once: virtual time would race on while a client waits for it.
 import '../../src/modules/tokens/late.ts';
+import '../../src/client/interactive/begin.ts';
 import { type RunningCluster, runningCluster } from '../kit/running-cluster.ts';
 
 /** The API secret of every cluster here. */
@@ -69,4 +70,16 @@ export function ask(
 }
 
 /** A query whose rows never end. */
-export const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, zeroblob(9000) FROM n';
+export const ENDLESS =
+  'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, zeroblob(9000) FROM n';
+
+/** Runs a statement in an interactive transaction. */
+export async function inTransaction(db: Client, sql: string): Promise<void> {
+  const transaction = await db.begin({ mode: 'immediate' });
+  try {
+    await transaction.execute(sql);
+    await transaction.commit();
+  } finally {
+    await transaction.rollback();
+  }
+}

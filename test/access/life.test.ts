@@ -1,7 +1,9 @@
 /** When tokens begin and end, with bad luck, in virtual time. */
+
 import { expect, test } from 'vitest';
 import { TRUST_MS } from '../../src/api/access/credentials/token-table.ts';
 import { NodeGate } from '../../src/api/access/gate.ts';
+import { handleOver } from '../../src/client/interactive/handle.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import '../../src/modules/topics/listen.ts';
 import type { NodeService, WriteRequest } from '../../src/node/contract.ts';
@@ -14,14 +16,21 @@ import { all, codeOf, ENDLESS, SECRET, secured } from './kit.ts';
 
 const WRITER = { rights: ['write'] } as const;
 const STALE = { consistency: 'stale', timeoutMs: 5000 } as const;
+const LIMITS = { timeoutMs: 5000, signal: undefined };
 const YEAR_MS = 365 * 86_400_000;
 
 function gateAt({ service, process: { platform } }: VirtualMember): NodeGate {
   return new NodeGate({ service, platform, limits: DEFAULT_LIMITS, secret: SECRET });
 }
 
-function write(service: NodeService, operation: Operation, more: Partial<WriteRequest> = {}): Promise<CommandOutcome> {
-  return new Promise((done) => service.write({ operation: operationBytes(operation), timeoutMs: 5000, ...more }, done));
+function write(
+  service: NodeService,
+  operation: Operation,
+  more: Partial<WriteRequest> = {},
+): Promise<CommandOutcome> {
+  return new Promise((done) =>
+    service.write({ operation: operationBytes(operation), timeoutMs: 5000, ...more }, done),
+  );
 }
 
 test('a node that lags takes a new token, and lets nothing through with a revoked one', async () => {
@@ -35,13 +44,21 @@ test('a node that lags takes a new token, and lets nothing through with a revoke
   const admitted = gateAt(late).admit((await admin.tokens.create('app', WRITER)).token);
   network.unclog(...way);
   const caller = await admitted;
+  const transaction = handleOver(caller.service);
+  await transaction.begin('readonly', LIMITS);
   network.clog(...way);
   await admin.tokens.revoke('app');
   caller.needs('write');
   const written = write(caller.service, { op: 'execute', sql: 'INSERT INTO t VALUES (1)' });
-  const read = new Promise((done) => caller.service.query({ sql: 'SELECT 1', consistency: 'linearizable', timeoutMs: 5000 }, done));
+  const read = new Promise((done) =>
+    caller.service.query({ sql: 'SELECT 1', consistency: 'linearizable', timeoutMs: 5000 }, done),
+  );
+  const step = codeOf(transaction.run({ sql: 'SELECT 1' }, LIMITS));
   network.unclog(...way);
-  expect(await written).toMatchObject({ error: { code: 'UNAUTHENTICATED', outcome: 'not-applied' } });
+  expect(await step).toBe('UNAUTHENTICATED');
+  expect(await written).toMatchObject({
+    error: { code: 'UNAUTHENTICATED', outcome: 'not-applied' },
+  });
   expect(await read).toMatchObject({ code: 'UNAUTHENTICATED' });
   expect(await admin.query('SELECT * FROM t')).toEqual([]);
 });
@@ -64,17 +81,21 @@ test('a revocation ends rows, listeners, live queries and observers', async () =
 });
 
 test('a node that is cut off stops trusting tokens, and goes on afterwards', async () => {
-  const { cluster, holder, pass } = await secured('cut');
-  const db = await holder('app', WRITER, 1);
-  await db.query('SELECT 1');
-  const [alone, ...others] = cluster.members.map(({ process }) => process.name);
-  for (const other of others) cluster.world.network.cut(other, alone!);
-  await db.query('SELECT 1', [], STALE);
-  await pass(TRUST_MS + 100);
-  await expect(db.query('SELECT 1', [], STALE)).rejects.toThrow('whether the token is in force');
-  await cluster.connect([1], { token: SECRET, followLeader: false }).query('SELECT 1', [], STALE);
+  const { cluster, admin, pass } = await secured('cut');
+  const { token } = await admin.tokens.create('app', WRITER);
+  const gate = gateAt(cluster.member(1));
+  const caller = await gate.admit(token);
+  const read = ({ service } = caller) =>
+    new Promise((done) => service.query({ sql: 'SELECT 1', ...STALE }, done));
+  cluster.world.network.isolate(cluster.member(1).process.name);
+  expect(await read()).toBeNull();
+  await pass(TRUST_MS);
+  expect(await read()).toMatchObject({ code: 'NOT_READY' });
+  await expect(gate.admit(token)).rejects.toThrow('whether the token is in force');
+  expect(await read(gate.owner)).toBeNull();
   cluster.world.network.healAll();
-  await db.query('SELECT 1', [], { timeoutMs: 30_000 });
+  await pass(10_000);
+  expect(await read()).toBeNull();
 });
 
 test('a token expires on time at a node whose clock is a year behind; one a year ahead says its time', async () => {
@@ -97,7 +118,9 @@ test('a ticket holds at every node, for a minute, unchanged, and not beyond its 
   const { token } = here!.ticketFor(caller);
   expect((await there!.redeem(token)).id).toBe(caller.id);
   const ofOwner = here!.ticketFor(here!.owner).token;
-  expect(await codeOf(there!.redeem(ofOwner.slice(0, -64) + token.slice(-64)))).toBe('UNAUTHENTICATED');
+  expect(await codeOf(there!.redeem(ofOwner.slice(0, -64) + token.slice(-64)))).toBe(
+    'UNAUTHENTICATED',
+  );
   cluster.alive[1]!.process.clock.jumpWall(61_000);
   expect(await codeOf(there!.redeem(token))).toBe('UNAUTHENTICATED');
   await cluster.embedded(1).tokens.revoke('app');
@@ -111,11 +134,15 @@ test('the sessions and keys of a token give nothing to another, also of the same
   const session = { id: 7, sequence: 1, acknowledged: 1 };
   const key = { scope: 'api', key: 'k', hash: new Uint8Array(16) };
   for (const table of ['t', 'u']) {
-    const { service } = await gate.admit((await admin.tokens.create('app', { ...WRITER, tables: [table] })).token);
+    const { service } = await gate.admit(
+      (await admin.tokens.create('app', { ...WRITER, tables: [table] })).token,
+    );
     await write(service, { op: 'openSession', session: 7 });
     for (const how of [{ session }, { key }]) {
       const outcome = await write(service, read, how);
-      expect(outcome).toMatchObject(table === 't' ? { ok: true } : { error: { code: 'FORBIDDEN' } });
+      expect(outcome).toMatchObject(
+        table === 't' ? { ok: true } : { error: { code: 'FORBIDDEN' } },
+      );
       expect((await write(service, read, how)).index).toBe(outcome.index);
     }
     await admin.tokens.revoke('app');

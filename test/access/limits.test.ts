@@ -12,7 +12,11 @@ test('each kind of work has its rate, which comes back', async () => {
   const { admin, holder, pass } = await secured('rates');
   const limits = { writesPerSecond: 1, readsPerSecond: 2, callsPerSecond: 3 };
   const db = await holder('app', { rights: ['write'], limits }, 1);
-  const kinds = [() => db.execute(INSERT, [1]), () => db.query('SELECT 1'), () => db.counter('n').add()];
+  const kinds = [
+    () => db.execute(INSERT, [1]),
+    () => db.query('SELECT 1'),
+    () => db.counter('n').add(),
+  ];
   for (let round = 0; round < 2; round++) {
     for (const [at, work] of kinds.entries()) {
       expect(await times(at + 2, work)).toEqual([...Array(at + 1).fill('OK'), 'RATE_LIMITED']);
@@ -24,13 +28,22 @@ test('each kind of work has its rate, which comes back', async () => {
 
 test('rows and bytes hold by every way to read', async () => {
   const { holder } = await secured('rows');
-  const db = await holder('app', { rights: ['write'], limits: { rows: 2, bytes: 500, timeMs: 1000 } });
+  const db = await holder('app', {
+    rights: ['write'],
+    limits: { rows: 2, bytes: 500, timeMs: 1000 },
+  });
   for (const [sql, code] of [
     ['VALUES (1), (2)', 'OK'],
     ['VALUES (1), (2), (3)', 'RESULT_TOO_LARGE'],
     ['SELECT zeroblob(600)', 'RESULT_TOO_LARGE'],
   ] as const) {
-    const ways = [db.query(sql), db.query(sql, [], { cache: true }), all(db.stream(sql)), first(db.live(sql)), db.execute(sql)];
+    const ways = [
+      db.query(sql),
+      db.query(sql, [], { cache: true }),
+      all(db.stream(sql)),
+      first(db.live(sql)),
+      db.execute(sql),
+    ];
     expect(await Promise.all(ways.map(codeOf)), sql).toEqual(ways.map(() => code));
   }
   expect(await codeOf(db.execute(INSERT, ['x'.repeat(600)]))).toBe('ENTRY_TOO_LARGE');
@@ -47,7 +60,9 @@ test('a flood keeps its order, and waits behind itself only', async () => {
   await flood[0];
   expect((await modest.execute(INSERT, [null])).lastInsertRowid).toBeLessThan(300);
   await Promise.all(flood);
-  expect(await admin.query('SELECT a FROM t WHERE a NOTNULL')).toEqual(flood.map((_, a) => ({ a })));
+  expect(await admin.query('SELECT a FROM t WHERE a NOTNULL')).toEqual(
+    flood.map((_, a) => ({ a })),
+  );
 });
 
 test('requests that are given up leave their places', async () => {

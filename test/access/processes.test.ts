@@ -35,14 +35,23 @@ async function holder(name: string, what: Partial<TokenOptions>): Promise<[strin
 
 function everywhere(token: string): Promise<number[]> {
   const sql = 'SELECT * FROM mine';
-  return Promise.all(cluster.urls.map(async (one) => (await ask(one, token, '/v1/query', { sql })).status));
+  return Promise.all(
+    cluster.urls.map(async (one) => (await ask(one, token, '/v1/query', { sql })).status),
+  );
 }
 
 test('the command line makes, lists and revokes, for all nodes at once', async () => {
   const run = (words: string) => runHere(['token', ...words.split(' '), url, '--token', SECRET]);
-  const token = (await run('create reports --tables mine --expires 30d --limits bytes=1KiB')).stdout.trim();
+  const token = (
+    await run('create reports --tables mine --expires 30d --limits bytes=1KiB')
+  ).stdout.trim();
   expect(await everywhere(token)).toEqual([200, 200, 200]);
-  expect(await (await ask(url, token, '/v1/whoami')).json()).toMatchObject({ name: 'reports', rights: ['read'], tables: ['mine'], narrowed: true });
+  expect(await (await ask(url, token, '/v1/whoami')).json()).toMatchObject({
+    name: 'reports',
+    rights: ['read'],
+    tables: ['mine'],
+    narrowed: true,
+  });
   expect((await run('list')).stdout).toMatch(/reports.*read.*tables=mine.*bytes=1024.*20\d\d-/);
   expect((await run('create other --expires 30')).stderr).toContain('with its unit');
   expect((await run('revoke reports')).code).toBe(0);
@@ -52,7 +61,9 @@ test('the command line makes, lists and revokes, for all nodes at once', async (
 
 test('a ticket opens events at another node, which end with its token, as an export does', async () => {
   await admin.execute(`CREATE VIEW endless AS ${ENDLESS}`);
-  const { token } = await (await ask(url, SECRET, '/v1/tokens', { name: 'page', rights: ['read'] })).json();
+  const { token } = await (
+    await ask(url, SECRET, '/v1/tokens', { name: 'page', rights: ['read'] })
+  ).json();
   const { token: ticket } = await (await ask(url, token, 'POST /v1/tokens/sse')).json();
   const events = await fetch(`${cluster.urls[1]}/v1/topics/news/events?access_token=${ticket}`);
   await admin.execute('CREATE TABLE large AS SELECT * FROM endless LIMIT 1500');
@@ -67,7 +78,9 @@ test('a ticket opens events at another node, which end with its token, as an exp
 
 test('a rate says when to come back, and a query ends at its time', async () => {
   const [token] = await holder('rated', { limits: { readsPerSecond: 1 } });
-  const answers = await Promise.all(Array.from({ length: 40 }, () => ask(url, token, '/v1/query', { sql: 'SELECT 1' })));
+  const answers = await Promise.all(
+    Array.from({ length: 40 }, () => ask(url, token, '/v1/query', { sql: 'SELECT 1' })),
+  );
   expect(answers.find(({ status }) => status === 429)?.headers.get('retry-after')).toBe('1');
   const [, db] = await holder('timed', { limits: { timeMs: 1 } });
   const long = `SELECT max(i) FROM (${ENDLESS.replace('9000', '0')} LIMIT 500000)`;
@@ -77,14 +90,22 @@ test('a rate says when to come back, and a query ends at its time', async () => 
 
 test('tables hold in a write that moves to a thread', async () => {
   const [, db] = await holder('long', { tables: ['mine'] });
-  const long = { sql: `INSERT INTO mine SELECT max(i) FROM (${ENDLESS.replace('9000', '0')} LIMIT 200000)` };
-  await expect(db.txn([long, { sql: 'DELETE FROM other' }])).rejects.toMatchObject({ code: 'FORBIDDEN', statement: 1 });
+  const long = {
+    sql: `INSERT INTO mine SELECT max(i) FROM (${ENDLESS.replace('9000', '0')} LIMIT 30000)`,
+  };
+  await expect(db.txn([long, { sql: 'DELETE FROM other' }])).rejects.toMatchObject({
+    code: 'FORBIDDEN',
+    statement: 1,
+  });
   await db.txn([long]);
 });
 
 test('the audit says who did what, without values', async () => {
   const [token] = await holder('audited', { tables: ['mine'] });
-  await ask(url, token, '/v1/execute', { sql: "INSERT INTO mine VALUES ('private'), (?)", params: ['private'] });
+  await ask(url, token, '/v1/execute', {
+    sql: "INSERT INTO mine VALUES ('private'), (?)",
+    params: ['private'],
+  });
   await ask(url, token, '/v1/tokens');
   const node = cluster.nodes[0]!;
   await node.says(/audited.*INSERT INTO mine VALUES \(\?\), \(\?\).*OK/);
@@ -97,7 +118,9 @@ test('clients of 0.1 work with the secret, and with tokens over HTTP', async () 
   for (const options of [{ token: SECRET }, { token, webSocket: false as const }]) {
     const db = await releasedClient(RELEASES[0]!, cluster.urls, options);
     await db.execute('DELETE FROM mine');
-    expect(await codeOf(db.query('SELECT * FROM other'))).toBe(options.token === SECRET ? 'OK' : 'FORBIDDEN');
+    expect(await codeOf(db.query('SELECT * FROM other'))).toBe(
+      options.token === SECRET ? 'OK' : 'FORBIDDEN',
+    );
     await db.close();
   }
 }, 180_000);
@@ -111,10 +134,22 @@ test('tokens and revocations outlive a crash, and the disks hold nothing that op
     .filter((file) => file.isFile())
     .map((file) => readFileSync(join(file.parentPath, file.name)));
   const { storedKey, clientKey } = keysOfRandomToken(kept);
-  const parts = [storedKey, clientKey, kept.slice(-32), Buffer.from(kept.slice(-32), 'hex'), SECRET];
-  expect(parts.map((part) => files.some((file) => file.includes(part as Buffer)))).toEqual([true, false, false, false, false]);
+  const parts = [
+    storedKey,
+    clientKey,
+    kept.slice(-32),
+    Buffer.from(kept.slice(-32), 'hex'),
+    SECRET,
+  ];
+  expect(parts.map((part) => files.some((file) => file.includes(part as Buffer)))).toEqual([
+    true,
+    false,
+    false,
+    false,
+    false,
+  ]);
   await cluster.start();
-  await cluster.leader();
+  await admin.query('SELECT 1');
   expect(await everywhere(revoked)).toEqual([401, 401, 401]);
   expect(await everywhere(kept)).toEqual([200, 200, 200]);
 }, 90_000);

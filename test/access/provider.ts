@@ -29,7 +29,9 @@ export class Provider {
   /** Signs with a new key from now on. */
   rotate(alg: 'ES256' | 'RS256'): void {
     const { publicKey, privateKey: key } =
-      alg === 'ES256' ? generateKeyPairSync('ec', { namedCurve: 'P-256' }) : generateKeyPairSync('rsa', { modulusLength: 2048 });
+      alg === 'ES256'
+        ? generateKeyPairSync('ec', { namedCurve: 'P-256' })
+        : generateKeyPairSync('rsa', { modulusLength: 2048 });
     const kid = String(this.#keys.length);
     this.#keys.push({ ...publicKey.export({ format: 'jwk' }), kid });
     this.#signer = { alg, kid, key };
@@ -38,8 +40,17 @@ export class Provider {
   /** A reader's JWT for an hour, unless `claims` say otherwise. */
   issue(claims: object = {}, header: object = {}): string {
     const { key, ...named } = this.#signer;
-    const usual = { iss: 'provider', aud: 'db', sub: 'ada', exp: Date.now() / 1000 + 3600, scope: 'openid quorlite:read' };
-    const signed = [{ ...named, ...header }, { ...usual, ...claims }]
+    const usual = {
+      iss: 'provider',
+      aud: 'db',
+      sub: 'ada',
+      exp: Date.now() / 1000 + 3600,
+      scope: 'openid quorlite:read',
+    };
+    const signed = [
+      { ...named, ...header },
+      { ...usual, ...claims },
+    ]
       .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
       .join('.');
     const signature = sign('sha256', Buffer.from(signed), { key, dsaEncoding: 'ieee-p1363' });

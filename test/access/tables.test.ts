@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import '../../src/modules/changes/listen.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
-import { all, codeOf, first, secured } from './kit.ts';
+import { all, codeOf, first, inTransaction, secured } from './kit.ts';
 
 const SCHEMA = `
   CREATE TABLE mine (id INTEGER PRIMARY KEY, v); CREATE TABLE other (id INTEGER PRIMARY KEY, v);
@@ -107,6 +107,7 @@ test('statements, by every way to send them', async () => {
       );
     }
     ways.push(db.execute(sql), db.txn([{ sql }]), db.batch(`SELECT 1; ${sql}`, { atomic: true }));
+    ways.push(inTransaction(db, sql));
     const wanted = line.startsWith('+') ? 'OK' : 'FORBIDDEN';
     expect.soft(await Promise.all(ways.map(codeOf)), sql).toEqual(ways.map(() => wanted));
   }

@@ -128,7 +128,9 @@ test('no restore brings a revoked token back unasked', async () => {
   await db.backups.restore({ index });
   expect(await db.tokens.list()).toMatchObject([{ name: 'newer' }]);
   expect(await (await site.start('new')).client.tokens.list()).toEqual([]);
-  expect(await (await site.start('asked')).client.tokens.list()).toMatchObject([{ name: 'revoked' }]);
+  expect(await (await site.start('asked')).client.tokens.list()).toMatchObject([
+    { name: 'revoked' },
+  ]);
 });
 
 test('the indexes of a new cluster pass through HTTP, live queries and observers', async () => {

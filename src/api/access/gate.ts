@@ -68,7 +68,9 @@ export class NodeGate implements Gate {
   /** Observers have none. */
   readonly #table: TokenTable | undefined;
   readonly #lifetimes: Lifetimes;
+  /** By their ids, and by themselves. */
   readonly #tokens = new Map<string, Known>();
+  readonly #shown = new Map<string, Known>();
   readonly #jwts = new Map<string, Known & { readonly until: number }>();
   readonly #verifying = new Map<string, Promise<Caller>>();
   readonly #shares = new Map<string, Share>();
@@ -97,10 +99,10 @@ export class NodeGate implements Gate {
     if (secret === null) return this.owner;
     if (token === null) throw this.#failure('a token is needed: Authorization: Bearer TOKEN');
     if (token === '') throw this.#failure('the Authorization header must be: Bearer TOKEN');
-    const id = tokenId(token);
-    const known = id === undefined ? this.#knownJwt(token) : this.#knownToken(id, token);
+    const known = this.#knownToken(token) ?? this.#knownJwt(token);
     if (known !== undefined && !known.lifetime.hasEnded()) return known.caller;
     if (isSecret(token, secret)) return this.owner;
+    const id = tokenId(token);
     if (id !== undefined) return this.#admitToken(id, token);
     if (this.#options.jwt && isJwt(token)) return this.#admitJwt(token, this.#options.jwt);
     throw this.#failure(NOT_VALID);
@@ -140,11 +142,9 @@ export class NodeGate implements Gate {
     return (this.#signer ??= new Tickets(JSON.stringify([secret, secretRaft]), stretch));
   }
 
-  #knownToken(id: string, token: string): Known | undefined {
-    const known = this.#tokens.get(id);
-    return known?.token && isSecret(token, known.token) && this.#table?.isTrusted
-      ? known
-      : undefined;
+  #knownToken(token: string): Known | undefined {
+    const known = token.startsWith('qlt_') ? this.#shown.get(token) : undefined;
+    return known && this.#table?.isTrusted ? known : undefined;
   }
 
   async #admitToken(id: string, token: string): Promise<Caller> {
@@ -153,7 +153,7 @@ export class NodeGate implements Gate {
       shown ? isSecret(token, shown) : equalBytes(keysOfRandomToken(token).storedKey, storedKey),
     );
     known.token = token;
-    return known.caller;
+    return remember(this.#shown, token, known).caller;
   }
 
   async #stored(id: string, isProved: (verifier: TokenVerifier) => boolean): Promise<Known> {

@@ -85,7 +85,11 @@ export class TransactionGate implements WriteGate {
     const named = this.#byId.get(id);
     const { scope = '' } = command;
     const transaction = named?.ticket === ticket && named.scope === scope ? named : undefined;
-    const { proposals } = this.#node.replica;
+    const { proposals, stateMachine } = this.#node.replica;
+    // The node that took the step may not know of a revocation yet. A commit is judged by the log.
+    if (scope && action !== 'commit' && action !== 'rollback') {
+      stateMachine.acting?.admitScope(scope, stateMachine.elapsed);
+    }
     switch (action) {
       case 'commit':
         this.#commit(write, command, step, transaction);

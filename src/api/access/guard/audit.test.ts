@@ -7,10 +7,21 @@ import { QuorliteError } from '../../../wire/error.ts';
 import type { Holder } from '../contract.ts';
 import { Audit, withoutValues } from './audit.ts';
 
-const WHO: Holder = { kind: 'token', name: 'app', id: '1', grant: { rights: ['admin'] }, expiresAt: null };
+const WHO: Holder = {
+  kind: 'token',
+  name: 'app',
+  id: '1',
+  grant: { rights: ['admin'] },
+  expiresAt: null,
+};
 
 function auditInto(lines: LogFields[]): Audit {
-  return new Audit({ level: 'writes', values: true, write: (line) => lines.push(line), monotonicMs: () => 0 });
+  return new Audit({
+    level: 'writes',
+    values: true,
+    write: (line) => lines.push(line),
+    monotonicMs: () => 0,
+  });
 }
 
 test('no literal and no comment is left, also in a text that was cut', () => {
@@ -25,10 +36,23 @@ test('no literal and no comment is left, also in a text that was cut', () => {
 test('values when they are asked for, secrets never, reads from their level on', () => {
   const lines: LogFields[] = [];
   const audit = auditInto(lines);
-  audit.note(WHO, 'writes', operationBytes({ op: 'execute', sql: 'SELECT 7, ?', params: ['a'] }), null);
-  audit.note(WHO, 'admin', operationBytes({ op: 'call', code: SET.code, params: ['hook', 'url', 'secret'] }), null);
+  audit.note(
+    WHO,
+    'writes',
+    operationBytes({ op: 'execute', sql: 'SELECT 7, ?', params: ['a'] }),
+    null,
+  );
+  audit.note(
+    WHO,
+    'admin',
+    operationBytes({ op: 'call', code: SET.code, params: ['hook', 'url', 'secret'] }),
+    null,
+  );
   audit.note(WHO, 'all', { sql: 'SELECT 1' }, null);
-  expect(lines).toMatchObject([{ sql: 'SELECT 7, ?', params: '["a"]' }, { on: 'hook', params: undefined }]);
+  expect(lines).toMatchObject([
+    { sql: 'SELECT 7, ?', params: '["a"]' },
+    { on: 'hook', params: undefined },
+  ]);
 });
 
 test('a flood of refusals is counted, and a log that cannot be written harms nobody', () => {
