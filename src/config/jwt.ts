@@ -23,7 +23,7 @@ export function resolveJwt(
   let loaded: Promise<VerifyJwt> | undefined;
   const verify: VerifyJwt = async (jwt) => (await (loaded ??= load(config)))(jwt);
   // Not enumerable: configurations are shown and compared by their values.
-  return Object.defineProperty(config, 'verify', { value: verify }) as ResolvedJwt;
+  return Object.defineProperty({ ...config, verify }, 'verify', { enumerable: false });
 }
 
 function problemOf(config: Omit<ResolvedJwt, 'verify'>): string | null {

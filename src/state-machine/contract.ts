@@ -194,7 +194,10 @@ export interface StateMachine {
     request: ReadRequest,
   ): { columns: readonly Column[]; rows: SqlValue[][]; index: LogIndex } | null;
   /** The records of modules, for the node's own use; null while there are none. */
-  readonly acting?: Pick<modules.Modules, 'recordsIfAny' | 'peek' | 'section'> | null;
+  readonly acting?: Pick<
+    modules.Modules,
+    'recordsIfAny' | 'admitScope' | 'peek' | 'section'
+  > | null;
   /** Runs the operation of a module that reads, on what applied entries have left. Throws `BAD_REQUEST`, `NOT_SUPPORTED`. */
   readModule(
     name: string,
