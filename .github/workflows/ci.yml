@@ -21,8 +21,8 @@ jobs:
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
           node-version: 20
-      # Firefox is there already; without these WebKit is skipped.
-      - run: sudo apt-get update && sudo apt-get install --yes webkit2gtk-driver xvfb
+      # Firefox is there already; without these WebKit and the alert rules are skipped.
+      - run: sudo apt-get update && sudo apt-get install --yes webkit2gtk-driver xvfb prometheus
       - run: .ci/run
         env:
           # Seconds of calls that a judge in Go, which is there already, looks at.

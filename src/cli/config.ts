@@ -1,4 +1,5 @@
 /** `quorlite config`: write, check and show the configuration of a node. */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,6 +12,7 @@ import { configTemplate, type TemplateValues } from '../config/template.ts';
 import { resolveNodeConfig } from '../runtime/servers/config.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { Command, Invocation } from './command.ts';
+import { reloadCommand } from './config-reload.ts';
 import { AUTO_TLS_FLAG, loadConfig, NODE_FLAGS, wantsAutoTls } from './node-flags.ts';
 import { renderTable } from './table.ts';
 import { quoted } from './usage.ts';
@@ -58,11 +60,11 @@ const showCommand: Command = {
   run: show,
 };
 
-/** `quorlite config init|check|show`. */
+/** `quorlite config init|check|show|reload`. */
 export const configCommand: Command = {
   name: 'config',
-  summary: 'write, check and show the configuration of a node',
-  commands: [initCommand, checkCommand, showCommand].map((command) => ({
+  summary: 'write, check, show and reload the configuration of a node',
+  commands: [initCommand, checkCommand, showCommand, reloadCommand].map((command) => ({
     name: command.name,
     summary: command.summary,
     load: () => Promise.resolve(command),

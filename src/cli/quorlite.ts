@@ -28,6 +28,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./sql.ts')).sqlCommand,
     },
     {
+      name: 'migrate',
+      summary: 'write, check and apply migrations',
+      load: async () => (await import('./migrate/migrate.ts')).migrateCommand,
+    },
+    {
       name: 'export',
       summary: 'save the database or some tables: SQLite file, SQL, CSV, JSON lines',
       load: async () => (await import('./export.ts')).exportCommand,
@@ -69,7 +74,7 @@ export const quorliteCommand: Command = {
     },
     {
       name: 'config',
-      summary: 'write, check and show the configuration of a node',
+      summary: 'write, check, show and reload the configuration of a node',
       load: async () => (await import('./config.ts')).configCommand,
     },
     {
@@ -79,8 +84,13 @@ export const quorliteCommand: Command = {
     },
     {
       name: 'doctor',
-      summary: 'find what is wrong with this machine or configuration',
+      summary: 'find what is wrong with a cluster, or with this machine',
       load: async () => (await import('./doctor/doctor.ts')).doctorCommand,
+    },
+    {
+      name: 'top',
+      summary: 'watch requests, latency, errors and slow queries of all nodes',
+      load: async () => (await import('./top/top.ts')).topCommand,
     },
     {
       name: 'bench',
@@ -88,6 +98,6 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./bench/bench.ts')).benchCommand,
     },
   ],
-  later: ['migrate'],
+  later: ['token'],
   examples: ['quorlite dev', 'quorlite sql http://127.0.0.1:4001', 'quorlite help serve'],
 };

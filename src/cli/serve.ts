@@ -2,6 +2,7 @@
  * `quorlite serve`: runs one node, says when it is ready or what it waits for, and how long its end may take after a
  * signal.
  */
+
 import { existsSync } from 'node:fs';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { formatHostPort } from '../config/address.ts';
@@ -13,6 +14,7 @@ import { QuorliteError } from '../wire/error.ts';
 import { type Command, ExitCode, type Invocation } from './command.ts';
 import { type LoadedConfig, loadConfig, NODE_FLAGS } from './node-flags.ts';
 import type { Output } from './output.ts';
+import { queuedStderr } from './queued-stderr.ts';
 import { loadStartNode } from './runtime.ts';
 import { StopRequest } from './stop-request.ts';
 import { flushTracing, loadTracing, type TracingModule } from './tracing-module.ts';
@@ -44,16 +46,31 @@ const READY_POLL_MS = 50;
 /** Time beyond draining for handing leadership over and flushing, milliseconds. */
 const FLUSH_MS = 10_000;
 
-/** How long the process stays when its node has stopped, at most, milliseconds. */
-const LINGER_MS = 2000;
+/** What the log gets when the node has stopped, and then all else, milliseconds. */
+const LINGER_MS = 1000;
 
 async function serve(invocation: Invocation): Promise<number> {
-  const { flags, env, output } = invocation;
+  const { flags, env } = invocation;
   const loaded = loadConfig(flags, env);
-  const logger = new ProcessLog(loaded.resolved, { node: loaded.resolved.id });
+  const logger = new ProcessLog(loaded.resolved, { node: loaded.resolved.id }, queuedStderr());
   // Other commands end when their reader does.
   process.stdout.removeAllListeners('error').on('error', () => {});
   announce(loaded, logger);
+  try {
+    return await runUntilStopped(invocation, loaded, logger);
+  } finally {
+    // Neither a reader of the log that is stuck nor an exporter keeps the process.
+    await logger.flush(LINGER_MS);
+    setTimeout(() => process.exit(), LINGER_MS).unref();
+  }
+}
+
+async function runUntilStopped(
+  invocation: Invocation,
+  loaded: LoadedConfig,
+  logger: Logger,
+): Promise<number> {
+  const { flags, output } = invocation;
   const stop = new StopRequest();
   if (flags.on('exit-with-parent')) stop.onInputEnd();
   stop.onSignals(logger);
@@ -72,8 +89,6 @@ async function serve(invocation: Invocation): Promise<number> {
     await shutDown(node, loaded.resolved.limits.shutdownMs + FLUSH_MS, logger);
     await flushTracing(await module, logger);
     stop.close();
-    // Neither a reader of the log that is stuck nor an exporter keeps the process.
-    setTimeout(() => process.exit(), LINGER_MS).unref();
   }
 }
 

@@ -5,7 +5,7 @@ import type { NodeService } from '../node/contract.ts';
 import type { StatementHooks } from '../node/reports/statement-log.ts';
 import type { Platform } from '../platform/contract.ts';
 import { Monitor, sample } from '../telemetry/monitor.ts';
-import { readName, writeName } from '../telemetry/operation-names.ts';
+import { failureOf, readName, writeName } from '../telemetry/operation-names.ts';
 import { VERSION } from './version.ts';
 
 /** The monitor of a node that starts now. */
@@ -38,7 +38,7 @@ export function monitoredServices(
   const { meter } = monitor.door('embedded');
   const service = tell({});
   const counted = tell({
-    wrote: (request, ms, error) => meter.count(writeName(request), ms, error),
+    wrote: (request, ms, outcome) => meter.count(writeName(request), ms, failureOf(outcome)),
     read: (request, ms, error) => meter.count(request ? readName(request) : 'stream', ms, error),
   });
   for (const one of [service, counted]) {

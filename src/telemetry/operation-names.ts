@@ -1,12 +1,17 @@
-/** What metrics and traces call a request. No name comes from a client, so the number of series is bounded. */
+/** What metrics and traces call a request, and when it failed. No name comes from a client, so the number of series is bounded. */
+
 import { moduleOperation } from '../modules/operations.ts';
 import type { QueryRequest, WriteRequest } from '../node/contract.ts';
-import { Op } from '../wire/operation.ts';
+import type { QuorliteError } from '../wire/error.ts';
+import { COMMIT_CODE, Op, STEP_CODE } from '../wire/operation.ts';
+import type { CommandOutcome } from '../wire/result.ts';
 
-/** `write` for SQL and settings, `session`, or the name of a module's operation. */
+/** `write` for SQL and settings, `transaction` and `commit` for the steps of one, `session`, or the name of a module's operation. */
 export function writeName({ operation, code }: Pick<WriteRequest, 'operation' | 'code'>): string {
   const first = typeof operation === 'function' ? code : operation[0];
   if (first === undefined || first < Op.openSession) return 'write';
+  if (first === STEP_CODE) return 'transaction';
+  if (first === COMMIT_CODE) return 'commit';
   return first <= Op.closeSession ? 'session' : (moduleOperation(first)?.name ?? 'write');
 }
 
@@ -19,4 +24,12 @@ export function readName({ call, sql }: Pick<QueryRequest, 'call' | 'sql'>): str
 /** Whether a read waits for news as long as it was asked to, so that its duration says nothing about the node. */
 export function waitsForNews(name: string): boolean {
   return name === 'live' || name === 'locks.turn' || moduleOperation(name)?.listens === true;
+}
+
+/** Why a write failed, or the first of its statements that did: steps of transactions and batches that are not atomic succeed then. */
+export function failureOf(outcome: CommandOutcome): QuorliteError | null {
+  if (!outcome.ok) return outcome.error;
+  if (outcome.result.type !== 'statements') return null;
+  for (const result of outcome.result.results) if ('error' in result) return result.error;
+  return null;
 }

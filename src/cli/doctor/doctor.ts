@@ -1,13 +1,20 @@
-/** `quorlite doctor`: what is wrong with this machine or configuration, and which checks tell it. */
+/** `quorlite doctor`: what is wrong with a cluster, or with this machine and its configuration, and which checks tell it. */
+
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { resolveNodeConfig } from '../../runtime/servers/config.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type Command, ExitCode, type Invocation } from '../command.ts';
+import { CONNECTION_FLAGS, targetOf } from '../connection.ts';
 import { loadConfig, NODE_FLAGS } from '../node-flags.ts';
 import type { Tone } from '../output.ts';
+import { visible } from '../shell/format.ts';
+import { openAsking } from '../survey/ask.ts';
+import { survey } from '../survey/survey.ts';
 import { pad } from '../table.ts';
+import { UsageError } from '../usage.ts';
 import { checkBackups } from './backups.ts';
 import { type CheckStatus, type Finding, finding } from './check.ts';
+import { checkCluster } from './cluster.ts';
 import { checkDisk } from './disk.ts';
 import { checkClock, checkEngine, checkMemory, checkRuntime } from './machine.ts';
 import { checkPeers, checkPorts } from './network.ts';
@@ -15,32 +22,84 @@ import { checkPeers, checkPorts } from './network.ts';
 /** `quorlite doctor`. */
 export const doctorCommand: Command = {
   name: 'doctor',
-  summary: 'check runtime, disk, clock, configuration, ports, engine, peers and backups',
-  flags: NODE_FLAGS,
-  details: `Takes the flags of quorlite serve and checks what that node would meet. It leaves nothing changed. Exit code 1 when
-something keeps a node from running.`,
-  examples: ['quorlite doctor', 'quorlite doctor --config quorlite.toml --json'],
+  summary:
+    'check a cluster; or runtime, disk, clock, configuration, ports, engine, peers and backups',
+  words: '[URL…]',
+  maxWords: 100,
+  flags: {
+    cluster: { type: 'boolean', help: 'check the cluster at QUORLITE_URL' },
+    ...NODE_FLAGS,
+    ...CONNECTION_FLAGS,
+  },
+  details: `With the URL of any node it asks all members of that cluster, and says what is wrong and what mends it. Without, it
+takes the flags of quorlite serve and checks what that node would meet on this machine. It leaves nothing changed.
+Exit code 1 when a check fails.`,
+  examples: [
+    'quorlite doctor',
+    'quorlite doctor http://10.0.0.1:4001',
+    'quorlite doctor --config quorlite.toml --json',
+  ],
   run: doctor,
 };
 
 const TONES: { readonly [S in CheckStatus]: Tone } = { ok: 'good', warn: 'warn', fail: 'bad' };
 
-async function doctor({ flags, env, output }: Invocation): Promise<number> {
+async function doctor(invocation: Invocation): Promise<number> {
+  const { flags, words, output } = invocation;
+  const isOfCluster = words.length > 0 || flags.on('cluster');
+  const findings = await (isOfCluster ? examineCluster : examineMachine)(invocation);
+  const worst = findings.some(({ status }) => status === 'fail') ? 'fail' : 'ok';
+  output.result({ ok: worst === 'ok', checks: findings }, () => {
+    const width = Math.max(...findings.map(({ name }) => name.length));
+    for (const { name, status, detail, fix } of findings) {
+      output.line(
+        `${output.paint(TONES[status], pad(status, 4))}  ${pad(name, width)}  ${visible(detail)}`,
+      );
+      if (fix !== undefined) output.line(`      ${' '.repeat(width)}  → ${visible(fix)}`);
+    }
+  });
+  return worst === 'ok' ? ExitCode.ok : ExitCode.failed;
+}
+
+async function examineCluster(invocation: Invocation): Promise<Finding[]> {
+  const { flags, words } = invocation;
+  const stray = Object.keys(NODE_FLAGS).find(
+    (name) => !(name in CONNECTION_FLAGS) && flags.text(name) !== undefined,
+  );
+  if (stray)
+    throw new UsageError(
+      `--${stray} describes a node on this machine, a URL a cluster: give one of them`,
+    );
+  const target = targetOf(invocation, words);
+  try {
+    return checkCluster(await survey(await openAsking(target), target.urls));
+  } catch (error) {
+    if (!(error instanceof QuorliteError)) throw error;
+    const fix =
+      error.code === 'NO_QUORUM'
+        ? 'start that node (quorlite serve), or name another'
+        : 'give a token that may read: --token file:PATH';
+    return [
+      finding(
+        'cluster',
+        'fail',
+        error.message,
+        /certificate/.test(error.message)
+          ? 'say whom to trust: --tls sha256:… or --tls ca=FILE'
+          : fix,
+      ),
+    ];
+  }
+}
+
+async function examineMachine({ flags, env }: Invocation): Promise<Finding[]> {
   const findings: Finding[] = [checkRuntime(), checkMemory(), await checkClock()];
   const config = readConfig(() => loadConfig(flags, env).resolved, findings);
   findings.push(await checkEngine(config.engine));
   findings.push(...checkDisk(config.dataDir, config.sync.mode));
   findings.push(...(await checkPorts(config)), ...(await checkPeers(config)));
   findings.push(...(await checkBackups(config)));
-  const worst = findings.some(({ status }) => status === 'fail') ? 'fail' : 'ok';
-  output.result({ ok: worst === 'ok', checks: findings }, () => {
-    const width = Math.max(...findings.map(({ name }) => name.length));
-    for (const { name, status, detail, fix } of findings) {
-      output.line(`${output.paint(TONES[status], pad(status, 4))}  ${pad(name, width)}  ${detail}`);
-      if (fix !== undefined) output.line(`      ${' '.repeat(width)}  → ${fix}`);
-    }
-  });
-  return worst === 'ok' ? ExitCode.ok : ExitCode.failed;
+  return findings;
 }
 
 /** A configuration that is wrong is a finding, not the end: the machine is checked nevertheless. */

@@ -3,15 +3,17 @@
  * HTTP, over the client protocol or from inside the process. All are logged when that is wanted; else only that a slow
  * one was met, since texts may hold what nobody should read.
  */
+
 import type { LogFields, Logger } from '../../telemetry/logger.ts';
 import type { LoggedStatement } from '../../telemetry/statement-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
 import type { NodeService, QueryRequest, QueryStream, WriteRequest } from '../contract.ts';
 import type { Explaining } from './late-explanations.ts';
 
 /** Who else wants to know how long statements took. */
 export interface StatementHooks {
-  wrote?(request: WriteRequest, ms: number, error: QuorliteError | null): void;
+  wrote?(request: WriteRequest, ms: number, outcome: CommandOutcome): void;
   /** Null for a stream. */
   read?(request: QueryRequest | null, ms: number, error: QuorliteError | null): void;
   /** Logs a slow one, with more than `fields`. */
@@ -86,7 +88,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       return service.write(request, (outcome) => {
         const ms = now() - begun;
         const error = outcome.ok ? null : outcome.error;
-        wrote?.(request, ms, error);
+        wrote?.(request, ms, outcome);
         if (isSaid(ms)) say(ms, error, request);
         explaining.outcome(outcome, done);
       });

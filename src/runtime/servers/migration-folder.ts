@@ -1,5 +1,5 @@
 /** Migrations from a folder of SQL files, for the runtimes that have one. */
-import type { Client } from '../../client/contract.ts';
+import type { CallOptions, Client } from '../../client/contract.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import type { Migration } from '../../wire/operation.ts';
 import type { MigrationFile } from './read-migrations.ts';
@@ -13,22 +13,30 @@ export function withMigrationFolders(client: Client): Client {
       const { readMigrations } = await import('./read-migrations.ts').catch((cause: unknown) => {
         throw asQuorliteError(cause, 'not-applied');
       });
-      const files = await readMigrations(migrations);
-      try {
-        return await client.migrate(files.map(plain), options);
-      } catch (error) {
-        const failures = await import('./migration-failures.ts').catch(() => null);
-        // The error itself counts more than what could be made of it.
-        if (failures === null) throw error;
-        const { asApplied, located } = failures;
-        const same = await asApplied(client, files, error, options);
-        if (same === null) throw located(error, files);
-        return client.migrate(same.map(plain), options).catch((again: unknown) => {
-          throw located(again, same);
-        });
-      }
+      return migrateFiles(client, await readMigrations(migrations), options);
     },
   };
+}
+
+/** Applies files; an error names file and line. */
+export async function migrateFiles(
+  client: Client,
+  files: readonly MigrationFile[],
+  options: CallOptions | undefined,
+): ReturnType<Client['migrate']> {
+  try {
+    return await client.migrate(files.map(plain), options);
+  } catch (error) {
+    const failures = await import('./migration-failures.ts').catch(() => null);
+    // The error itself counts more than what could be made of it.
+    if (failures === null) throw error;
+    const { asApplied, located } = failures;
+    const same = await asApplied(client, files, error, options);
+    if (same === null) throw located(error, files);
+    return client.migrate(same.map(plain), options).catch((again: unknown) => {
+      throw located(again, same);
+    });
+  }
 }
 
 function plain({ id, name, sql }: MigrationFile): Migration {

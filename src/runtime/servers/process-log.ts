@@ -7,9 +7,24 @@ import { createLogger, type LogFields, type Logger } from '../../telemetry/logge
 
 /** Characters that may wait for a slow reader. */
 const MAX_WAITING = 1024 * 1024;
+const LOOK_MS = 10;
 
 /** What decides about a log. */
 export type LogSettings = Pick<ResolvedConfig, 'log' | 'logFormat'>;
+
+/** Calls back when the text is written, or lost. */
+export type WriteText = (text: string, done: (error?: Error | null) => void) => void;
+
+const toStderr: WriteText = (text, done) => {
+  const { stderr } = process;
+  stderr.write(text, (error) => {
+    // The event follows, and would end the process.
+    if (error && !stderr.listeners('error').includes(ignore)) stderr.on('error', ignore);
+    done(error);
+  });
+};
+
+function ignore(): void {}
 
 /** A logger that neither throws nor waits, and whose settings can change. */
 export class ProcessLog implements Logger {
@@ -17,12 +32,14 @@ export class ProcessLog implements Logger {
   dropped = 0;
   settings!: LogSettings;
   readonly #fields: LogFields;
+  readonly #out: WriteText;
   #target!: Logger;
   #waiting = 0;
   /** So many of the lost lines were told of. */
   #told = 0;
 
-  constructor(settings: LogSettings, fields: LogFields) {
+  constructor(settings: LogSettings, fields: LogFields, out: WriteText = toStderr) {
+    this.#out = out;
     this.#fields = fields;
     this.configure(settings);
   }
@@ -46,6 +63,12 @@ export class ProcessLog implements Logger {
   readonly warn: Logger['warn'] = (...line) => this.#log('warn', line);
   readonly error: Logger['error'] = (...line) => this.#log('error', line);
 
+  /** Resolves when no line waits, or after about `ms`. */
+  async flush(ms: number): Promise<void> {
+    for (let left = ms; left > 0 && this.#waiting > 0; left -= LOOK_MS)
+      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  }
+
   #log(level: keyof Logger, line: Parameters<Logger['info']>): void {
     try {
       this.#target[level](...line);
@@ -59,18 +82,12 @@ export class ProcessLog implements Logger {
       this.dropped++;
       return;
     }
-    process.stderr.write(text, (error) => {
+    this.#out(text, (error) => {
       this.#waiting -= text.length;
-      if (error) this.#failed();
+      if (error) this.dropped++;
       else if (this.#waiting === 0) this.#tellOfLost();
     });
     this.#waiting += text.length;
-  }
-
-  #failed(): void {
-    this.dropped++;
-    // The event follows, and would end the process.
-    if (process.stderr.listenerCount('error') === 0) process.stderr.on('error', () => {});
   }
 
   #tellOfLost(): void {

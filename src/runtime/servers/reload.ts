@@ -1,4 +1,5 @@
 /** How a running node takes a new configuration: all of it is checked first, and a wrong one changes nothing. */
+
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { type Reloaded, takeOver } from '../../config/reloadable.ts';
@@ -7,6 +8,7 @@ import type { Metric } from '../../node/contract.ts';
 import { sample } from '../../telemetry/monitor.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import { resolveNodeConfig } from './config.ts';
+import type { ServerDriver } from './driver.ts';
 import type { ProcessLog } from './process-log.ts';
 
 /** The configuration of one running node. */
@@ -17,11 +19,18 @@ export class Reloader {
   read: (() => NodeConfig | Promise<NodeConfig>) | undefined;
   readonly #running: ResolvedConfig;
   readonly #log: ProcessLog;
+  readonly #certificates: ServerDriver['certificates'];
   #given: NodeConfig;
   #failed = false;
   #waiting = 0;
 
-  constructor(given: NodeConfig, running: ResolvedConfig, log: ProcessLog) {
+  constructor(
+    given: NodeConfig,
+    running: ResolvedConfig,
+    log: ProcessLog,
+    certificates: ServerDriver['certificates'],
+  ) {
+    this.#certificates = certificates;
     this.#given = given;
     // The command line gives its own log in the place of these.
     this.#running = Object.assign(running, log.settings);
@@ -34,6 +43,7 @@ export class Reloader {
     try {
       const reloaded = this.#take(config ?? (await this.read?.()) ?? this.#given);
       this.#tell(reloaded);
+      await this.#certificates?.reload();
       return reloaded;
     } catch (thrown) {
       const error = asQuorliteError(thrown, 'not-applied');
@@ -62,7 +72,17 @@ export class Reloader {
   }
 
   metrics(): Metric[] {
+    const end = this.#certificates?.expiresAt;
     return [
+      ...(end
+        ? [
+            sample(
+              'quorlite_tls_certificate_expiry_seconds',
+              'Time left of the certificate',
+              (end - Date.now()) / 1000,
+            ),
+          ]
+        : []),
       sample(
         'quorlite_config_reload_ok',
         '0 when the last reload was refused',

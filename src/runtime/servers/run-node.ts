@@ -49,16 +49,11 @@ export async function runNode(config: NodeConfig, plain: ServerDriver): Promise<
   const logger = log instanceof ProcessLog ? log : new ProcessLog(resolved, { node: id });
   for (const warning of resolved.warnings) logger.warn(warning);
   const monitor = openMonitor(resolved, platform);
-  const operated = {
-    resolved,
-    platform,
-    logger,
-    monitor,
-    reloader: new Reloader(config, resolved, logger),
-  };
   const driver = resolved.tls
     ? await (await import('../tls/secure-driver.ts')).secureDriver(plain, resolved, logger)
     : plain;
+  const reloader = new Reloader(config, resolved, logger, driver.certificates);
+  const operated = { resolved, platform, logger, monitor, reloader };
   const backups =
     resolved.backup && (await (await import('./backup-setup.ts')).setUpBackups(resolved.backup));
   const engine = await loadEngine(resolved.engine);

@@ -5,14 +5,20 @@
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
-import { MIGRATIONS, type Migration } from '../../wire/operation.ts';
+import { MIGRATIONS, type Migration as SentMigration } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import type { Sliced } from '../pace.ts';
 import { foreignKeysPragma } from '../sql-text.ts';
 import type { CommandContext } from './context.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import { checkForeignKeys } from './foreign-keys.ts';
-import { hashOf, hashOfSame, isEmptyMigration, statementsText } from './migration-text.ts';
+import {
+  BASELINE,
+  hashOf,
+  hashOfSame,
+  isEmptyMigration,
+  statementsText,
+} from './migration-text.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runScript, runScriptStep } from './script.ts';
@@ -23,6 +29,11 @@ export const CREATE_MIGRATIONS = `CREATE TABLE IF NOT EXISTS quorlite_migrations
 const HAS_TABLE =
   "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'quorlite_migrations'";
 const READ_TABLE = 'SELECT id, hash FROM quorlite_migrations';
+
+interface Migration extends SentMigration {
+  /** The database has what it would do. */
+  readonly isBaseline?: true;
+}
 
 /** Runs a `migrate` operation; `input` stands behind its op code. */
 export function* runMigrate(context: CommandContext): Sliced<OperationResult> {
@@ -57,7 +68,12 @@ function migrationsOf(context: CommandContext): Migration[] {
     if (migrations[i]!.id !== migrations[i - 1]!.id) continue;
     throw new QuorliteError('BAD_REQUEST', `two migrations have the id ${migrations[i]!.id}`);
   }
-  return migrations;
+  return context.level > 1 ? migrations.map(unmarked) : migrations;
+}
+
+function unmarked(sent: SentMigration): Migration {
+  if (!sent.sql.startsWith(BASELINE)) return sent;
+  return { ...sent, sql: sent.sql.slice(BASELINE.length), isBaseline: true };
 }
 
 /** Ids and hashes of the migrations applied so far. */
@@ -146,7 +162,7 @@ function* applyFile(context: CommandContext, migration: Migration, position: num
   }
   try {
     yield* slicedSavepoint(context, 'migration', function* () {
-      yield* runFile(context, migration.sql);
+      if (!migration.isBaseline) yield* runFile(context, migration.sql);
       context.writer.exec(CREATE_MIGRATIONS);
       context.writer.exec(yield* rowOf(context, migration));
     });

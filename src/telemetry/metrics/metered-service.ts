@@ -1,6 +1,6 @@
 /** Which calls of a door are counted and timed. The meter stands in front of rights and limits: it sees what the caller sees. */
 import type { Callback, NodeService } from '../../node/contract.ts';
-import { readName, writeName } from '../operation-names.ts';
+import { failureOf, readName, writeName } from '../operation-names.ts';
 import { overriding } from '../overriding.ts';
 import type { RequestMeter } from './requests.ts';
 
@@ -25,7 +25,7 @@ export function meteredService(
       const operation = writeName(request);
       const begun = now();
       return service.write(request, (outcome) => {
-        meter.count(operation, now() - begun, outcome.ok ? null : outcome.error);
+        meter.count(operation, now() - begun, failureOf(outcome));
         done(outcome);
       });
     },

@@ -1,7 +1,7 @@
 /** The spans of a remote client: one for each call, however often it is sent. */
 import type { CallLimits, Driver } from '../../client/driver.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
-import { readName, waitsForNews, writeName } from '../operation-names.ts';
+import { failureOf, readName, waitsForNews, writeName } from '../operation-names.ts';
 import { type Answered, answerAttributes, readAttributes, writeAttributes } from './attributes.ts';
 import type { SpanAttributes, Tracer } from './contract.ts';
 
@@ -29,7 +29,7 @@ export function tracedDriver(driver: Driver, tracer: Tracer): Driver {
         writeAttributes({ operation }),
       );
       const answer: typeof done = (outcome) => {
-        call.end(outcome.ok ? null : outcome.error, outcome);
+        call.end(failureOf(outcome), outcome);
         done(outcome);
       };
       driver.write(operation, call.limits, answer, code);

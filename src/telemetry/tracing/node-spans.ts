@@ -1,7 +1,7 @@
 /** The spans of a node: one for each request, and below that of a write its way through the log. */
 import type { Callback, NodeService, QueryRequest } from '../../node/contract.ts';
 import type { Clock } from '../../platform/contract.ts';
-import { readName, waitsForNews, writeName } from '../operation-names.ts';
+import { failureOf, readName, waitsForNews, writeName } from '../operation-names.ts';
 import { type Answered, answerAttributes, readAttributes, writeAttributes } from './attributes.ts';
 import type { NodeTracing, SpanAttributes, TraceParent, Tracer } from './contract.ts';
 import { Timeline } from './timeline.ts';
@@ -62,7 +62,7 @@ export function nodeTracing(tracer: Tracer, clock: Clock): NodeTracing {
         if (name === 'session') return service.write(request, done);
         const end = begin(name, request.trace, true, () => writeAttributes(request));
         return service.write(request, (outcome) => {
-          end(outcome.ok ? null : outcome.error, outcome);
+          end(failureOf(outcome), outcome);
           done(outcome);
         });
       },

@@ -1,0 +1,128 @@
+/** What `quorlite doctor URL` finds wrong with a cluster as a whole: leader, voters, releases, size, backups; and what mends it. */
+import { total } from '../survey/scrape.ts';
+import { isView, type Survey, viewsOf } from '../survey/survey.ts';
+import { type Finding, finding } from './check.ts';
+import { checkMember } from './member.ts';
+
+/** From this share of `maxPageCount` on the database is nearly full. */
+const FULL_SHARE = 0.8;
+
+/** All findings: of the cluster, then of each member. */
+export function checkCluster(cluster: Survey): Finding[] {
+  const { best, members, strangers } = cluster;
+  if (members.length === 0) {
+    const fix = 'start every node that nodes names, with the same secretRaft: quorlite serve';
+    return [
+      finding('leader', 'fail', `${best.url} is in no cluster yet: ${best.status.waiting}`, fix),
+    ];
+  }
+  return [
+    ...[checkLeader, checkVoters, checkReleases, checkSize, checkBackups].map((check) =>
+      check(cluster),
+    ),
+    ...members.flatMap((member) => checkMember(member, cluster)),
+    ...strangers.map(({ url, status }) =>
+      finding(
+        'cluster',
+        'fail',
+        `${url} belongs to another cluster, ${status.clusterId}`,
+        `compare nodes and dataDir of both: quorlite config show`,
+      ),
+    ),
+  ];
+}
+
+function checkLeader({ best, members }: Survey): Finding {
+  const { leader, term, clusterId } = best.status;
+  const voters = members.filter(({ member }) => member.voter);
+  const away = voters.filter(({ member, view }) => !member.reachable && !isView(view));
+  if (2 * away.length >= voters.length) {
+    const ids = away.map(({ member }) => member.id).join(' and ');
+    const detail = `no majority: ${away.length} of ${voters.length} voters are away, nothing can be written`;
+    const fix = `start node ${ids}. Only if their data is lost for good: stop all nodes, and on node ${best.status.node}: quorlite cluster recover --help`;
+    return finding('leader', 'fail', detail, fix);
+  }
+  if (leader !== null)
+    return finding('leader', 'ok', `node ${leader} leads cluster ${clusterId} in term ${term}`);
+  const fix =
+    'if that lasts, the voters do not reach each other; on each: quorlite doctor --config FILE';
+  return finding('leader', 'fail', 'a majority runs, but has elected nobody', fix);
+}
+
+function checkVoters({ best }: Survey): Finding {
+  const { members } = best.status;
+  const voters = members.filter(({ voter }) => voter);
+  const present = voters.filter(({ reachable }) => reachable).length;
+  const spare = present - Math.floor(voters.length / 2) - 1;
+  const detail = `${present} of ${voters.length} connected; ${spare > 0 ? spare : 'none'} may fail`;
+  if (present < voters.length) return finding('voters', 'warn', detail);
+  if (voters.length > 1 && voters.length % 2 === 1) return finding('voters', 'ok', detail);
+  const learner = members.find(({ voter, reachable }) => !voter && reachable);
+  const next = Math.max(...members.map(({ id }) => id)) + 1;
+  const fix = learner
+    ? `quorlite cluster promote ${learner.id} ${best.url}`
+    : `start another node, then: quorlite cluster add ${next}=URL ${best.url}`;
+  return finding('voters', 'warn', `${detail}; 3 or 5 voters are best`, fix);
+}
+
+function checkReleases({ best, members }: Survey): Finding {
+  const views = viewsOf(members);
+  if (views.some(({ version }) => version !== best.version)) {
+    const detail = views
+      .map(({ status, version }) => `node ${status.node} runs ${version}`)
+      .join(', ');
+    const newest = views
+      .map(({ version }) => version)
+      .sort((a, b) => b.localeCompare(a, 'en', { numeric: true }))[0];
+    return finding(
+      'releases',
+      'warn',
+      detail,
+      `on the older ones, one by one, with a restart: npm install quorlite@${newest}`,
+    );
+  }
+  const { level = 1, newest, waiting } = best.status.features ?? {};
+  const detail = `${best.version}, feature level ${level}`;
+  if (!waiting) return finding('releases', 'ok', detail);
+  return finding(
+    'releases',
+    'warn',
+    `${detail}; ${newest} ${waiting}`,
+    'start all members, without featureLevel in their configuration',
+  );
+}
+
+function checkSize({ best }: Survey): Finding {
+  const pages = total(best.samples, 'pages') ?? 0;
+  const limit = total(best.samples, 'pages_limit');
+  if (limit === null) return finding('database', 'ok', `${pages} pages`);
+  const detail = `${pages} of ${limit} pages (${Math.floor((100 * pages) / limit)} %)`;
+  if (pages < FULL_SHARE * limit) return finding('database', 'ok', detail);
+  const fix = `quorlite settings maxPageCount=${2 * Math.max(pages, limit)} ${best.url}`;
+  return finding('database', pages < limit ? 'warn' : 'fail', detail, fix);
+}
+
+function checkBackups({ best, members }: Survey): Finding {
+  const { backup } = best.status;
+  if (backup?.problem)
+    return finding(
+      'backups',
+      'fail',
+      backup.problem,
+      `when ${backup.to} can be written: quorlite backup create ${best.url}`,
+    );
+  const voters = viewsOf(members.filter(({ member }) => member.voter));
+  const without = voters.filter(({ status }) => !status.backup).map(({ status }) => status.node);
+  if (backup && without.length === 0)
+    return finding('backups', 'ok', `to ${backup.to}, up to index ${backup.index}`);
+  const detail =
+    without.length === voters.length
+      ? 'there are none'
+      : `they stop when node ${without.join(' or ')} leads`;
+  return finding(
+    'backups',
+    'warn',
+    detail,
+    `on every voter: quorlite serve --backup ${backup?.to ?? 'FOLDER_OR_S3_URL'}`,
+  );
+}

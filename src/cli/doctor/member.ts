@@ -1,0 +1,215 @@
+/**
+ * From when on `quorlite doctor URL` warns of one member: no answer, missing links, lag, a full or slow disk, its clock, its
+ * certificate, a refused reload, lost log lines, slow queries; and what mends it.
+ */
+
+import { formatBytes } from '../../config/units.ts';
+import type { MemberStatus } from '../../node/contract.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { quantileMs, total } from '../survey/scrape.ts';
+import { isView, type NodeView, type Survey, type Surveyed, viewsOf } from '../survey/survey.ts';
+import { type Finding, finding } from './check.ts';
+
+const LAG_MS = 10_000;
+const SKEW_MS = 2000;
+/** Of the slowest hundredth, when there were so many syncs. */
+const SLOW_SYNC = { ms: 100, among: 100 };
+const STALLED_MS = 5000;
+const LOW_DISK = { share: 0.1, bytes: 64 * 1024 * 1024 };
+const CERTIFICATE_DAYS = 14;
+/** A query that was last slow longer ago is no finding. */
+const SLOW_WITHIN_MS = 3_600_000;
+
+type Problem = readonly [status: 'warn' | 'fail', detail: string, fix: string];
+type Check = (view: NodeView, cluster: Survey) => Problem | null;
+
+const CHECKS: readonly Check[] = [
+  health,
+  links,
+  lag,
+  room,
+  syncs,
+  damage,
+  clock,
+  certificate,
+  reload,
+  log,
+  slowQueries,
+];
+
+/** One finding for each problem, or one that all is well. */
+export function checkMember({ member, view }: Surveyed, cluster: Survey): Finding[] {
+  const name = `node ${member.id}`;
+  if (!isView(view)) {
+    return [
+      member.asleep
+        ? finding(name, 'ok', 'sleeps')
+        : finding(name, ...silence(member, view, cluster)),
+    ];
+  }
+  const wrong = identity(member, view, cluster);
+  const problems = wrong
+    ? [wrong]
+    : CHECKS.map((check) => check(view, cluster)).filter((one) => one !== null);
+  if (problems.length > 0) return problems.map((problem) => finding(name, ...problem));
+  return [finding(name, 'ok', `${view.url}, ${view.status.role}, at index ${view.status.index}`)];
+}
+
+function silence(
+  { id, reachable }: MemberStatus,
+  { code, message }: QuorliteError,
+  { best }: Survey,
+): Problem {
+  if (code === 'UNAUTHENTICATED') {
+    return [
+      'fail',
+      'refuses the token that others take',
+      'give it their secretApi, and restart it; there: quorlite config show',
+    ];
+  }
+  if (reachable)
+    return [
+      'warn',
+      `takes part, but cannot be checked from here: ${message}`,
+      `on a machine of the cluster: quorlite doctor ${best.url}`,
+    ];
+  const remove =
+    best.status.leader === null
+      ? ''
+      : `; if it is gone for good: quorlite cluster remove ${id} ${best.url}`;
+  return ['fail', `is away: ${message}`, `start it (quorlite serve)${remove}`];
+}
+
+function identity(
+  { id }: MemberStatus,
+  { url, status }: NodeView,
+  { best }: Survey,
+): Problem | null {
+  if (status.node === id && ['', best.status.clusterId].includes(status.clusterId)) return null;
+  return [
+    'fail',
+    `at ${url} answers node ${status.node} of cluster ${status.clusterId}`,
+    'correct its id, nodes and dataDir; there: quorlite config show',
+  ];
+}
+
+function health({ health: { ok, reasons } }: NodeView): Problem | null {
+  return reasons.length === 0
+    ? null
+    : [
+        ok ? 'warn' : 'fail',
+        reasons.join('; '),
+        'if that lasts, there: quorlite doctor --config FILE',
+      ];
+}
+
+function links({ status }: NodeView, { members }: Survey): Problem | null {
+  const running = viewsOf(members).map((view) => view.status.node);
+  const cut = status.members.filter(
+    ({ id, voter, reachable }) => voter && !reachable && running.includes(id),
+  );
+  if (cut.length === 0) return null;
+  const detail = `has no link to node ${cut.map(({ id }) => id).join(' and ')}, though both ends run`;
+  return [
+    'warn',
+    detail,
+    `compare secretRaft and tls; try the network from there: curl ${cut[0]!.url}/livez`,
+  ];
+}
+
+function lag({ samples, health }: NodeView, { best }: Survey): Problem | null {
+  const ms = total(samples, 'replica_lag_ms') ?? 0;
+  return ms < LAG_MS || !health.ok
+    ? null
+    : [
+        'warn',
+        `is ${Math.round(ms / 1000)} s behind`,
+        `see whether its processor or disk is the limit: quorlite top ${best.url}`,
+      ];
+}
+
+function room({ samples }: NodeView): Problem | null {
+  const free = total(samples, 'disk_free_bytes') ?? Infinity;
+  const size = total(samples, 'disk_size_bytes') ?? 0;
+  if (free >= Math.max(LOW_DISK.share * size, LOW_DISK.bytes)) return null;
+  const detail = `has ${formatBytes(free)} of ${formatBytes(size)} free on its disk`;
+  return [
+    free < LOW_DISK.bytes ? 'fail' : 'warn',
+    detail,
+    'make room on the disk of dataDir, or enlarge it: a node stops when it is full',
+  ];
+}
+
+function syncs({ samples, status, url }: NodeView): Problem | null {
+  const fix = `give it a faster disk${status.role === 'leader' ? `; meanwhile: quorlite cluster transfer ${url}` : ''}`;
+  const stalled = total(samples, 'log_stalled_ms') ?? 0;
+  if (stalled > STALLED_MS)
+    return ['fail', `has waited ${Math.round(stalled / 1000)} s for its disk`, fix];
+  const ms = quantileMs(samples, 'sync_duration_seconds', 0.99) ?? 0;
+  if (ms <= SLOW_SYNC.ms || total(samples, 'sync_duration_seconds_count')! < SLOW_SYNC.among)
+    return null;
+  return ['warn', `one sync in a hundred takes ${Math.round(ms)} ms or longer`, fix];
+}
+
+function damage({ status }: NodeView): Problem | null {
+  const note = status.members.find(({ id }) => id === status.node)?.note;
+  return note ? ['warn', note, 'check its disk; there: quorlite doctor --config FILE'] : null;
+}
+
+/** Against the median, so that a wrong clock of this machine blames nobody. */
+function clock({ skewMs }: NodeView, { members }: Survey): Problem | null {
+  const skews = viewsOf(members).flatMap((view) => view.skewMs ?? []);
+  if (skews.length % 2 === 0) skews.push(0);
+  const off = skewMs === null ? 0 : skewMs - skews.sort((a, b) => a - b)[skews.length >> 1]!;
+  if (Math.abs(off) <= SKEW_MS) return null;
+  return [
+    'warn',
+    `its clock is ${Math.round(Math.abs(off) / 1000)} s ${off > 0 ? 'ahead' : 'behind'}`,
+    'there: timedatectl set-ntp true',
+  ];
+}
+
+function certificate({ samples }: NodeView): Problem | null {
+  const days = (total(samples, 'tls_certificate_expiry_seconds') ?? Infinity) / 86_400;
+  return days >= CERTIFICATE_DAYS
+    ? null
+    : [
+        'warn',
+        `its certificate ends in ${days.toFixed(1)} days`,
+        'replace the files of tls.cert and tls.key; it reads them by itself',
+      ];
+}
+
+function reload({ samples, url }: NodeView): Problem | null {
+  const command = `quorlite config reload ${url}`;
+  if (total(samples, 'config_reload_ok') === 0)
+    return [
+      'warn',
+      'refused its configuration, and would not start with it',
+      `correct it, then: ${command}`,
+    ];
+  return total(samples, 'config_restart_keys')
+    ? ['warn', 'has changed keys that are not in force', `restart it; this names them: ${command}`]
+    : null;
+}
+
+function log({ samples }: NodeView): Problem | null {
+  const lines = total(samples, 'log_lines_dropped_total');
+  return lines
+    ? [
+        'warn',
+        `could not write ${lines} log lines since its start`,
+        'check the file or program that takes its standard error',
+      ]
+    : null;
+}
+
+function slowQueries({ slow, skewMs, url }: NodeView): Problem | null {
+  const worst = slow.find(({ lastAt }) => lastAt > Date.now() + (skewMs ?? 0) - SLOW_WITHIN_MS);
+  if (!worst) return null;
+  return [
+    'warn',
+    `slow query, ${worst.count} × up to ${worst.maxMs} ms: ${worst.shape.slice(0, 200)}`,
+    `a SCAN in its plan asks for an index: quorlite top ${url}`,
+  ];
+}

@@ -1,0 +1,69 @@
+/** How the files of a folder stand to the migrations that a cluster has applied, by the rules that the cluster goes by. */
+import type { CallOptions, Client } from '../../client/contract.ts';
+import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
+import { hashOfSame, isEmptyMigration } from '../../state-machine/database/migration-text.ts';
+import { atOnce, Pace } from '../../state-machine/pace.ts';
+
+/** What keeps a file from being applied, and what to do. */
+export const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
+  changed: 'was applied with another text: bring that back, and put the change into a new file',
+  late: 'comes before one that is applied: give it a higher number',
+  empty: 'holds no statement: write it, or delete it',
+};
+
+/** One migration. `no file` is no problem: an older checkout lacks the newest ones. */
+export interface Compared {
+  readonly id: number;
+  readonly name: string;
+  readonly state: 'applied' | 'pending' | 'changed' | 'late' | 'empty' | 'no file';
+  /** ISO 8601. */
+  readonly appliedAt: string | null;
+  readonly path: string | null;
+}
+
+/** A row of `quorlite_migrations`. */
+export interface Applied {
+  readonly id: number;
+  readonly name: string;
+  readonly hash: string;
+  readonly at: number;
+}
+
+/** Ascending. */
+export async function readApplied(client: Client, options: CallOptions): Promise<Applied[]> {
+  const tables = await client.query(
+    "SELECT 1 FROM sqlite_schema WHERE name = 'quorlite_migrations'",
+    [],
+    options,
+  );
+  if (tables.length === 0) return [];
+  return client.query<Applied>(
+    'SELECT id, name, hash, applied_at AS at FROM quorlite_migrations ORDER BY id',
+    [],
+    options,
+  );
+}
+
+/** All that either side has, ascending. */
+export function compare(files: readonly MigrationFile[], applied: readonly Applied[]): Compared[] {
+  const current = applied.at(-1)?.id ?? 0;
+  const unmatched = new Map(files.map((file) => [file.id, file]));
+  const known = applied.map(({ id, name, hash, at }): Compared => {
+    const file = unmatched.get(id);
+    unmatched.delete(id);
+    const state = file ? stateOfApplied(file, hash) : 'no file';
+    return { id, name, state, appliedAt: new Date(at).toISOString(), path: file?.path ?? null };
+  });
+  const others = Array.from(unmatched.values(), ({ id, name, sql, path }): Compared => {
+    const place = id > current ? 'pending' : 'late';
+    return { id, name, state: isEmptyMigration(sql) ? 'empty' : place, appliedAt: null, path };
+  });
+  return [...known, ...others].sort((a, b) => a.id - b.id);
+}
+
+function stateOfApplied({ sql }: MigrationFile, hash: string): 'applied' | 'changed' {
+  const bare = sql.replace(/^\ufeff/, '');
+  return [bare, `\ufeff${bare}`].some((text) => atOnce(hashOfSame(new Pace(null), hash, text)))
+    ? 'applied'
+    : 'changed';
+}

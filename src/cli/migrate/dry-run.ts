@@ -1,0 +1,50 @@
+/** Tries migrations on a node of its own in a temporary folder, which has a copy of the cluster's database and its settings. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { CallOptions, Client } from '../../client/contract.ts';
+import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
+import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import { loadStartNode } from '../runtime.ts';
+
+/** Resolves to the milliseconds that they took; rejects as `up` would. Without `cluster` the database is empty. */
+export async function dryRun(
+  files: readonly MigrationFile[],
+  cluster: Client | null,
+  options: CallOptions,
+): Promise<number> {
+  const folder = temporaryFolder();
+  const startNode = await loadStartNode();
+  const node = await startNode({ dataDir: join(folder, 'node'), sync: 'os', log: 'silent' });
+  try {
+    await node.client.ready(options);
+    if (cluster) await copy(cluster, node.client, options);
+    const begun = performance.now();
+    await migrateFiles(node.client, files, options);
+    return Math.round(performance.now() - begun);
+  } catch (error) {
+    if (!(error instanceof QuorliteError)) throw error;
+    throw amendError(error, {
+      outcome: 'not-applied',
+      hint: 'this was a trial: no cluster was changed',
+    });
+  } finally {
+    await node.shutdown();
+  }
+}
+
+/** It holds all the data, so it goes with the process, also when that is interrupted. */
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'quorlite-migrate-'));
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  process.once('SIGINT', () => process.exit(130)).once('SIGTERM', () => process.exit(143));
+  return folder;
+}
+
+async function copy(from: Client, to: Client, options: CallOptions): Promise<void> {
+  await to.settings.set(await from.settings.get(options), options);
+  const schema = await from.query('SELECT 1 FROM sqlite_schema LIMIT 1', [], options);
+  if (schema.length === 0) return;
+  await to.import(from.export(options));
+}

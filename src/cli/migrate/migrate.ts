@@ -1,0 +1,205 @@
+/** `quorlite migrate new|status|check|up|baseline`: the files of a folder and a cluster, and how long migrations may take. */
+import type { CallOptions, Client } from '../../client/contract.ts';
+import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
+import { type MigrationFile, readMigrations } from '../../runtime/servers/read-migrations.ts';
+import { BASELINE } from '../../state-machine/database/migration-text.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { type Command, ExitCode, entryOf, type FlagSpecs, type Invocation } from '../command.ts';
+import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
+import { visible } from '../shell/format.ts';
+import { renderTable } from '../table.ts';
+import { UsageError } from '../usage.ts';
+import { type Compared, compare, PROBLEMS, readApplied } from './compare.ts';
+import { dryRun } from './dry-run.ts';
+import { newMigration } from './new-file.ts';
+
+const DEFAULT_FOLDER = 'migrations';
+/** They may rebuild tables. */
+const MIGRATION_MS = 600_000;
+
+const FOLDER: FlagSpecs = {
+  dir: {
+    type: 'text',
+    shape: 'FOLDER',
+    help: 'where the files NUMBER_NAME.sql are',
+    fallback: DEFAULT_FOLDER,
+  },
+};
+const FLAGS: FlagSpecs = {
+  ...FOLDER,
+  ...CONNECTION_FLAGS,
+  timeout: {
+    ...CONNECTION_FLAGS['timeout']!,
+    fallback: `10000, ${MIGRATION_MS} for the migrations`,
+  },
+};
+const TO: FlagSpecs = { to: { type: 'integer', help: 'number of the last file to take' } };
+const AT_CLUSTER = { words: '[URL…]', maxWords: 100 };
+
+const COMMANDS: readonly Command[] = [
+  {
+    name: 'new',
+    summary: 'begin the next file',
+    words: 'NAME',
+    maxWords: 20,
+    flags: FOLDER,
+    examples: ['quorlite migrate new add_users'],
+    async run({ flags, words, output }) {
+      const path = await newMigration(flags.text('dir') ?? DEFAULT_FOLDER, words.join(' '));
+      output.result({ path }, () => output.line(path));
+      return ExitCode.ok;
+    },
+  },
+  {
+    ...AT_CLUSTER,
+    name: 'status',
+    summary: 'which files are applied, pending or changed',
+    flags: FLAGS,
+    details: `${URL_DETAILS}\nExit code 1 when a file is changed, late or empty.`,
+    examples: ['quorlite migrate status --dir db/migrations'],
+    run: (invocation) => atCluster(invocation, status),
+  },
+  {
+    ...AT_CLUSTER,
+    name: 'check',
+    summary: 'try the pending files on a copy of the database',
+    flags: {
+      ...FLAGS,
+      ...TO,
+      empty: { type: 'boolean', help: 'try all files on an empty database, without a cluster' },
+    },
+    details: `${URL_DETAILS}\nThe copy takes about three times the size of the database in the temporary folder.`,
+    examples: ['quorlite migrate check', 'quorlite migrate check --empty'],
+    async run(invocation) {
+      if (!invocation.flags.on('empty')) return atCluster(invocation, check);
+      const files = await filesOf(invocation);
+      return check({ ...invocation, files, compared: compare(files, []) }, null);
+    },
+  },
+  {
+    ...AT_CLUSTER,
+    name: 'up',
+    summary: 'apply the pending files',
+    flags: { ...FLAGS, ...TO },
+    details: `${URL_DETAILS}\nA file that fails undoes itself; those before it stay. Several may run this at once.`,
+    examples: ['quorlite migrate up', 'quorlite migrate up --to 7 http://10.0.0.1:4001'],
+    run: (invocation) => atCluster(invocation, (job, client) => send(job, client, 'applied')),
+  },
+  {
+    ...AT_CLUSTER,
+    name: 'baseline',
+    summary: 'record files as applied without running them',
+    flags: { ...FLAGS, ...TO },
+    details: `For a database that has their schema already, as after an import. ${URL_DETAILS}`,
+    examples: ['quorlite migrate baseline --to 3'],
+    async run(invocation) {
+      if (invocation.flags.integer('to') !== undefined) return atCluster(invocation, baseline);
+      throw new UsageError('up to which file? quorlite migrate baseline --to N');
+    },
+  },
+];
+
+/** `quorlite migrate`. */
+export const migrateCommand: Command = {
+  name: 'migrate',
+  summary: 'write, check and apply migrations',
+  commands: COMMANDS.map(entryOf),
+};
+
+interface Job extends Invocation {
+  readonly files: readonly MigrationFile[];
+  readonly compared: readonly Compared[];
+}
+
+async function filesOf({ flags }: Invocation): Promise<MigrationFile[]> {
+  const folder = flags.text('dir') ?? DEFAULT_FOLDER;
+  const files = await readMigrations(folder);
+  const to = flags.integer('to');
+  if (to === undefined) return files;
+  if (files.some(({ id }) => id === to)) return files.filter(({ id }) => id <= to);
+  throw new UsageError(`${folder} has no file with the number ${to}`);
+}
+
+async function atCluster(
+  invocation: Invocation,
+  run: (job: Job, client: Client) => Promise<number>,
+): Promise<number> {
+  const target = targetOf(invocation, invocation.words);
+  const files = await filesOf(invocation);
+  return withClient(target, async (client) => {
+    const compared = compare(files, await readApplied(client, { timeoutMs: target.timeoutMs }));
+    return run({ ...invocation, files, compared }, client);
+  });
+}
+
+function patience({ flags }: Job): CallOptions {
+  return { timeoutMs: flags.integer('timeout') ?? MIGRATION_MS };
+}
+
+function problemsOf({ compared }: Job): string[] {
+  return compared
+    .filter(({ state }) => PROBLEMS[state])
+    .map(({ path, state }) => `${path} ${PROBLEMS[state]}`);
+}
+
+/** Throws `MIGRATION_MISMATCH` when any file has a problem. */
+function pendingOf(job: Job): MigrationFile[] {
+  const [problem] = problemsOf(job);
+  if (problem)
+    throw new QuorliteError('MIGRATION_MISMATCH', problem, { hint: 'nothing was applied' });
+  const pending = new Set(
+    job.compared.filter(({ state }) => state === 'pending').map(({ id }) => id),
+  );
+  return job.files.filter(({ id }) => pending.has(id));
+}
+
+async function status(job: Job): Promise<number> {
+  const { compared, output } = job;
+  const problems = problemsOf(job);
+  output.result({ migrations: compared, problems }, () => {
+    const columns = ['id', 'name', 'state', 'applied at'].map((title) => ({ title }));
+    const rows = compared.map(({ id, name, state, appliedAt }) => [
+      String(id),
+      visible(name),
+      state,
+      appliedAt ?? '',
+    ]);
+    for (const line of renderTable(columns, rows, (text) => output.paint('strong', text)))
+      output.line(line);
+    for (const problem of problems) output.line(output.paint('bad', visible(problem)));
+  });
+  return problems.length > 0 ? ExitCode.failed : ExitCode.ok;
+}
+
+async function check(job: Job, client: Client | null): Promise<number> {
+  const pending = pendingOf(job);
+  const ms = pending.length > 0 ? await dryRun(pending, client, patience(job)) : 0;
+  const text =
+    pending.length > 0
+      ? `${pending.length} pending; the trial succeeded in ${ms} ms`
+      : 'nothing is pending';
+  job.output.result({ pending: pending.map(({ id, name }) => ({ id, name })), ms }, () =>
+    job.output.line(text),
+  );
+  return ExitCode.ok;
+}
+
+async function baseline(job: Job, client: Client): Promise<number> {
+  const { features } = await client.status();
+  if ((features?.level ?? 1) < 2) {
+    throw new QuorliteError('NOT_SUPPORTED', 'a baseline needs feature level 2', {
+      hint: 'nothing was recorded; quorlite cluster status says what the level waits for',
+    });
+  }
+  const files = job.files.map((file) => ({ ...file, sql: BASELINE + file.sql }));
+  return send({ ...job, files }, client, 'recorded');
+}
+
+async function send(job: Job, client: Client, verb: string): Promise<number> {
+  const { applied, current } = await migrateFiles(client, pendingOf(job), patience(job));
+  job.output.result({ applied, current }, () => {
+    for (const { id, name } of applied) job.output.line(`${verb} ${id} ${visible(name)}`);
+    job.output.line(`the database is at migration ${current}`);
+  });
+  return ExitCode.ok;
+}

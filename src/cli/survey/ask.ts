@@ -1,0 +1,37 @@
+/** One HTTP request of a command to one node, which no other node answers in its place. */
+import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { fetchOf, type Target } from '../connection.ts';
+import { fetchWithin } from '../fetch-within.ts';
+
+/** Resolves to the body. Rejects with the node's error, or `NO_QUORUM` when no node answers. */
+export type Ask = (url: string, path: string, method?: 'GET' | 'POST') => Promise<string>;
+
+/** Asks with the token and the patience of `target`. */
+export async function openAsking({ token, tls, timeoutMs }: Target): Promise<Ask> {
+  const send = await fetchOf(tls);
+  const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+  return async (url, path, method = 'GET') => {
+    try {
+      const init = { method, headers, redirect: 'manual' } as const;
+      return await fetchWithin(url + path, timeoutMs, bodyOf, init, send);
+    } catch (error) {
+      if (error instanceof QuorliteError) throw error;
+      const { message } = ((error as Error).cause ?? error) as Error;
+      throw new QuorliteError('NO_QUORUM', `${url}: ${message}`, { cause: error });
+    }
+  };
+}
+
+async function bodyOf(answer: Response): Promise<string> {
+  const body = await answer.text();
+  if (!answer.headers.has('quorlite-served-by') && !body.startsWith('# HELP')) {
+    throw new Error(`what answers with ${answer.status} is no node of Quorlite`);
+  }
+  if (!answer.headers.get('content-type')?.includes('problem+json')) return body;
+  const { code, detail, hint } = JSON.parse(body) as {
+    code: ErrorCode;
+    detail: string;
+    hint?: string;
+  };
+  throw new QuorliteError(code, detail, { hint });
+}

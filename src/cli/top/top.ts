@@ -1,0 +1,101 @@
+/** `quorlite top`: how often it looks at a cluster, how it uses a terminal, and how it ends. */
+import { setTimeout } from 'node:timers/promises';
+import { type Command, ExitCode, type Invocation } from '../command.ts';
+import { CONNECTION_FLAGS, targetOf, URL_DETAILS } from '../connection.ts';
+import { reasonOf } from '../doctor/check.ts';
+import type { Output } from '../output.ts';
+import { visible } from '../shell/format.ts';
+import { openAsking } from '../survey/ask.ts';
+import { survey, viewsOf } from '../survey/survey.ts';
+import { UsageError } from '../usage.ts';
+import { figuresOf } from './figures.ts';
+import { screenOf } from './screen.ts';
+
+const INTERVAL_MS = 1000;
+/** A node that hangs holds a screen up for so long. */
+const TIMEOUT_MS = 2000;
+
+/** The alternate screen, without cursor and wrapping; and back. */
+const ENTER = '\u001b[?1049h\u001b[?25l\u001b[?7l';
+const LEAVE = '\u001b[?7h\u001b[?25h\u001b[?1049l';
+const CLEAR = '\u001b[H\u001b[J';
+
+/** `quorlite top`. */
+export const topCommand: Command = {
+  name: 'top',
+  summary: 'watch requests, latency, errors and slow queries of all nodes',
+  words: '[URL…]',
+  maxWords: 100,
+  flags: {
+    ...CONNECTION_FLAGS,
+    timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: String(TIMEOUT_MS) },
+    interval: {
+      type: 'integer',
+      shape: 'MS',
+      help: 'time between two screens',
+      fallback: String(INTERVAL_MS),
+    },
+    count: {
+      type: 'integer',
+      short: 'n',
+      help: 'print so many screens and end',
+      fallback: 'until q on a terminal, else 1',
+    },
+  },
+  details: `${URL_DETAILS}\nSlow queries are shown to admins. With --json each screen is one line.`,
+  examples: ['quorlite top', 'quorlite top http://10.0.0.1:4001 --count 60 --json'],
+  run: top,
+};
+
+async function top(invocation: Invocation): Promise<number> {
+  const { flags, words, output } = invocation;
+  const intervalMs = flags.integer('interval') ?? INTERVAL_MS;
+  const count = flags.integer('count') ?? (output.terminal && !output.json ? Infinity : 1);
+  if (intervalMs < 100 || intervalMs > 3_600_000)
+    throw new UsageError('--interval takes 100 to 3600000 ms');
+  if (count < 1) throw new UsageError('--count takes 1 or more');
+  const target = {
+    ...targetOf(invocation, words),
+    timeoutMs: flags.integer('timeout') ?? TIMEOUT_MS,
+  };
+  const ask = await openAsking(target);
+  let before = await survey(ask, target.urls);
+  const show =
+    count === Infinity ? takeTerminal(output) : (lines: string[]) => output.line(lines.join('\n'));
+  let code: number = ExitCode.ok;
+  for (let shown = 0; shown < count; shown++) {
+    await setTimeout(intervalMs);
+    try {
+      // The node that was named may be the one that goes.
+      const now = await survey(ask, [
+        ...target.urls,
+        ...viewsOf(before.members).map(({ url }) => url),
+      ]);
+      const figures = figuresOf(before, now);
+      show(output.json ? [JSON.stringify(figures)] : [...screenOf(figures, output), '']);
+      before = now;
+      code = ExitCode.ok;
+    } catch (error) {
+      const problem = `no node answers: ${reasonOf(error)}`;
+      show([output.json ? JSON.stringify({ problem }) : output.paint('bad', visible(problem))]);
+      code = ExitCode.noQuorum;
+    }
+  }
+  return code;
+}
+
+/** Until `q`, Ctrl-C or a signal ends the process. Returns how to draw. */
+function takeTerminal(output: Output): (lines: string[]) => void {
+  const { stdin, stdout } = process;
+  const quit = (): never => process.exit(ExitCode.ok);
+  process
+    .on('exit', () => void output.write(LEAVE))
+    .on('SIGINT', quit)
+    .on('SIGTERM', quit);
+  if (stdin.isTTY) {
+    stdin.setRawMode(true);
+    stdin.on('data', (keys) => (keys.includes('q') || keys.includes('\u0003')) && quit());
+  }
+  void output.write(`${ENTER}${CLEAR}measuring; q ends it`);
+  return (lines) => void output.write(CLEAR + lines.slice(0, stdout.rows || undefined).join('\n'));
+}

@@ -1,0 +1,130 @@
+/** What an operator sees of a cluster of processes as it falls ill: `doctor`, `top`, and the log. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Finding } from '../../src/cli/doctor/check.ts';
+import type { Figures } from '../../src/cli/top/figures.ts';
+import { eventually } from '../kit/process-cluster.ts';
+import { RELEASES, releasedCommand } from '../kit/released.ts';
+import { canMount, mountSmallDisk } from '../kit/small-disk.ts';
+import { runHere } from '../support/cli.ts';
+import { clientOf, clusterOf, logOf, SECRET } from './kit.ts';
+
+/** Waits until the doctor says so. */
+async function diagnosis(url: string, pattern: RegExp, ...more: string[]): Promise<Finding> {
+  const line = ({ status, name, detail }: Finding): string => `${status} ${name}: ${detail}`;
+  let checks: Finding[] = [];
+  await expect
+    .poll(
+      async () => {
+        ({ checks } = JSON.parse((await runHere(['doctor', url, '--json', ...more])).stdout));
+        return checks.map(line).join('\n');
+      },
+      { timeout: 30_000, interval: 200 },
+    )
+    .toMatch(pattern);
+  return checks.find((one) => pattern.test(line(one)))!;
+}
+
+/** Runs the command with which the advice ends. */
+async function follow({ fix }: Finding): Promise<void> {
+  expect(await runHere(fix!.split('quorlite ').at(-1)!.split(' '))).toMatchObject({ code: 0 });
+}
+
+test('the doctor finds a full database, a lost node and a lost majority, and its commands mend', async () => {
+  const cluster = await clusterOf(3);
+  await cluster.start({ args: ['--backup', join(cluster.directory, 'backups')] });
+  await diagnosis(cluster.urls[0]!, /ok voters: 3 of 3 connected; 1 may fail/);
+  await diagnosis(cluster.urls[0]!, /ok backups/);
+  expect((await runHere(['doctor', cluster.urls[0]!])).code).toBe(0);
+
+  const db = clientOf(cluster.urls);
+  await db.settings.set({ maxPageCount: 100 });
+  await db.execute('CREATE TABLE t AS SELECT zeroblob(350000)');
+  await follow(await diagnosis(cluster.urls[0]!, /warn database: \d+ of 100 pages/));
+  await diagnosis(cluster.urls[0]!, /ok database: \d+ of 200 pages/);
+
+  const leader = await cluster.leader();
+  const [stays, goes] = cluster.nodes.filter((node) => node !== leader);
+  const { url, id } = stays!;
+  await leader.stop('SIGKILL');
+  const next = await cluster.leader(leader);
+  await eventually(() =>
+    logOf(stays!).some((line) => line['event'] === 'role' && line['leader'] === next.id),
+  );
+  expect(logOf(stays!)).toContainEqual(
+    expect.objectContaining({ level: 'warn', event: 'leader lost', leader: leader.id }),
+  );
+  expect(logOf(stays!)).toContainEqual(
+    expect.objectContaining({ event: 'peer disconnected', peer: leader.id }),
+  );
+  expect(logOf(stays!).filter((line) => line['node'] !== id)).toEqual([]);
+  expect(stays!.output).not.toMatch(/":\d{14}/);
+
+  expect((await runHere(['top', url, '--interval', '100'])).stdout).toContain(
+    `${leader.id}  no answer`,
+  );
+  await follow(await diagnosis(url, new RegExp(`fail node ${leader.id}: is away`)));
+  await diagnosis(url, /warn voters: 2 of 2 connected; none may fail/);
+  await goes!.stop('SIGKILL');
+  expect((await diagnosis(url, /fail leader: no majority/)).fix).toContain(
+    `start node ${goes!.id}`,
+  );
+  expect((await runHere(['doctor', url])).code).toBe(1);
+  await diagnosis(leader.url, /fail cluster: .*ECONNREFUSED/);
+}, 120_000);
+
+test('and an older release, a wrong clock, a small disk, backups on one node alone', async () => {
+  const cluster = await clusterOf(3);
+  const [small, early, old] = cluster.nodes;
+  const { url } = small!;
+  const disk = canMount() ? await mountSmallDisk(small!.dataDir, 48) : null;
+  onTestFinished(() => disk?.close());
+  small!.launch({ through: disk?.through, args: ['--backup', join(cluster.directory, 'backups')] });
+  await diagnosis(url, /fail leader: .* is in no cluster yet/);
+  const clock = join(cluster.directory, 'clock.cjs');
+  writeFileSync(clock, 'const { now } = Date; Date.now = () => now() + 3_650_000;');
+  await Promise.all([
+    early!.start({ env: { NODE_OPTIONS: `--require ${clock}` } }),
+    old!.start({ command: releasedCommand(RELEASES[0]!) }),
+  ]);
+  await diagnosis(url, /warn releases: .*node 3 runs 0\.1/);
+  await diagnosis(url, /warn node 2: its clock is 36\d\d s ahead/);
+  await diagnosis(url, /warn backups: they stop when node 2 or 3 leads/);
+  if (disk) await diagnosis(url, /fail node 1: has .* free on its disk/);
+  expect(await runHere(['top', old!.url, '--interval', '100'])).toMatchObject({
+    code: 0,
+    stdout: expect.not.stringContaining('NaN'),
+  });
+}, 120_000);
+
+test('top shows rates, codes and plans, and sends no control character of a statement', async () => {
+  const cluster = await clusterOf(1, ['--secret-api', SECRET, '--slow-query-ms', '0']);
+  await cluster.start();
+  const url = cluster.urls[0]!;
+  const top = (...more: string[]) =>
+    runHere(['top', url, '--token', SECRET, '--interval', '100', ...more]);
+  const db = clientOf(url, { token: SECRET });
+  await db.execute('CREATE TABLE t AS SELECT 1 AS "\u001b[2J"');
+  const { nodes, operations } = await eventually(async () => {
+    let isOver = false;
+    const screen = top('--json').finally(() => {
+      isOver = true;
+    });
+    while (!isOver)
+      await Promise.allSettled([db.query('SELECT * FROM t'), db.query('SELECT * FROM missing')]);
+    const figures: Figures = JSON.parse((await screen).stdout);
+    return figures.operations.length > 0 ? figures : null;
+  });
+  expect(operations).toMatchObject([
+    { protocol: 'stream', operation: 'query', codes: ['SQL_ERROR'] },
+  ]);
+  expect(nodes[0]!.requestsPerSecond).toBeGreaterThan(nodes[0]!.errorsPerSecond!);
+  const { stdout } = await top();
+  expect(stdout).toMatch(/1 +leader +0 +0 /);
+  expect(stdout).toMatch(/SELECT \* FROM t\n +SCAN t/);
+  expect(stdout).toContain('"\\u001b[2J"');
+  await diagnosis(url, /warn node 1: slow query/, '--token', SECRET);
+  expect((await diagnosis(url, /fail cluster/)).fix).toContain('--token');
+  expect((await top('--count', '0')).code).toBe(2);
+});
