@@ -8,7 +8,7 @@ import { DEFAULT_LIMITS, type NodeLimits } from '../config/limits.ts';
 import { moduleRoutes } from '../modules/routes.ts';
 import type { NodeService } from '../node/contract.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
-import { Monitor } from '../telemetry/monitor.ts';
+import { type DoorName, Monitor } from '../telemetry/monitor.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { Gate } from './access/contract.ts';
 import { corsHeaders, preflight } from './access/cors.ts';
@@ -112,14 +112,15 @@ export function createApi(options: ApiOptions): Api & Pick<ApiContext, 'hrana'> 
   const pathOf = pathBelow(api.basePath);
   const router = new RouteTable<Serve>();
   const spoken = new Set<Protocol>();
-  mount(ROUTES);
+  mount(ROUTES, 'http');
 
-  function mount(routes: readonly AnyRoute[]): void {
-    for (const route of routes) router.add(route.method, route.path, serveRoute(api, route));
+  function mount(routes: readonly AnyRoute[], name: DoorName): void {
+    const door = api.monitor.door(name);
+    for (const route of routes) router.add(route.method, route.path, serveRoute(api, route, door));
   }
 
   async function speak(protocol: Protocol): Promise<void> {
-    mount((await loaderOf(protocol)()).routes);
+    mount((await loaderOf(protocol)()).routes, protocol.name);
     spoken.add(protocol);
   }
 

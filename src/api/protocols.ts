@@ -2,7 +2,9 @@
  * Which paths belong to the protocols of other databases, and where their routes come from. Servers load them with the first
  * request; a Worker has them when its script asks.
  */
+
 import type { Link, LinkEvents } from '../platform/links.ts';
+import type { DoorName } from '../telemetry/monitor.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { ApiContext } from './context.ts';
 import type { HranaOffer } from './hrana/offer.ts';
@@ -10,6 +12,7 @@ import type { AnyRoute } from './route.ts';
 
 /** A protocol beside our own. */
 export interface Protocol {
+  readonly name: DoorName;
   /** Asked of paths for which there is no route yet. */
   readonly paths: RegExp;
   /** What a Worker calls to have it. */
@@ -18,12 +21,14 @@ export interface Protocol {
 
 /** rqlite's HTTP API. */
 export const RQLITE: Protocol = {
+  name: 'rqlite',
   paths: /^\/(db\/(execute|query|request|backup|load)|boot|status|nodes|leader|remove|snapshot)$/,
   enabledBy: "enableRqlite() of 'quorlite/rqlite'",
 };
 
 /** libSQL's protocol. */
 export const HRANA: Protocol = {
+  name: 'hrana',
   paths: /^\/(v[23]|v\d+(-protobuf)?\/(pipeline|cursor)|health|version|dump)$/,
   enabledBy: "enableLibsql() of 'quorlite/libsql'",
 };

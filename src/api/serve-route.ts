@@ -1,6 +1,8 @@
 /** The way of a request through its route: who calls, from where, with what body; then the answer or the problem. */
 
 import { tryDecodeURIComponent } from 'hono/utils/url';
+import type { Door } from '../telemetry/monitor.ts';
+import type { TraceParent } from '../telemetry/tracing/contract.ts';
 import { AssertionError } from '../wire/assert.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { Caller } from './access/contract.ts';
@@ -16,8 +18,8 @@ import { roleFor, TICKET, takesTicket } from './route-description.ts';
 import { unknownField } from './shape.ts';
 import { Slice, workInTurns } from './turns.ts';
 
-/** The API as each caller has it. */
-const apis = new WeakMap<Caller, ApiContext>();
+/** The API as each caller has it at each door. */
+const apis = new WeakMap<ApiContext['service'], ApiContext>();
 
 /** A request that a route serves. */
 export interface Served {
@@ -31,7 +33,7 @@ export interface Served {
 export type Serve = (served: Served) => Promise<Answer>;
 
 /** What serves a route. */
-export function serveRoute(api: ApiContext, route: AnyRoute): Serve {
+export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve {
   const role = roleFor(route);
   const name = `${route.method} ${route.path}`;
   return async (served) => {
@@ -40,20 +42,25 @@ export function serveRoute(api: ApiContext, route: AnyRoute): Serve {
     let call: Mutable | undefined;
     let origin: string | null = null;
     let response: Answer;
+    let isTaken = false;
     try {
       if (route.access !== 'open') origin = admitOrigin(api, request);
       const admitted = role && admit(api, route, request);
       const caller = admitted instanceof Promise ? await admitted : admitted;
       caller?.needs(role!, name);
-      call = openCall(caller ? apiOf(api, caller) : api, route, served, caller);
+      const parent = door.traces ? (request.headers.get('traceparent') ?? undefined) : null;
+      call = openCall(caller ? apiOf(api, caller, door, parent) : api, route, served, caller);
       if (route.body !== undefined) {
         const body = api.bodies.jsonNow(request);
         call.body =
           body === undefined ? await readBody(api, route, request) : route.body.read(body, []);
       }
+      isTaken = true;
       response = await route.handle(call);
-    } catch (error) {
-      response = (route.foreign ?? problemResponse)(explain(api, route, error, call));
+    } catch (thrown) {
+      const error = explain(api, route, thrown, call);
+      if (!isTaken) door.meter.refused(error);
+      response = (route.foreign ?? problemResponse)(error);
       sayWhoServed(api, response.headers);
     }
     if (origin !== null) {
@@ -94,11 +101,16 @@ function admit(
   return ticket ? gate.redeem(ticket) : gate.admit(token);
 }
 
-/** A route reaches the node only as its caller may. */
-function apiOf(api: ApiContext, caller: Caller): ApiContext {
-  if (caller.service === api.service) return api;
-  let own = apis.get(caller);
-  if (own === undefined) apis.set(caller, (own = { ...api, service: caller.service }));
+/** A door reaches the node only as its caller may, and what it asks is counted and traced. */
+export function apiOf(
+  api: ApiContext,
+  caller: Caller,
+  door: Door,
+  parent: TraceParent,
+): ApiContext {
+  const service = door.enter(caller.service, parent);
+  let own = apis.get(service);
+  if (own === undefined) apis.set(service, (own = { ...api, service }));
   return own;
 }
 

@@ -57,8 +57,6 @@ export interface Command {
   /** Lines that work as they stand. */
   readonly examples?: readonly string[];
   readonly commands?: readonly CommandEntry[];
-  /** Names of commands that are promised and not there yet: they say so. */
-  readonly later?: readonly string[];
   /** Resolves to the exit code; nothing means 0. */
   run?(invocation: Invocation): Promise<number | undefined>;
 }

@@ -98,6 +98,5 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./bench/bench.ts')).benchCommand,
     },
   ],
-  later: ['token'],
   examples: ['quorlite dev', 'quorlite sql http://127.0.0.1:4001', 'quorlite help serve'],
 };

@@ -1,5 +1,4 @@
 /** Finds the command that a line of arguments names, and runs it. */
-import { QuorliteError } from '../wire/error.ts';
 import { didYouMean } from '../wire/nearest.ts';
 import { COMMON_FLAGS, type Command, ExitCode } from './command.ts';
 import { exitCodeOf, printError } from './failure.ts';
@@ -33,12 +32,6 @@ export async function runCommandLine(
       }
       const entry = command.commands.find((candidate) => candidate.name === name);
       if (entry === undefined) {
-        if (command.later?.includes(name)) {
-          throw new QuorliteError(
-            'NOT_SUPPORTED',
-            `this release does not have ${path} ${name} yet`,
-          );
-        }
         const names = command.commands.map((candidate) => candidate.name);
         throw new UsageError(`unknown command "${name}"${didYouMean(name, names)}`);
       }

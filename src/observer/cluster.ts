@@ -75,14 +75,14 @@ export class ClusterWay {
     const call = session
       ? new ForwardedWrite(bytes, session, answer)
       : new WriteCall(bytes, bytes[0] !== STEP_CODE, answer);
-    return this.#submit(call, timeoutMs);
+    return this.#submit(call, timeoutMs, request.trace);
   }
 
   /** Runs a read at the cluster. */
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
     try {
       const call = new ReadCall(readBody(request, false), translated(done));
-      return this.#submit(call, request.timeoutMs);
+      return this.#submit(call, request.timeoutMs, request.trace);
     } catch (error) {
       done(asQuorliteError(error, 'not-applied'), null);
       return () => {};
@@ -98,7 +98,7 @@ export class ClusterWay {
       done(asQuorliteError(error, 'not-applied'), null);
       return () => {};
     }
-    const stop = this.#submit(call, request.timeoutMs);
+    const stop = this.#submit(call, request.timeoutMs, request.trace);
     call.opening.then(
       () => done(null, rowsOf(call, stop)),
       (error: unknown) => done(forClients(asQuorliteError(error, 'not-applied')), null),
@@ -118,9 +118,9 @@ export class ClusterWay {
     return this.#submit(call, timeoutMs);
   }
 
-  #submit(call: Call, timeoutMs: number): () => void {
+  #submit(call: Call, timeoutMs: number, trace?: string): () => void {
     const controller = new AbortController();
-    this.#dispatcher.submit(call, { signal: controller.signal, timeoutMs });
+    this.#dispatcher.submit(call, { signal: controller.signal, timeoutMs, trace });
     return () => controller.abort();
   }
 

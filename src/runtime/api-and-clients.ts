@@ -62,6 +62,7 @@ export function openFaces(parts: FacesParts): Faces {
     proofs: secret === null ? null : proofsOfSecret(secret, platform.entropy, parts.stretch),
     gate,
     limits: streamLimits(limits, parts.messageBytes),
+    door: parts.monitor?.door('stream'),
     rare: rareRequests,
   });
   const app = createApi({

@@ -11,6 +11,7 @@ export type DoorName = 'embedded' | 'stream' | 'http' | 'hrana' | 'rqlite';
 /** One way into a node. */
 export interface Door {
   readonly meter: RequestMeter;
+  readonly traces: boolean;
   /** The service, counted and traced. Without tracing it is the same object each time. */
   enter(service: NodeService, parent: TraceParent): NodeService;
 }
@@ -43,6 +44,7 @@ export class Monitor {
     this.collect(() => meter.samples(name));
     return {
       meter,
+      traces: this.tracing !== undefined,
       enter: (service, parent) => {
         let metered = known.get(service);
         if (!metered)

@@ -90,7 +90,8 @@ function stepWithText(bytes: Uint8Array): LoggedStatement | null {
     const { action, statement } = decodeStep(bytes);
     if (statement !== undefined) return withTexts(op, statement, (texts) => texts.text(SQL_TEXT));
     const isEnd = action === 'commit' || action === 'rollback';
-    return { op, sql: (isEnd ? action : `begin ${action}`).toUpperCase() };
+    const sql = (isEnd ? action : `begin ${action}`).toUpperCase();
+    return { op, sql, texts: [sql] };
   } catch {
     return null;
   }

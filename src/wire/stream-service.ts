@@ -10,6 +10,7 @@ import {
   LEVELS,
   type StreamQuery,
   type StreamResult,
+  TRACE_MARK,
 } from './stream-requests.ts';
 import { type Params, readParams, type SqlInput } from './value.ts';
 
@@ -44,6 +45,13 @@ export function readQuery(input: ByteReader, end: number): DecodedQuery {
   if (consistency === undefined || flags > FLAG_CALL) throw malformed('flags of a query');
   if (query.params !== undefined) refuseRefs(query.params);
   return { ...query, consistency };
+}
+
+/** The `traceparent` before the operation of a write, if there is one. */
+export function readTrace(input: ByteReader, end: number): string | undefined {
+  if (input.at >= end || input.bytes[input.at] !== TRACE_MARK) return undefined;
+  input.at++;
+  return input.text();
 }
 
 function refuseRefs(params: Params<SqlInput>): void {

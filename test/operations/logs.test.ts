@@ -83,12 +83,14 @@ describe.skipIf(process.platform !== 'linux').each(['node', 'deno', 'bun'] as co
         const reader = new Socket({ fd, writable: false }).on('data', (bytes) => {
           read += bytes;
         });
-        await eventually(() => /log lines were dropped.*\n$/.test(read));
+        await eventually(() => read.includes('log lines were dropped') && read.endsWith('\n'));
         const lines = read
           .trim()
           .split('\n')
           .map((line) => JSON.parse(line));
-        expect(lines.at(-1).lines).toBe(await metric(node.url, 'log_lines_dropped_total'));
+        expect(lines.find((line) => line.lines).lines).toBe(
+          await metric(node.url, 'log_lines_dropped_total'),
+        );
         reader.destroy();
         await flood();
         fd = open();

@@ -21,7 +21,7 @@ test.for(['node', 'deno', 'bun'] as const)('a process on %s', async (name, { ski
   const fromPage = () =>
     post(`${node.url}/v1/query`, { sql: 'SELECT 1' }, { origin: 'http://localhost:3000' });
   configure('log = "warn"');
-  await node.start({ args: ['--config', file] });
+  await node.start({ args: ['--config', file, '--audit', 'writes'] });
   expect((await reload()).stdout).toBe(`${node.url}: applied nothing new\n`);
   expect((await reload('not-the-secret-at-all')).stderr).toContain('UNAUTHENTICATED');
   expect(await fromPage()).toBe(403);
@@ -45,12 +45,14 @@ test.for(['node', 'deno', 'bun'] as const)('a process on %s', async (name, { ski
   expect(await fromPage()).toBe(200);
   expect(await metric(node.url, 'config_reload_ok')).toBe(0);
 
-  configure('sync = "os"', 'another-secret-than-before');
+  configure('sync = "os"\nlog = "error"', 'another-secret-than-before');
   expect((await reload()).stdout).toContain('only with a restart: sync, secretApi');
   expect(await fromPage()).toBe(403);
   expect(await metric(node.url, 'config_restart_keys')).toBe(2);
   expect(await metric(node.url, 'disk_free_bytes')).toBeGreaterThan(0);
   expect(await metric(node.url, 'process_cpu_seconds_total')).toBeGreaterThan(0);
+  await post(`${node.url}/v1/execute`, { sql: 'CREATE TABLE audited (a)' });
+  await node.says(/"level":"error","event":"audit"/);
   expect(node.output).not.toContain('another-secret');
 });
 

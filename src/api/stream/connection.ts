@@ -172,13 +172,15 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#state = 'open';
     this.#proved = true;
     if (caller === undefined) return;
-    this.context = { ...this.context, service: caller.service, caller };
+    const service = this.context.door?.enter(caller.service, null) ?? caller.service;
+    this.context = { ...this.context, service, caller };
     this.#stopListening = caller.onEnd((error) => this.refuse(error));
   }
 
   #grants(): Omit<StreamWelcome, 'signature'> {
-    const { service, limits } = this.context;
+    const { service, limits, door } = this.context;
     return {
+      traces: door?.traces,
       history: service.status().clusterId,
       maxRequests: limits.requests,
       maxMessageBytes: limits.messageBytes,
@@ -272,7 +274,8 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   /** Says why, then closes. */
   refuse(error: QuorliteError): void {
     if (this.#state === 'closed') return;
-    const { logger, proofs, platform } = this.context;
+    const { logger, proofs, platform, door } = this.context;
+    door?.meter.refused(error);
     const isFlood = proofs?.refusals.take(platform.clock.monotonicMs()) === false;
     logger[isFlood ? 'debug' : 'warn']('client refused', {
       remote: this.#remote,

@@ -4,6 +4,7 @@ import type { NodeService, ReadClient } from '../../node/contract.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Door } from '../../telemetry/monitor.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { FrameWriter } from '../../wire/stream.ts';
 import type { DecodedCall } from '../../wire/stream-service.ts';
@@ -45,6 +46,8 @@ export interface RequestContext {
   readonly logger: Logger;
   /** Observers that are fed, by all connections. */
   readonly feeds: Set<RunningRequest>;
+  /** Absent: nothing is counted or traced. */
+  readonly door?: Door | undefined;
   /** Requests that few clients make, or what loads them. */
   readonly rare: RareRequests | (() => Promise<RareRequests>);
 }

@@ -19,6 +19,7 @@ import {
   type DecodedQuery,
   readCall,
   readQuery,
+  readTrace,
   writeResult,
   writeResultHead,
 } from '../../wire/stream-service.ts';
@@ -81,6 +82,7 @@ export class Requests implements OpenRequests {
       if (failure.code === 'CORRUPT') {
         this.context.logger.error('client request failed', { reason: failure.message });
       }
+      this.context.door?.meter.refused(failure);
       this.fail(request, failure);
     }
   }
@@ -104,6 +106,7 @@ export class Requests implements OpenRequests {
     const sequence = input.uint();
     const acknowledged = input.uint();
     const timeoutMs = this.#timeout(input.uint());
+    const trace = readTrace(input, end);
     const operation = restOfFrame(input, end);
     if (operation.length === 0) throw malformed('a write without operation');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
@@ -112,8 +115,9 @@ export class Requests implements OpenRequests {
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
     this.#hold(request, { bytes, cancel: nothing });
     const submit = (operation: Uint8Array): void => {
-      const cancel = this.context.service.write({ operation, session, timeoutMs }, (outcome) =>
-        this.#answerWrite(request, outcome),
+      const cancel = this.context.service.write(
+        { operation, session, timeoutMs, trace },
+        (outcome) => this.#answerWrite(request, outcome),
       );
       this.#replace(request, { bytes, cancel });
     };
@@ -170,6 +174,7 @@ export class Requests implements OpenRequests {
       sql: query.sql,
       params: query.params,
       call: query.call,
+      trace: query.trace,
       consistency: query.consistency,
       minIndex: query.minIndex || undefined,
       history: query.history || undefined,

@@ -3,6 +3,7 @@
 import type { NodeService } from '../../node/contract.ts';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Door } from '../../telemetry/monitor.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -24,6 +25,8 @@ export interface StreamServerOptions {
   readonly limits: StreamLimits;
   /** Absent: the API secret is the only token. */
   readonly gate?: Gate | undefined;
+  /** Absent: nothing is counted or traced. */
+  readonly door?: Door | undefined;
   /** Requests that few clients make, or what loads them. */
   readonly rare: RareRequests | (() => Promise<RareRequests>);
 }
@@ -54,6 +57,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     logger,
     proofs: options.proofs,
     gate: options.gate,
+    door: options.door,
     feeds,
     rare: options.rare,
     leaderBody: () => encodeLeader(service),

@@ -1,6 +1,6 @@
 /**
- * From when on `quorlite doctor URL` warns of one member: no answer, missing links, lag, a full or slow disk, its clock, its
- * certificate, a refused reload, lost log lines, slow queries; and what mends it.
+ * From when on `quorlite doctor URL` warns of one member, and what mends it. That is no answer, missing links, lag, a full or slow disk, its clock, its
+ * certificate, a refused reload, lost log lines, slow queries.
  */
 
 import { formatBytes } from '../../config/units.ts';

@@ -43,7 +43,9 @@ function temporaryFolder(): string {
 }
 
 async function copy(from: Client, to: Client, options: CallOptions): Promise<void> {
-  await to.settings.set(await from.settings.get(options), options);
+  // That one cannot be set, and concerns only what clients send.
+  const { dateForm: _, ...settings } = await from.settings.get(options);
+  await to.settings.set(settings, options);
   const schema = await from.query('SELECT 1 FROM sqlite_schema LIMIT 1', [], options);
   if (schema.length === 0) return;
   await to.import(from.export(options));

@@ -57,7 +57,7 @@ const COMMANDS: readonly Command[] = [
     flags: FLAGS,
     details: `${URL_DETAILS}\nExit code 1 when a file is changed, late or empty.`,
     examples: ['quorlite migrate status --dir db/migrations'],
-    run: (invocation) => atCluster(invocation, status),
+    run: (invocation) => atCluster(invocation, status, null),
   },
   {
     ...AT_CLUSTER,
@@ -111,11 +111,14 @@ interface Job extends Invocation {
   readonly compared: readonly Compared[];
 }
 
-async function filesOf({ flags }: Invocation): Promise<MigrationFile[]> {
+/** Up to the number `to`; all for null. */
+async function filesOf(
+  { flags }: Invocation,
+  to: number | null = flags.integer('to') ?? null,
+): Promise<MigrationFile[]> {
   const folder = flags.text('dir') ?? DEFAULT_FOLDER;
   const files = await readMigrations(folder);
-  const to = flags.integer('to');
-  if (to === undefined) return files;
+  if (to === null) return files;
   if (files.some(({ id }) => id === to)) return files.filter(({ id }) => id <= to);
   throw new UsageError(`${folder} has no file with the number ${to}`);
 }
@@ -123,9 +126,10 @@ async function filesOf({ flags }: Invocation): Promise<MigrationFile[]> {
 async function atCluster(
   invocation: Invocation,
   run: (job: Job, client: Client) => Promise<number>,
+  to?: null,
 ): Promise<number> {
   const target = targetOf(invocation, invocation.words);
-  const files = await filesOf(invocation);
+  const files = await filesOf(invocation, to);
   return withClient(target, async (client) => {
     const compared = compare(files, await readApplied(client, { timeoutMs: target.timeoutMs }));
     return run({ ...invocation, files, compared }, client);

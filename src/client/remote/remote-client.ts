@@ -91,6 +91,8 @@ export function remoteClient(
   checkNames(options.limits ?? {}, DEFAULT_REMOTE_LIMITS, 'limits.');
   const { token, integers = 'auto', timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   checkIntegers(integers);
+  if (options.tracing && !options.tracing.client)
+    throw badRequest("tracing comes from 'quorlite/tracing'");
   const { http, runtime, webSocket = globalThis.WebSocket } = options;
   const limits = { ...DEFAULT_REMOTE_LIMITS, ...options.limits };
   const driver =
