@@ -107,8 +107,8 @@ export const ROUTES: readonly AnyRoute[] = [
  * const app = createApi({ service, gate, about: { version: '0.1.0' } });
  * const response = await app.fetch(new Request('http://localhost/v1/cluster'));
  */
-export function createApi(options: ApiOptions): Api & Pick<ApiContext, 'hrana'> {
-  const api: ApiContext = createContext(options, new HranaDoor(() => api));
+export function createApi(options: ApiOptions): Api & { readonly hrana: HranaDoor } {
+  const api = createContext(options);
   const pathOf = pathBelow(api.basePath);
   const router = new RouteTable<Serve>();
   const spoken = new Set<Protocol>();
@@ -185,7 +185,7 @@ export function createApi(options: ApiOptions): Api & Pick<ApiContext, 'hrana'> 
   }
 
   return {
-    hrana: api.hrana,
+    hrana: new HranaDoor(api),
     answer,
     async fetch(request, environment) {
       const response = toResponse(await answer(request, environment));
@@ -238,7 +238,7 @@ function refuse(method: string, methods: readonly string[], mounted: string): Re
   return problemResponse(error, { status: 405, headers: { allow } });
 }
 
-function createContext(options: ApiOptions, hrana: HranaDoor): ApiContext {
+function createContext(options: ApiOptions): ApiContext {
   const { service, about, gate, limits = DEFAULT_LIMITS } = options;
   const monotonicMs = options.monotonicMs ?? (() => performance.now());
   return {
@@ -255,7 +255,7 @@ function createContext(options: ApiOptions, hrana: HranaDoor): ApiContext {
       options.origins ??
       createOriginPolicy({ origins: [], url: service.url, authenticated: gate.required }),
     logger: options.logger ?? silentLogger,
-    hrana,
+    guests: new Set(),
     bodies: createBodyReader(limits, { monotonicMs }),
     counter: createRequestCounter(),
     monitor: options.monitor ?? new Monitor(monotonicMs),

@@ -11,7 +11,6 @@ import type { Monitor } from '../telemetry/monitor.ts';
 import type { Outcome } from '../wire/error.ts';
 import type { Caller, Gate } from './access/contract.ts';
 import type { OriginPolicy } from './access/origins.ts';
-import type { HranaDoor } from './hrana/door.ts';
 import type { BodyReader } from './json/body.ts';
 import type { ApiRequest } from './messages.ts';
 import type { RequestCounter } from './request-counter.ts';
@@ -37,6 +36,14 @@ export interface Operations {
   reload(): Promise<Reloaded>;
 }
 
+/** What outlives an HTTP request: a WebSocket of Hrana, or a stream that waits for its baton. */
+export interface Guest {
+  /** It has work under way or a transaction open, which keeps a Durable Object awake. */
+  readonly isBusy: boolean;
+  /** Ends it, after what is under way is answered. */
+  leave(): void | Promise<void>;
+}
+
 /** One API. */
 export interface ApiContext {
   /** In a call with a token: as its caller may use it. */
@@ -56,7 +63,7 @@ export interface ApiContext {
   readonly stream: Pick<StreamServer, 'exchange' | 'stats'> | undefined;
   /** A client of this node, for imports; absent where there is none. */
   readonly client: ((service: NodeService) => Client) | undefined;
-  readonly hrana: HranaDoor;
+  readonly guests: Set<Guest>;
   readonly bodies: BodyReader;
   readonly counter: RequestCounter;
   readonly monitor: Monitor;

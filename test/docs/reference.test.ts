@@ -85,11 +85,13 @@ describe('names', () => {
   });
 
   test('error codes that documents name exist', () => {
+    const hrana = read('src/api/hrana/errors.ts') + read('src/api/hrana/http/batons.ts');
     const wrong = FOR_USERS.flatMap((file) => {
       const names = [...read(file).matchAll(/`([A-Z]{2,}(?:_[A-Z]+)+)`/g)];
       return names
         .map(([, name]) => name!)
         .filter((name) => !(name in ERROR_STATUS) && !OTHER_CAPITALS.test(name))
+        .filter((name) => !hrana.includes(`'${name}'`))
         .map((name) => `${file}: ${name}`);
     });
     expect(wrong).toEqual([]);

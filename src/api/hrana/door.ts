@@ -5,35 +5,26 @@ import type { ApiContext } from '../context.ts';
 import { HRANA, loaderOf } from '../protocols.ts';
 import type { HranaOffer } from './offer.ts';
 
-/** What outlives an HTTP request: a WebSocket, or a stream that waits for its baton. */
-export interface Guest {
-  /** It has work under way or a transaction open, which keeps a Durable Object awake. */
-  readonly isBusy: boolean;
-  /** Ends it, after what is under way is answered. */
-  leave(): void | Promise<void>;
-}
-
 /** The door of one node. */
 export class HranaDoor {
-  readonly guests: Set<Guest> = new Set();
-  readonly #api: () => ApiContext;
+  readonly #api: ApiContext;
 
-  constructor(api: () => ApiContext) {
+  constructor(api: ApiContext) {
     this.#api = api;
   }
 
   /** Takes a WebSocket. Its client sends requests without waiting for an answer to its greeting. */
   accept(link: Link, offer: HranaOffer): LinkEvents {
-    const api = this.#api();
+    const api = this.#api;
     const taker = loaderOf(HRANA)().then((hrana) => () => hrana.accept!(api, link, offer));
     return acceptLate(link, taker, api.limits.maxBodyBytes);
   }
 
   get uses(): number {
-    return [...this.guests].filter((guest) => guest.isBusy).length;
+    return [...this.#api.guests].filter((guest) => guest.isBusy).length;
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.guests].map((guest) => guest.leave()));
+    await Promise.all([...this.#api.guests].map((guest) => guest.leave()));
   }
 }

@@ -13,14 +13,23 @@ export function createDenoMount(options: UpgradeOptions): FetchMount {
   return createFetchMount(options, links, (request, info, endpoint) => {
     // Deno does not tell it any more once the request is upgraded.
     const remote = remoteOf(info);
+    const protocol = endpoint.offer?.protocol;
+    if (protocol !== undefined) offerOnly(request, protocol);
     // No pings of Deno's own: the protocols have theirs, and a stalled loop is no dead one.
     const { socket, response } = denoApi().upgradeWebSocket(request, {
       idleTimeout: 0,
-      protocol: endpoint.offer?.protocol,
+      protocol,
     });
     links.add(new DenoLink(socket, endpoint, remote, links));
     return response;
   });
+}
+
+/** Deno finds a subprotocol only in a list with a blank behind each comma, which `ws` does not send. */
+function offerOnly(request: Request, protocol: string): void {
+  const headers = new Headers(request.headers);
+  headers.set('sec-websocket-protocol', protocol);
+  Object.defineProperty(request, 'headers', { value: headers });
 }
 
 /** `address:port`, for the log; '' when a framework in between keeps it to itself. */

@@ -2,8 +2,9 @@
  * What a node in a process shows to peers and clients, with its console and a fast way to stretch tokens. One that is
  * embedded alone never loads it.
  */
+
 import { pbkdf2Sync } from 'node:crypto';
-import { provideProtocol, RQLITE } from '../../api/protocols.ts';
+import { HRANA, provideProtocol, RQLITE } from '../../api/protocols.ts';
 import { type Faces, type FacesParts, openFaces } from '../api-and-clients.ts';
 import { consoleOf } from './console.ts';
 
@@ -12,6 +13,7 @@ export { createLinkTransport } from '../../transport/link-transport.ts';
 /** Makes them. */
 export function openNodeFaces(parts: Omit<FacesParts, 'console' | 'stretch'>): Faces {
   provideProtocol(RQLITE, () => import('../../api/rqlite/routes.ts'));
+  provideProtocol(HRANA, () => import('../../api/hrana/routes.ts'));
   return openFaces({
     ...parts,
     console: consoleOf(parts.resolved),

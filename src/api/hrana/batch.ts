@@ -1,0 +1,135 @@
+/**
+ * Which steps of a batch go to the cluster as one command. Clients spell "all or nothing" as BEGIN, statements that each
+ * depend on the one before, COMMIT, and a ROLLBACK for when that failed. That needs no lock and no round trips, and outlives a
+ * change of leader; if it only reads, this node answers it. Any other step runs by itself.
+ */
+import { amendError } from '../../wire/error.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import { cleansUp, follows, holds } from './conditions.ts';
+import type { Step, Stmt } from './requests.ts';
+import { NO_RESULT, type StepOutcome } from './results.ts';
+import type { Bound } from './sql/arguments.ts';
+import { isControl, type Kind, kindOf, switchesKeysOff } from './sql/kind.ts';
+import type { Stream } from './stream.ts';
+import type { Work } from './work.ts';
+
+/** A transaction of which all is known. */
+interface Whole {
+  readonly stmts: Stmt[];
+  readonly kinds: Kind[];
+  readonly mayWrite: boolean;
+}
+
+/** A batch on its way. */
+export class Batch {
+  /** Of the steps so far. */
+  readonly outcomes: StepOutcome[] = [];
+  readonly #work: Work;
+  readonly #stream: Stream;
+  readonly #steps: readonly Step[];
+
+  constructor(work: Work, stream: Stream, steps: readonly Step[]) {
+    this.#work = work;
+    this.#stream = stream;
+    this.#steps = steps;
+  }
+
+  /** Runs all steps. */
+  async finish(): Promise<StepOutcome[]> {
+    for (let stmt = this.next(); stmt !== null; stmt = this.next()) await this.run(stmt);
+    return this.outcomes;
+  }
+
+  /** Skips steps up to one whose condition holds; null at the end. Throws when the stream was closed meanwhile. */
+  next(): Stmt | null {
+    const { outcomes } = this;
+    while (outcomes.length < this.#steps.length) {
+      this.#stream.requireOpen();
+      const { condition, stmt } = this.#steps[outcomes.length]!;
+      if (condition === null || holds(condition, outcomes, this.#stream.isAutocommit)) return stmt;
+      outcomes.push(null);
+    }
+    return null;
+  }
+
+  /** Runs what `next` gave, with the whole transaction that it begins. */
+  async run(stmt: Stmt): Promise<void> {
+    const work = this.#work;
+    if (work.slice.isOver) await work.slice.next();
+    const whole = await this.#wholeTransaction();
+    if (whole !== null && (await this.#runWhole(whole))) return;
+    this.outcomes.push(
+      await this.#stream.execute(work, stmt).catch((error) => work.explain(error)),
+    );
+  }
+
+  /** What stands between BEGIN and COMMIT, when the next steps are such a transaction. */
+  async #wholeTransaction(): Promise<Whole | null> {
+    const steps = this.#steps;
+    const work = this.#work;
+    const begin = this.outcomes.length;
+    const first = kindOf(steps[begin]!.stmt.sql);
+    if (first.verb !== 'begin' || !this.#stream.isAutocommit) return null;
+    const whole: Whole = { stmts: [], kinds: [], mayWrite: first.mode !== 'readonly' };
+    for (let at = begin + 1; at < steps.length && follows(steps[at]!.condition, at - 1); at++) {
+      const { stmt } = steps[at]!;
+      const kind = kindOf(stmt.sql);
+      work.changesSchema ||= kind.verb === 'schema' || kind.verb === 'alterColumn';
+      if (kind.verb === 'commit') return rollsBack(steps[at + 1], begin, at) ? whole : null;
+      if (isControl(kind) || kind.verb === 'alterColumn') return null;
+      whole.stmts.push(stmt);
+      whole.kinds.push(kind);
+      if (work.slice.isOver) await work.slice.next();
+    }
+    return null;
+  }
+
+  /** False when its steps have to run one by one after all. */
+  async #runWhole(whole: Whole): Promise<boolean> {
+    const { outcomes } = this;
+    const { stmts, kinds, mayWrite } = whole;
+    const writes = mayWrite && kinds.some(needsWriter);
+    try {
+      const results = await (writes ? this.#write(whole) : this.#work.readAll(stmts));
+      if (results === null) return false;
+      for (const outcome of [NO_RESULT, ...results, NO_RESULT, null]) outcomes.push(outcome);
+    } catch (thrown) {
+      const error = this.#work.explain(thrown);
+      // What no statement is to blame for is the COMMIT's. Those before it were undone, and show no results.
+      const failed = error.statement ?? stmts.length;
+      const first = outcomes.push(NO_RESULT);
+      for (let i = 0; i <= stmts.length; i++) outcomes.push(i < failed ? NO_RESULT : null);
+      outcomes[first + failed] = error;
+      outcomes.push(NO_RESULT);
+    }
+    return true;
+  }
+
+  async #write({ stmts, kinds }: Whole): Promise<StatementResult[]> {
+    const work = this.#work;
+    const bound: Bound[] = [];
+    for (const [i, stmt] of stmts.entries()) {
+      try {
+        work.admit(stmt.sql);
+        bound.push(this.#stream.bindWithin(kinds[i]!, stmt));
+      } catch (error) {
+        throw amendError(work.explain(error), { statement: i });
+      }
+      if (work.slice.isOver) await work.slice.next();
+    }
+    const results = await this.#stream.atomically(work, bound, work.changesSchema);
+    return results.map((result, i) => work.keep(result, stmts[i]!.wantRows));
+  }
+}
+
+function rollsBack(step: Step | undefined, begin: number, commit: number): boolean {
+  return (
+    step !== undefined &&
+    cleansUp(step.condition, begin, commit) &&
+    kindOf(step.stmt.sql).verb === 'rollback'
+  );
+}
+
+function needsWriter(kind: Kind): boolean {
+  return kind.verb === 'write' || kind.verb === 'schema' || switchesKeysOff(kind);
+}

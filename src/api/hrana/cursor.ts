@@ -1,0 +1,129 @@
+/**
+ * How the results of a batch come entry by entry (Hrana 3). A step runs when its entries are asked for, and a read outside of
+ * a transaction holds no more rows than were asked for, however many it has.
+ */
+import type { QueryStream } from '../../node/contract.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import type { Column, StatementResult } from '../../wire/result.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import { Batch } from './batch.ts';
+import { errorJson } from './errors.ts';
+import type { Step, Stmt } from './requests.ts';
+import { changesJson, columnsJson, NO_RESULT, rowJson, type StepOutcome } from './results.ts';
+import { bind } from './sql/arguments.ts';
+import { kindOf } from './sql/kind.ts';
+import type { Stream } from './stream.ts';
+import type { Work } from './work.ts';
+
+/** Rows that are read at a time. */
+const ROWS = 256;
+/** Entries are handed out until they have so many characters. */
+const CHARS = 64 * 1024;
+
+/** One cursor. */
+export class Cursor {
+  /** All entries were taken. */
+  isDone = false;
+  readonly #work: Work;
+  readonly #entries: AsyncGenerator<string, void>;
+
+  constructor(work: Work, stream: Stream, steps: readonly Step[]) {
+    this.#work = work;
+    this.#entries = entriesOf(work, stream, new Batch(work, stream, steps));
+  }
+
+  /** The next entries as JSON, at most `count`. Never rejects. */
+  async take(count: number): Promise<string[]> {
+    const { slice } = this.#work;
+    if (slice.isOver) await slice.next();
+    const taken: string[] = [];
+    for (let chars = 0; !this.isDone && chars < CHARS && taken.length < count; ) {
+      const { done, value } = await this.#entries.next();
+      if (done) this.isDone = true;
+      else {
+        taken.push(value);
+        chars += value.length;
+      }
+    }
+    return taken;
+  }
+
+  /** Steps that have not begun never will. */
+  close(): void {
+    void this.#entries.return();
+  }
+}
+
+async function* entriesOf(work: Work, stream: Stream, batch: Batch): AsyncGenerator<string, void> {
+  const { outcomes } = batch;
+  try {
+    for (let stmt = batch.next(); stmt !== null; stmt = batch.next()) {
+      const first = outcomes.length;
+      if (stream.isAutocommit && stmt.wantRows && kindOf(stmt.sql).verb === 'read') {
+        outcomes.push(yield* streamed(work, stmt, first));
+        continue;
+      }
+      await batch.run(stmt);
+      for (let step = first; step < outcomes.length; step++)
+        outcomes[step] = yield* told(outcomes[step]!, step);
+      work.bytes = 0;
+    }
+  } catch (error) {
+    yield `{"type":"error","error":${errorJson(work.explain(error))}}`;
+  }
+}
+
+/** The entries of a step that has run; returns its outcome without rows. */
+function* told(outcome: StepOutcome, step: number): Generator<string, StepOutcome> {
+  if (outcome === null) return null;
+  if (outcome instanceof QuorliteError) {
+    yield `{"type":"step_error","step":${step},"error":${errorJson(outcome)}}`;
+    return outcome;
+  }
+  yield stepBegin(step, outcome.columns);
+  for (const row of outcome.rows ?? []) yield rowEntry(row);
+  yield stepEnd(outcome);
+  return NO_RESULT;
+}
+
+async function* streamed(
+  work: Work,
+  stmt: Stmt,
+  step: number,
+): AsyncGenerator<string, StepOutcome> {
+  let source: QueryStream | undefined;
+  try {
+    work.admit(stmt.sql);
+    source = await work.openRows(bind(stmt));
+    yield stepBegin(step, source.columns);
+    for (let isEnd = false; !isEnd; ) {
+      const [rows, done] = await nextRows(source);
+      for (const row of rows) yield rowEntry(row);
+      isEnd = done;
+    }
+    yield stepEnd(NO_RESULT);
+    return NO_RESULT;
+  } catch (error) {
+    return yield* told(work.explain(error), step);
+  } finally {
+    source?.close();
+  }
+}
+
+function nextRows(source: QueryStream): Promise<[SqlValue[][], boolean]> {
+  return new Promise((resolve, reject) =>
+    source.next(ROWS, (error, rows, done) => (error ? reject(error) : resolve([rows, done]))),
+  );
+}
+
+function stepBegin(step: number, columns: readonly Column[] | undefined): string {
+  return `{"type":"step_begin","step":${step},${columnsJson(columns)}}`;
+}
+
+function rowEntry(row: readonly SqlValue[]): string {
+  return `{"type":"row","row":${rowJson(row)}}`;
+}
+
+function stepEnd(result: StatementResult): string {
+  return `{"type":"step_end",${changesJson(result)}}`;
+}

@@ -1,0 +1,73 @@
+/** What `describe` says of a statement without running it: parameters, columns, and whether it writes. */
+import { firstTokens } from '../../state-machine/sql-text.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import type { Column } from '../../wire/result.ts';
+import { plainStmt, type Stmt } from './requests.ts';
+import { columnsJson } from './results.ts';
+import { bind, parametersOf } from './sql/arguments.ts';
+import { kindOf } from './sql/kind.ts';
+import { tokensOf } from './sql/tokens.ts';
+import type { Stream } from './stream.ts';
+import type { Work } from './work.ts';
+
+/** A `DescribeResult`. Throws what compiling the statement throws. */
+export async function describe(work: Work, stream: Stream, sql: string): Promise<string> {
+  work.admit(sql);
+  const [first, ...words] = firstTokens(sql, 0, 4);
+  const explains = first === 'EXPLAIN';
+  const columns = await columnsOfRead(work, stream, sql);
+  const readonly = explains
+    ? !/^(QUERY PLAN )?(INSERT|UPDATE|DELETE|REPLACE|CREATE|DROP|ALTER)\b/.test(words.join(' '))
+    : columns !== null;
+  const cols = columnsJson(columns ?? (await columnsOfWrite(work, stream, sql)));
+  const params = JSON.stringify(parametersOf(sql).names.map((name) => ({ name })));
+  return `{"params":${params},${cols},"is_explain":${explains},"is_readonly":${readonly}}`;
+}
+
+/** Null for a statement that writes. */
+async function columnsOfRead(
+  work: Work,
+  stream: Stream,
+  sql: string,
+): Promise<readonly Column[] | null> {
+  const kind = kindOf(sql);
+  const { verb } = kind;
+  if (verb === 'write' || verb === 'schema' || verb === 'alterColumn') return null;
+  if (verb !== 'read' && verb !== 'other' && !(verb === 'foreignKeys' && kind.on === null))
+    return [];
+  try {
+    const rows = await work.openRows(bind(unbound(sql)));
+    rows.close();
+    return rows.columns;
+  } catch (error) {
+    if ((error as QuorliteError).code === 'SQL_READ_ONLY') return null;
+    if (stream.isAutocommit || verb !== 'read') throw error;
+    // It may name what only the open transaction has.
+    return (await stream.execute(work, unbound(sql))).columns ?? [];
+  }
+}
+
+/** Those of RETURNING are the ones that a SELECT from the same table has. */
+async function columnsOfWrite(work: Work, stream: Stream, sql: string): Promise<readonly Column[]> {
+  if (kindOf(sql).verb !== 'write') return [];
+  // A transaction may have made its table, and explains nothing.
+  if (stream.isAutocommit) await work.read(bind(unbound(`EXPLAIN ${sql}`)));
+  const tokens = [...tokensOf(sql)].filter(({ depth }) => depth === 0);
+  const returning = tokens.findIndex(({ word }) => word === 'RETURNING');
+  if (returning < 0) return [];
+  let at =
+    tokens.findIndex(({ word }) => word === 'INTO' || word === 'UPDATE' || word === 'FROM') + 1;
+  if (tokens[at]?.word === 'OR') at += 2;
+  if (tokens[at + 1]?.word === '.') at += 2;
+  const end = tokens.findIndex(
+    ({ word }, i) => i > returning && (word === 'ORDER' || word === 'LIMIT'),
+  );
+  const list = sql.slice(tokens[returning]!.to, tokens.at(Math.max(end, 0) - 1)!.to);
+  const select = `SELECT ${list} FROM ${sql.slice(tokens[at]?.from, tokens[at]?.to)} LIMIT 0`;
+  return (await stream.execute(work, unbound(select))).columns ?? [];
+}
+
+/** With 0 for each parameter, which LIMIT takes, too. */
+function unbound(sql: string): Stmt {
+  return { ...plainStmt(sql), args: parametersOf(sql).names.map(() => 0) };
+}

@@ -1,0 +1,32 @@
+/** Which code and message a client of libSQL gets for an error: those that it would get from its own server, where there is one. */
+import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { withHint } from './refusal.ts';
+
+const CODES: { readonly [code in ErrorCode]?: string } = {
+  CONFLICT: 'SQLITE_BUSY',
+  TRANSACTION_ENDED: 'TRANSACTION_CLOSED',
+  RESULT_TOO_LARGE: 'RESPONSE_TOO_LARGE',
+};
+
+/** A refusal for which Hrana or SQLite has a code. Nothing was applied. */
+export function hranaError(code: string, message: string, hint?: string): QuorliteError {
+  return new QuorliteError('BAD_REQUEST', message, { sqliteCode: code, hint });
+}
+
+/** The error as JSON. `code` is SQLite's primary one, as `@libsql/client` has it for files, too. */
+export function errorJson(error: QuorliteError): string {
+  const { sqliteCode } = error;
+  const primary = sqliteCode?.replace(/^(SQLITE_[A-Z]+)_.*/, '$1');
+  return JSON.stringify({
+    message: messageOf(error),
+    code: error.code === 'FORBIDDEN' ? error.code : (CODES[error.code] ?? primary ?? error.code),
+    extended_code: primary === sqliteCode ? undefined : sqliteCode,
+  });
+}
+
+function messageOf(error: QuorliteError): string {
+  // ORMs take the names of columns from the end of SQLite's own words.
+  if (error.code === 'SQL_CONSTRAINT') return error.message;
+  if (error.outcome === 'not-applied') return withHint(error);
+  return `${withHint(error)}; the write ${error.outcome === 'applied' ? 'was' : 'may have been'} applied`;
+}

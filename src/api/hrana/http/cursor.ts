@@ -1,0 +1,92 @@
+/** `POST /v3/cursor`: a line with the baton, then a line for each entry. A client that stops reading loses its stream. */
+import { answerHeaders } from '../../answer.ts';
+import type { Call, Guest } from '../../context.ts';
+import { workInTurns } from '../../turns.ts';
+import { Cursor } from '../cursor.ts';
+import { STREAM_IDLE_MS } from '../limits.ts';
+import { readBatch } from '../requests.ts';
+import { Work } from '../work.ts';
+import { Batons, type HttpStream } from './batons.ts';
+import { batonIn, bodyOfCall } from './body.ts';
+
+const encoder = new TextEncoder();
+const GIVEN_UP = JSON.stringify({
+  type: 'error',
+  error: { message: 'the cursor was not read in time, or the node stops', code: 'STREAM_EXPIRED' },
+});
+
+/** Answers one. A batch with few entries has run before the answer begins, so that its baton says all that is known. */
+export async function cursor(call: Call): Promise<Response> {
+  const body = await bodyOfCall(call);
+  const work = new Work(call);
+  const steps = await workInTurns(readBatch(body), work.slice);
+  const batons = Batons.of(call.api);
+  const open = batons.take(call, batonIn(body), 3, true);
+  const { stream, stored } = open;
+  await open.cursor;
+  try {
+    const entries = new Cursor(work, stream, stored.steps(steps));
+    const first = await entries.take(Infinity);
+    // A single step that has returned rows leaves the stream as it is.
+    const isPlain = stream.isPlain && (entries.isDone || steps.length === 1);
+    const head = lines([
+      `{"baton":"${batons.give(call, open, isPlain)}","base_url":null}`,
+      ...first,
+    ]);
+    const headers = { ...answerHeaders(call.api), 'content-type': 'application/x-ndjson' };
+    return new Response(entries.isDone ? head : rest(call, open, entries, head), { headers });
+  } catch (error) {
+    stream.close();
+    throw error;
+  }
+}
+
+/** Pulled by the socket. */
+function rest(
+  { api }: Call,
+  open: HttpStream,
+  entries: Cursor,
+  head: Uint8Array,
+): ReadableStream<Uint8Array> {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  let ended = (): void => {};
+  let isOver = false;
+  const guest: Guest = { isBusy: true, leave: end };
+  api.guests.add(guest);
+  open.cursor = new Promise((resolve) => (ended = resolve));
+
+  function end(): void {
+    if (isOver) return;
+    isOver = true;
+    clearTimeout(timer);
+    api.guests.delete(guest);
+    entries.close();
+    if (!entries.isDone) open.stream.close();
+    open.cursor = null;
+    ended();
+  }
+
+  function send(controller: ReadableStreamDefaultController<Uint8Array>, chunk: Uint8Array): void {
+    controller.enqueue(chunk);
+    timer = setTimeout(end, STREAM_IDLE_MS);
+  }
+
+  return new ReadableStream({
+    start: (controller) => send(controller, head),
+    async pull(controller) {
+      clearTimeout(timer);
+      const taken = await entries.take(Infinity);
+      // A cursor that was given up must not look complete.
+      if (isOver) controller.enqueue(lines([GIVEN_UP]));
+      else if (taken.length > 0) send(controller, lines(taken));
+      if (!isOver && !entries.isDone) return;
+      end();
+      controller.close();
+    },
+    cancel: end,
+  });
+}
+
+function lines(texts: readonly string[]): Uint8Array<ArrayBuffer> {
+  return encoder.encode(`${texts.join('\n')}\n`);
+}

@@ -1,0 +1,85 @@
+/** `POST /v2/pipeline`, `/v3/pipeline`: requests run in their order, also behind one that failed; none when one is malformed. */
+import type { Steps } from '../../../wire/long-result.ts';
+import { answerHeaders, inPiecesResponse } from '../../answer.ts';
+import type { Call } from '../../context.ts';
+import { type JsonText, joined } from '../../json/pieces.ts';
+import { type Answer, onHangUp, WholeAnswer } from '../../messages.ts';
+import { workInTurns } from '../../turns.ts';
+import { errorJson } from '../errors.ts';
+import { MAX_STEPS } from '../limits.ts';
+import {
+  type Fields,
+  fieldsOf,
+  listIn,
+  readRequest,
+  type SqlSource,
+  type StoreRequest,
+  type StreamRequest,
+  tooManySteps,
+} from '../requests.ts';
+import { done, respond } from '../respond.ts';
+import { listJson } from '../results.ts';
+import { Work } from '../work.ts';
+import { Batons, type HttpStream } from './batons.ts';
+import { batonIn, bodyOfCall } from './body.ts';
+
+type PipelineRequest = StreamRequest<SqlSource> | StoreRequest | typeof CLOSE;
+
+const CLOSE = { type: 'close' } as const;
+
+/** Answers one. */
+export async function pipeline(call: Call, version: number): Promise<Answer> {
+  const body = await bodyOfCall(call);
+  const work = new Work(call);
+  const requests = await workInTurns(readRequests(body), work.slice);
+  const batons = Batons.of(call.api);
+  const stays = requests.at(-1) !== CLOSE;
+  const open = batons.take(call, batonIn(body), version, stays);
+  const { stream } = open;
+  if (open.cursor !== null) await open.cursor;
+  // Who hangs up gets no baton, so nobody could go on with the stream.
+  const isBrief = !stays && requests.length === 2 && requests[0]!.type === 'execute';
+  const stopListening = isBrief ? undefined : onHangUp(call.request, () => stream.close());
+  const results: JsonText[] = [];
+  for (const request of requests) {
+    try {
+      if (stays && request.type === 'store_sql') batons.requireRoomForTexts(call.api);
+      const response = await run(work, open, request, requests[results.length + 1] === CLOSE);
+      results.push(joined('{"type":"ok","response":', response, '}'));
+    } catch (error) {
+      results.push(`{"type":"error","error":${errorJson(work.explain(error))}}`);
+    }
+    if (!isBrief && work.slice.isOver) await work.slice.next();
+  }
+  stopListening?.();
+  const baton = stream.isClosed ? 'null' : `"${batons.give(call, open, stream.isPlain)}"`;
+  const list = listJson(results, (result) => result);
+  const text = joined(`{"baton":${baton},"base_url":null,"results":`, list, '}');
+  const headers = answerHeaders(call.api);
+  return typeof text === 'string'
+    ? new WholeAnswer(text, headers)
+    : inPiecesResponse(text, call.api, headers);
+}
+
+function run(
+  work: Work,
+  { stream, stored }: HttpStream,
+  request: PipelineRequest,
+  isLast: boolean,
+): JsonText | Promise<JsonText> {
+  if (request.type === 'close') stream.close();
+  else if ('id' in request) stored.change(request);
+  else return respond(work, stream, stored.resolve(request), isLast);
+  return done(request);
+}
+
+function* readRequests(body: Fields): Steps<PipelineRequest[]> {
+  const requests: PipelineRequest[] = [];
+  for (const given of listIn(body, 'requests')) {
+    const fields = fieldsOf(given, 'a request');
+    requests.push(fields['type'] === 'close' ? CLOSE : yield* readRequest(fields));
+    if (requests.length > MAX_STEPS) throw tooManySteps();
+    if (requests.length > 2) yield;
+  }
+  return requests;
+}

@@ -1,0 +1,54 @@
+/** What a request to a stream is answered with, over either transport. */
+import { type JsonText, joined } from '../json/pieces.ts';
+import { Batch } from './batch.ts';
+import { describe } from './describe.ts';
+import { hranaError } from './errors.ts';
+import type { StreamRequest } from './requests.ts';
+import { batchJson, resultJson } from './results.ts';
+import { runSequence } from './sequence.ts';
+import { kindOf, switchesKeysOff } from './sql/kind.ts';
+import type { Stream } from './stream.ts';
+import type { Work } from './work.ts';
+
+/** `mayBeLast`: nobody knows of a statement that will follow on this stream. */
+export async function respond(
+  work: Work,
+  stream: Stream,
+  request: StreamRequest,
+  mayBeLast: boolean,
+): Promise<JsonText> {
+  stream.requireOpen();
+  switch (request.type) {
+    case 'execute': {
+      if (mayBeLast && stream.isAutocommit) refuseVainSwitch(request.stmt.sql);
+      const result = await stream.execute(work, request.stmt);
+      return joined('{"type":"execute","result":', resultJson(result), '}');
+    }
+    case 'batch': {
+      const outcomes = await new Batch(work, stream, request.steps).finish();
+      return joined('{"type":"batch","result":', batchJson(outcomes), '}');
+    }
+    case 'sequence':
+      await runSequence(work, stream, request.sql);
+      return done(request);
+    case 'describe':
+      return `{"type":"describe","result":${await describe(work, stream, request.sql)}}`;
+    case 'get_autocommit':
+      return `{"type":"get_autocommit","is_autocommit":${stream.isAutocommit}}`;
+  }
+}
+
+/** The response that has nothing to tell. */
+export function done({ type }: { readonly type: string }): string {
+  return `{"type":"${type}"}`;
+}
+
+/** `client.execute()` has a stream of its own for each statement: the DROP TABLE behind this one would delete child rows. */
+function refuseVainSwitch(sql: string): void {
+  if (!switchesKeysOff(kindOf(sql))) return;
+  throw hranaError(
+    'SQLITE_AUTH',
+    'PRAGMA foreign_keys = OFF would end with this call',
+    "send it together with the statements that need it, by migrate(), batch() or executeMultiple(); for drizzle-kit take the dialect 'turso'",
+  );
+}

@@ -1,0 +1,108 @@
+/** How rows and results stand in Hrana's JSON: integers as text, a REAL as a float also when it is whole, long ones in pieces. */
+import { encodeBase64 } from '../../wire/base64.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { areLong } from '../../wire/long-result.ts';
+import type { Column, StatementResult } from '../../wire/result.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import { isWholeReal } from '../../wire/whole-reals.ts';
+import { inPieces, type JsonText, joined } from '../json/pieces.ts';
+import { errorJson } from './errors.ts';
+
+/** What became of a step of a batch; null when it was skipped. */
+export type StepOutcome = StatementResult | QuorliteError | null;
+
+/** The result of a statement that neither changes nor returns rows. */
+export const NO_RESULT: StatementResult = { rowsAffected: 0, lastInsertRowid: 0 };
+
+/** So many values of one result, or results of one list, are written at once. */
+const FEW_VALUES = 1000;
+const FEW_RESULTS = 32;
+
+const NO_COLUMNS: readonly Column[] = [];
+/** The results of one statement share their columns. */
+const knownColumns = new WeakMap<readonly Column[], string>();
+
+/** The field `cols`. */
+export function columnsJson(columns: readonly Column[] = NO_COLUMNS): string {
+  let json = knownColumns.get(columns);
+  if (json === undefined) knownColumns.set(columns, (json = `"cols":${JSON.stringify(columns)}`));
+  return json;
+}
+
+/** The fields that say what a statement has changed. */
+export function changesJson({ rowsAffected, lastInsertRowid }: StatementResult): string {
+  const rowid = lastInsertRowid === 0 && rowsAffected === 0 ? 'null' : `"${lastInsertRowid}"`;
+  return `"affected_row_count":${rowsAffected},"last_insert_rowid":${rowid}`;
+}
+
+/** One row. */
+export function rowJson(row: readonly SqlValue[]): string {
+  let json = '[';
+  for (let i = 0; i < row.length; i++)
+    json += i === 0 ? valueJson(row, i) : `,${valueJson(row, i)}`;
+  return `${json}]`;
+}
+
+function valueJson(row: readonly SqlValue[], column: number): string {
+  const value = row[column] ?? null;
+  if (typeof value === 'string') return `{"type":"text","value":${JSON.stringify(value)}}`;
+  if (value === null) return '{"type":"null"}';
+  if (value instanceof Uint8Array) {
+    // The clients for Rust and Go take no padding.
+    const base64 = encodeBase64(value).slice(0, Math.ceil((value.length * 4) / 3));
+    return `{"type":"blob","base64":"${base64}"}`;
+  }
+  if (typeof value === 'bigint' || (Number.isSafeInteger(value) && !isWholeReal(row, column))) {
+    return `{"type":"integer","value":"${value}"}`;
+  }
+  return `{"type":"float","value":${floatJson(value)}}`;
+}
+
+/** With a point or an exponent, for parsers that tell floats by them. JSON has no infinity but by overflow. */
+function floatJson(value: number): string {
+  if (!Number.isFinite(value)) return value < 0 ? '-9e999' : '9e999';
+  const digits = Object.is(value, -0) ? '-0' : String(value);
+  return /[.e]/.test(digits) ? digits : `${digits}.0`;
+}
+
+/** A `StmtResult`. Rows that were only looked at are not counted, nor is time measured; typed clients need the fields. */
+export function resultJson(result: StatementResult): JsonText {
+  const { columns = NO_COLUMNS, rows = [], rowsAffected } = result;
+  const isLong = rows.length * columns.length > FEW_VALUES || areLong(rows);
+  return joined(
+    `{${columnsJson(columns)},"rows":`,
+    listJson(rows, rowJson, isLong),
+    `,${changesJson(result)},"rows_read":${rows.length},"rows_written":${rowsAffected},"query_duration_ms":0}`,
+  );
+}
+
+/** A `BatchResult`. */
+export function batchJson(outcomes: readonly StepOutcome[]): JsonText {
+  return joined(
+    '{"step_results":',
+    listJson(outcomes, (one) =>
+      one === null || one instanceof QuorliteError ? 'null' : resultJson(one),
+    ),
+    ',"step_errors":',
+    listJson(outcomes, (one) => (one instanceof QuorliteError ? errorJson(one) : 'null')),
+    '}',
+  );
+}
+
+/** An array; a long one is made while it is sent. */
+export function listJson<T>(
+  items: readonly T[],
+  json: (item: T) => JsonText,
+  isLong: boolean = items.length > FEW_RESULTS,
+): JsonText {
+  if (isLong) return inPieces(listPieces(items, json));
+  let text: JsonText = '[';
+  for (let i = 0; i < items.length; i++) text = joined(text, i === 0 ? '' : ',', json(items[i]!));
+  return joined(text, ']');
+}
+
+function* listPieces<T>(items: readonly T[], json: (item: T) => JsonText): Generator<JsonText> {
+  yield '[';
+  for (let i = 0; i < items.length; i++) yield joined(i === 0 ? '' : ',', json(items[i]!));
+  yield ']';
+}

@@ -1,0 +1,58 @@
+/** The paths of libSQL's server, and what a version gets that is not spoken here. Loaded when somebody first asks for one. */
+import { QuorliteError } from '../../wire/error.ts';
+import type { Call } from '../context.ts';
+import { MAIN, requireMain } from '../database-name.ts';
+import { type AnyRoute, type Route, route } from '../route.ts';
+import type { Method } from '../route-description.ts';
+import { cursor } from './http/cursor.ts';
+import { pipeline } from './http/pipeline.ts';
+import { hranaRefusal } from './refusal.ts';
+
+export { accept } from './socket/connection.ts';
+
+function hrana(
+  method: Method,
+  path: string,
+  access: Route['access'],
+  handle: Route['handle'],
+): AnyRoute {
+  const summary = "libSQL's protocol";
+  return route({
+    method,
+    path,
+    access,
+    handle,
+    summary,
+    answer: 'application/json',
+    foreign: hranaRefusal,
+  });
+}
+
+function unspoken(): never {
+  throw new QuorliteError('NOT_FOUND', 'this version of Hrana is not spoken here', {
+    hint: 'send JSON to /v2/pipeline, /v3/pipeline or /v3/cursor',
+  });
+}
+
+function health({ api }: Call): Response {
+  return new Response(null, { status: api.service.readiness().ok ? 200 : 503 });
+}
+
+function dump({ request }: Call): Response {
+  requireMain(request.headers.get('x-namespace') ?? MAIN);
+  return new Response(null, { status: 307, headers: { location: 'v1/export?format=sql' } });
+}
+
+/** Rights beyond `read` are checked statement by statement. */
+export const routes: readonly AnyRoute[] = [
+  hrana('GET', '/v2', 'page', () => new Response('Hrana 2')),
+  hrana('GET', '/v3', 'page', () => new Response('Hrana 3')),
+  hrana('POST', '/v2/pipeline', 'read', (call) => pipeline(call, 2)),
+  hrana('POST', '/v3/pipeline', 'read', (call) => pipeline(call, 3)),
+  hrana('POST', '/v3/cursor', 'read', cursor),
+  hrana('POST', '/v:version/pipeline', 'page', unspoken),
+  hrana('POST', '/v:version/cursor', 'page', unspoken),
+  hrana('GET', '/health', 'open', health),
+  hrana('GET', '/version', 'read', ({ api }) => new Response(`quorlite ${api.about.version}`)),
+  hrana('GET', '/dump', 'page', dump),
+];

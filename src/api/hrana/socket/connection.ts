@@ -1,0 +1,205 @@
+/**
+ * Hrana over one WebSocket: who is let in, and when the connection is closed. That happens without a greeting, with a token that has ended,
+ * after a message that makes no sense, with more than `maxPendingBytes` of requests waiting, or idle (`../limits.ts`).
+ */
+import type { Link, LinkEvents } from '../../../platform/links.ts';
+import { STOPS } from '../../../transport/contract.ts';
+import { ByteWriter } from '../../../wire/bytes.ts';
+import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
+import { Fifo } from '../../../wire/fifo.ts';
+import type { Caller } from '../../access/contract.ts';
+import type { ApiContext, Guest } from '../../context.ts';
+import { requireMain } from '../../database-name.ts';
+import { bodyOf, type JsonText, joined } from '../../json/pieces.ts';
+import { Slice, workInTurns } from '../../turns.ts';
+import { errorJson } from '../errors.ts';
+import { MAX_HELLO_BYTES, SOCKET_IDLE_MS } from '../limits.ts';
+import type { HranaOffer } from '../offer.ts';
+import { parseMessage } from '../parse.ts';
+import { type Fields, fieldsOf, has, idIn, textIn, unknownType } from '../requests.ts';
+import { Work } from '../work.ts';
+import { SocketCalls } from './calls.ts';
+import { Streams, type Task } from './streams.ts';
+
+/** What a message counts beside its bytes while it waits. */
+const MESSAGE_BYTES = 512;
+/** How often a client that does not take its answers is looked at again, milliseconds. */
+const DRAIN_MS = 20;
+
+const encoder = new TextEncoder();
+
+/** Takes a WebSocket. */
+export function accept(api: ApiContext, link: Link, offer: HranaOffer): LinkEvents {
+  return new Connection(api, link, offer);
+}
+
+class Connection implements LinkEvents, Guest {
+  readonly #api: ApiContext;
+  readonly #link: Link;
+  readonly #database: string;
+  readonly #streams: Streams;
+  readonly #calls: SocketCalls;
+  readonly #inbox = new Fifo<Uint8Array>();
+  #caller: Caller | null = null;
+  #unwatch = (): void => {};
+  #timer: ReturnType<typeof setTimeout>;
+  /** Of messages that are not answered yet. */
+  #pendingBytes = 0;
+  #wasHeard = false;
+  #isReading = false;
+  #isLeaving = false;
+  #isClosed = false;
+
+  constructor(api: ApiContext, link: Link, { database, protocol }: HranaOffer) {
+    this.#api = api;
+    this.#link = link;
+    this.#database = database;
+    this.#streams = new Streams(protocol === 'hrana3' ? 3 : 2);
+    this.#calls = new SocketCalls(api, link);
+    this.#timer = setTimeout(() => this.#close('no hello came in time'), api.limits.headersMs);
+    link.limitIncoming?.(MAX_HELLO_BYTES);
+    api.guests.add(this);
+  }
+
+  get isBusy(): boolean {
+    return this.#pendingBytes > 0 || this.#streams.areInUse;
+  }
+
+  opened(): void {}
+
+  message(bytes: Uint8Array): void {
+    if (this.#isClosed) return;
+    // Requests follow the greeting at once; a bad one closes the connection.
+    if (this.#caller === null) this.#link.limitIncoming?.(null);
+    this.#wasHeard = true;
+    if (this.#pendingBytes > this.#api.limits.maxPendingBytes) {
+      this.#close('too many requests wait: limits.maxPendingBytes');
+      return;
+    }
+    this.#pendingBytes += bytes.length + MESSAGE_BYTES;
+    this.#inbox.push(bytes);
+    if (!this.#isReading)
+      this.#readAll().catch((error) => this.#close(asQuorliteError(error).message));
+  }
+
+  closed(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    this.#unwatch();
+    this.#streams.close();
+    this.#calls.hangUp();
+    this.#api.guests.delete(this);
+  }
+
+  async leave(): Promise<void> {
+    this.#isLeaving = true;
+    const { limits, monotonicMs } = this.#api;
+    const until = monotonicMs() + limits.shutdownMs / 2;
+    await this.#while(() => this.#pendingBytes > 0 && monotonicMs() < until);
+    this.#close(STOPS);
+  }
+
+  /** Reads messages in their order. */
+  async #readAll(): Promise<void> {
+    this.#isReading = true;
+    const slice = new Slice(this.#api);
+    while (this.#inbox.length > 0 && !this.#isClosed) {
+      const bytes = this.#inbox.shift()!;
+      const message = await parseMessage(this.#api, bytes);
+      const type = textIn(message, 'type');
+      if (type === 'hello') await this.#hello(message, bytes.length);
+      else if (type === 'request') await this.#request(message, bytes.length);
+      else throw unknownType('message', type);
+      if (slice.isOver) await slice.next();
+    }
+    this.#isReading = false;
+  }
+
+  /** A later one brings a new token, for the requests behind it. */
+  async #hello(message: Fields, bytes: number): Promise<void> {
+    try {
+      const caller = await this.#api.gate.admit(
+        has(message, 'jwt') ? textIn(message, 'jwt') : null,
+      );
+      requireMain(this.#database);
+      if (this.#isClosed) return;
+      this.#unwatch();
+      this.#caller = caller;
+      this.#closeWhenIdle();
+      this.#unwatch = caller.onEnd((error) => this.#close(error.message));
+      await this.#send('{"type":"hello_ok"}', bytes);
+    } catch (thrown) {
+      const error = asQuorliteError(thrown, 'not-applied');
+      this.#api.monitor.door('hrana').meter.refused(error);
+      await this.#send(`{"type":"hello_error","error":${errorJson(error)}}`, bytes);
+      throw error;
+    }
+  }
+
+  /** Returns when the request is in its line. */
+  async #request(message: Fields, bytes: number): Promise<void> {
+    if (this.#caller === null)
+      throw new QuorliteError('BAD_REQUEST', 'the first message must be hello');
+    const id = idIn(message, 'request_id');
+    const work = new Work(this.#calls.open(this.#caller, bytes));
+    let task: Task;
+    try {
+      if (this.#isLeaving) throw new QuorliteError('SHUTTING_DOWN', STOPS);
+      task = await workInTurns(
+        this.#streams.read(work, fieldsOf(message['request'], 'request')),
+        work.slice,
+      );
+    } catch (error) {
+      task = { line: null, run: () => Promise.reject(error) };
+    }
+    const answered = this.#answer(work, task, id).then((text) => this.#send(text, bytes));
+    if (task.line !== null) task.line.last = answered;
+  }
+
+  async #answer(work: Work, { line, run }: Task, id: number): Promise<JsonText> {
+    try {
+      if (line?.last) await line.last;
+      if (this.#isFull()) await this.#while(() => this.#isFull());
+      return joined(`{"type":"response_ok","request_id":${id},"response":`, await run(), '}');
+    } catch (error) {
+      return `{"type":"response_error","request_id":${id},"error":${errorJson(work.explain(error))}}`;
+    }
+  }
+
+  /** Sends the answer to a message of `bytes`. */
+  async #send(text: JsonText, bytes: number): Promise<void> {
+    const body = bodyOf(text, this.#api);
+    this.#link.send(typeof body === 'string' ? encoder.encode(body) : await gathered(body));
+    this.#pendingBytes -= bytes + MESSAGE_BYTES;
+  }
+
+  #isFull(): boolean {
+    return this.#link.bufferedBytes > this.#api.limits.maxClientBufferBytes;
+  }
+
+  async #while(holds: () => boolean): Promise<void> {
+    while (!this.#isClosed && holds())
+      await new Promise((resolve) => setTimeout(resolve, DRAIN_MS));
+  }
+
+  #closeWhenIdle(): void {
+    clearTimeout(this.#timer);
+    this.#wasHeard = false;
+    this.#timer = setTimeout(() => {
+      if (this.#wasHeard || (this.#pendingBytes > 0 && !this.#isFull())) this.#closeWhenIdle();
+      else this.#close('the connection was idle');
+    }, SOCKET_IDLE_MS);
+  }
+
+  #close(reason: string): void {
+    this.#link.close(reason);
+    this.closed();
+  }
+}
+
+async function gathered(body: ReadableStream<Uint8Array>): Promise<Uint8Array> {
+  const out = new ByteWriter(64 * 1024);
+  const reader = body.getReader();
+  for (let next = await reader.read(); !next.done; next = await reader.read()) out.raw(next.value);
+  return out.view();
+}

@@ -1,0 +1,98 @@
+/**
+ * Which argument goes to which parameter. Hrana binds as SQLite numbers them, whatever they are called and however they are
+ * mixed; a node takes either a list for plain `?` or an object for names, so that is made of them.
+ */
+import { endOfToken, skipBlank } from '../../../state-machine/sql-text.ts';
+import type { BoundValue, Params } from '../../../wire/value.ts';
+import { MAX_PARAMS } from '../../json/values.ts';
+import { hranaError } from '../errors.ts';
+import type { Stmt } from '../requests.ts';
+
+/** A statement as a node takes it. */
+export interface Bound {
+  readonly sql: string;
+  readonly params: Params<BoundValue>;
+}
+
+/** The parameters of a statement. */
+export interface Parameters {
+  /** By position, as `sqlite3_bind_parameter_name` has them. */
+  readonly names: readonly (string | null)[];
+  /** Where each plain `?` ends, and its number. */
+  readonly plain: readonly (readonly [end: number, number: number])[];
+}
+
+const MAY_HAVE_NAMES = /[:@$]|\?\d/;
+const NUMBERED = /\?\d*/y;
+
+/** Finds them. */
+export function parametersOf(sql: string): Parameters {
+  const names: (string | null)[] = [];
+  const plain: [number, number][] = [];
+  const seen = new Set<string>();
+  for (let at = skipBlank(sql, 0), end = 0; at < sql.length; at = skipBlank(sql, end)) {
+    const sign = sql[at];
+    end = endOfToken(sql, sign === ':' || sign === '@' ? at + 1 : at);
+    if (sign === '?') {
+      NUMBERED.lastIndex = at;
+      const [name] = NUMBERED.exec(sql)!;
+      const number = Number(name.slice(1));
+      end = at + name.length;
+      if (name === '?') plain.push([end, names.push(null)]);
+      else if (number >= 1 && number <= MAX_PARAMS) names[number - 1] ??= name;
+    } else if (sign === ':' || sign === '@' || sign === '$') {
+      const name = sql.slice(at, end);
+      if (seen.size < seen.add(name).size) names.push(name);
+    }
+  }
+  return { names: Array.from(names, (name) => name ?? null), plain };
+}
+
+/** Throws `ARGS_INVALID` for an argument without a parameter, and the other way round. */
+export function bind({ sql, args, named }: Stmt): Bound {
+  if (named.length === 0 && (args.length === 0 || !MAY_HAVE_NAMES.test(sql))) {
+    return { sql, params: args };
+  }
+  const { names, plain } = parametersOf(sql);
+  if (named.length === 0 && names.every((name) => name === null)) return { sql, params: args };
+  const values = valuesFor(names, args, named);
+  // Beside names, a plain `?` gets its number for one.
+  const keys = [...names];
+  let numbered = '';
+  let from = 0;
+  for (const [end, number] of plain) {
+    keys[number - 1] = `?${number}`;
+    numbered += sql.slice(from, end) + number;
+    from = end;
+  }
+  const params: { [name: string]: BoundValue } = {};
+  keys.forEach((key, i) => {
+    if (key === null) return;
+    if (values[i] === undefined) throw invalid(`no value is given for parameter ${key}`);
+    params[key] = values[i];
+  });
+  return { sql: numbered + sql.slice(from), params };
+}
+
+/** By position. A name may come without its sign, and goes before a position. */
+function valuesFor(
+  names: Parameters['names'],
+  args: Stmt['args'],
+  named: Stmt['named'],
+): BoundValue[] {
+  if (args.length > names.length) {
+    throw invalid(`the statement has ${names.length} parameters, ${args.length} given`);
+  }
+  const values = [...args];
+  const positions = new Map(names.map((name, i) => [name, i]));
+  for (const [name, value] of named) {
+    const found = ['', ':', '@', '$', '?'].flatMap((sign) => positions.get(sign + name) ?? []);
+    if (found.length === 0) throw invalid(`the statement has no parameter named ${name}`);
+    for (const position of found) values[position] = value;
+  }
+  return values;
+}
+
+function invalid(message: string): Error {
+  return hranaError('ARGS_INVALID', message.slice(0, 200));
+}

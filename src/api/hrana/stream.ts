@@ -1,0 +1,220 @@
+/**
+ * What a stream of Hrana keeps of the SQLite connection that it stands for: an open transaction, and
+ * `PRAGMA foreign_keys = OFF`. A transaction that has ended by bad luck stays in the way until its client ends it, too: the
+ * statements that were meant for it must not take effect one by one.
+ */
+
+import { handleOver, type TransactionHandle } from '../../client/interactive/handle.ts';
+import type { NodeService } from '../../node/contract.ts';
+import { maintenanceOf } from '../../state-machine/sql-text.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import { folded } from '../../wire/sql-names.ts';
+import type { TransactionMode } from '../../wire/transaction-steps.ts';
+import { hranaError } from './errors.ts';
+import type { Stmt } from './requests.ts';
+import { NO_RESULT } from './results.ts';
+import { alterColumn } from './sql/alter-column.ts';
+import { type Bound, bind } from './sql/arguments.ts';
+import { type Kind, kindOf } from './sql/kind.ts';
+import type { Work } from './work.ts';
+
+const KEYS_OFF: Bound = { sql: 'PRAGMA foreign_keys = OFF', params: [] };
+const KEYS_ARE_OFF: Bound = { sql: 'SELECT 0 AS foreign_keys', params: [] };
+const NOTHING: Bound = { sql: 'PRAGMA shrink_memory', params: [] };
+
+/** One stream. Its owner asks one thing at a time. */
+export class Stream {
+  /** Of the protocol: from 3 on clients can ask whether a transaction is open. */
+  readonly #version: number;
+  #transaction: TransactionHandle | null = null;
+  /** Those of a transaction that SAVEPOINT began, which ends when the first is released; else null. */
+  #savepoints: string[] | null = null;
+  /** That of the last request: a token may be renewed amid a transaction. */
+  #service: NodeService | null = null;
+  #keysOff = false;
+  /** The open transaction has not been told yet that they are off. */
+  #owesKeysOff = false;
+  #isClosed = false;
+
+  constructor(version: number) {
+    this.#version = version;
+  }
+
+  get isAutocommit(): boolean {
+    return this.#transaction === null;
+  }
+
+  /** Whether a new stream would do just the same. */
+  get isPlain(): boolean {
+    return this.isAutocommit && !this.#keysOff;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Runs a statement of any kind. */
+  async execute(work: Work, stmt: Stmt): Promise<StatementResult> {
+    this.requireOpen();
+    this.#service = work.call.api.service;
+    work.admit(stmt.sql);
+    const kind = kindOf(stmt.sql);
+    const running = this.isAutocommit
+      ? this.#alone(work, kind, bind(stmt))
+      : this.#within(work, kind, stmt);
+    return work.keep(await running, stmt.wantRows);
+  }
+
+  /** Runs statements that `bindWithin` made as a whole transaction; an error has the position of the one that failed. */
+  async atomically(
+    work: Work,
+    statements: readonly Bound[],
+    slow: boolean,
+  ): Promise<StatementResult[]> {
+    this.requireOpen();
+    if (!this.#keysOff) return work.writeAll(statements, slow);
+    try {
+      return (await work.writeAll([KEYS_OFF, ...statements], slow)).slice(1);
+    } catch (error) {
+      if (!(error instanceof QuorliteError && error.statement)) throw error;
+      throw amendError(error, { statement: error.statement - 1 });
+    }
+  }
+
+  /**
+   * A statement as it runs in a transaction. Foreign keys that were off at its beginning stay off, as in SQLite: migrations of
+   * drizzle-kit switch them on behind the first of several tables that they rebuild.
+   */
+  bindWithin(kind: Kind, stmt: Stmt): Bound {
+    if (kind.verb !== 'foreignKeys' || !this.#keysOff) return bind(stmt);
+    return kind.on === null ? KEYS_ARE_OFF : NOTHING;
+  }
+
+  /** Rolls back what is open. */
+  close(): void {
+    this.#isClosed = true;
+    void this.#leave()?.rollback();
+  }
+
+  requireOpen(): void {
+    if (this.#isClosed) throw hranaError('STREAM_CLOSED', 'the stream is closed');
+  }
+
+  #alone(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> | StatementResult {
+    switch (kind.verb) {
+      case 'read':
+        return work.read(bound);
+      case 'write':
+      case 'schema':
+        return this.#write(work, bound, kind.verb === 'schema');
+      case 'other':
+        return work.read(bound).catch((error: QuorliteError) => {
+          if (error.code !== 'SQL_READ_ONLY') throw error;
+          return work.write(bound, false);
+        });
+      case 'foreignKeys':
+        if (kind.on === null) return work.read(this.#keysOff ? KEYS_ARE_OFF : bound);
+        this.#keysOff = !kind.on;
+        return NO_RESULT;
+      case 'begin':
+        return this.#begin(work, kind.mode);
+      case 'savepoint':
+      case 'alterColumn':
+        return this.#beginFor(work, kind, bound);
+      case 'commit':
+      case 'rollback':
+        throw hranaError('SQLITE_ERROR', `cannot ${kind.verb} - no transaction is active`);
+      case 'release':
+      case 'rollbackTo':
+        throw hranaError('SQLITE_ERROR', `no such savepoint: ${kind.name}`);
+    }
+  }
+
+  #write(work: Work, bound: Bound, slow: boolean): Promise<StatementResult> {
+    if (!this.#keysOff || maintenanceOf(bound.sql) !== null) return work.write(bound, slow);
+    return this.atomically(work, [bound], slow).then(([result]) => result!);
+  }
+
+  async #begin(work: Work, mode: TransactionMode): Promise<StatementResult> {
+    const transaction = handleOver({ write: (step, done) => this.#service!.write(step, done) });
+    await transaction.begin(mode, work.limits(), work.changesSchema && work.mayBeSlow);
+    this.#transaction = transaction;
+    this.#owesKeysOff = this.#keysOff;
+    if (this.#isClosed) this.close();
+    this.requireOpen();
+    return NO_RESULT;
+  }
+
+  /** Runs a statement that needs a transaction around it. */
+  async #beginFor(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> {
+    const staysOpen = kind.verb === 'savepoint';
+    work.changesSchema ||= !staysOpen;
+    await this.#begin(work, staysOpen ? 'deferred' : 'immediate');
+    try {
+      await this.#run(work, kind, bound);
+    } catch (error) {
+      void this.#leave()?.rollback();
+      throw error;
+    }
+    if (staysOpen) this.#savepoints = [folded(kind.name)];
+    else await this.#commit(work);
+    return NO_RESULT;
+  }
+
+  async #within(work: Work, kind: Kind, stmt: Stmt): Promise<StatementResult> {
+    if (kind.verb === 'begin') {
+      throw hranaError('SQLITE_ERROR', 'cannot start a transaction within a transaction');
+    }
+    if (kind.verb === 'rollback') {
+      await this.#leave()!.rollback();
+      return NO_RESULT;
+    }
+    const savepoints = this.#savepoints;
+    const at = 'name' in kind ? (savepoints?.lastIndexOf(folded(kind.name)) ?? -1) : -1;
+    if (kind.verb === 'commit' || (kind.verb === 'release' && at === 0)) return this.#commit(work);
+    const result = await this.#run(work, kind, this.bindWithin(kind, stmt));
+    if (kind.verb === 'savepoint') savepoints?.push(folded(kind.name));
+    else if (at >= 0) savepoints!.length = kind.verb === 'release' ? at : at + 1;
+    return result;
+  }
+
+  async #run(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> {
+    const transaction = this.#transaction!;
+    const run = async (one: Bound) => (await transaction.run(one, work.limits()))[0]!;
+    try {
+      if (this.#owesKeysOff && (kind.verb === 'write' || kind.verb === 'schema')) {
+        await run(KEYS_OFF);
+        this.#owesKeysOff = false;
+      }
+      if (kind.verb !== 'alterColumn') return await run(bound);
+      await alterColumn(
+        bound.sql,
+        async (sql, ...params) => (await run({ sql, params })).rows ?? [],
+      );
+      return NO_RESULT;
+    } catch (error) {
+      // `OR ROLLBACK` ends a transaction by SQLite's own rules, which a client can follow that can ask.
+      if (
+        this.#version >= 3 &&
+        !transaction.isOpen &&
+        (error as QuorliteError).code === 'SQL_CONSTRAINT'
+      )
+        this.#leave();
+      throw error;
+    }
+  }
+
+  async #commit(work: Work): Promise<StatementResult> {
+    this.requireOpen();
+    await this.#leave()!.commit(work.limits());
+    return NO_RESULT;
+  }
+
+  #leave(): TransactionHandle | null {
+    const transaction = this.#transaction;
+    this.#transaction = null;
+    this.#savepoints = null;
+    return transaction;
+  }
+}
