@@ -65,7 +65,7 @@ export class OwnAuthority {
   constructor(name: string) {
     writeFileSync(join(this.#folder, 'index'), '');
     writeFileSync(join(this.#folder, 'config'), CA_CONFIG);
-    this.#openssl(`req -x509 ${NEW_KEY} -keyout ca.key -out ca.pem -subj /CN=${name}`);
+    this.#openssl(`req -x509 ${NEW_KEY} -keyout ca.key -out ca.pem -subj`, `/CN=${name}`);
   }
 
   /** Valid between these days from now. */
@@ -82,8 +82,8 @@ export class OwnAuthority {
     return { cert: join(this.#folder, `${file}.pem`), key: join(this.#folder, `${file}.key`) };
   }
 
-  #openssl(words: string): void {
-    execFileSync('openssl', words.split(' '), { cwd: this.#folder, stdio: 'pipe' });
+  #openssl(words: string, ...more: string[]): void {
+    execFileSync('openssl', [...words.split(' '), ...more], { cwd: this.#folder, stdio: 'pipe' });
   }
 }
 

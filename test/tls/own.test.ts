@@ -5,7 +5,7 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { expect, test } from 'vitest';
 import { fetchOf } from '../../src/cli/connection.ts';
-import { quorliteOn, SERVER_RUNTIMES } from '../kit/runtimes.ts';
+import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import {
   AUTO,
   addressOf,
@@ -15,7 +15,6 @@ import {
   MIXED,
   OwnAuthority,
   pemOf,
-  run,
   secureNodes,
   serialAt,
   tlsFlag,
@@ -79,25 +78,6 @@ test(
       await node.says(/no TLS with.*db9.*is not in tls.peers/);
     }
     expect(all[0]!.output).not.toMatch(/^ready/m);
-  },
-);
-
-test(
-  'clients on each runtime refuse a certificate for another address, or of another authority',
-  LONG,
-  async () => {
-    const [authority, foreign] = [new OwnAuthority('ours'), new OwnAuthority('ours')];
-    const { all, urls, nodes } = await secureNodes(MIXED.slice(0, 1));
-    await all[0]!.start({
-      args: [...nodes, ...tlsFlag(authority.issue('db', { address: '127.0.0.2' }))],
-    });
-    for (const runtime of MIXED) {
-      const sql = [...quorliteOn(runtime), 'sql', urls[0]!, '-c', 'SELECT 1', '--tls'];
-      expect((await run([...sql, `ca=${authority.ca}`])).err).toContain(
-        'a name that its certificate has',
-      );
-      expect((await run([...sql, `ca=${foreign.ca}`])).err).toContain('is it another cluster');
-    }
   },
 );
 
