@@ -10,7 +10,12 @@ import { loadConfig, NODE_FLAGS } from './node-flags.ts';
 import { UsageError } from './usage.ts';
 
 const SHOWN = ['config', 'tls', 'secret-raft'];
-const FLAGS = Object.fromEntries(SHOWN.map((name) => [name, NODE_FLAGS[name]!]));
+const FLAGS = Object.fromEntries(
+  Object.entries(NODE_FLAGS).map(([name, spec]) => [
+    name,
+    { ...spec, hidden: !SHOWN.includes(name) },
+  ]),
+);
 
 const fingerprintCommand: Command = {
   name: 'fingerprint',

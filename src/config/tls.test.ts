@@ -46,7 +46,11 @@ test('flag, environment and file each give members, and no secret is shown', () 
     tomlLayer('tls = "auto"', 'file'),
   ]);
   const resolved = resolveNodeConfig(config);
-  expect(resolved.tls).toMatchObject({ allowPlain: true, hosts: ['a.test', '::1'], secret: secretRaft });
+  expect(resolved.tls).toMatchObject({
+    allowPlain: true,
+    hosts: ['a.test', '::1'],
+    secret: secretRaft,
+  });
   const inline = resolveNodeConfig({ tls: { ...pair, key: `-----BEGIN ${secretRaft}` } });
   for (const one of [resolved, inline]) {
     expect(JSON.stringify(showConfig(one, origins, members))).not.toContain(secretRaft);

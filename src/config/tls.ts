@@ -4,7 +4,7 @@ import type { NodeConfig } from './node-config.ts';
 import { configError } from './problem.ts';
 import type { ResolveContext, ResolvedConfig } from './resolved-config.ts';
 import type { ResolvedTls, TlsConfig } from './tls-config.ts';
-import { checkBoolean, isRecord } from './values.ts';
+import { isRecord } from './values.ts';
 
 /** Whoever sees a certificate can try secrets against it, without asking a node. */
 export const MIN_TLS_SECRET_LENGTH = 32;
@@ -140,8 +140,8 @@ function secretOf(own: string | null, secretRaft: string | null, context: Resolv
 }
 
 function flag(value: unknown, refuse: (problem: string) => never): boolean {
-  const problem = value === undefined ? null : checkBoolean(value);
-  return problem === null ? value === true : refuse(problem);
+  if (value === undefined) return false;
+  return typeof value === 'boolean' ? value : refuse('must be true or false');
 }
 
 function text(value: unknown, refuse: (problem: string) => never): string | null {

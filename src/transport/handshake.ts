@@ -13,8 +13,8 @@
  * A proof is HMAC-SHA-256 (RFC 2104) over a label, the side that proves, both hellos and both nonces: it holds for this
  * pair of replicas, this cluster and this connection only, nothing in a hello can be altered on the way, and no side can
  * be answered with its own proof. The dialer proves first, so that whoever merely reaches a node's port gets no MAC to
- * guess secrets against. What the handshake does not give is secrecy and integrity of what follows: that is TLS, and the
- * runtime's.
+ * guess secrets against. What the handshake does not give is secrecy and integrity of what follows: that is TLS, in
+ * `runtime/tls`.
  */
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';

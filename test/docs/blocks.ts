@@ -18,7 +18,7 @@ export interface Block {
 /** The README and everything below `docs` that people read. */
 export function documents(): string[] {
   const isDocument = (path: string): boolean => path.endsWith('.md');
-  return ['README.md', ...listFiles(['docs'], isDocument)];
+  return ['README.md', 'SECURITY.md', ...listFiles(['docs'], isDocument)];
 }
 
 /** The fenced blocks of a document. One behind `<!-- run on -->` belongs to the program that the last one to be run begins. */

@@ -15,7 +15,19 @@ import { createLogger, type Logger } from '../../src/telemetry/logger.ts';
 import { eventually, freePorts } from '../kit/process-cluster.ts';
 import { quorliteOn } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { clientOf, DAY_MS, FINGERPRINT, MIXED, OwnAuthority, type Pair, pemOf, run, SECRET, scratch, serialAt } from './kit.ts';
+import {
+  clientOf,
+  DAY_MS,
+  FINGERPRINT,
+  MIXED,
+  OwnAuthority,
+  type Pair,
+  pemOf,
+  run,
+  SECRET,
+  scratch,
+  serialAt,
+} from './kit.ts';
 
 const LONG = { timeout: 60_000 };
 const tls = { fingerprint: FINGERPRINT };
@@ -28,7 +40,12 @@ function moveClock(days: number): void {
 }
 
 function logInto(lines: string[]): Logger {
-  return createLogger({ level: 'warn', format: 'json', wallMs: () => 0, write: (line) => void lines.push(line) });
+  return createLogger({
+    level: 'warn',
+    format: 'json',
+    wallMs: () => 0,
+    write: (line) => void lines.push(line),
+  });
 }
 
 /** A server that is none of the cluster, and counts the requests that reach it. */
@@ -50,7 +67,8 @@ test("OpenSSL's strict check takes what the cluster issues, a year before and af
   expect(one.fingerprint).toBe(FINGERPRINT);
   writeFileSync(ca, one.certificate);
   writeFileSync(cert, other.issue(['db.test', 'fd00::1'], Date.now()).cert);
-  const verify = 'openssl verify -x509_strict -purpose sslserver -verify_hostname db.test -verify_ip fd00::1';
+  const verify =
+    'openssl verify -x509_strict -purpose sslserver -verify_hostname db.test -verify_ip fd00::1';
   for (const days of [-366, 0, 366, 401]) {
     const at = `${Math.floor((Date.now() + days * DAY_MS) / 1000)}`;
     const { out, err } = await run([...verify.split(' '), '-attime', at, '-CAfile', ca, cert]);
@@ -58,101 +76,127 @@ test("OpenSSL's strict check takes what the cluster issues, a year before and af
   }
 });
 
-test('a running node renews its certificate after a day, and when its clock is set back', LONG, async () => {
-  await using node = await startNode({ ...AUTO, listen: '127.0.0.1:0' });
-  for (const days of [1, -300]) {
-    const before = await serialAt(node.url);
-    moveClock(days);
-    await eventually(async () => (await serialAt(node.url)) !== before);
-    expect(await clientOf(node.url, { tls }).queryValue('SELECT 1')).toBe(1);
-  }
-});
+test(
+  'a running node renews its certificate after a day, and when its clock is set back',
+  LONG,
+  async () => {
+    await using node = await startNode({ ...AUTO, listen: '127.0.0.1:0' });
+    for (const days of [1, -300]) {
+      const before = await serialAt(node.url);
+      moveClock(days);
+      await eventually(async () => (await serialAt(node.url)) !== before);
+      expect(await clientOf(node.url, { tls }).queryValue('SELECT 1')).toBe(1);
+    }
+  },
+);
 
-test('what cannot be used keeps a node from starting, and never replaces what works', LONG, async () => {
-  const authority = new OwnAuthority('ours');
-  const files = authority.issue('db');
-  const good = pemOf(files);
-  const config = resolveTls({ ...files, ca: authority.ca });
-  const lines: string[] = [];
-  const holder = { logger: logInto(lines), hosts: ['db'], isMember: true };
-  const { certificates } = await openTls(config, holder);
-  const { current } = certificates;
+test(
+  'what cannot be used keeps a node from starting, and never replaces what works',
+  LONG,
+  async () => {
+    const authority = new OwnAuthority('ours');
+    const files = authority.issue('db');
+    const good = pemOf(files);
+    const config = resolveTls({ ...files, ca: authority.ca });
+    const lines: string[] = [];
+    const holder = { logger: logInto(lines), hosts: ['db'], isMember: true };
+    const { certificates } = await openTls(config, holder);
+    const { current } = certificates;
 
-  async function replace({ cert, key }: Pair): Promise<string[]> {
-    writeFileSync(files.cert, cert);
-    writeFileSync(files.key, key);
+    async function replace({ cert, key }: Pair): Promise<string[]> {
+      writeFileSync(files.cert, cert);
+      writeFileSync(files.key, key);
+      await certificates.reload();
+      await certificates.reload();
+      expect(certificates.current).toBe(current);
+      return lines.splice(0);
+    }
+
+    const bad: [Pair, string][] = [
+      [pemOf(authority.issue('db', { from: -9, to: -1 })), 'expired at'],
+      [pemOf(authority.issue('db', { from: 2 })), 'is not valid before'],
+      [pemOf(new OwnAuthority('ours').issue('db')), 'is of no authority in tls.ca'],
+      [{ ...good, key: pemOf(authority.issue('db')).key }, 'does not belong'],
+      [{ ...good, key: good.key.slice(0, 100) }, 'no whole private key'],
+      [{ ...good, cert: '' }, 'holds no certificate'],
+      [{ ...good, cert: good.cert + readFileSync(authority.ca, 'utf8').slice(0, 200) }, 'cut off'],
+    ];
+    for (const [pair, words] of bad) {
+      expect(await replace(pair)).toEqual([expect.stringContaining(words)]);
+      await expect(openTls(config, holder)).rejects.toThrow(words);
+    }
+    expect(await replace(pemOf(authority.issue('db2')))).toEqual([
+      expect.stringContaining('no longer names db'),
+    ]);
+    moveClock(20);
+    expect(await replace(good)).toEqual([expect.stringContaining('expires soon')]);
+    moveClock(20);
+    expect(await replace(good)).toEqual([expect.stringContaining('has expired')]);
+    rmSync(files.key);
     await certificates.reload();
-    await certificates.reload();
-    expect(certificates.current).toBe(current);
-    return lines.splice(0);
-  }
+    expect(lines).toEqual([expect.stringContaining('tls.key cannot be read')]);
+  },
+);
 
-  const bad: [Pair, string][] = [
-    [pemOf(authority.issue('db', { from: -9, to: -1 })), 'expired at'],
-    [pemOf(authority.issue('db', { from: 2 })), 'is not valid before'],
-    [pemOf(new OwnAuthority('ours').issue('db')), 'is of no authority in tls.ca'],
-    [{ ...good, key: pemOf(authority.issue('db')).key }, 'does not belong'],
-    [{ ...good, key: good.key.slice(0, 100) }, 'no whole private key'],
-    [{ ...good, cert: '' }, 'holds no certificate'],
-    [{ ...good, cert: good.cert + readFileSync(authority.ca, 'utf8').slice(0, 200) }, 'cut off'],
-  ];
-  for (const [pair, words] of bad) {
-    expect(await replace(pair)).toEqual([expect.stringContaining(words)]);
-    await expect(openTls(config, holder)).rejects.toThrow(words);
-  }
-  expect(await replace(pemOf(authority.issue('db2')))).toEqual([expect.stringContaining('no longer names db')]);
-  moveClock(20);
-  expect(await replace(good)).toEqual([expect.stringContaining('expires soon')]);
-  moveClock(20);
-  expect(await replace(good)).toEqual([expect.stringContaining('has expired')]);
-  rmSync(files.key);
-  await certificates.reload();
-  expect(lines).toEqual([expect.stringContaining('tls.key cannot be read')]);
-});
-
-test("a server that only shows the cluster's authority beside its own certificate gets no request", LONG, async () => {
-  ensureBuilt();
-  const { certificate, fingerprint } = await deriveAuthority(SECRET);
-  const namesake = new OwnAuthority(`Quorlite cluster ${fingerprint.slice(7, 23)}`);
-  const { cert, key } = pemOf(namesake.issue('member.quorlite.invalid'));
-  const middle = await stranger({ cert: cert + certificate, key });
-  for (const runtime of MIXED) {
-    const sql = ['sql', middle.url, '-c', 'SELECT 1', '--token', SECRET, '--tls', fingerprint];
-    expect((await run([...quorliteOn(runtime), ...sql])).err).toContain('no TLS with');
-  }
-  // Nor does a node begin a handshake that could be handed on to another.
-  const lines: string[] = [];
-  const nodes = { 1: `https://127.0.0.1:${(await freePorts(1))[0]}`, 2: middle.url };
-  await using _ = await startNode({ ...AUTO, id: 1, nodes, log: logInto(lines) });
-  await eventually(() => lines.some((line) => line.includes('no TLS with')));
-  expect(middle.requests).toBe(0);
-});
+test(
+  "a server that only shows the cluster's authority beside its own certificate gets no request",
+  LONG,
+  async () => {
+    ensureBuilt();
+    const { certificate, fingerprint } = await deriveAuthority(SECRET);
+    const namesake = new OwnAuthority(`Quorlite cluster ${fingerprint.slice(7, 23)}`);
+    const { cert, key } = pemOf(namesake.issue('member.quorlite.invalid'));
+    const middle = await stranger({ cert: cert + certificate, key });
+    for (const runtime of MIXED) {
+      const sql = ['sql', middle.url, '-c', 'SELECT 1', '--token', SECRET, '--tls', fingerprint];
+      expect((await run([...quorliteOn(runtime), ...sql])).err).toContain('no TLS with');
+    }
+    // Nor does a node begin a handshake that could be handed on to another.
+    const lines: string[] = [];
+    const nodes = { 1: `https://127.0.0.1:${(await freePorts(1))[0]}`, 2: middle.url };
+    await using _ = await startNode({ ...AUTO, id: 1, nodes, log: logInto(lines) });
+    await eventually(() => lines.some((line) => line.includes('no TLS with')));
+    expect(middle.requests).toBe(0);
+  },
+);
 
 test('nor does one with a trusted certificate for another address', LONG, async () => {
   ensureBuilt();
   const authority = new OwnAuthority('ours');
-  const other = await stranger(pemOf(authority.issue('member.quorlite.invalid', { address: '127.0.0.2' })));
+  const other = await stranger(
+    pemOf(authority.issue('member.quorlite.invalid', { address: '127.0.0.2' })),
+  );
   for (const runtime of MIXED) {
     const sql = ['sql', other.url, '-c', 'SELECT 1', '--token', SECRET, `--tls=ca=${authority.ca}`];
-    expect((await run([...quorliteOn(runtime), ...sql])).err).toContain('a name that its certificate has');
+    expect((await run([...quorliteOn(runtime), ...sql])).err).toContain(
+      'a name that its certificate has',
+    );
   }
   expect(other.requests).toBe(0);
 });
 
-test('while an authority is replaced, nodes of both work together, and clients pin both', LONG, async () => {
-  const secrets = [SECRET, `${SECRET}, the next`];
-  const authorities = await Promise.all(secrets.map(deriveAuthority));
-  const ca = authorities.map(({ certificate }) => certificate).join('');
-  const urls = (await freePorts(2)).map((port) => `https://127.0.0.1:${port}`);
-  const nodes = { 1: urls[0]!, 2: urls[1]! };
-  for (const [i, secret] of secrets.entries()) {
-    const node = await startNode({ ...AUTO, id: i + 1, nodes, tls: { auto: true, secret, ca } });
-    onTestFinished(() => node.shutdown());
-  }
-  const both = { fingerprint: authorities.map(({ fingerprint }) => fingerprint) };
-  for (const url of urls) await clientOf(url, { tls: both, followLeader: false }).counter('n').add();
-  await expect(clientOf(urls[1]!, { tls }).query('SELECT 1')).rejects.toMatchObject({ code: 'CONFIG_INVALID', outcome: 'not-applied' });
-});
+test(
+  'while an authority is replaced, nodes of both work together, and clients pin both',
+  LONG,
+  async () => {
+    const secrets = [SECRET, `${SECRET}, the next`];
+    const authorities = await Promise.all(secrets.map(deriveAuthority));
+    const ca = authorities.map(({ certificate }) => certificate).join('');
+    const urls = (await freePorts(2)).map((port) => `https://127.0.0.1:${port}`);
+    const nodes = { 1: urls[0]!, 2: urls[1]! };
+    for (const [i, secret] of secrets.entries()) {
+      const node = await startNode({ ...AUTO, id: i + 1, nodes, tls: { auto: true, secret, ca } });
+      onTestFinished(() => node.shutdown());
+    }
+    const both = { fingerprint: authorities.map(({ fingerprint }) => fingerprint) };
+    for (const url of urls)
+      await clientOf(url, { tls: both, followLeader: false }).counter('n').add();
+    await expect(clientOf(urls[1]!, { tls }).query('SELECT 1')).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+      outcome: 'not-applied',
+    });
+  },
+);
 
 test('a pin is never quietly left out', async () => {
   const url = 'https://127.0.0.1:1';

@@ -12,7 +12,9 @@ const PIN = /sha256:[\da-f]{64}/;
 
 /** Runs a command until the test ends; resolves with its output once that matches. */
 async function running(args: readonly string[], ready: RegExp): Promise<string> {
-  const child = spawn(process.execPath, [MAIN, ...args], { env: { ...process.env, NO_COLOR: '1' } });
+  const child = spawn(process.execPath, [MAIN, ...args], {
+    env: { ...process.env, NO_COLOR: '1' },
+  });
   const ended = once(child, 'close');
   onTestFinished(async () => {
     child.kill();
@@ -45,7 +47,7 @@ test('the commands reach a cluster by the fingerprint that config init printed',
     ['types'],
     ['backup', 'create'],
     ['backup', 'verify'],
-    ['bench', '--http', '--rows', '20'],
+    ['bench', '--http', '--rows', '20', '--seconds', '0.05', '--concurrency', '1'],
   ];
   for (const command of commands) {
     const { code, err } = await quorlite(...command, url, '--tls', pin, '--token', token);

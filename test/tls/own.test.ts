@@ -5,7 +5,7 @@ import { connect as connectTcp, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { expect, test } from 'vitest';
 import { fetchOf } from '../../src/cli/connection.ts';
-import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
+import { SERVER_RUNTIMES, serverRuntime } from '../kit/runtimes.ts';
 import {
   AUTO,
   addressOf,
@@ -121,6 +121,14 @@ test(
     );
   },
 );
+
+test('a plain port on Deno cuts slow headers once their limit is set', LONG, async () => {
+  const [node] = (await secureNodes([serverRuntime('deno')])).all;
+  const address = addressOf(node!.url);
+  await node!.start({ args: ['--listen', `${address.port}`, '--limits', 'headersMs=1000'] });
+  await dribble(connectTcp(address), 'GET / HTTP/1.1\r\nx: ');
+  expect(await clientOf(`http://127.0.0.1:${address.port}`, {}).queryValue('SELECT 1')).toBe(1);
+});
 
 test.each(MIXED)(
   'more unfinished handshakes than $name takes connections keep no client out',

@@ -13,7 +13,6 @@ import {
   type ListenOptions,
   type NodeServer,
   nothingHere,
-  refuseHeadersMs,
   requireSecrets,
 } from '../servers/listening.ts';
 import { noSocketHere, offersWebSocket } from '../servers/upgrade-rules.ts';
@@ -28,8 +27,7 @@ const CODES: { readonly [name: string]: string } = {
 };
 
 /**
- * Binds the port. Rejects with `CONFIG_INVALID` when it is taken or not allowed, or a limit cannot be kept here, with the fix in
- * the message.
+ * Binds the port. Rejects with `CONFIG_INVALID` when it is taken or not allowed, with the fix in the message.
  *
  * @example
  * const server = await listenDeno({ host: '127.0.0.1', port: 4001, app, origins, secrets, onRaft, onStream });
@@ -37,7 +35,10 @@ const CODES: { readonly [name: string]: string } = {
 export async function listenDeno(options: ListenOptions): Promise<NodeServer> {
   const { host, port, app, secrets, limits = DEFAULT_LIMITS } = options;
   requireSecrets(host, secrets);
-  refuseHeadersMs(limits, 'Deno');
+  // `Deno.serve` waits for headers for ever, and cannot be told otherwise.
+  if (limits.headersMs !== DEFAULT_LIMITS.headersMs) {
+    return (await import('../node/server.ts')).listenNode(options);
+  }
   const mount = createDenoMount(options);
   const cut = new AbortController();
 

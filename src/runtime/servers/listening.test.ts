@@ -19,18 +19,18 @@ const OPTIONS: ListenOptions = {
 describe.each<[string, (options: ListenOptions) => Promise<NodeServer>]>([
   ['Bun', listenBun],
   ['Deno', listenDeno],
-])('%s', (name, listen) => {
-  test('a bound that its server cannot keep', async () => {
-    const limits = { ...DEFAULT_LIMITS, headersMs: DEFAULT_LIMITS.headersMs + 1 };
-    await expect(listen({ ...OPTIONS, limits })).rejects.toMatchObject({
-      code: 'CONFIG_INVALID',
-      message: expect.stringContaining(`limits.headersMs cannot be set on ${name}`),
-    });
-  });
-
+])('%s', (_, listen) => {
   test('an address beyond loopback without secrets', async () => {
     await expect(listen({ ...OPTIONS, host: '0.0.0.0' })).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
     });
+  });
+});
+
+test('a bound that the server of Bun cannot keep', async () => {
+  const limits = { ...DEFAULT_LIMITS, headersMs: DEFAULT_LIMITS.headersMs + 1 };
+  await expect(listenBun({ ...OPTIONS, limits })).rejects.toMatchObject({
+    code: 'CONFIG_INVALID',
+    message: expect.stringContaining('limits.headersMs cannot be set on Bun'),
   });
 });
