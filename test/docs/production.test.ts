@@ -1,6 +1,7 @@
 /**
  * "Run it in production", command by command, on three servers and a desk that are network namespaces. They share a file
- * system, so the page's absolute paths are moved into folders of the test; nothing else is changed.
+ * system, so the page's absolute paths are moved into folders of the test; nothing else is changed. The step for systemd
+ * is left out: it would change this machine.
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +21,7 @@ import { scratch } from '../tls/kit.ts';
 import { fencedBlocks } from './blocks.ts';
 
 const blocks = fencedBlocks('docs/guides/production.md').map(({ code }) => code);
-const [secrets = '', paste, start, ...atDesk] = blocks;
+const [secrets = '', paste, start, ...atDesk] = blocks.filter((code) => !/useradd|systemctl/.test(code));
 const missing = whyNoNamespaces();
 const NOTE = 'the first note';
 

@@ -47,7 +47,7 @@ test('the commands reach a cluster by the fingerprint that config init printed',
     ['types'],
     ['backup', 'create'],
     ['backup', 'verify'],
-    ['bench', '--http', '--rows', '20', '--seconds', '0.05', '--concurrency', '1'],
+    ['bench', '--http', '--rows', '20', '--seconds', '0.1', '--concurrency', '1'],
   ];
   for (const command of commands) {
     const { code, err } = await quorlite(...command, url, '--tls', pin, '--token', token);

@@ -37,8 +37,8 @@ export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): 
       link.limitIncoming?.(limit);
     }
 
-    begin().catch((error: Error) => {
-      if (!life.signal.aborted) told.closed(error.message);
+    begin().catch((error: NodeJS.ErrnoException) => {
+      if (!life.signal.aborted) told.closed(error.message || `${error.code}`);
     });
     return {
       send: (bytes) => link?.send(bytes),
