@@ -101,10 +101,7 @@ function explain(error: unknown, output: Output, where: string): string[] {
   return lines;
 }
 
-function hintOf({ code, hint, message }: QuorliteError): string | undefined {
-  if (code === 'NO_QUORUM' && /certificate|TLS handshake/.test(message)) {
-    return hint ?? 'say whom to trust: --tls sha256:… (quorlite tls fingerprint), or --tls ca=FILE';
-  }
+function hintOf({ code, hint }: QuorliteError): string | undefined {
   return OWN_HINTS[code] ?? hint ?? HINTS[code];
 }
 

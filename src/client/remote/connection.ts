@@ -314,7 +314,9 @@ function stranger(url: string, cause: QuorliteError): QuorliteError {
 
 function unreachable(url: string, reason: string): QuorliteError {
   return new QuorliteError('NO_QUORUM', `${url}: ${reason}`, {
-    hint: 'a node must run there: start one (quorlite dev, quorlite serve), or name the URL of another',
+    hint: /certificate/.test(reason)
+      ? 'say whom to trust: the option tls, or --tls sha256:…'
+      : 'a node must run there: start one (quorlite dev, quorlite serve), or name the URL of another',
   });
 }
 
