@@ -5,7 +5,7 @@ import { type Authority, deriveAuthority } from '../runtime/tls/authority.ts';
 import { openTls } from '../runtime/tls/tls.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { Command, Invocation } from './command.ts';
-import { targetOf } from './connection.ts';
+import { CONNECTION_FLAGS, targetOf } from './connection.ts';
 import { loadConfig, NODE_FLAGS } from './node-flags.ts';
 import { UsageError } from './usage.ts';
 
@@ -33,7 +33,7 @@ const caCommand: Command = {
   summary: "print the certificate of the cluster's authority, for curl, Prometheus and others",
   words: '[URL]',
   maxWords: 1,
-  flags: FLAGS,
+  flags: { ...FLAGS, timeout: CONNECTION_FLAGS['timeout']! },
   details:
     "It is made from a node's configuration, or fetched from URL and checked against a fingerprint.",
   examples: [
@@ -69,13 +69,13 @@ function ownAuthority({ flags, env }: Invocation): Promise<Authority> {
 }
 
 async function fetched(invocation: Invocation): Promise<string> {
-  const { urls, tls: given } = targetOf(invocation, invocation.words);
+  const { urls, tls: given, timeoutMs } = targetOf(invocation, invocation.words);
   if (given?.fingerprint === undefined) {
     throw new UsageError('what a URL shows is worth nothing unchecked', 'add --tls sha256:…');
   }
   const tls = await openTls(resolveTls({ fingerprint: given.fingerprint }));
   try {
-    return (await tls.optionsFor(urls[0]!)).ca!.join('');
+    return (await tls.optionsFor(urls[0]!, AbortSignal.timeout(timeoutMs))).ca!.join('');
   } catch (error) {
     throw new QuorliteError('CONFIG_INVALID', `${urls[0]}: ${(error as Error).message}`);
   }

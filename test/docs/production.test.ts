@@ -21,7 +21,9 @@ import { scratch } from '../tls/kit.ts';
 import { fencedBlocks } from './blocks.ts';
 
 const blocks = fencedBlocks('docs/guides/production.md').map(({ code }) => code);
-const [secrets = '', paste, start, ...atDesk] = blocks.filter((code) => !/useradd|systemctl/.test(code));
+const [secrets = '', paste, start, ...atDesk] = blocks.filter(
+  (code) => !/useradd|systemctl/.test(code),
+);
 const missing = whyNoNamespaces();
 const NOTE = 'the first note';
 
