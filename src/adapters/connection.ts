@@ -46,7 +46,9 @@ export interface Runner {
 }
 
 /** So many reads of a batch are sent side by side; they hold if all have seen one index. */
-const READS_AT_ONCE = 256;
+const READS_AT_ONCE = 64;
+/** One of them writes; or their snapshot went with its leader, or cannot be had. */
+const NEEDS_LOG: readonly string[] = ['SQL_READ_ONLY', 'TRANSACTION_ENDED', 'NOT_SUPPORTED'];
 const MODES: readonly unknown[] = [undefined, 'immediate', 'deferred', 'readonly'];
 
 /** Throws `BAD_REQUEST` for options that `what` does not take; `own` are those beside `StatementDefaults`. */
@@ -129,7 +131,7 @@ export class Connection implements Runner {
       }
       return this.client.begin === undefined ? null : await this.#readSnapshot(list);
     } catch (error) {
-      if ((error as QuorliteError).code === 'SQL_READ_ONLY') return null;
+      if (NEEDS_LOG.includes((error as QuorliteError).code)) return null;
       throw error;
     }
   }

@@ -7,8 +7,10 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
+import { ensureBuilt } from '../support/build.ts';
 import { ROOT } from '../tidy/source.ts';
 
+export const MINIFLARE = join(ROOT, 'test', 'runtimes', 'node_modules', 'miniflare');
 export const MODULES = join(import.meta.dirname, 'node_modules');
 
 /** Prisma neither looks for updates nor reports, and downloads no engine when it is told of one: `generate` never starts it. */
@@ -42,7 +44,7 @@ class Project {
   }
 }
 
-export function useProject(): Project {
+export function useProject(nodes: number = 3): Project {
   const project = new Project();
   beforeAll(async () => {
     project.folder = mkdtempSync(join(tmpdir(), 'quorlite-orms-'));
@@ -50,9 +52,12 @@ export function useProject(): Project {
     const modules = join(project.folder, 'node_modules');
     mkdirSync(modules);
     symlinkSync(ROOT, join(modules, 'quorlite'));
-    symlinkSync(join(ROOT, 'node_modules', 'drizzle-orm'), join(modules, 'drizzle-orm'));
+    for (const name of ['drizzle-orm', 'kysely']) {
+      symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
+    }
     for (const name of ['@prisma', 'prisma']) symlinkSync(join(MODULES, name), join(modules, name));
-    project.cluster = await ProcessCluster.create(3);
+    if (nodes === 0) return ensureBuilt();
+    project.cluster = await ProcessCluster.create(nodes);
     await project.cluster.start();
     project.client = patientClient(project.cluster.urls);
   }, 120_000);

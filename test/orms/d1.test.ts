@@ -8,10 +8,9 @@ import { integer, sqliteTable } from 'drizzle-orm/sqlite-core';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { connectSql } from '../../src/exports/client-sql.ts';
 import { d1, migrate } from '../../src/exports/d1.ts';
-import { ROOT } from '../tidy/source.ts';
-import { together, useProject } from './cluster.ts';
+import { MAIN } from '../kit/process-cluster.ts';
+import { MINIFLARE, together, useProject } from './cluster.ts';
 
-const MINIFLARE = join(ROOT, 'test', 'runtimes', 'node_modules', 'miniflare');
 const TABLES = `DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS t;
   CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE);
   CREATE TABLE child (t REFERENCES t ON DELETE CASCADE)`;
@@ -52,6 +51,7 @@ async function tour(db: D1Database): Promise<string[]> {
     () => db.batch([add.bind('b'), add.bind('a')]),
     () => db.batch([add.bind('c'), all]),
     () => db.batch([none, all]),
+    () => db.batch([db.prepare('WITH n AS (SELECT 1) DELETE FROM t WHERE id = 5'), all]),
     () => all.raw(),
     () => all.first(),
     () => all.first('v'),
@@ -123,7 +123,7 @@ test('exec takes a statement a line, without semicolons', async () => {
   expect(await DB.prepare('SELECT v FROM t').raw()).toEqual([[1], [2]]);
 });
 
-test.each([8, 300])('a batch of %i reads sees one moment, beside writes', async (length) => {
+test.each([8, 70])('a batch of %i reads sees one moment, beside writes', async (length) => {
   const reads = Array.from({ length }, () => DB.prepare('SELECT count(*) AS n FROM t'));
   await together(4, async () => {
     const [results] = await Promise.all([
@@ -160,6 +160,27 @@ test('rebuilds keep the children: by batch, exec and migrations', async () => {
   expect(await migrate(project.client, source)).toEqual({ applied: ['9_a.sql', "10_it's.sql"] });
   expect(await migrate(project.client, source)).toEqual({ applied: [] });
   expect(await DB.prepare('SELECT * FROM child').raw()).toEqual([[1]]);
+});
+
+test('an export of D1 is imported, and its migrations go on', async () => {
+  const dump = `PRAGMA defer_foreign_keys=TRUE;
+    CREATE TABLE applied(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE);
+    INSERT INTO "applied" ("id","name") VALUES(1,'1.sql');
+    DELETE FROM sqlite_sequence;
+    INSERT INTO "sqlite_sequence" ("name","seq") VALUES('applied',1);`;
+  await project.node(
+    MAIN,
+    'import',
+    project.write('app.sql', dump),
+    project.cluster.urls[0]!,
+  );
+  const migrations = [
+    { name: '1.sql', sql: 'nonsense' },
+    { name: '2.sql', sql: 'SELECT 1' },
+  ];
+  expect(await migrate(project.client, { migrations, migrationsTable: 'applied' })).toEqual({
+    applied: ['2.sql'],
+  });
 });
 
 test("drizzle's driver for D1 takes it, and dump gives a file", async () => {

@@ -65,6 +65,7 @@ describe('queries', () => {
       .where(eq(users.id, sql.placeholder('id')))
       .prepare();
     expect(await byId.get({ id: 1 })).toEqual(ada);
+    expect(await db.values('SELECT photo FROM users')).toStrictEqual([[ada.photo]]);
     expect(await byId.get({ id: 2 })).toBeUndefined();
     expect(await add(db, 'bob')).toMatchObject({ rowsAffected: 1, lastInsertRowid: 2 });
     expect(await db.all(sql`SELECT 1 AS a, ${2n ** 60n} AS a`)).toEqual([{ a: 2n ** 60n }]);

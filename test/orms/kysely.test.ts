@@ -62,6 +62,13 @@ test('ids, counts, values and errors', async () => {
   ).toEqual([{ name: 'b' }]);
 });
 
+test('blobs are buffers', async () => {
+  const query = db.selectNoFrom(sql`x'ff'`.as('blob'));
+  const rows = await query.execute();
+  for await (const row of query.stream()) rows.push(row);
+  expect(rows.map(({ blob }) => (blob as Buffer).toString('hex'))).toEqual(['ff', 'ff']);
+});
+
 test('streams, also of writes', async () => {
   await together(25, (i) => add(db, `${i}`));
   const ids = [];

@@ -174,7 +174,8 @@ const SEES: { readonly [room: string]: readonly string[] } = {
 };
 
 /** Files of other rooms that adapters use. They bring nothing of a node with them. */
-const LENT = /^src\/(state-machine\/sql-text|export\/text\/literals|runtime\/local-files)\.ts$/;
+const LENT =
+  /^src\/(state-machine\/sql-text|export\/text\/literals|runtime\/(local-files|buffers))\.ts$/;
 
 function roomOf(path: string): string {
   const face = /^src\/modules\/(?:[\w-]+\/)?([\w-]+)\.ts$/.exec(path)?.[1];

@@ -10,6 +10,7 @@ import {
 import * as utilities from 'drizzle-orm/utils';
 import type { ExecuteResult } from '../../client/contract.ts';
 import { lastWins } from '../../client/rows.ts';
+import { withBuffers } from '../../runtime/buffers.ts';
 import type { ArrayResult, Runner } from '../connection.ts';
 import { isClientError, SqliteError, throwAsSqlite } from '../sqlite-error.ts';
 
@@ -109,7 +110,7 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
       const asked = cache
         ? this.queryWithCache(sql, params, () => ask().catch(throwAsSqlite))
         : ask();
-      return map.call(this, await asked);
+      return map.call(this, withBuffers(await asked));
     } catch (error) {
       throw isClientError(error)
         ? new DrizzleQueryError(sql, params, new SqliteError(error))

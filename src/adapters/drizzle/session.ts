@@ -5,6 +5,7 @@ import { type SQLiteAsyncDialect, SQLiteSession, SQLiteTransaction } from 'drizz
 import { checkOptions } from '../../client/call-options.ts';
 import type { ExecuteResult } from '../../client/contract.ts';
 import { lastWins } from '../../client/rows.ts';
+import { withBuffers } from '../../runtime/buffers.ts';
 import { badRequest } from '../../wire/error.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import type { ArrayResult, Connection, OpenTransaction, Runner } from '../connection.ts';
@@ -61,7 +62,7 @@ export class Session<S extends Schema> extends SQLiteSession<
     const results = await connection.atomically(statements).catch(throwAsSqlite);
     const tables = prepared.flatMap((one) => one.written ?? []);
     if (tables.length > 0) await cache?.onMutate({ tables });
-    return results.map((result, i) => prepared[i]!.mapResult(result, true));
+    return results.map((result, i) => prepared[i]!.mapResult(withBuffers(result), true));
   }
 
   async transaction<T>(body: Body<S, T>, config: TransactionConfig = {}): Promise<T> {

@@ -8,9 +8,10 @@ import {
 } from 'kysely';
 import { lastWins } from '../../client/rows.ts';
 import type { Lock } from '../../modules/locks/client.ts';
+import { asBuffer, withBuffers } from '../../runtime/buffers.ts';
 import { badRequest } from '../../wire/error.ts';
 import { quotedName } from '../../wire/sql-names.ts';
-import type { SqlInput } from '../../wire/value.ts';
+import type { SqlInput, SqlValue } from '../../wire/value.ts';
 import {
   type AdapterOptions,
   type ClientSource,
@@ -118,7 +119,7 @@ export class KyselyConnection implements DatabaseConnection {
       if (query === this.control && (await this.#obey(sql))) return { rows: [] };
       this.#migrating?.signal.throwIfAborted();
       const result = await (this.#open ?? this.#connection).run(sql, parameters, options?.signal);
-      if (result.columns.length > 0) return { rows: lastWins(result) as R[] };
+      if (result.columns.length > 0) return { rows: lastWins(withBuffers(result)) as R[] };
       return {
         rows: [],
         insertId: BigInt(result.lastInsertRowid),
@@ -137,6 +138,7 @@ export class KyselyConnection implements DatabaseConnection {
     let rows: R[] = [];
     try {
       for await (const row of await this.#rowsOf(query, options?.signal)) {
+        for (const name in row) row[name] = asBuffer(row[name]!);
         if (rows.push(row as R) < chunkSize) continue;
         yield { rows };
         rows = [];
@@ -188,7 +190,7 @@ export class KyselyConnection implements DatabaseConnection {
   async #rowsOf(
     { sql, parameters, query }: CompiledQuery,
     signal: AbortSignal | undefined,
-  ): Promise<AsyncIterable<unknown> | unknown[]> {
+  ): Promise<AsyncIterable<Record<string, SqlValue>> | Record<string, SqlValue>[]> {
     const { client, options } = this.#connection;
     if (this.#open || query.kind !== 'SelectQueryNode' || client.stream === undefined) {
       return lastWins(await (this.#open ?? this.#connection).run(sql, parameters, signal));
