@@ -1,7 +1,7 @@
 /**
  * What drizzle adds to the plain client: the time of the same work through both, in turns, against three processes.
  *
- *   node bench/drizzle.mjs [--calls 2000] [--rounds 7] [--concurrency 1]
+ *   node bench/drizzle.mjs [--calls 500] [--rounds 7] [--concurrency 1]
  */
 import { parseArgs } from 'node:util';
 import { eq, sql } from 'drizzle-orm';
@@ -10,7 +10,7 @@ import { connect } from '../dist/node/client.js';
 import { drizzle } from '../dist/node/drizzle.js';
 import { startThree } from './three-nodes.mjs';
 
-const DEFAULTS = { calls: '2000', rounds: '7', concurrency: '1' };
+const DEFAULTS = { calls: '500', rounds: '7', concurrency: '1' };
 const options = Object.fromEntries(
   Object.entries(DEFAULTS).map(([name, given]) => [name, { type: 'string', default: given }]),
 );

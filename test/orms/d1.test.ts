@@ -168,12 +168,7 @@ test('an export of D1 is imported, and its migrations go on', async () => {
     INSERT INTO "applied" ("id","name") VALUES(1,'1.sql');
     DELETE FROM sqlite_sequence;
     INSERT INTO "sqlite_sequence" ("name","seq") VALUES('applied',1);`;
-  await project.node(
-    MAIN,
-    'import',
-    project.write('app.sql', dump),
-    project.cluster.urls[0]!,
-  );
+  await project.node(MAIN, 'import', project.write('app.sql', dump), project.cluster.urls[0]!);
   const migrations = [
     { name: '1.sql', sql: 'nonsense' },
     { name: '2.sql', sql: 'SELECT 1' },

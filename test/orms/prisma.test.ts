@@ -161,6 +161,16 @@ test('transactions are all or nothing, and nest', async () => {
   expect(await prisma.user.findMany()).toMatchObject([{ email: 'b' }]);
 });
 
+test('deferred foreign keys are checked at the commit', async () => {
+  const orphan = () => [
+    prisma.$executeRaw`PRAGMA defer_foreign_keys = 1`,
+    prisma.post.create({ data: { title: '', userId: -1 } }),
+  ];
+  await expect(prisma.$transaction(orphan())).rejects.toMatchObject({ code: 'P2003' });
+  await prisma.$transaction([...orphan(), prisma.user.create({ data: { id: -1, email: 'a' } })]);
+  expect(await prisma.post.count()).toBe(1);
+});
+
 test('sixteen transactions at a time lose nothing', async () => {
   await together(16, () =>
     prisma.$transaction(async (tx: Generated) => add(tx, `${await tx.user.count()}`)),
