@@ -3,7 +3,7 @@ import { createConnection } from 'node:net';
 import { connect } from '../dist/node/client.js';
 
 const { url, token, wrongPerSecond } = JSON.parse(process.argv[2]);
-const SOCKETS = 100;
+const SOCKETS = 200;
 const OUTSTANDING = 3000;
 let [answers, since] = [0, performance.now()];
 
@@ -11,16 +11,19 @@ let [answers, since] = [0, performance.now()];
 function sendWrongTokens() {
   const { hostname, port, host } = new URL(url);
   const request = `GET /v1/cluster HTTP/1.1\r\nHost: ${host}\r\nAuthorization: Bearer qlt_${'0'.repeat(44)}\r\n\r\n`;
-  const sockets = Array.from({ length: SOCKETS }, () =>
-    createConnection(Number(port), hostname).on('data', (bytes) => {
-      answers += String(bytes).split('HTTP/1.1 4').length - 1;
-    }),
-  );
-  const begun = performance.now();
-  let sent = 0;
+  const idle = Array.from({ length: SOCKETS }, () => {
+    const socket = createConnection(Number(port), hostname).on('data', (bytes) => {
+      if (!bytes.includes('HTTP/1.1 4')) return;
+      answers++;
+      idle.push(socket);
+    });
+    return socket;
+  });
+  let [due, at] = [0, performance.now()];
   setInterval(() => {
-    const due = ((performance.now() - begun) * wrongPerSecond) / 1000;
-    while (sent < due) sockets[sent++ % SOCKETS].write(request);
+    due = Math.min(SOCKETS, due + ((performance.now() - at) * wrongPerSecond) / 1000);
+    at = performance.now();
+    for (; due >= 1 && idle.length > 0; due--) idle.pop().write(request);
   }, 1);
 }
 

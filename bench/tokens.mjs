@@ -70,17 +70,17 @@ async function rates(urls, tokens) {
 async function beside(what, db, job) {
   const child = fork(new URL('token-floods.mjs', import.meta.url), [JSON.stringify(job)]);
   await once(child, 'message');
-  await sleep(1000);
+  await sleep(job.url ? 2000 : 0);
   child.send('count');
   await once(child, 'message');
-  const { p50, p99 } = await loop(1, () => write(db));
+  const { rate: own, p50, p99 } = await loop(1, () => write(db));
   child.send('count');
   const [rate] = await once(child, 'message');
   child.kill();
   await once(child, 'exit');
   say(
     `a write beside ${what}`,
-    `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms; those: ${rate}/s`,
+    `mean ${(1000 / own).toFixed(2)} ms, p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms; those: ${rate}/s`,
   );
 }
 

@@ -21,11 +21,12 @@ export interface ApiRequest
 
 /** An answer of which all is there. Names of headers are in lower case. */
 export class WholeAnswer {
-  readonly status = 200;
+  readonly status: number;
   readonly body: string | Uint8Array<ArrayBuffer>;
   readonly headers: Record<string, string>;
 
-  constructor(body: WholeAnswer['body'], headers: Record<string, string>) {
+  constructor(body: WholeAnswer['body'], headers: Record<string, string>, status: number = 200) {
+    this.status = status;
     this.body = body;
     this.headers = headers;
   }
@@ -37,7 +38,7 @@ export type Answer = Response | WholeAnswer;
 /** An answer as the web has it. */
 export function toResponse(answer: Answer): Response {
   if (!(answer instanceof WholeAnswer)) return answer;
-  return new Response(answer.body, { headers: answer.headers });
+  return new Response(answer.body, { status: answer.status, headers: answer.headers });
 }
 
 /** Calls `listener` when the caller hangs up, at once when it has. Returns how to stop listening. */

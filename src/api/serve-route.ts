@@ -8,10 +8,10 @@ import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { Caller } from './access/contract.ts';
 import { corsHeaders } from './access/cors.ts';
 import { bearerToken } from './access/credentials/texts.ts';
-import { sayWhoServed } from './answer.ts';
+import { answerHeaders, sayWhoServed } from './answer.ts';
 import type { ApiContext, Call, RequestEnvironment } from './context.ts';
 import { isLongBody, refuseForms } from './json/body.ts';
-import { type Answer, type ApiRequest, toResponse } from './messages.ts';
+import { type Answer, type ApiRequest, toResponse, WholeAnswer } from './messages.ts';
 import { problemResponse } from './problem.ts';
 import type { AnyRoute } from './route.ts';
 import { roleFor, TICKET, takesTicket } from './route-description.ts';
@@ -36,6 +36,8 @@ export type Serve = (served: Served) => Promise<Answer>;
 export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve {
   const role = roleFor(route);
   const name = `${route.method} ${route.path}`;
+  const refuse = route.foreign ?? problemResponse;
+  const refuseFlood = keptAnswers(api, refuse);
   return async (served) => {
     const { request } = served;
     const started = api.monotonicMs();
@@ -60,8 +62,11 @@ export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve 
     } catch (thrown) {
       const error = explain(api, route, thrown, call);
       if (!isTaken) door.meter.refused(error);
-      response = (route.foreign ?? problemResponse)(error);
-      sayWhoServed(api, response.headers);
+      if (error.code === 'RATE_LIMITED') response = await refuseFlood(error);
+      else {
+        response = refuse(error);
+        sayWhoServed(api, response.headers);
+      }
     }
     if (origin !== null) {
       response = toResponse(response);
@@ -69,6 +74,28 @@ export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve 
     }
     finish(api, route, response.status, api.monotonicMs() - started);
     return response;
+  };
+}
+
+/** A flood gets the same error again and again, whose answer is made once: a `Response` costs more than a short query. */
+function keptAnswers(
+  api: ApiContext,
+  refuse: (error: QuorliteError) => Response,
+): (error: QuorliteError) => Promise<WholeAnswer> {
+  let kept: WeakMap<QuorliteError, WholeAnswer> | undefined;
+  return async (error) => {
+    kept ??= new WeakMap();
+    let answer = kept.get(error);
+    if (answer === undefined) {
+      const made = refuse(error);
+      answer = new WholeAnswer(await made.text(), Object.fromEntries(made.headers), made.status);
+      kept.set(error, answer);
+    }
+    return new WholeAnswer(
+      answer.body,
+      Object.assign(answerHeaders(api), answer.headers),
+      answer.status,
+    );
   };
 }
 

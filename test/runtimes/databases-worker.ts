@@ -14,7 +14,7 @@ interface Environment {
   readonly QUORLITE_SECRET_API: string;
 }
 
-/** `/member` starts the cluster's node; `/NAME` notes a visit and answers with their number, `/stub/NAME` as well; `DELETE /NAME` forgets them. */
+/** `/member` starts the cluster's node; `/NAME` notes a visit and answers with their number, `/stub/NAME` as well; `DELETE /NAME` forgets them; `POST` makes a token. */
 async function answer(request: Request, env: Environment): Promise<Response> {
   const { pathname } = new URL(request.url);
   if (pathname === '/member') {
@@ -32,6 +32,9 @@ async function answer(request: Request, env: Environment): Promise<Response> {
     ? connect(stub, { token, timeoutMs: 3000 })
     : connect(env.QUORLITE, { name, token });
   try {
+    if (request.method === 'POST') {
+      return new Response((await db.tokens.create('app', { rights: ['write'] })).token);
+    }
     await db.execute('CREATE TABLE IF NOT EXISTS visit (id INTEGER PRIMARY KEY)');
     await db.execute('INSERT INTO visit DEFAULT VALUES');
     return Response.json(await db.queryOne('SELECT count(*) AS n FROM visit'));

@@ -36,7 +36,9 @@ for (const { column, missing, create } of WORKER_HOSTS) {
       expect(await ask('/ada', { method: 'DELETE', headers: { 'x-token': 'wrong' } })).toContain(
         'UNAUTHENTICATED',
       );
-      expect(await ask('/ada')).toBe('{"n":5}');
+      const headers = { 'x-token': await ask('/ada', { method: 'POST' }) };
+      expect(await ask('/ada', { method: 'DELETE', headers })).toContain('FORBIDDEN');
+      expect(await ask('/ada', { headers })).toBe('{"n":5}');
       // Whoever comes while it is deleted finds the old one or the new one, never one that vanishes.
       const [deleted, meanwhile] = await Promise.all([
         ask('/ada', { method: 'DELETE' }),
