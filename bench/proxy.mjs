@@ -1,7 +1,8 @@
 /**
  * What `quorlite proxy` adds to a request: the same calls straight to the leader and through the proxy, in alternating rounds.
+ * A process that only copies bytes between two sockets shows what any further hop costs on this machine.
  *
- *     node bench/proxy.mjs [--ms 4000]     milliseconds for each row and way
+ *     node bench/proxy.mjs [--ms 4000] [--warm 20000]     for each row and way: milliseconds, and calls before them
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,7 +16,9 @@ import { startThree } from './three-nodes.mjs';
 const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
 const GOAL_US = 150;
 const ROUNDS = 7;
-const { values } = parseArgs({ options: { ms: { type: 'string', default: '4000' } } });
+const { values } = parseArgs({
+  options: { ms: { type: 'string', default: '4000' }, warm: { type: 'string', default: '20000' } },
+});
 const agent = new Agent({ keepAlive: true });
 const READ = 'SELECT v FROM t WHERE id = 1';
 const WRITE = 'UPDATE t SET v = v + 1 WHERE id = 1';
@@ -26,12 +29,22 @@ const CALLS = {
   'HTTP, write': ({ url }) => post(`${url}/v1/execute`, { sql: WRITE }),
 };
 
+const RELAY = `const options = { host: '127.0.0.1', port: Number(process.argv[1]), noDelay: true };
+  const server = net.createServer(options, (near) => stream.pipeline(near, net.connect(options), near, () => {}));
+  server.listen(0, options.host, () => console.log(String(server.address().port)));`;
+
 async function post(url, body) {
   const headers = { 'content-type': 'application/json' };
   const sent = request(url, { method: 'POST', agent, headers }).end(JSON.stringify(body));
   const [response] = await once(sent, 'response');
   if (response.statusCode !== 200) throw new Error(`${url} answers ${response.statusCode}`);
   await once(response.resume(), 'end');
+}
+
+/** Code that is not optimized yet takes three times as long, and reads through the proxy meet more processes. */
+function warmUp(call) {
+  let left = Number(values.warm);
+  return closedLoop(32, call, () => left-- > 0);
 }
 
 /** For each way the median of its rounds. */
@@ -58,24 +71,30 @@ const flags = ['--listen', '127.0.0.1:0', '--log', 'error', '--json'];
 const proxy = spawn(process.execPath, [MAIN, 'proxy', ...cluster.urls, ...flags], {
   stdio: ['ignore', 'pipe', 'inherit'],
 });
+const { leaderUrl } = await db.cluster.status();
+const relay = spawn(process.execPath, ['-e', RELAY, new URL(leaderUrl).port]);
 try {
+  const relayUrl = `http://127.0.0.1:${Number(await once(relay.stdout, 'data'))}`;
   const { url } = JSON.parse(await once(proxy.stdout, 'data')).ready;
   const ways = [
-    { url: (await db.cluster.status()).leaderUrl, db },
+    { url: leaderUrl, db },
     { url, db: connect(url) },
+    { url: relayUrl, db: connect(relayUrl) },
   ];
   for (const [name, call] of Object.entries(CALLS)) {
-    const rates = (await compare(ways, call, 64, 'rate')).map(Math.round);
-    const [direct, through] = (await compare(ways, call, 1, 'p50')).map((ms) =>
+    for (const way of ways) await warmUp(() => call(way));
+    const rates = (await compare(ways.slice(0, 2), call, 64, 'rate')).map(Math.round);
+    const [direct, through, relayed] = (await compare(ways, call, 1, 'p50')).map((ms) =>
       Math.round(ms * 1000),
     );
-    const added = `${through - direct} µs added (goal: under ${GOAL_US})`;
+    const added = `${through - direct} µs added (goal: under ${GOAL_US}; bare TCP relay: ${relayed - direct})`;
     const busy = `64 outstanding: ${rates.join(' → ')} a second`;
     process.stdout.write(`${name.padEnd(22)} ${direct} → ${through} µs, ${added}; ${busy}\n`);
   }
   await Promise.all(ways.map((way) => way.db.close()));
 } finally {
   agent.destroy();
+  relay.kill('SIGKILL');
   proxy.kill('SIGKILL');
   await cluster.end();
 }

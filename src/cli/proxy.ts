@@ -1,14 +1,19 @@
 /** `quorlite proxy`: its flags, where it listens by default, and what its own token is used for. */
 import { parseHostPort } from '../config/address.ts';
+import { KEY_TEXTS } from '../config/key-texts.ts';
 import { flagLayer } from '../config/layers.ts';
 import { resolveLimits } from '../config/limits.ts';
 import type { NodeConfig } from '../config/node-config.ts';
+import { resolveTls } from '../config/tls.ts';
+import type { ResolvedTls } from '../config/tls-config.ts';
 import type { StartObserver } from '../proxy/copy/copy.ts';
 import { startProxy } from '../proxy/proxy.ts';
-import { createLogger, type Logger } from '../telemetry/logger.ts';
+import { readSecret } from '../runtime/servers/config.ts';
+import { ProcessLog } from '../runtime/servers/process-log.ts';
 import { type Command, ExitCode, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, type Target, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import { NODE_FLAGS } from './node-flags.ts';
+import { queuedStderr } from './queued-stderr.ts';
 import { loadStartNode } from './runtime.ts';
 import { StopRequest } from './stop-request.ts';
 import { UsageError } from './usage.ts';
@@ -23,6 +28,11 @@ export const proxyCommand: Command = {
   maxWords: 100,
   flags: {
     listen: { type: 'text', shape: 'HOST:PORT', help: 'where to bind', fallback: DEFAULT_LISTEN },
+    'listen-tls': {
+      type: 'text',
+      shape: 'cert=FILE,key=FILE,…',
+      help: "TLS of the proxy's own port, written as a node's tls",
+    },
     ...CONNECTION_FLAGS,
     timeout: { ...CONNECTION_FLAGS['timeout']!, help: 'how long a request waits for a node' },
     copy: {
@@ -58,14 +68,23 @@ async function run(invocation: Invocation): Promise<number> {
     limits: flags.text('limits'),
     log: flags.text('log'),
   }).values as NodeConfig;
-  const logger = openLogger(config);
+  const logger = new ProcessLog(
+    { log: config.log ?? 'info', logFormat: config.logFormat ?? null },
+    {},
+    queuedStderr(),
+  );
   const stop = new StopRequest();
   if (flags.on('exit-with-parent')) stop.onInputEnd();
   stop.onSignals(logger);
+  stop.onHangUp(() =>
+    logger.info('nothing to reload: changed certificates are taken by themselves'),
+  );
   const place = flags.text('copy');
   const proxy = await startProxy({
     urls: target.urls,
     listen,
+    listenTls: listenTlsOf(flags.text('listen-tls')),
+    tls: target.tls && resolveTls(target.tls),
     logger,
     limits: resolveLimits({ requestTimeoutMs: target.timeoutMs, ...config.limits }),
     askStatus:
@@ -86,20 +105,18 @@ async function run(invocation: Invocation): Promise<number> {
   return ExitCode.ok;
 }
 
-function copyAt(place: string, { urls, token }: Target, config: NodeConfig): StartObserver {
+function copyAt(place: string, { urls, token, tls }: Target, config: NodeConfig): StartObserver {
   const storage: NodeConfig = place === 'memory' ? { storage: place } : { dataDir: place };
   return async (doors) => {
     const startNode = await loadStartNode();
-    return startNode({ ...config, ...storage, ...doors, observe: urls, token });
+    return startNode({ ...config, ...storage, ...doors, observe: urls, token, tls });
   };
 }
 
-function openLogger({ log, logFormat }: NodeConfig): Logger {
-  process.stderr.on('error', () => {});
-  return createLogger({
-    level: typeof log === 'string' ? log : 'info',
-    format: logFormat ?? (process.stderr.isTTY ? 'pretty' : 'json'),
-    wallMs: () => Date.now(),
-    write: (line) => void process.stderr.write(`${line}\n`),
+function listenTlsOf(text: string | undefined): ResolvedTls | undefined {
+  if (text === undefined) return undefined;
+  return resolveTls(KEY_TEXTS.tls.read(text), {
+    readSecret,
+    origins: { tls: 'flag --listen-tls' },
   });
 }

@@ -5,15 +5,16 @@ import { listenHttp } from '../runtime/node/server.ts';
 import { createNodePlatform } from '../runtime/servers/platform.ts';
 import { Pool } from './cluster/pool.ts';
 import { Prober } from './cluster/probe.ts';
-import { Upstream } from './cluster/upstream.ts';
 import { Watch, type WatchOptions } from './cluster/watch.ts';
 import type { ProxyContext } from './context.ts';
 import { Admission } from './copy/admission.ts';
 import { openCopy, type StartObserver } from './copy/copy.ts';
 import { serveHttp, serveUpgrades } from './doors.ts';
+import { openProxyTls, type ProxyTls } from './tls.ts';
+import { Upstream } from './upstream/upstream.ts';
 
 /** What a proxy is made of. It gets no token, only the two things that need one: `askStatus` and `startCopy`. */
-export interface ProxyOptions extends Pick<WatchOptions, 'urls' | 'logger' | 'askStatus'> {
+export interface ProxyOptions extends ProxyTls, Pick<WatchOptions, 'askStatus'> {
   readonly listen: HostPort;
   readonly limits: NodeLimits;
   readonly startCopy: StartObserver | undefined;
@@ -31,6 +32,7 @@ export interface RunningProxy {
 /** Starts it, also while the cluster is away. Rejects with `CONFIG_INVALID`, `STORAGE_FAILED`. */
 export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
   const { listen, limits, logger, startCopy } = options;
+  const { front, trust } = await openProxyTls(options);
   const pool = new Pool();
   const prober = new Prober(createNodePlatform().timers);
   const watch = new Watch({
@@ -39,7 +41,7 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
     prober,
     isExposed: !isLoopback(listen.host),
     patienceMs: limits.requestTimeoutMs,
-    open: (url) => new Upstream(url),
+    open: (url) => new Upstream(url, trust),
   });
   const admission = new Admission(pool, prober);
   const context: ProxyContext = {
@@ -53,7 +55,7 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
   const onFull = (): void =>
     logger.warn('clients are cut off: there are limits.maxConnections of them');
   const server = await listenHttp(
-    { ...listen, limits, onFull },
+    { ...listen, limits, onFull, tls: front },
     serveUpgrades(context, logger),
     () => serveHttp(context, logger),
   );

@@ -131,6 +131,7 @@ export const STREAM_METHODS = [
   'snapshot',
   'export',
   'backup',
+  'whoami',
 ] as const;
 /** Name of a method. */
 export type StreamMethod = (typeof STREAM_METHODS)[number];

@@ -45,8 +45,19 @@ for (const runtime of SERVER_RUNTIMES) {
     const long = 'x'.repeat(1_500_000);
     const echoed = await post(`${proxy.url}/v1/query`, { sql: 'SELECT ?', params: [long] });
     expect(String(echoed.body['rows']) === long).toBe(true);
+    const body = new Blob([JSON.stringify({ sql: 'SELECT length(?)', params: [long] })]).stream();
+    const chunked = {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body,
+      duplex: 'half',
+    };
+    expect(await (await fetch(`${proxy.url}/v1/query`, chunked)).text()).toContain('[[1500000]]');
     const db = clientOf(proxy.url);
     expect((await db.queryOne('SELECT ? AS v', [long]))['v'] === long).toBe(true);
+    const hrana = new WebSocket(proxy.url, 'hrana2');
+    hrana.once('open', () => hrana.send('{"type":"hello","jwt":null}'));
+    expect(String(await once(hrana, 'message'))).toContain('hello_ok');
     proxy.child.kill('SIGTERM');
     expect(await proxy.ended).toBe(0);
   });
@@ -144,6 +155,33 @@ test('a write whose answer is lost goes again only where that is exactly-once', 
   for (const v of ['unkeyed', 'with key', 'in session']) expect(await rowsWith(v)).toBe(1);
   wires.lose = 'only read';
   expect((await post(`${url}/v1/query`, { sql: "SELECT 'only read'" })).status).toBe(200);
+});
+
+test("transactions, Hrana's streams and rqlite's API get to the right node", async () => {
+  const [one, two] = await Promise.all([startProxy(cluster.urls), startProxy(cluster.urls)]);
+  const { body } = await post(`${one.url}/v1/transactions`, {});
+  await post(`${two.url}/v1/transactions/${body['id']}/execute`, insert('carried'));
+  await post(`${one.url}/v1/transactions/${body['id']}/commit`, {});
+  const tx = await clientOf(one.url).begin();
+  const sql = "INSERT INTO t VALUES ('carried')";
+  await tx.execute(sql);
+  await tx.commit();
+
+  const [follower] = await cluster.followers();
+  const step = (sql: string): object => ({ type: 'execute', stmt: { sql } });
+  const begun = await post(`${follower!.url}/v2/pipeline`, {
+    requests: [step('BEGIN'), step(sql)],
+  });
+  const last = { requests: [step('COMMIT')], baton: begun.body['baton'] };
+  expect((await post(`${two.url}/v2/pipeline`, last)).body['base_url']).toBeNull();
+  await post(`${one.url}/db/execute?redirect`, [sql]);
+  expect(await rowsWith('carried')).toBe(4);
+  const told = (await (await fetch(`${one.url}/nodes`)).json()) as Record<
+    string,
+    { api_addr: string }
+  >;
+  expect(Object.values(told).map((node) => node.api_addr)).toEqual([one.url, one.url, one.url]);
+  await expect(once(new WebSocket(one.url, 'hrana9'), 'open')).rejects.toThrow('400');
 });
 
 test('an export that breaks off does not look whole', async () => {

@@ -1,5 +1,5 @@
 /** Which node the proxy gives a request to: the leader, the least busy of the others, or its own copy. */
-import type { Upstream } from './upstream.ts';
+import type { Upstream } from '../upstream/upstream.ts';
 
 /** `follower`: any node that is fresh enough will do. `copy`: the proxy's own copy will, too. */
 export type Preference = 'leader' | 'follower' | 'copy';

@@ -1,21 +1,19 @@
 /** What the proxy asks nodes, without a token: whether they are ready, who leads, whether they check tokens. */
 import { once } from 'node:events';
-import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
-import { json } from 'node:stream/consumers';
 import { afterPatience } from '../../client/remote/patience.ts';
 import type { Health } from '../../node/contract.ts';
 import type { Timers } from '../../platform/contract.ts';
 import { SILENT_MS } from '../limits.ts';
 import { asksForProof, helloOf } from '../stream/frames.ts';
-import type { Upstream } from './upstream.ts';
+import type { AnswerHead, HeaderFields } from '../upstream/answer-parser.ts';
+import { jsonOf } from '../upstream/connection.ts';
+import type { Upstream } from '../upstream/upstream.ts';
 
 /** What `/readyz` tells, for which no token is needed. */
 export interface Readiness extends Health {
   readonly id: number;
   readonly leader: number;
   readonly history: string;
-  /** Another process may have answered the last time. */
-  readonly isNewConnection: boolean;
 }
 
 /** A node has not answered in time. */
@@ -30,10 +28,10 @@ export class Prober {
   }
 
   async readiness(node: Upstream): Promise<Readiness> {
-    const { response, body, isNewConnection } = await this.get<Health>(node, '/readyz', {});
-    const { headers, statusCode } = response;
+    await this.#inTime(node.refresh());
+    const { status, headers, body } = await this.get<Health>(node, '/readyz', {});
     if (typeof body?.ok !== 'boolean' || !Array.isArray(body.reasons)) {
-      throw new Error(`this is no Quorlite: /readyz answers otherwise, with status ${statusCode}`);
+      throw new Error(`this is no Quorlite: /readyz answers otherwise, with status ${status}`);
     }
     if (headers['quorlite-served-by'] === undefined) {
       throw new Error(body.reasons.join('; ') || 'this is no node');
@@ -43,7 +41,6 @@ export class Prober {
       id: Number(headers['quorlite-served-by']),
       leader: Number(headers['quorlite-leader'] ?? 0),
       history: String(headers['quorlite-history'] ?? ''),
-      isNewConnection,
     };
   }
 
@@ -62,17 +59,19 @@ export class Prober {
 
   async get<T>(
     node: Upstream,
-    path: string,
-    headers: OutgoingHttpHeaders,
-  ): Promise<{ response: IncomingMessage; body: T | null; isNewConnection: boolean }> {
-    const request = node.request('GET', path, headers).on('error', () => {});
+    target: string,
+    given: HeaderFields,
+  ): Promise<AnswerHead & { readonly body: T | null }> {
+    const headers = { host: new URL(node.url).host, ...given };
+    const sending = node.send({ method: 'GET', target, headers });
     try {
-      const [response] = await this.#inTime(once(request.end(), 'response'));
-      const body = (await this.#inTime(json(response).catch(() => null))) as T | null;
-      return { response, body, isNewConnection: request.reusedSocket === false };
-    } catch (error) {
-      request.destroy();
-      throw error;
+      const answer = await this.#inTime(sending.answer);
+      return {
+        ...answer,
+        body: (await this.#inTime(jsonOf(answer).catch(() => null))) as T | null,
+      };
+    } finally {
+      sending.abort();
     }
   }
 

@@ -4,9 +4,9 @@ import { parseNodeUrl } from '../../config/address.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { LeaderHint } from '../../wire/stream-handshake.ts';
 import { MEMBERS_MS, PROBE_MS } from '../limits.ts';
+import type { Health, Upstream } from '../upstream/upstream.ts';
 import type { Pool } from './pool.ts';
 import { type Prober, Silence } from './probe.ts';
-import type { Health, Upstream } from './upstream.ts';
 
 type AskStatus = (url: string) => Promise<Pick<LeaderHint, 'members'>>;
 
@@ -81,7 +81,7 @@ export class Watch {
   close(): void {
     const { pool } = this.#options;
     this.#isClosed = true;
-    for (const node of new Set([...this.#given, ...pool.nodes])) node.close();
+    for (const node of new Set([...this.#given, ...pool.nodes])) node.cut();
     pool.nodes = [];
   }
 
@@ -101,14 +101,13 @@ export class Watch {
       }
       await sleep(PROBE_MS);
     }
-    node.close();
+    node.cut();
   }
 
   async #probe(node: Upstream): Promise<void> {
     const { pool, prober, isExposed } = this.#options;
-    const { ok, reasons, id, leader, history, isNewConnection } = await prober.readiness(node);
-    const isNew = isNewConnection || node.health === 'down';
-    if (isExposed && isNew && !(await prober.checksTokens(node))) {
+    const { ok, reasons, id, leader, history } = await prober.readiness(node);
+    if (isExposed && (await this.#isOpenToAll(node))) {
       throw new Error(
         'it asks for no token, and other machines can reach this proxy: give the nodes secretApi, or listen on 127.0.0.1',
       );
@@ -122,6 +121,20 @@ export class Watch {
     node.id = id;
     this.heard(node, leader);
     this.#note(node, ok ? 'ready' : 'unready', ok ? '' : reasons.join('; '));
+  }
+
+  /** A node in use that is too busy for another login stays in use, and is asked again. */
+  async #isOpenToAll(node: Upstream): Promise<boolean> {
+    const isInUse = node.health !== 'down';
+    if (isInUse && !node.hasReconnected) return false;
+    try {
+      const checksTokens = await this.#options.prober.checksTokens(node);
+      node.hasReconnected = false;
+      return !checksTokens;
+    } catch (error) {
+      if (isInUse) return false;
+      throw error;
+    }
   }
 
   /** The cluster that most of the given nodes named last, also those that are away now. */

@@ -49,7 +49,7 @@ export class Admission {
     if (node === null || this.#verdicts.size >= ADMITTED_CALLERS) return false;
     const verdict = this.#prober
       .get<WhoAmI>(node, '/v1/whoami', Object.fromEntries(judged))
-      .then(({ response, body }) => response.statusCode === 200 && mayReadCopy(body))
+      .then(({ status, body }) => status === 200 && mayReadCopy(body))
       .catch(() => false);
     this.#verdicts.set(key, verdict);
     return verdict;

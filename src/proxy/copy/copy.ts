@@ -9,8 +9,8 @@ import type { NodeConfig } from '../../config/node-config.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Pool } from '../cluster/pool.ts';
-import { Upstream } from '../cluster/upstream.ts';
 import { COPY_LAG_MS, PROBE_MS } from '../limits.ts';
+import { Upstream } from '../upstream/upstream.ts';
 
 /** Starts an observer of the cluster with these further keys. */
 export type StartObserver = (config: NodeConfig) => Promise<RunningNode>;
@@ -29,10 +29,12 @@ export async function openCopy(
     origins: ['*'],
     console: false,
   });
-  const copy = new Upstream(observer.url);
+  // An observer that has a certificate for the nodes shows it here, too, on a port that this very process holds.
+  const copy = new Upstream(observer.url, async () => ({ rejectUnauthorized: false }));
   copy.credentials = new Credentials(secretApi, findHashing);
   pool.copy = copy;
   const timer = setInterval(() => {
+    void copy.refresh();
     const problem = problemOf(observer, pool);
     const health = problem === '' ? 'ready' : 'down';
     if (health === copy.health) return;
@@ -43,7 +45,7 @@ export async function openCopy(
   }, PROBE_MS);
   return () => {
     clearInterval(timer);
-    copy.close();
+    copy.cut();
     return observer.shutdown();
   };
 }

@@ -1,20 +1,21 @@
 /** How a node's answer gets through the proxy: as it comes, without addresses to dial, and never looking whole when it broke off. */
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { Transform } from 'node:stream';
+import type { ServerResponse } from 'node:http';
+import { finished, Readable, Transform } from 'node:stream';
 import { type Problem, problemHeaders, toProblem } from '../../api/problem.ts';
 import { EVENT_STREAM } from '../../api/server-events.ts';
 import { FrameSplitter } from '../../client/remote/frame-splitter.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream.ts';
-import type { Upstream } from '../cluster/upstream.ts';
 import type { ProxyContext } from '../context.ts';
 import { hideMembers } from '../stream/frames.ts';
+import type { NodeAnswer } from '../upstream/connection.ts';
+import type { Upstream } from '../upstream/upstream.ts';
 import { endToEnd } from './headers.ts';
 import { pathOf } from './routing.ts';
 
 /** An answer whose problem has been read. */
 export interface Refusal {
-  readonly answer: IncomingMessage;
+  readonly answer: NodeAnswer;
   readonly problem: Problem;
 }
 
@@ -22,27 +23,29 @@ export interface Refusal {
 export function passAnswer(
   context: ProxyContext,
   node: Upstream,
-  answer: IncomingMessage,
+  answer: NodeAnswer,
   response: ServerResponse,
 ): void {
-  const headers = endToEnd(answer);
+  const headers = endToEnd(answer.headers);
   const type = headers['content-type'];
   const hasFrames = type === STREAM_MEDIA_TYPE && pathOf(response.req) === STREAM_PATH;
   if (hasFrames) delete headers['content-length'];
-  response.writeHead(answer.statusCode!, headers);
-  if (!hasFrames && answer.readableLength === Number(headers['content-length'])) {
-    response.end(answer.read() ?? undefined);
-    answer.resume();
+  response.writeHead(answer.status, headers);
+  const { body } = answer;
+  if (!hasFrames && !(body instanceof Readable)) {
+    // Head and text leave in one write.
+    response.end(body.toString('latin1'), 'latin1');
     return;
   }
+  const source = body instanceof Readable ? body : Readable.from([body]);
   const cut = (): void => void response.destroy();
-  answer.on('error', cut);
+  finished(source, (error) => error && cut());
   if (type === EVENT_STREAM) {
     context.lasting.add(cut);
     response.on('close', () => context.lasting.delete(cut));
   }
-  if (hasFrames) answer.pipe(withoutMembers(context, node)).on('error', cut).pipe(response);
-  else answer.pipe(response);
+  if (hasFrames) source.pipe(withoutMembers(context, node)).on('error', cut).pipe(response);
+  else source.pipe(response);
 }
 
 function withoutMembers({ watch }: ProxyContext, node: Upstream): Transform {
@@ -68,8 +71,8 @@ export function passRefusal(
   if (hangsUp(response, problem.status)) return;
   const outcome = isInDoubt && problem.outcome === 'not-applied' ? 'unknown' : problem.outcome;
   const body = JSON.stringify({ ...problem, outcome, leader: undefined });
-  const headers = { ...endToEnd(answer), 'content-length': Buffer.byteLength(body) };
-  response.writeHead(answer.statusCode!, headers).end(body);
+  const headers = { ...endToEnd(answer.headers), 'content-length': Buffer.byteLength(body) };
+  response.writeHead(answer.status, headers).end(body);
 }
 
 /** Answers in the proxy's own name. Any page may read that. */

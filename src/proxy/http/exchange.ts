@@ -2,15 +2,15 @@
  * When the proxy sends an HTTP request to another node: if it never left, if a node says that it was not applied, or if it is
  * a read or a keyed write. Any other write whose answer is lost ends with the outcome `unknown`.
  */
-import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
-import { buffer } from 'node:stream/consumers';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { PROBLEM_TYPE, type Problem } from '../../api/problem.ts';
 import { PASSING } from '../../client/remote/failed-attempt.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Preference } from '../cluster/pool.ts';
-import type { Upstream } from '../cluster/upstream.ts';
 import { clusterAway, type ProxyContext } from '../context.ts';
 import { PROBE_MS } from '../limits.ts';
+import { jsonOf } from '../upstream/connection.ts';
+import type { Sending, Upstream } from '../upstream/upstream.ts';
 import { passAnswer, passRefusal, type Refusal, refuse } from './answer.ts';
 import { type KeptBody, keepBody } from './body.ts';
 import { forwardedHeaders } from './headers.ts';
@@ -42,9 +42,7 @@ class Exchange {
   readonly #body: KeptBody;
   readonly #routing: Routing;
   readonly #tried: Set<Upstream> = new Set();
-  #outgoing: ClientRequest | null = null;
-  /** Bytes of the current attempt may have reached its node. */
-  #isSent = false;
+  #sending: Sending | null = null;
   /** An attempt may have been applied. */
   #isInDoubt = false;
   #refusal: Refusal | null = null;
@@ -62,7 +60,7 @@ class Exchange {
     this.#routing = routingOf(request, body);
     response.on('close', () => {
       if (response.writableEnded && (body.isWhole || request.readableEnded)) return;
-      this.#outgoing?.destroy();
+      this.#sending?.abort();
       // A caller that is refused early reads why only when it is rid of its body.
       request.unpipe().resume();
     });
@@ -83,7 +81,7 @@ class Exchange {
       this.#tried.add(node);
       const next = await this.#attempt(node).catch(() => this.#lost());
       if (next === 'answered') return;
-      if (next === 'give up' || (this.#isSent && !this.#body.isWhole)) break;
+      if (next === 'give up' || (this.#sending?.isSent() && !this.#body.isWhole)) break;
     } while (performance.now() < deadline);
     if (this.#refusal !== null) passRefusal(this.#refusal, this.#isInDoubt, this.#response);
     else refuse(this.#response, this.#isInDoubt ? answerLost() : clusterAway());
@@ -107,16 +105,17 @@ class Exchange {
   }
 
   async #attempt(node: Upstream): Promise<'answered' | 'again' | 'give up'> {
-    const answer = await this.#send(node);
-    const { statusCode = 0, headers } = answer;
+    this.#sending = this.#send(node);
+    const answer = await this.#sending.answer;
+    const { status, headers } = answer;
     const leader = headers['quorlite-leader'];
     if (leader !== undefined) this.#context.watch.heard(node, Number(leader));
     const isProblem = headers['content-type'] === PROBLEM_TYPE && this.#request.method !== 'HEAD';
-    if (!isProblem || !isRefusal(statusCode)) {
+    if (!isProblem || !isRefusal(status)) {
       passAnswer(this.#context, node, answer, this.#response);
       return 'answered';
     }
-    const problem = JSON.parse((await buffer(answer)).toString()) as Problem;
+    const problem = (await jsonOf(answer)) as Problem;
     if (node === this.#context.pool.copy) return 'again';
     this.#refusal = { answer, problem };
     if (!PASSING.has(problem.code) || this.#routing.node !== 0) return 'give up';
@@ -124,7 +123,7 @@ class Exchange {
   }
 
   #lost(): 'again' | 'give up' {
-    if (!this.#isSent) return 'again';
+    if (!this.#sending?.isSent()) return 'again';
     this.#refusal = null;
     return this.#doubt();
   }
@@ -135,37 +134,13 @@ class Exchange {
     return effect === 'write' ? 'give up' : 'again';
   }
 
-  #send(node: Upstream): Promise<IncomingMessage> {
+  #send(node: Upstream): Sending {
     const request = this.#request;
-    const headers = forwardedHeaders(request);
-    if (node.credentials !== null) headers.authorization = `Bearer ${node.credentials.token}`;
-    this.#isSent = false;
-    return new Promise((resolve, reject) => {
-      const outgoing = node.request(request.method!, request.url!, headers);
-      this.#outgoing = outgoing;
-      const cut = (): void => {
-        outgoing.destroy();
-        reject(new Error('the node is silent'));
-      };
-      node.users.add(cut);
-      outgoing.on('close', () => node.users.delete(cut));
-      outgoing.on('response', resolve).on('error', reject);
-      outgoing.on('socket', (socket) => {
-        if (socket.connecting) socket.once('connect', () => this.#write(outgoing));
-        else this.#write(outgoing);
-      });
-    });
-  }
-
-  #write(outgoing: ClientRequest): void {
     const { bytes, isWhole } = this.#body;
-    this.#isSent = true;
-    if (isWhole) {
-      outgoing.end(bytes);
-      return;
-    }
-    outgoing.write(bytes);
-    this.#request.pipe(outgoing);
+    const headers = forwardedHeaders(request);
+    if (node.credentials !== null) headers['authorization'] = `Bearer ${node.credentials.token}`;
+    const rest = isWhole ? undefined : request;
+    return node.send({ method: request.method!, target: request.url!, headers, body: bytes, rest });
   }
 }
 

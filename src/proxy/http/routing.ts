@@ -21,9 +21,9 @@ export interface Routing {
 /** Routes that obey `Idempotency-Key`, in every release that has them. */
 const KEYED = /^\/v1\/(execute|txn|batch|migrate|settings|(counters|topics)\/[^/]+|cache\/.+)$/;
 const SAFE_METHODS: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OPTIONS']);
-const HRANA = /\/v\d(-protobuf)?\/(pipeline|cursor)$/;
-/** In a JSON text such quotes can only be those of a name. In Protobuf the baton is field 1. */
-const BATON = /(?:"baton"\s*:\s*"|^\n[\x80-\xff]?[^\x80-\xff])(\d+)\./;
+const HRANA = /^\/v\d\/(pipeline|cursor)$/;
+/** In a JSON text such quotes can only be those of a name. */
+const BATON = /"baton"\s*:\s*"(\d+)\./;
 
 /** The path of a request, without the name of the database. */
 export function pathOf({ url = '' }: Pick<IncomingMessage, 'url'>): string {

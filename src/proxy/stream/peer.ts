@@ -1,11 +1,12 @@
 /** One WebSocket of a relay, and back pressure: whoever fills a socket is not read until that has drained. */
-import type { OutgoingHttpHeaders } from 'node:http';
+
 import { json } from 'node:stream/consumers';
 import { WebSocket } from 'ws';
 import type { Problem } from '../../api/problem.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
-import type { Upstream } from '../cluster/upstream.ts';
 import { BUFFERED_BYTES } from '../limits.ts';
+import type { HeaderFields } from '../upstream/answer-parser.ts';
+import type { Upstream } from '../upstream/upstream.ts';
 
 /** What is told of a socket. */
 export interface PeerEvents {
@@ -37,12 +38,7 @@ export class Peer {
   }
 
   /** Connects to a node in a client's name, and says that client's `hello`. */
-  static dial(
-    node: Upstream,
-    headers: OutgoingHttpHeaders,
-    hello: Uint8Array,
-    events: PeerEvents,
-  ): Peer {
+  static dial(node: Upstream, headers: HeaderFields, hello: Uint8Array, events: PeerEvents): Peer {
     const socket = node.dial(headers);
     const peer = new Peer(socket, events);
     const cut = (): void => peer.#end();

@@ -2,15 +2,16 @@
  * How the reads of a WebSocket get to a second node without the proxy knowing the token: the client answers that node's
  * challenge itself. A read that is refused there, or lost before its first answer, goes to the client's first node.
  */
-import type { OutgoingHttpHeaders } from 'node:http';
+
 import { PASSING } from '../../client/remote/failed-attempt.ts';
 import type { FrameBounds } from '../../client/remote/frame-splitter.ts';
 import { ClientHandshake } from '../../client/remote/handshake.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import { readError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { Upstream } from '../cluster/upstream.ts';
 import { KEPT_BYTES } from '../limits.ts';
+import type { HeaderFields } from '../upstream/answer-parser.ts';
+import type { Upstream } from '../upstream/upstream.ts';
 import { asksForProof, errorFrame, filterFrames, frameOf, helloOf, readBody } from './frames.ts';
 import { Peer, type PeerEvents } from './peer.ts';
 
@@ -18,7 +19,7 @@ import { Peer, type PeerEvents } from './peer.ts';
 export interface ReaderOptions {
   readonly client: Peer;
   readonly first: Peer;
-  readonly headers: OutgoingHttpHeaders;
+  readonly headers: HeaderFields;
   readonly hello: Uint8Array;
   /** Whether the first node asked for a token: the client would take a node that differs for an impostor. */
   readonly asksForProof: boolean;

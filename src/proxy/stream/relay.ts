@@ -2,7 +2,7 @@
  * A client's WebSocket through the proxy: which node gets each frame, and when the client is asked to connect again because
  * the leader has moved. Logins pass through, and writes are never repeated here: the client's session does that.
  */
-import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import type { WebSocket } from 'ws';
 import { type FrameBounds, framesOf } from '../../client/remote/frame-splitter.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -10,11 +10,12 @@ import * as StreamFrame from '../../wire/stream-frames.ts';
 import { readHello } from '../../wire/stream-greeting.ts';
 import type { LeaderHint } from '../../wire/stream-handshake.ts';
 import { writeCall } from '../../wire/stream-requests.ts';
-import type { Upstream } from '../cluster/upstream.ts';
 import { clusterAway, type ProxyContext } from '../context.ts';
 import { mayReadCopy } from '../copy/admission.ts';
-import { upgradeHeaders } from '../http/tunnel.ts';
+import { forwardedHeaders } from '../http/headers.ts';
 import { LOGIN_BYTES, LOGIN_MS, READER_PAUSE_MS } from '../limits.ts';
+import type { HeaderFields } from '../upstream/answer-parser.ts';
+import type { Upstream } from '../upstream/upstream.ts';
 import {
   asksForProof,
   errorFrame,
@@ -44,7 +45,7 @@ interface First {
 export class Relay implements PeerEvents {
   readonly #context: ProxyContext;
   readonly #client: Peer;
-  readonly #headers: OutgoingHttpHeaders;
+  readonly #headers: HeaderFields;
   /** Nodes that cannot be its reader. */
   readonly #unfit: Set<Upstream> = new Set();
   readonly #endLogin: () => void;
@@ -59,8 +60,10 @@ export class Relay implements PeerEvents {
   constructor(context: ProxyContext, socket: WebSocket, request: IncomingMessage) {
     this.#context = context;
     this.#client = new Peer(socket, this);
-    const headers = Object.entries(upgradeHeaders(request));
-    this.#headers = Object.fromEntries(headers.filter(([name]) => !/^sec-websocket-/.test(name)));
+    const headers = Object.entries(forwardedHeaders(request));
+    this.#headers = Object.fromEntries(
+      headers.filter(([name]) => !/^(sec-websocket|content)-/.test(name)),
+    );
     this.#endLogin = boundLogin(request, () => socket.terminate());
     context.lasting.add(this.#sendAway);
     context.pool.listeners.add(this.#review);
@@ -128,9 +131,7 @@ export class Relay implements PeerEvents {
     if (this.#context.pool.copy === null) return;
     this.#mayReadCopy = 'asked';
     peer.send(
-      frameOf(StreamFrame.call, OWN_REQUEST, (out) =>
-        writeCall(out, 'whoami' as 'status', LOGIN_MS, 0, '{}'),
-      ),
+      frameOf(StreamFrame.call, OWN_REQUEST, (out) => writeCall(out, 'whoami', LOGIN_MS, 0, '{}')),
     );
   }
 

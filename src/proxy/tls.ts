@@ -1,0 +1,63 @@
+/**
+ * TLS on both sides of the proxy, and when it shows nodes a certificate: only if it asks its own callers for one. Else it
+ * would let anybody past the nodes' `tls.clients`.
+ */
+import { servesTls } from '../config/tls.ts';
+import type { ResolvedTls } from '../config/tls-config.ts';
+import { openTls, type Tls } from '../runtime/tls/tls.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import { QuorliteError } from '../wire/error.ts';
+import { LOGIN_MS } from './limits.ts';
+import type { Trust } from './upstream/upstream.ts';
+
+/** What is set of TLS. */
+export interface ProxyTls {
+  /** Of the proxy's own port. */
+  readonly listenTls: ResolvedTls | undefined;
+  /** Towards the nodes. */
+  readonly tls: ResolvedTls | undefined;
+  readonly urls: readonly string[];
+  readonly logger: Logger;
+}
+
+/** Reads or makes the certificates. Rejects with `CONFIG_INVALID`. */
+export async function openProxyTls(
+  options: ProxyTls,
+): Promise<{ front?: Tls | undefined; trust?: Trust }> {
+  const { listenTls, tls, logger } = options;
+  const asksCallers = (listenTls?.clients.length ?? 0) > 0;
+  check(options, asksCallers);
+  const front =
+    listenTls && (await openTls(listenTls, { logger, hosts: ['localhost', '127.0.0.1', '::1'] }));
+  const fingerprint = front?.certificates.authority?.fingerprint;
+  if (fingerprint !== undefined) logger.info('TLS is on', { fingerprint });
+  if (tls === undefined) return { front };
+  const back = await openTls(tls, { logger });
+  return {
+    front,
+    async trust(url) {
+      const { cert, key, ...anonymous } = await back.optionsFor(url, AbortSignal.timeout(LOGIN_MS));
+      return asksCallers ? { ...anonymous, cert, key } : anonymous;
+    },
+  };
+}
+
+function check({ listenTls, tls, urls }: ProxyTls, asksCallers: boolean): void {
+  if (listenTls !== undefined && !servesTls(listenTls)) {
+    throw invalid('--listen-tls has no certificate', 'give it cert=FILE,key=FILE');
+  }
+  if (tls?.cert && !asksCallers) {
+    throw invalid(
+      'every caller would reach the nodes under the certificate in --tls',
+      "for the proxy's own port write --listen-tls; for mutual TLS give that ca and clients, too",
+    );
+  }
+  const plain = urls.find((url) => url.startsWith('http:'));
+  if (tls !== undefined && !tls.allowPlain && plain !== undefined) {
+    throw invalid(`--tls is set, but ${plain} is not encrypted`, 'write https://');
+  }
+}
+
+function invalid(message: string, hint: string): QuorliteError {
+  return new QuorliteError('CONFIG_INVALID', message, { hint });
+}
