@@ -18,7 +18,10 @@ export async function prepareLoad(client: Client): Promise<void> {
 }
 
 /** Starts a writer for each client; the function that comes back ends them all. */
-export function startLoad(clients: { readonly [name: string]: Client }): {
+export function startLoad(
+  clients: { readonly [name: string]: Client },
+  pauseMs = 0,
+): {
   readonly writers: readonly Writer[];
   stop(): Promise<void>;
 } {
@@ -36,6 +39,7 @@ export function startLoad(clients: { readonly [name: string]: Client }): {
         writer.error = error;
       }
       writer.longestMs = Math.max(writer.longestMs, performance.now() - begun);
+      if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
   });
   return {

@@ -1,0 +1,63 @@
+# Three nodes with TLS between them, and a proxy at http://127.0.0.1:4000. docs/guides/containers.md shows how to write .env.
+name: quorlite
+
+x-container: &container
+  image: ${IMAGE:-quorlite:0.2.0}
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  restart: unless-stopped
+  stop_grace_period: 30s
+
+x-node: &node
+  <<: *container
+  healthcheck:
+    # On loopback and without a secret, so the certificate does not matter.
+    test:
+      - CMD
+      - node
+      - -e
+      - "https.get('https://localhost:4001/readyz', { rejectUnauthorized: false }, (r) => process.exit(r.statusCode === 200 ? 0 : 1))"
+    interval: 5s
+    timeout: 5s
+    start_period: 10m
+
+x-cluster: &cluster
+  # The founders. Further nodes join through them, so this stays as it is.
+  QUORLITE_NODES: 1=https://node1:4001,2=https://node2:4001,3=https://node3:4001
+  QUORLITE_TLS: auto
+  QUORLITE_SECRET_RAFT: ${QUORLITE_SECRET_RAFT:?write it into .env}
+  QUORLITE_SECRET_API: ${QUORLITE_SECRET_API:?write it into .env}
+
+services:
+  node1:
+    <<: *node
+    environment: { <<: *cluster, QUORLITE_NODE_ID: "1", QUORLITE_ADVERTISE: "https://node1:4001" }
+    volumes: ["node1:/data"]
+  node2:
+    <<: *node
+    environment: { <<: *cluster, QUORLITE_NODE_ID: "2", QUORLITE_ADVERTISE: "https://node2:4001" }
+    volumes: ["node2:/data"]
+  node3:
+    <<: *node
+    environment: { <<: *cluster, QUORLITE_NODE_ID: "3", QUORLITE_ADVERTISE: "https://node3:4001" }
+    volumes: ["node3:/data"]
+  node4:
+    <<: *node
+    profiles: [five]
+    environment: { <<: *cluster, QUORLITE_NODE_ID: "4", QUORLITE_ADVERTISE: "https://node4:4001" }
+    volumes: ["node4:/data"]
+  node5:
+    <<: *node
+    profiles: [five]
+    environment: { <<: *cluster, QUORLITE_NODE_ID: "5", QUORLITE_ADVERTISE: "https://node5:4001" }
+    volumes: ["node5:/data"]
+  proxy:
+    <<: *container
+    command: [proxy, --listen, "0.0.0.0:4000"]
+    environment:
+      QUORLITE_URL: https://node1:4001,https://node2:4001,https://node3:4001
+      QUORLITE_TLS: ${FINGERPRINT:?write it into .env}
+    ports: ["127.0.0.1:4000:4000"]
+
+volumes: { node1: {}, node2: {}, node3: {}, node4: {}, node5: {} }

@@ -1,0 +1,110 @@
+/** What Kubernetes, Compose and systemd would make of the files in `deploy`: commands, variables, volumes and probes. */
+import { parse, parseAllDocuments } from 'yaml';
+import { deployFile, type Environment, type Image, variablesOf } from './image.ts';
+
+/** A request from outside, or a command inside. */
+export type Probe = { scheme: string; port: number; path: string } | readonly string[];
+
+/** One container or service. */
+export interface Workload {
+  /** Its name in the DNS; up to the first dot, its host name. */
+  readonly name: string;
+  readonly command: readonly string[];
+  readonly env: Environment;
+  readonly workdir: string;
+  /** The only folder that it can write. */
+  readonly volume: string;
+  /** Files in `/etc/quorlite`. */
+  readonly files?: Environment;
+  /** Flags that an operator's commands need there. */
+  readonly flags?: readonly string[];
+  readonly probes: readonly Probe[];
+  readonly graceSeconds: number;
+}
+
+/** The workload of node `id`. */
+export type Platform = (id: number, image: Image) => Workload;
+
+/** What the guide has an operator make. */
+export const SECRETS = {
+  QUORLITE_SECRET_RAFT: '6f1d0c9be2a84f7d93b5c0a17e48d2f6b3a9c5e1',
+  QUORLITE_SECRET_API: 'c47a90e3d15b48f2a6e80d3b79c1f5a2',
+};
+
+/** The objects of the manifest. */
+export const MANIFEST = parseAllDocuments(deployFile('kubernetes/quorlite.yaml')).map((one) =>
+  one.toJS(),
+);
+
+/** A pod of the StatefulSet. */
+export const kubernetes: Platform = (id, image) => {
+  const [{ metadata, spec }] = MANIFEST;
+  const [container] = spec.template.spec.containers;
+  const pod = `${metadata.name}-${id - 1}`;
+  const fields: Environment = { 'metadata.name': pod, 'metadata.namespace': 'shop' };
+  const env: Record<string, string> = { ...image.env, ...(container.envFrom && SECRETS) };
+  for (const { name, value, valueFrom } of container.env) {
+    env[name] = valueFrom
+      ? fields[valueFrom.fieldRef.fieldPath]!
+      : String(value).replace(/\$\((\w+)\)/g, (whole, earlier) => env[earlier] ?? whole);
+  }
+  return {
+    name: `${pod}.${spec.serviceName}.shop.svc`,
+    command: [...(container.command ?? image.entrypoint), ...(container.args ?? image.cmd)],
+    env,
+    workdir: image.workdir,
+    volume: container.volumeMounts[0].mountPath,
+    probes: [container.livenessProbe.httpGet, container.readinessProbe.httpGet],
+    graceSeconds: spec.template.spec.terminationGracePeriodSeconds,
+  };
+};
+
+/** A service of the Compose file; `dotEnv` is what stands in `.env`. */
+export function composeService(name: string, image: Image, dotEnv: Environment): Workload {
+  const text = deployFile('compose/compose.yaml').replace(
+    /\$\{(\w+):.*?\}/g,
+    (_, key) => dotEnv[key] ?? '',
+  );
+  const service = parse(text, { merge: true }).services[name];
+  return {
+    name,
+    command: [...image.entrypoint, ...(service.command ?? image.cmd)],
+    env: { ...image.env, ...service.environment },
+    workdir: image.workdir,
+    volume: service.volumes?.[0].split(':')[1] ?? image.workdir,
+    probes: service.healthcheck ? [service.healthcheck.test.slice(1)] : [],
+    graceSeconds: Number.parseInt(service.stop_grace_period, 10),
+  };
+}
+
+/** A node of the Compose file. */
+export const compose: Platform = (id, image) => composeService(`node${id}`, image, SECRETS);
+
+/** A setting of the systemd unit. */
+export function unitSetting(name: string): string {
+  return new RegExp(`^${name}=(.*)`, 'm').exec(deployFile('systemd/quorlite.service'))![1]!;
+}
+
+/** The unit on a machine that has the image's files. A unit has no probe: the guide waits for `/readyz`. */
+export const systemd: Platform = (id) => ({
+  name: `db${id}.example.com`,
+  command: unitSetting('ExecStart').split(' '),
+  env: { PATH: '/usr/bin', ...variablesOf(unitSetting('Environment')) },
+  workdir: unitSetting('WorkingDirectory'),
+  volume: `/var/lib/${unitSetting('StateDirectory')}`,
+  files: {
+    'quorlite.toml': deployFile('systemd/quorlite.toml')
+      .replace('id = 1', `id = ${id}`)
+      .replace('//db1', `//db${id}`),
+    'secret-raft': `${SECRETS.QUORLITE_SECRET_RAFT}\n`,
+    'secret-api': `${SECRETS.QUORLITE_SECRET_API}\n`,
+  },
+  flags: [
+    '--tls',
+    'auto=true,secret=file:/etc/quorlite/secret-raft',
+    '--token',
+    'file:/etc/quorlite/secret-api',
+  ],
+  probes: [{ scheme: 'HTTPS', port: 4001, path: '/readyz' }],
+  graceSeconds: Number(unitSetting('TimeoutStopSec')),
+});
