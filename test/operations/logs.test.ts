@@ -30,10 +30,13 @@ test('slow reads and writes come with shape and plan, and without their values',
   await planOf('SELECT ?');
   expect(node!.output).not.toContain('private');
 
-  await Promise.all(Array.from({ length: 1000 }, (_, i) => db.query(`SELECT 1 AS column${i}`)));
-  const { queries } = await (await fetch(`${node!.url}/v1/slow-queries`)).json();
-  expect(queries).toHaveLength(100);
-  expect(await metric(node!.url, 'slow_queries_total')).toBe(1004);
+  expect(await metric(node!.url, 'slow_queries_total')).toBe(4);
+  const kept = await eventually(async () => {
+    await Promise.all(Array.from({ length: 200 }, (_, i) => db.query(`SELECT 1 AS column${i}`)));
+    const text = await (await fetch(`${node!.url}/v1/slow-queries`)).text();
+    return text.includes('people') ? null : JSON.parse(text).queries;
+  });
+  expect(kept).toHaveLength(100);
 });
 
 describe.skipIf(process.platform !== 'linux').each(['node', 'deno', 'bun'] as const)(

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { eventually, freePorts, type ProcessCluster } from '../kit/process-cluster.ts';
 import { works } from '../kit/small-disk.ts';
-import { ended } from '../support/cli.ts';
+import { ended, runHere } from '../support/cli.ts';
 import { ROOT } from '../tidy/source.ts';
 import { buildDashboard } from './dashboard.ts';
 import { clientOf, clusterOf, SECRET, scrape } from './kit.ts';
@@ -106,7 +106,6 @@ async function startPrometheus({
     (_, n) => new URL(urls[n - 1]!).host,
   );
   writeFileSync(file, config.replaceAll('15s', '1s'));
-  writeFileSync(join(directory, 'quorlite.token'), `${SECRET}\n`);
   const address = `127.0.0.1:${await freePorts(1)}`;
   const flags = [
     `--config.file=${file}`,
@@ -150,6 +149,16 @@ describe.skipIf(!works('promtool', ['--version']))('where Prometheus is installe
     const cluster = await clusterOf(3, ['--secret-api', SECRET]);
     const ask = await startPrometheus(cluster);
     await cluster.start({ args: ['--backup', join(cluster.directory, 'backups')] });
+    const made = await runHere([
+      'token',
+      'create',
+      'prometheus',
+      '--read',
+      ...cluster.urls,
+      '--token',
+      SECRET,
+    ]);
+    writeFileSync(join(cluster.directory, 'quorlite.token'), made.stdout);
     const db = clientOf(cluster.urls, { token: SECRET });
     await db.execute('CREATE TABLE t (a)');
     const hasNumbers = async (expr: string): Promise<boolean> =>

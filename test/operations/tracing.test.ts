@@ -82,7 +82,8 @@ function tree(spans: readonly Plain[], { spanId, traceId }: Plain): string {
 
 test('one trace leads from the caller to the apply, on every way into a cluster', async () => {
   const cluster = await clusterOf(3, ['--election-ms', '2000']);
-  await cluster.start({ args: ['--tracing', guideModule(cluster.directory)] });
+  const args = ['--tracing', guideModule(cluster.directory)];
+  await cluster.start({ args });
   const tracing = openTelemetry(api);
   const { url, id } = await cluster.leader();
   const db = clientOf(url, { tracing });
@@ -91,6 +92,19 @@ test('one trace leads from the caller to the apply, on every way into a cluster'
     followLeader: false,
   });
   const overHttp = clientOf(url, { tracing, webSocket: false });
+  const observer = cluster.guest(0, '', '', [
+    '--observe',
+    url,
+    '--storage',
+    'memory',
+    '--listen',
+    '127.0.0.1:0',
+  ]);
+  await observer.start({ args });
+  const atObserver = clientOf((await observer.says(/^ready (\S+)/m))[1]!, {
+    tracing,
+    followLeader: false,
+  });
   const sql = "INSERT INTO t VALUES ('private')";
   await db.execute('CREATE TABLE t (a)');
 
@@ -104,6 +118,10 @@ test('one trace leads from the caller to the apply, on every way into a cluster'
     }),
     within('http', (headers) => post(`${url}/v1/execute`, { sql }, headers)),
     within('rqlite', (headers) => post(`${url}/db/execute`, [sql], headers)),
+    within('observer', () => atObserver.execute(sql)),
+    within('hrana', (headers) =>
+      post(`${url}/v2/pipeline`, { requests: [{ type: 'execute', stmt: { sql } }] }, headers),
+    ),
     within('error', () =>
       db.query('SELECT * FROM missing WHERE a = ?', ['private']).catch(() => {}),
     ),
@@ -134,9 +152,9 @@ test('one trace leads from the caller to the apply, on every way into a cluster'
       ({ kind, attributes }) =>
         kind === api.SpanKind.SERVER && attributes['db.query.text'] === text,
     );
-  for (const name of ['leader', 'follower', 'no WebSocket'])
+  for (const name of ['leader', 'follower', 'observer', 'no WebSocket'])
     expect(below(name), name).toBe('write(write(propose commit apply))');
-  for (const name of ['http', 'rqlite'])
+  for (const name of ['http', 'rqlite', 'hrana'])
     expect(below(name), name).toBe('write(propose commit apply)');
   expect(below('same entry')).toBe('cache.set(cache.set(propose commit apply))');
   expect(below('rows')).toBe('stream(stream)');

@@ -75,21 +75,17 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
     return checkCluster(await survey(await openAsking(target), target.urls));
   } catch (error) {
     if (!(error instanceof QuorliteError)) throw error;
-    const fix =
-      error.code === 'NO_QUORUM'
-        ? 'start that node (quorlite serve), or name another'
-        : 'give a token that may read: --token file:PATH';
-    return [
-      finding(
-        'cluster',
-        'fail',
-        error.message,
-        /certificate/.test(error.message)
-          ? 'say whom to trust: --tls sha256:… or --tls ca=FILE'
-          : fix,
-      ),
-    ];
+    return [finding('cluster', 'fail', error.message, wayIn(error))];
   }
+}
+
+/** What to do when no node that was named lets itself be examined. */
+function wayIn({ code, message }: QuorliteError): string {
+  if (code === 'NOT_READY')
+    return 'start the other voters. To see which are away, use secretApi: --token file:PATH';
+  if (/certificate/.test(message)) return 'say whom to trust: --tls sha256:… or --tls ca=FILE';
+  if (code === 'NO_QUORUM') return 'start that node (quorlite serve), or name another';
+  return 'give a token that may read: --token file:PATH';
 }
 
 async function examineMachine({ flags, env }: Invocation): Promise<Finding[]> {

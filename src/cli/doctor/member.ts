@@ -67,6 +67,8 @@ function silence(
       'give it their secretApi, and restart it; there: quorlite config show',
     ];
   }
+  if (code === 'NOT_READY')
+    return ['fail', message, 'examine it with secretApi: --token file:PATH'];
   if (reachable)
     return [
       'warn',

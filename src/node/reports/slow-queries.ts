@@ -11,6 +11,8 @@ import type { NodeService, WriteRequest } from '../contract.ts';
 
 const KEPT_SHAPES = 100;
 const SHAPES_PER_SECOND = 100;
+/** So many characters count as one more shape. */
+const SHAPE_CHARACTERS = 1000;
 const PLANS_PER_SECOND = 10;
 /** Different statements of one transaction or script that are planned. */
 const PLANNED_STATEMENTS = 5;
@@ -56,6 +58,7 @@ export class SlowQueries {
     if (second !== this.#budget.second)
       this.#budget = { second, shapes: SHAPES_PER_SECOND, plans: PLANS_PER_SECOND };
     const texts = this.#budget.shapes-- > 0 ? textsOf(what) : [];
+    for (const { length } of texts) this.#budget.shapes -= Math.floor(length / SHAPE_CHARACTERS);
     const query = texts.length > 0 ? this.#count(texts, Number(fields['ms'])) : undefined;
     if (query && this.#budget.plans-- > 0) query.plan = await this.#plan(texts);
     this.#logger.warn('slow query', {

@@ -98,6 +98,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
       return service.query(request, (error, result) => {
         const ms = now() - begun;
         read?.(request, ms, error);
+        if (error === null && !isSaid(ms)) return done(null, result);
         const isCached = request.call && request.sql === 'query.cached';
         const sql = isCached ? String((request.params as unknown[] | undefined)?.[0]) : request.sql;
         const statement = { op: 'query', sql };

@@ -1,0 +1,66 @@
+/**
+ * What counting requests costs, on one node in memory, where nothing hides it: the same calls uncounted, counted as the embedded
+ * client's are, and counted as a door does it. They take turns; a cost is the median of the differences within a round. For scale,
+ * what the same request takes through the cheapest door, client included.
+ *
+ *     npm run build && node bench/monitoring.mjs [--rounds 100]
+ */
+import { parseArgs } from 'node:util';
+import { createEmbeddedClient } from '../dist/src/client/embedded.js';
+import { connect, startNode } from '../dist/src/exports/index.js';
+import { createNodePlatform } from '../dist/src/runtime/servers/platform.js';
+import { Monitor } from '../dist/src/telemetry/monitor.js';
+import { median } from './closed-loop.mjs';
+
+const OUTSTANDING = 64;
+const CALLS_EACH = 32;
+const WARM_ROUNDS = 10;
+const STALE = { consistency: 'stale' };
+const LOADS = {
+  read: (db) => db.query('SELECT n FROM t WHERE id = ?', [1], STALE),
+  write: (db) => db.execute('UPDATE t SET n = n + 1 WHERE id = ?', [1]),
+};
+
+async function nanoseconds(db, load) {
+  const begun = performance.now();
+  async function caller() {
+    for (let i = 0; i < CALLS_EACH; i++) await load(db);
+  }
+  await Promise.all(Array.from({ length: OUTSTANDING }, caller));
+  return ((performance.now() - begun) * 1e6) / (OUTSTANDING * CALLS_EACH);
+}
+
+const { rounds } = parseArgs({ options: { rounds: { type: 'string', default: '100' } } }).values;
+const node = await startNode({ storage: 'memory', listen: '127.0.0.1:0', log: 'error' });
+const platform = createNodePlatform();
+const door = new Monitor(platform.clock.monotonicMs).door('stream');
+const clients = {
+  uncounted: createEmbeddedClient(node.service, { platform }),
+  again: createEmbeddedClient(node.service, { platform }),
+  embedded: node.client,
+  door: createEmbeddedClient(door.enter(node.service, null), { platform }),
+  webSocket: connect(node.url),
+};
+await node.client.batch('CREATE TABLE t (id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0)');
+
+for (const [name, load] of Object.entries(LOADS)) {
+  const seen = [];
+  for (let round = -WARM_ROUNDS; round < Number(rounds); round++) {
+    const times = {};
+    const order = Object.keys(clients)
+      .map((way) => [Math.random(), way])
+      .sort();
+    for (const [, way] of order) times[way] = await nanoseconds(clients[way], load);
+    if (round >= 0) seen.push(times);
+  }
+  function cost(way, whole) {
+    const more = median(seen.map((times) => times[way] - times.uncounted));
+    const of = median(seen.map((times) => times[whole]));
+    return `${more.toFixed(0)} of ${of.toFixed(0)} ns (${((100 * more) / of).toFixed(1)} %)`;
+  }
+  process.stdout.write(
+    `${name}: embedded ${cost('embedded', 'uncounted')}, WebSocket ${cost('door', 'webSocket')}, noise ${cost('again', 'uncounted')}\n`,
+  );
+}
+await clients.webSocket.close();
+await node.shutdown();
