@@ -41,9 +41,9 @@ class ForwardedWrite extends WriteCall {
     this.#client = client;
   }
 
-  override send({ out }: FrameWriter, { timeoutMs }: SendContext): void {
+  override send({ out }: FrameWriter, { timeoutMs, trace }: SendContext): void {
     const { id, sequence, acknowledged } = this.#client;
-    writeWriteHeader(out, id, sequence, acknowledged, timeoutMs);
+    writeWriteHeader(out, id, sequence, acknowledged, timeoutMs, trace);
     out.raw(this.#bytes);
   }
 }

@@ -11,11 +11,15 @@ export function writeWriteHeader(
   sequence: number,
   acknowledged: number,
   timeoutMs: number,
+  trace?: string,
 ): void {
   out.uint(session);
   out.uint(sequence);
   out.uint(acknowledged);
   out.uint(timeoutMs);
+  if (!trace) return;
+  out.u8(TRACE_MARK);
+  out.text(trace);
 }
 
 /** In a `write`, where the operation would begin: a `traceparent` comes first. In a `query` it stands last. */

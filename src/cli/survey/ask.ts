@@ -9,7 +9,8 @@ export type Ask = (url: string, path: string, method?: 'GET' | 'POST') => Promis
 /** Asks with the token and the patience of `target`. */
 export async function openAsking({ token, tls, timeoutMs }: Target): Promise<Ask> {
   const send = await fetchOf(tls);
-  const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+  const headers: Record<string, string> =
+    token === undefined ? {} : { authorization: `Bearer ${token}` };
   return async (url, path, method = 'GET') => {
     try {
       const init = { method, headers, redirect: 'manual' } as const;

@@ -9,7 +9,6 @@ import {
   readResult,
   type StreamMethod,
   type StreamQuery,
-  TRACE_MARK,
   writeCall,
   writeQueryHeader,
   writeWriteHeader,
@@ -127,11 +126,14 @@ export class WriteCall extends Call {
 
   send({ out }: FrameWriter, { timeoutMs, trace }: SendContext): void {
     const { session } = this;
-    writeWriteHeader(out, session?.id ?? 0, this.sequence, session?.acknowledged ?? 0, timeoutMs);
-    if (trace) {
-      out.u8(TRACE_MARK);
-      out.text(trace);
-    }
+    writeWriteHeader(
+      out,
+      session?.id ?? 0,
+      this.sequence,
+      session?.acknowledged ?? 0,
+      timeoutMs,
+      trace,
+    );
     out.raw(this.#operation);
   }
 
