@@ -18,7 +18,6 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/client/embedded': 'embedded',
   'src/client/remote/': 'remote',
   'src/client/rqlite/': 'rqlite',
-  'src/client/rqlite/blob-literal.ts': 'wire',
   'src/adapters/': 'adapters',
   'src/import/': 'import',
   'src/import/option-texts.ts': 'import-options',

@@ -20,7 +20,6 @@ export function answerJson(
   const headers = {
     'content-type': 'application/json; charset=utf-8',
     'cache-control': 'no-store',
-    'x-content-type-options': 'nosniff',
     'x-rqlite-version': RQLITE_VERSION,
     'x-rqlite-served-by': api.service.url,
   };
@@ -43,6 +42,7 @@ function* formatted(
 }
 
 function escaped(json: string): string {
+  if (!ESCAPED.test(json)) return json;
   return json.replace(ESCAPED, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 

@@ -43,7 +43,7 @@ export async function load(call: Call, options: Options): Promise<Answer> {
   if (Number(request.headers.get('content-length') ?? Infinity) <= MAX_SCRIPT_BYTES) {
     const bytes = await call.api.bodies.bytes(request, MAX_SCRIPT_BYTES);
     const head = String.fromCharCode(...bytes.subarray(0, HEAD_BYTES));
-    if (SCRIPT.test(head)) return execute(call, options, textOf(bytes));
+    if (SCRIPT.test(head)) return execute(call, options, await textOf(call, bytes));
     request = new Request(request.url, {
       method: 'POST',
       body: bytes.slice(),

@@ -1,6 +1,5 @@
 /** Which bodies rqlite's API takes, and which SQL value a parameter in them stands for. */
 import { hexToBytes } from '@noble/hashes/utils.js';
-import { isBlobLiteral } from '../../client/rqlite/blob-literal.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { SqlInput } from '../../wire/value.ts';
@@ -11,6 +10,7 @@ import { parseLongJson } from '../json/long-bodies.ts';
 import { notUtf8, parseJson } from '../json/parse.ts';
 import { MAX_PARAMS } from '../json/values.ts';
 import { isObject } from '../shape.ts';
+import { Slice } from '../turns.ts';
 
 /** One element of a request, which gets one result. Its text may hold several statements. */
 export interface Item {
@@ -19,16 +19,26 @@ export interface Item {
   readonly named: ReadonlyMap<string, SqlInput> | undefined;
 }
 
-/** Bytes of a BLOB that are read between two looks at the clock. */
-const BLOB_STEP = 65_536;
+/** Bytes that are read between two looks at the clock. */
+const STEP = 65_536;
 const NO_VALUES: readonly SqlInput[] = [];
-const decoder = new TextDecoder('utf-8', { fatal: true });
+
+/** The elements of a short body that has arrived; null leaves it to `readList`, which also says what is wrong. */
+export function listNow({ api, request }: Call): readonly unknown[] | null {
+  if (request.headers.get('content-type') !== 'application/json') return null;
+  try {
+    const list = api.bodies.jsonNow(request);
+    return Array.isArray(list) ? list : null;
+  } catch {
+    return null;
+  }
+}
 
 /** The elements of a request: one text, or JSON under any other media type. Throws `BAD_REQUEST`. */
 export async function readList(call: Call): Promise<readonly unknown[]> {
   const { api, request } = call;
   if (request.headers.get('content-type')?.startsWith('text/plain')) {
-    return [textOf(await api.bodies.bytes(request, api.limits.maxBodyBytes))];
+    return [await textOf(call, await api.bodies.bytes(request, api.limits.maxBodyBytes))];
   }
   const list = (await readJson(call)) ?? [];
   if (Array.isArray(list)) return list;
@@ -40,7 +50,7 @@ export async function readJson({ api, request }: Call): Promise<unknown> {
   const { maxBodyBytes, maxNesting } = api.limits;
   try {
     if (request.headers.get('content-type') === 'application/json') {
-      return api.bodies.jsonNow(request) ?? (await api.bodies.json(request));
+      return await api.bodies.json(request);
     }
     const bytes = await api.bodies.bytes(request, maxBodyBytes);
     if (bytes.length === 0) return undefined;
@@ -53,9 +63,16 @@ export async function readJson({ api, request }: Call): Promise<unknown> {
 }
 
 /** Throws `BAD_REQUEST` for what is no UTF-8. */
-export function textOf(bytes: Uint8Array): string {
+export async function textOf({ api }: Call, bytes: Uint8Array): Promise<string> {
+  const decoder = new TextDecoder('utf-8', { fatal: true });
+  const slice = new Slice(api);
+  let text = '';
   try {
-    return decoder.decode(bytes);
+    for (let at = 0; at < bytes.length; at += STEP) {
+      text += decoder.decode(bytes.subarray(at, at + STEP), { stream: true });
+      if (slice.isOver) await slice.next();
+    }
+    return text + decoder.decode();
   } catch {
     throw notUtf8();
   }
@@ -89,20 +106,28 @@ export function* readItem(element: unknown, position: number): Steps<Item> {
   return { sql: element[0], values, named };
 }
 
-function isScalar(value: unknown): value is SqlInput {
-  if (typeof value === 'string') return value[1] !== "'" || !isBlobLiteral(value);
+/** Whether it is its own value. */
+export function isScalar(value: unknown): value is SqlInput {
+  if (typeof value === 'string') return value[1] !== "'" || !mayBeBlob(value);
   if (typeof value === 'number') return Number.isFinite(value);
   return typeof value !== 'object' || value === null || value instanceof WholeReal;
 }
 
-function* readBlob(value: unknown, position: number): Steps<Uint8Array> {
+function mayBeBlob(text: string): boolean {
+  return /^x'/i.test(text) && text.length % 2 === 1 && text.endsWith("'");
+}
+
+/** A text like `x'01ff'` with other characters than digits stays a text. */
+function* readBlob(value: unknown, position: number): Steps<Uint8Array | string> {
   const isText = typeof value === 'string';
   if (!isText && !Array.isArray(value)) throw unsupported(position);
   const digits = isText ? value.slice(2, -1) : '';
   const bytes = new Uint8Array(isText ? digits.length / 2 : value.length);
-  for (let at = 0; at < bytes.length; at += BLOB_STEP) {
-    const end = at + BLOB_STEP;
-    const piece = isText ? hexToBytes(digits.slice(2 * at, 2 * end)) : value.slice(at, end);
+  for (let at = 0; at < bytes.length; at += STEP) {
+    const end = at + STEP;
+    const hex = digits.slice(2 * at, 2 * end);
+    if (isText && /[^0-9a-f]/i.test(hex)) return value;
+    const piece = isText ? hexToBytes(hex) : value.slice(at, end);
     if (Array.isArray(piece) && !piece.every(isByte)) throw unsupported(position);
     bytes.set(piece, at);
     yield;

@@ -6,6 +6,8 @@ import { endOfToken, skipBlank } from '../../state-machine/sql-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 
+/** Characters of a text; changing the quotes of a longer one could hold up the loop. */
+const MAX_TEXT = 65_536;
 const INSERT = /^(?:INSERT|REPLACE)\b/i;
 const VALUES = /\bVALUES\b/i;
 const NO_COLUMN = 'no such column: "';
@@ -28,7 +30,7 @@ export function* requoteValues(sql: string): Steps<string> {
     else if (token === ')') depth--;
     else if (depth === 0 && token !== ',') isInRows = token.toUpperCase() === 'VALUES';
     const isAlone = (before === '(' || before === ',') && (sql[next] === ',' || sql[next] === ')');
-    if (isInRows && depth === 1 && isAlone && token[0] === '"') {
+    if (isInRows && depth === 1 && isAlone && token[0] === '"' && token.length <= MAX_TEXT) {
       result += sql.slice(copied, at) + literal(contentOf(token));
       copied = end;
     }
@@ -43,6 +45,7 @@ export function* requoteValues(sql: string): Steps<string> {
 export function requoteRefused(sql: string, { message, offset }: QuorliteError): string | null {
   if (offset === undefined || sql[offset] !== '"' || !message.startsWith(NO_COLUMN)) return null;
   const end = endOfToken(sql, offset);
+  if (end - offset > MAX_TEXT) return null;
   const content = contentOf(sql.slice(offset, end));
   // The name may stand in a trigger or a view. Long messages are cut short.
   const expected = `${NO_COLUMN}${content}" - `;

@@ -15,6 +15,8 @@ import type { Part } from './statements.ts';
 
 /** Texts in double quotes that are looked for in one statement, each by compiling it. */
 const MAX_REQUOTES = 1000;
+/** Characters of a query whose length needs no look. */
+const SHORT_TEXT = 4096;
 
 type Read = (part: Part) => Promise<Result>;
 
@@ -28,30 +30,48 @@ export function consistencyOf({ api }: Call, { given, freshnessMs }: Options): C
 }
 
 /** Runs queries; one that fails does not stop the others. */
-export async function runReads(
+export function runReads(call: Call, options: Options, parts: readonly Part[]): Promise<Report> {
+  const timeoutMs = waitOf(call, options.dbTimeoutMs ?? options.timeoutMs);
+  const consistency = consistencyOf(call, options);
+  const first = parts[0];
+  const all = (): Promise<Report> =>
+    readAll(call, options, parts, consistency, timeoutMs).catch((error) =>
+      staleRead(error, consistency),
+    );
+  if (first === undefined || parts.length > 1 || first.sql.length > SHORT_TEXT) return all();
+  return readOnce(call, { sql: first.sql, params: first.params, consistency, timeoutMs }).then(
+    (result) => ({ results: [result] }),
+    (error: QuorliteError) => {
+      if (!isOfStatement(error)) return staleRead(error, consistency);
+      return requoteRefused(first.sql, error) ? all() : { results: [failedResult(error, 'query')] };
+    },
+  );
+}
+
+/** Throws any other error. */
+function staleRead(error: QuorliteError, consistency: Consistency): Report {
+  if (typeof consistency !== 'object' || error.code !== 'NOT_READY') throw error;
+  return { results: [], error: 'stale read' };
+}
+
+async function readAll(
   call: Call,
   options: Options,
   parts: readonly Part[],
+  asked: Consistency,
+  timeoutMs: number,
 ): Promise<Report> {
-  const timeoutMs = waitOf(call, options.dbTimeoutMs ?? options.timeoutMs);
-  let consistency = consistencyOf(call, options);
   let [index, isOneMoment] = [-1, true];
-  try {
-    const report = await readEach(call, parts, async ({ sql, params }) => {
-      const result = await readOnce(call, { sql, params, consistency, timeoutMs });
-      // The node has shown that it is fresh enough for this request.
-      consistency = 'stale';
-      isOneMoment &&= index < 0 || index === result.index;
-      index = result.index;
-      return result;
-    });
-    if (isOneMoment || !options.given.has('transaction')) return report;
-    return await readInTransaction(call, parts, timeoutMs);
-  } catch (error) {
-    if (typeof consistency !== 'object' || (error as QuorliteError).code !== 'NOT_READY')
-      throw error;
-    return { results: [], error: 'stale read' };
-  }
+  const report = await readEach(call, parts, async ({ sql, params }) => {
+    // With its first answer the node has shown that it is fresh enough for this request.
+    const consistency = index < 0 ? asked : 'stale';
+    const result = await readOnce(call, { sql, params, consistency, timeoutMs });
+    isOneMoment &&= index < 0 || index === result.index;
+    index = result.index;
+    return result;
+  });
+  if (isOneMoment || !options.given.has('transaction')) return report;
+  return readInTransaction(call, parts, timeoutMs);
 }
 
 /** Again, since a write came between them. */
@@ -126,8 +146,9 @@ export async function requoteByCompiling(call: Call, part: Part): Promise<void> 
   part.sql = explained.sql.slice(prefix.length);
 }
 
-function tooMuch(bytes: number): QuorliteError {
-  return new QuorliteError('RESULT_TOO_LARGE', `these queries return more than ${bytes} bytes`, {
+/** The error of a request whose results together are too large. */
+export function tooMuch(bytes: number): QuorliteError {
+  return new QuorliteError('RESULT_TOO_LARGE', `these statements return more than ${bytes} bytes`, {
     hint: 'send several requests, or raise limits.maxReadBytes of the node',
   });
 }

@@ -32,7 +32,7 @@ export interface Manner {
 type Row = readonly SqlValue[];
 
 /** Characters of a piece, at least. */
-const PIECE = 64 * 1024;
+const PIECE = 16 * 1024;
 
 /** Yields the pieces of a long answer, and returns the last or only one. */
 export function* reportJson(report: Report, manner: Manner): Generator<string, string> {

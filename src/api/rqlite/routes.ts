@@ -1,7 +1,8 @@
 /** The routes of rqlite's HTTP API, the right that each needs, and how Basic auth brings a token. */
-import { decodeBase64 } from '../../wire/base64.ts';
+
 import { badRequest } from '../../wire/error.ts';
 import type { Role } from '../../wire/module-operation.ts';
+import { bearerToken } from '../access/credentials/texts.ts';
 import type { Call } from '../context.ts';
 import type { Answer, ApiRequest } from '../messages.ts';
 import { type AnyRoute, route } from '../route.ts';
@@ -51,12 +52,16 @@ const decoder = new TextDecoder();
 
 /** The password, whatever the user is called, or a bearer token. */
 function tokenOf({ headers }: ApiRequest): string | null {
-  const [, scheme, credentials] =
-    /^(basic|bearer) +(.+)/i.exec(headers.get('authorization') ?? '') ?? [];
-  if (scheme?.toLowerCase() !== 'basic') return credentials ?? null;
-  const bytes = decodeBase64(credentials!);
-  const pair = bytes === null ? '' : decoder.decode(bytes);
-  return pair.slice(pair.indexOf(':') + 1) || null;
+  const header = headers.get('authorization');
+  if (header === null || !/^basic /i.test(header)) return bearerToken(header);
+  try {
+    const pair = atob(header.slice(6));
+    const password = pair.slice(pair.indexOf(':') + 1);
+    if (!/[\x80-\xff]/.test(password)) return password || null;
+    return decoder.decode(Uint8Array.from(password, (char) => char.charCodeAt(0)));
+  } catch {
+    return null;
+  }
 }
 
 /** A browser remembers a password, and would send it along with the form of any page that `origins` lets in. */

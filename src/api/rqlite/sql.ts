@@ -5,13 +5,13 @@ import { mayRead } from '../../wire/may-read.ts';
 import type { Call } from '../context.ts';
 import type { Answer } from '../messages.ts';
 import { answerJson, redirection } from './answer.ts';
-import { readList } from './body.ts';
+import { listNow, readList } from './body.ts';
 import { NOT_A_QUERY } from './errors.ts';
-import { groupsOf } from './groups.ts';
+import { type Group, groupsOf } from './groups.ts';
 import type { Options } from './options.ts';
 import { consistencyOf, runReads } from './reads.ts';
 import { type Report, reportJson } from './results.ts';
-import { type Part, readParts } from './statements.ts';
+import { type Part, plainParts, readParts } from './statements.ts';
 import { finish } from './steps.ts';
 import { Writes } from './writes.ts';
 
@@ -21,9 +21,10 @@ let sequence = 0n;
 /** `POST /db/execute`, or the same for `script`. A queued write is answered when it is committed, like any other. */
 export async function execute(call: Call, options: Options, script?: string): Promise<Answer> {
   const started = startOf(call, options);
-  const list = script === undefined ? await readList(call) : [script];
+  const list = script === undefined ? (listNow(call) ?? (await readList(call))) : [script];
   const isQueued = options.given.has('queue');
-  const parts = isQueued && list.length === 0 ? [] : await partsOf(call, list);
+  const parts =
+    isQueued && list.length === 0 ? [] : (plainParts(list) ?? (await partsOf(call, list)));
   const elsewhere = redirection(call, options);
   if (elsewhere !== null) return elsewhere;
   const report = await runWrites(call, options, parts);
@@ -35,8 +36,11 @@ export async function execute(call: Call, options: Options, script?: string): Pr
 /** `GET` and `POST /db/query`. */
 export async function query(call: Call, options: Options): Promise<Answer> {
   const started = startOf(call, options);
-  const list = call.request.method === 'POST' ? await readList(call) : [textOfQuery(options)];
-  const parts = await partsOf(call, list);
+  const list =
+    call.request.method === 'POST'
+      ? (listNow(call) ?? (await readList(call)))
+      : [textOfQuery(options)];
+  const parts = plainParts(list) ?? (await partsOf(call, list));
   return (
     redirectionOfRead(call, options) ??
     answer(call, options, await runReads(call, options, parts), started, true)
@@ -46,7 +50,8 @@ export async function query(call: Call, options: Options): Promise<Answer> {
 /** `POST /db/request`: when one statement writes, all go through the log. */
 export async function request(call: Call, options: Options): Promise<Answer> {
   const started = startOf(call, options);
-  const parts = await partsOf(call, await readList(call));
+  const list = listNow(call) ?? (await readList(call));
+  const parts = plainParts(list) ?? (await partsOf(call, list));
   if (await finish(mayAllRead(parts), call.api)) {
     const elsewhere = redirectionOfRead(call, options);
     if (elsewhere !== null) return elsewhere;
@@ -68,7 +73,7 @@ function textOfQuery({ given }: Options): string {
 
 function partsOf({ api }: Call, list: readonly unknown[]): Part[] | Promise<Part[]> {
   if (list.length === 0) throw badRequest('no statements');
-  return finish(readParts(list), api);
+  return finish(readParts(list, api.service.settings()['sqlBytes']!), api);
 }
 
 function* mayAllRead(parts: readonly Part[]): Steps<boolean> {
@@ -85,9 +90,10 @@ function redirectionOfRead(call: Call, options: Options): Response | null {
   return needsLeader ? redirection(call, options) : null;
 }
 
-async function runWrites(call: Call, options: Options, parts: readonly Part[]): Promise<Report> {
-  const groups = await finish(groupsOf(parts, options.given.has('transaction')), call.api);
-  return await new Writes(call, options, groups).run();
+function runWrites(call: Call, options: Options, parts: readonly Part[]): Promise<Report> {
+  const groups = finish(groupsOf(parts, options.given.has('transaction')), call.api);
+  const run = (all: Group[]): Promise<Report> => new Writes(call, options, all).run();
+  return groups instanceof Promise ? groups.then(run) : run(groups);
 }
 
 function startOf({ api }: Call, { given }: Options): number | undefined {

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { atOnce } from '../../state-machine/pace.ts';
 import { groupsOf } from './groups.ts';
-import { readParts } from './statements.ts';
+import { plainParts, readParts } from './statements.ts';
 
 const RUNS = { seed: 1, numRuns: 1000 };
 const awkward = fc.string({
@@ -23,7 +23,8 @@ test('any list is read or refused, and no result is left out', () => {
   fc.assert(
     fc.property(fc.array(element, { maxLength: 4 }), (list) => {
       try {
-        const parts = atOnce(readParts(list));
+        const parts = atOnce(readParts(list, 1000));
+        expect(plainParts(list) ?? parts).toEqual(parts);
         const items = [...new Set(parts.map(({ item }) => item))];
         expect(items).toEqual([...items.keys()]);
         expect(atOnce(groupsOf(parts, false)).at(-1)?.lastItem).toBe(items.at(-1));
@@ -43,7 +44,7 @@ test('a text in quotes stays one text, and a name stays a name', () => {
       );
       const insert = (first: unknown, parameter: string): string =>
         `INSERT INTO t(${double}) VALUES (${first}, ${single}, ${parameter}, (SELECT 1, ${double})) ON CONFLICT (${double}) DO NOTHING;`;
-      expect(atOnce(readParts([[insert(double, ':a'), { a: 1 }]]))).toEqual([
+      expect(atOnce(readParts([[insert(double, ':a'), { a: 1 }]], 1000))).toEqual([
         { sql: insert(single, '?'), params: [1], item: 0 },
       ]);
     }),

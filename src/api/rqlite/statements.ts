@@ -7,7 +7,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import { MAX_PARAMS } from '../json/values.ts';
-import { type Item, readItem } from './body.ts';
+import { type Item, isScalar, readItem } from './body.ts';
 import { hasQuotesInValues, requoteValues } from './double-quotes.ts';
 
 /** One statement of a request. */
@@ -23,22 +23,40 @@ const MAX_STATEMENTS = 500_000;
 /** Characters that are passed between two looks at the clock. */
 const STEP = 65_536;
 /** A text without these is one statement with plain parameters. */
-const NOT_PLAIN = /^[^a-z]|[;:@$]|^$/i;
+const NOT_PLAIN = /[;:@$]/;
+const STARTS_PLAIN = /^[a-z]/i;
 const NAME_START = /[\w\u0080-\uffff]/;
 
-/** All statements in their order; empty texts have none. Throws `BAD_REQUEST`, `ENTRY_TOO_LARGE`. */
-export function* readParts(list: readonly unknown[]): Steps<Part[]> {
+/** What `readParts` gives for the usual request, one plain statement; null for any other. */
+export function plainParts(list: readonly unknown[]): Part[] | null {
+  const element = list[0];
+  const isList = Array.isArray(element);
+  const sql: unknown = isList ? element[0] : element;
+  if (list.length !== 1 || typeof sql !== 'string' || !isPlain(sql) || hasQuotesInValues(sql))
+    return null;
+  if (isList && element.length > MAX_PARAMS) return null;
+  const params: unknown[] = isList ? element.slice(1) : [];
+  return params.every(isScalar) ? [{ sql, params, item: 0 }] : null;
+}
+
+function isPlain(sql: string): boolean {
+  return sql.length <= STEP && STARTS_PLAIN.test(sql) && !NOT_PLAIN.test(sql);
+}
+
+/** All statements in their order; empty texts have none. Those beyond `sqlBytes` will fail, and are not looked into. Throws `BAD_REQUEST`, `ENTRY_TOO_LARGE`. */
+export function* readParts(list: readonly unknown[], sqlBytes: number): Steps<Part[]> {
   const parts: Part[] = [];
   for (let position = 0; position < list.length; position++) {
     if (position > 0) yield;
     const given = yield* readItem(list[position], position);
     const { sql, values, named } = given;
     const item = (parts.at(-1)?.item ?? -1) + 1;
-    if (named || sql.length > STEP || NOT_PLAIN.test(sql)) yield* split(given, item, parts);
+    if (named || !isPlain(sql)) yield* split(given, item, parts, sqlBytes);
     else add(parts, { sql, params: values, item });
   }
   for (const part of parts) {
-    if (hasQuotesInValues(part.sql)) part.sql = yield* requoteValues(part.sql);
+    if (part.sql.length <= sqlBytes && hasQuotesInValues(part.sql))
+      part.sql = yield* requoteValues(part.sql);
     if (parts.length > 1) yield;
   }
   return parts;
@@ -51,12 +69,18 @@ function add(parts: Part[], part: Part): void {
   });
 }
 
-function* split({ sql: text, values, named }: Item, item: number, parts: Part[]): Steps<void> {
+function* split(
+  { sql: text, values, named }: Item,
+  item: number,
+  parts: Part[],
+  sqlBytes: number,
+): Steps<void> {
   const left = values.toReversed();
   for (let from = yield* beginOfNext(text, 0); from < text.length; ) {
     const end = yield* findEndOfStatement(text, from, STEP);
     const whole = { sql: text.slice(from, end), params: [] };
-    const { sql, params } = named || left.length > 0 ? yield* bind(whole.sql, named, left) : whole;
+    const binds = (named || left.length > 0) && end - from <= sqlBytes;
+    const { sql, params } = binds ? yield* bind(whole.sql, named, left) : whole;
     from = yield* beginOfNext(text, end);
     // Values that are left over make the last statement fail.
     add(parts, { sql, params: from < text.length ? params : [...params, ...left.reverse()], item });

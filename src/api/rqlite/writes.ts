@@ -3,16 +3,18 @@
  * transaction. When one fails that should stand alone, nothing was applied: those before it are sent again, then those behind it.
  */
 import { effectOf } from '../../state-machine/database/effect.ts';
+import { rowBytes } from '../../state-machine/kept.ts';
+import { refuseLongStatement } from '../../state-machine/long-statement.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { mayRead } from '../../wire/may-read.ts';
 import type { Call } from '../context.ts';
 import { Slice } from '../turns.ts';
-import { write } from '../write.ts';
+import { type Written, write } from '../write.ts';
 import { requoteRefused } from './double-quotes.ts';
 import { failedResult, failureText, isOfStatement } from './errors.ts';
 import type { Group } from './groups.ts';
 import { type Options, waitOf } from './options.ts';
-import { requoteByCompiling } from './reads.ts';
+import { requoteByCompiling, tooMuch } from './reads.ts';
 import type { Report, Result } from './results.ts';
 import type { Part } from './statements.ts';
 
@@ -34,6 +36,7 @@ export class Writes {
   #isSlow = false;
   #requotes = 0;
   #commands = 0;
+  #resultBytes = 0;
   /** Of the last command that took effect. */
   #index = 0;
 
@@ -45,10 +48,12 @@ export class Writes {
 
   /** Throws only when nothing was applied, since clients send a request again that has a bad status. */
   async run(): Promise<Report> {
+    const { maxReadBytes } = this.#call.api.limits;
     let slice: Slice | undefined;
     while (this.#at < this.#groups.length) {
       const groups = this.#groups.slice(this.#at, this.#at + this.#size);
       const parts = groups.length === 1 ? groups[0]!.parts : groups.flatMap((one) => one.parts);
+      if (this.#resultBytes > maxReadBytes) return this.#brokenOff(groups, tooMuch(maxReadBytes));
       try {
         this.#succeeded(groups, parts, await this.#send(parts));
       } catch (error) {
@@ -62,22 +67,33 @@ export class Writes {
     return { results: this.#results, index: this.#index };
   }
 
-  async #send(statements: readonly Part[]): Promise<readonly Result[]> {
-    if (statements.length === 0) return [];
-    const [call, slow, step] = [this.#call, this.#isSlow, this.#commands++];
+  #send(statements: readonly Part[]): Promise<Written<'statement' | 'statements'>> {
+    const call = this.#call;
+    const sqlBytes = call.api.service.settings()['sqlBytes']!;
+    for (let i = 0; i < statements.length; i++)
+      refuseLongStatement(statements[i]!.sql, 0, sqlBytes, i);
+    const slow = this.#isSlow;
+    const step = this.#commands++;
     const timeoutMs = waitOf(call, this.#options.timeoutMs ?? (slow ? Infinity : undefined));
+    if (statements.length !== 1)
+      return write(call, { op: 'txn', statements, slow }, timeoutMs, 'statements', step);
     const { sql, params } = statements[0]!;
-    const { index, result } = await (statements.length === 1
-      ? write(call, { op: 'execute', sql, params, slow }, timeoutMs, 'statement', step)
-      : write(call, { op: 'txn', statements, slow }, timeoutMs, 'statements', step));
-    this.#index = index;
-    // A transaction that took effect has no failures among its results.
-    return result.type === 'statement' ? [result.result] : (result.results as readonly Result[]);
+    return write(call, { op: 'execute', sql, params, slow }, timeoutMs, 'statement', step);
   }
 
-  #succeeded(groups: readonly Group[], parts: readonly Part[], results: readonly Result[]): void {
+  #succeeded(
+    groups: readonly Group[],
+    parts: readonly Part[],
+    { index, result }: Written<'statement' | 'statements'>,
+  ): void {
+    this.#index = index;
     this.#fill(groups.at(-1)!.lastItem, NOTHING);
-    for (let i = 0; i < parts.length; i++) this.#results[parts[i]!.item] = results[i]!;
+    for (let i = 0; i < parts.length; i++) {
+      // A transaction that took effect has no failures among its results.
+      const one = result.type === 'statement' ? result.result : (result.results[i] as Result);
+      this.#results[parts[i]!.item] = one;
+      if (one.rows) for (const row of one.rows) this.#resultBytes += rowBytes(row);
+    }
     this.#pass(groups.length, Math.min(2 * groups.length, MAX_GROUPS));
   }
 

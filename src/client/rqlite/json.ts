@@ -5,7 +5,6 @@ import { hexOf } from '../../wire/hex.ts';
 import type { DecodedStatement } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { BoundValue, Ref, SqlValue } from '../../wire/value.ts';
-import { isBlobLiteral } from './blob-literal.ts';
 
 /** One run of a statement. */
 export type Sent = Pick<DecodedStatement, 'sql' | 'params'>;
@@ -58,7 +57,7 @@ function inOrder(sql: string): string {
 }
 
 function valueJson(value: BoundValue | Ref): string {
-  if (typeof value === 'string' && isBlobLiteral(value)) {
+  if (typeof value === 'string' && value.length % 2 === 1 && /^x'[0-9a-f]*'$/i.test(value)) {
     throw badRequest(
       "rqlite would store a text like x'01' as bytes: pass its bytes to CAST(? AS TEXT)",
     );

@@ -165,6 +165,7 @@ describe('statements', () => {
     ).toEqual([null, 2, ':b?', 3, null, 4]);
     expect(await cells(['SELECT ?; SELECT ?2, ?1;', 1, 2, 3])).toEqual([3, 2]);
     expect(await cells(['SELECT :a, :b', { b: 1 }])).toMatch(/2 parameters, 1 given/);
+    expect(await cells(['SELECT ?, ?, ?', "x'zz'", "x'0'", "X''"])).toEqual(["x'zz'", "x'0'", '']);
     expect(await cells(['SELECT :a', 1, 2])).toMatch(/1 parameter, 2 given/);
   });
 
@@ -199,7 +200,8 @@ describe('statements', () => {
       );
     }
     expect(await cells('SELECT n FROM whole')).toEqual([]);
-    await run('BEGIN', one, 'COMMIT', `BEGIN; ${two}; END;`, 'BEGIN; COMMIT');
+    await run('BEGIN', one, 'COMMIT', `BEGIN; ${two}; END;`);
+    await run('BEGIN; COMMIT');
     expect(await cells('SELECT n FROM whole')).toEqual([1, 2]);
   });
 
@@ -405,9 +407,16 @@ describe('bad luck', { timeout: 120_000 }, () => {
       await reader.read();
       await reader.cancel();
     }
+    const quotes = `INSERT INTO huge VALUES("${"'".repeat(5_000_000)}")`;
+    expect((await results('/db/execute', [quotes]))[0]!.error).toBeDefined();
+    const flood = await results('/db/execute', [
+      ...Array(50).fill('SELECT hex(zeroblob(500000))'),
+      'DELETE FROM huge',
+    ]);
+    expect(flood.at(-1)!.error).toMatch(/not.applied/);
     expect(await cells('SELECT count(*) FROM huge')).toEqual([49_999]);
     expect(await text('/db/query', Array(100).fill('SELECT zeroblob(1000000)'))).toMatch(
-      /^413 these queries/,
+      /^413 these statements/,
     );
     expect(cluster.nodes.map(({ output }) => output).join()).not.toMatch(/request failed/);
   });
