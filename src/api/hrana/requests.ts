@@ -51,6 +51,8 @@ export type StoreRequest =
   | { readonly type: 'store_sql'; readonly id: number; readonly sql: string }
   | { readonly type: 'close_sql'; readonly id: number };
 
+/** Steps of a batch that are read between two looks at the clock. */
+const STEPS_PER_LOOK = 8;
 const NONE: readonly never[] = [];
 const ID = integer('', -(2 ** 31), 2 ** 32 - 1);
 const TEXT = text('');
@@ -124,7 +126,7 @@ export function* readBatch(fields: Fields): Steps<Step<SqlSource>[]> {
       ? readCondition(step['condition'], steps.length)
       : null;
     if (steps.push({ condition, stmt: readStmt(step) }) > MAX_STEPS) throw tooManySteps();
-    yield;
+    if (steps.length % STEPS_PER_LOOK === 0) yield;
   }
   return steps;
 }

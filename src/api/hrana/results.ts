@@ -48,7 +48,7 @@ function valueJson(row: readonly SqlValue[], column: number): string {
   if (typeof value === 'string') return `{"type":"text","value":${JSON.stringify(value)}}`;
   if (value === null) return '{"type":"null"}';
   if (value instanceof Uint8Array) {
-    // The clients for Rust and Go take no padding.
+    // Without padding, as libSQL's server writes it.
     const base64 = encodeBase64(value).slice(0, Math.ceil((value.length * 4) / 3));
     return `{"type":"blob","base64":"${base64}"}`;
   }

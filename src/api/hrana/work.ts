@@ -15,6 +15,8 @@ import { type Bound, bind } from './sql/arguments.ts';
 
 /** A change of the schema may take so many times as long as other requests. */
 const SLOW_FACTOR = 6;
+/** No setting of `sqlBytes` refuses a statement of so many characters. */
+const SHORT_CHARS = 256;
 
 /** See the file's comment. */
 export class Work {
@@ -38,7 +40,7 @@ export class Work {
   /** Throws for a statement that must not begin: it is too long, or the answer is full. */
   admit(sql: string): void {
     const { service, limits } = this.call.api;
-    refuseLongStatement(sql, 0, service.settings()['sqlBytes']!);
+    if (sql.length > SHORT_CHARS) refuseLongStatement(sql, 0, service.settings()['sqlBytes']!);
     if (this.bytes <= limits.maxReadBytes) return;
     throw new QuorliteError('RESULT_TOO_LARGE', `the answer exceeds ${limits.maxReadBytes} bytes`, {
       hint: 'send fewer statements at once, or raise limits.maxReadBytes of the node',

@@ -127,6 +127,15 @@ test('versions that are not spoken', async () => {
   expect((await socketTo(node.url, ['hrana4', 'hrana1', 'hrana2'])).socket.protocol).toBe('hrana2');
 });
 
+test.each([
+  'CREATE TEMP TABLE x (a)',
+  "ATTACH ':memory:' AS x",
+  'SELECT "text"',
+  "SELECT vector('[1]')",
+])('%s is refused, as the guide says', async (sql) => {
+  expect((await pipeline(null, execute(sql))).results[0].error.code).toMatch(/^SQLITE_/);
+});
+
 test('limits', async () => {
   const big = execute('SELECT zeroblob(600000)');
   expect((await pipeline(null, big, big, big)).results[2].error.code).toBe('RESPONSE_TOO_LARGE');

@@ -19,10 +19,19 @@ const READS = /^(?:select|values|explain)\b/i;
 const WRITES = /^(?:insert|update|delete|replace)\b/i;
 const CHANGES_SCHEMA = /^(?:CREATE|DROP|ALTER|VACUUM|ANALYZE|REINDEX)$/;
 
+/** What clients put around every batch. */
+const AROUND: ReadonlyMap<string, Kind> = new Map(
+  ['BEGIN IMMEDIATE', 'BEGIN DEFERRED', 'BEGIN TRANSACTION READONLY', 'COMMIT', 'ROLLBACK'].map(
+    (sql) => [sql, controlOf(sql)!],
+  ),
+);
+
 /** Never throws: what is wrong with a statement is left to SQLite. */
 export function kindOf(sql: string): Kind {
   if (READS.test(sql)) return READ;
   if (WRITES.test(sql)) return WRITE;
+  const around = AROUND.get(sql);
+  if (around !== undefined) return around;
   const words = firstTokens(sql, 0, 7);
   const first = words[0] === 'WITH' ? verbOf(sql) : (words[0] ?? '');
   if (READS.test(first)) return READ;
