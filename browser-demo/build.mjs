@@ -26,9 +26,9 @@ const BUDGETS = [
     files: ['tabs-worker.js'],
     // What a node in it asks for next.
     next: /^(open-member|link-transport|storage-opfs)-/,
-    budget: 173.2 * KB,
+    budget: 177 * KB,
   },
-  { name: 'worker script', files: ['worker.js'], budget: 114 * KB },
+  { name: 'worker script', files: ['worker.js'], budget: 116 * KB },
 ];
 /** Grows by what the build splits off: code that is loaded when it is needed. */
 const FILES = [

@@ -102,6 +102,7 @@ const LATE = [
   'src/node/reports/metrics.ts',
   'src/node/recovery/remedy.ts',
   'src/node/shutdown.ts',
+  'src/node/transactions/gate.ts',
   'src/node/volatile/caches.ts',
   'src/storage/file-log/recover.ts',
   'src/storage/file-log/salvage.ts',

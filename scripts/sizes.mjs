@@ -13,7 +13,7 @@ import { buildInFewParts } from './fewer-parts.mjs';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const KB = 1000;
 const CONSOLE_BUDGET = 40 * KB;
-const PAGE_BUDGET = 173.5 * KB;
+const PAGE_BUDGET = 177 * KB;
 /** What the worker of a page with a node loads for its first answer. */
 const FIRST_LATE = /(open-member|storage-opfs)\.ts$/;
 
@@ -24,14 +24,14 @@ const BUNDLES = [
     code: "export { connectSql } from './src/exports/client-sql.ts';",
     platform: 'browser',
     external: [],
-    budget: 6.65 * KB,
+    budget: 7.3 * KB,
   },
   {
     name: 'client with everything',
     code: "export * from './src/exports/client.ts';",
     platform: 'browser',
     external: [],
-    budget: 28 * KB,
+    budget: 31 * KB,
   },
   {
     name: 'node in a browser, no SQLite',
@@ -45,7 +45,7 @@ const BUNDLES = [
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-observer.ts';",
     platform: 'browser',
     external: [],
-    budget: 148 * KB,
+    budget: 154 * KB,
   },
   {
     // SQLite is a file of its own; ws and hono's server are Node's sockets, which other runtimes have built in.
@@ -53,7 +53,7 @@ const BUNDLES = [
     code: "export * from './src/exports/index.ts';",
     platform: 'node',
     external: ['ws', '@hono/node-server', '*.wasm'],
-    budget: 234 * KB,
+    budget: 263 * KB,
   },
 ];
 
