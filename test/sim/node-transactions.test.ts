@@ -1,0 +1,231 @@
+/** Interactive transactions with bad luck, and what the rest of a node makes of them, in virtual time. */
+import { afterEach, expect, test } from 'vitest';
+import '../../src/client/interactive/begin.ts';
+import '../../src/client/live/late.ts';
+import '../../src/modules/changes/listen.ts';
+import '../../src/wire/sqlite-reading.ts';
+import type { Client } from '../../src/client/contract.ts';
+import type { InteractiveTransaction } from '../../src/client/interactive/contract.ts';
+import { expectCode } from '../conformance/client-support.ts';
+import { engineUnderTest } from '../kit/engine.ts';
+import { nextEvents } from '../kit/feed-reader.ts';
+import { others, restartAll } from '../kit/founded.ts';
+import { keepDriving, type ServedClusterOptions } from '../kit/virtual-clients.ts';
+import { RestoringCluster } from '../kit/virtual-restores.ts';
+
+const INSERT = 'INSERT INTO t (v) VALUES (?)';
+let cluster: RestoringCluster;
+let stop: () => Promise<void>;
+/** Inside the first leader, and inside a follower. */
+let db: Client;
+let follower: Client;
+
+async function open(options: ServedClusterOptions = {}): Promise<void> {
+  cluster = new RestoringCluster(1, options);
+  const { id } = cluster.leader()!;
+  stop = keepDriving(cluster.world);
+  db = cluster.embedded(id);
+  follower = cluster.embedded(others(cluster, id)[0]!);
+  await follower.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE)');
+}
+
+async function writing(client: Client, value: string): Promise<InteractiveTransaction> {
+  const tx = await client.begin({ mode: 'immediate' });
+  await tx.execute(INSERT, [value]);
+  return tx;
+}
+
+const values = (client = follower) => client.queryColumn('SELECT v FROM t ORDER BY id');
+const sleep = (ms: number) => new Promise<void>((done) => cluster.world.after(ms, done));
+
+afterEach(async () => {
+  await stop();
+  cluster.converge();
+});
+
+test('writes wait in the order in which they came, up to a bound; reads and counters do not', async () => {
+  await open({ limits: { maxPendingWrites: 3, maxTransactions: 2 } });
+  const tx = await writing(db, 'a');
+  await db.counter('free').add(1);
+  const late = await expectCode(db.execute(INSERT, ['late'], { timeoutMs: 50 }), 'TIMEOUT');
+  expect(late.outcome).toBe('not-applied');
+  const waiting: unknown[] = [db.execute(INSERT, ['c']), writing(db, 'd').then((it) => it.commit())];
+  await sleep(10);
+  waiting.push(db.execute(INSERT, ['e']));
+  await expectCode(db.execute(INSERT, ['too many']), 'OVERLOADED');
+  await expectCode(db.begin(), 'OVERLOADED');
+  expect(await values()).toEqual([]);
+  await tx.execute(INSERT, ['b']);
+  await Promise.all([tx.commit(), ...waiting]);
+  expect(await values()).toEqual([...'abcde']);
+});
+
+test('one that idles or lasts ends, frees the lock, and says why; so does a closed client', async () => {
+  await open();
+  const idle = await writing(follower, 'idle');
+  const [, next] = await Promise.all([follower.execute(INSERT, ['a']), writing(follower, 'long')]);
+  expect(await expectCode(idle.commit(), 'TRANSACTION_ENDED')).toMatchObject({
+    message: expect.stringContaining('transactionIdleMs'),
+    outcome: 'not-applied',
+  });
+  async function last(): Promise<void> {
+    for (;;) {
+      cluster.world.run(4000);
+      await next.query('SELECT 1');
+    }
+  }
+  expect((await expectCode(last(), 'TRANSACTION_ENDED')).message).toContain('transactionMs');
+  const remote = cluster.connect([1, 2, 3]);
+  await writing(remote, 'closed');
+  await remote.close();
+  await db.execute(INSERT, ['b'], { timeoutMs: 500 });
+  expect(await values()).toEqual(['a', 'b']);
+});
+
+test('a dead leader ends the open one, and who waited begins at the next', async () => {
+  await open();
+  const lost = await writing(follower, 'lost');
+  const waiting = writing(follower, 'a');
+  await sleep(20);
+  cluster.leader()!.process.crash();
+  expect((await expectCode(lost.commit(), 'TRANSACTION_ENDED')).outcome).toBe('not-applied');
+  await (await waiting).commit();
+  expect(await values()).toEqual(['a']);
+});
+
+test('whenever the leader dies during a commit, the client learns what became of it', async () => {
+  await open({ world: { path: { latencyMs: [2, 2] } } });
+  const remote = cluster.connect([1, 2, 3]);
+  await remote.execute('DELETE FROM t');
+  const committed: string[] = [];
+  for (let ms = 1; ms < 10; ms++) {
+    const tx = await writing(remote, `after ${ms}`);
+    const { process } = cluster.leader()!;
+    const killed = sleep(ms).then(() => process.kill());
+    await tx.commit().then(
+      () => committed.push(`after ${ms}`),
+      (error) => expect(error).toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'not-applied' }),
+    );
+    await killed;
+    process.restart();
+    cluster.world.run(3000);
+  }
+  expect(await values(remote)).toEqual(committed);
+  expect(committed.length % 9).toBeGreaterThan(0);
+});
+
+test('what was read of a commit that never came through is not committed', async () => {
+  await open();
+  const first = await writing(db, 'withdrawn');
+  const second = db.begin({ mode: 'immediate' });
+  await sleep(5);
+  const abort = new AbortController();
+  const withdrawn = first.commit({ signal: abort.signal });
+  queueMicrotask(() => abort.abort());
+  await expectCode(withdrawn, 'ABORTED');
+  expect(await (await second).queryValue('SELECT count(*) FROM t')).toBe(1);
+  await expectCode((await second).commit(), 'CONFLICT');
+});
+
+test('a leader that is cut off confirms no reads', async () => {
+  await open();
+  cluster.world.network.isolate(cluster.leader()!.process.name);
+  const [deferred, readonly] = [await db.begin(), await db.begin({ mode: 'readonly' })];
+  await deferred.query('SELECT * FROM t');
+  const calls = [deferred.commit({ timeoutMs: 20_000 }), readonly.query('SELECT * FROM t')];
+  await Promise.all(calls.map((call: Promise<unknown>) => expectCode(call, 'TRANSACTION_ENDED')));
+  cluster.world.network.healAll();
+});
+
+test('feed, live queries, log page and a restart see one commit, without what was undone', async () => {
+  await open();
+  await db.settings.set({ changeMs: 60_000 });
+  const { index: after } = await db.execute('DELETE FROM t');
+  const live = follower.live('SELECT v FROM t');
+  await live.next();
+  const tx = await writing(db, 'a');
+  await tx.batch('SAVEPOINT s; DELETE FROM t; CREATE TABLE gone (a); ROLLBACK TO s');
+  await expectCode(tx.execute("INSERT OR FAIL INTO t (v) VALUES ('x'), ('a')"), 'SQL_CONSTRAINT');
+  const v = await tx.queryValue('INSERT INTO t (v) VALUES (hex(randomblob(4))) RETURNING v');
+  const { index } = await tx.commit();
+  expect(index).toBe(after + 1);
+  expect((await live.next()).value).toHaveLength(2);
+  await live.return!();
+  const expected =
+    engineUnderTest().parts?.name === 'sqljs'
+      ? [{ table: 't', op: 'reset' }]
+      : [{ op: 'insert', after: { v: 'a' } }, { op: 'insert', after: { v } }];
+  const feed = follower.changes({ after })[Symbol.asyncIterator]();
+  expect(await nextEvents(feed, expected.length)).toMatchObject(expected);
+  await feed.return!();
+  expect(cluster.leader()!.service.log!({ from: index, limit: 1 }).entries[0]!.commands).toMatchObject([
+    { operation: { op: 'txn', statements: [{ sql: INSERT, params: ['a'] }, {}, {}, {}] } },
+  ]);
+  restartAll(cluster);
+  expect(await values(cluster.embedded(1))).toEqual(['a', v]);
+});
+
+test('a restore under an open one makes it conflict, and the next sees the restored schema', async () => {
+  await open();
+  const copy = await cluster.copy();
+  await db.batch("INSERT INTO t VALUES (1, 'later'); ALTER TABLE t ADD more");
+  const tx = await writing(db, 'a');
+  await cluster.restore(copy);
+  await expectCode(tx.commit(), 'CONFLICT');
+  const next = await writing(db, 'b');
+  expect(await next.query('SELECT * FROM t')).toEqual([{ id: 1, v: 'b' }]);
+  await next.commit();
+});
+
+test('tables are rebuilt as migrators do it, and keep what refers to them', async () => {
+  await open();
+  await db.batch(`INSERT INTO t VALUES (1, 'a');
+    CREATE TABLE child (t REFERENCES t ON DELETE CASCADE); INSERT INTO child VALUES (1)`);
+  const rebuild = `CREATE TABLE new_t (id INTEGER PRIMARY KEY, v); INSERT INTO new_t SELECT * FROM t;
+    DROP TABLE t; ALTER TABLE new_t RENAME TO t`;
+  const [off, on] = ['PRAGMA foreign_keys=OFF', 'PRAGMA foreign_keys=ON'];
+  const scripts = [
+    `${off}; ${rebuild}; ${on}; ${rebuild}`,
+    `PRAGMA defer_foreign_keys=ON; ${off}; ${rebuild}; ${on}; PRAGMA defer_foreign_keys=OFF`,
+    `PRAGMA defer_foreign_keys=ON; ${rebuild}; PRAGMA foreign_key_check`,
+    `${off}; PRAGMA legacy_alter_table=ON; CREATE VIEW IF NOT EXISTS of_t AS SELECT v FROM t; ${rebuild}`,
+  ];
+  for (const [at, sql] of scripts.entries()) {
+    const tx = await db.begin();
+    for (const statement of sql.split(';')) await tx.execute(statement);
+    await tx.commit();
+    await db.batch(sql);
+    await db.migrate(scripts.slice(0, at + 1).map((sql, i) => ({ id: i + 1, name: 'rebuild', sql })));
+    expect(await db.query('SELECT * FROM child'), sql).toEqual([{ t: 1 }]);
+  }
+  const broken = await db.begin();
+  await broken.batch(`${off}; DELETE FROM t`);
+  await expectCode(broken.commit(), 'SQL_CONSTRAINT');
+  // No switch is left for the next one.
+  const next = await db.begin();
+  await next.batch('ALTER TABLE t RENAME TO u; DELETE FROM u');
+  expect(await next.query('SELECT * FROM child UNION SELECT * FROM of_t')).toEqual([]);
+  await next.commit();
+});
+
+test('too many steps, pages or bytes end it, and the next one works', async () => {
+  await open();
+  await db.settings.set({ entryBytes: 65_536, softMemoryBytes: 8 << 20, hardMemoryBytes: 16 << 20 });
+  const endless = 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
+  for (const [code, sql] of [
+    ['SQL_TIMEOUT', `${endless} SELECT count(*) FROM n`],
+    ['TRANSACTION_TOO_LARGE', `CREATE TABLE big AS ${endless} SELECT zeroblob(100000) FROM n`],
+    ['ENTRY_TOO_LARGE', `SELECT '${'x'.repeat(60_000)}'`],
+  ] as const) {
+    const tx = await writing(db, 'a');
+    await expectCode(tx.execute(sql), code);
+    expect(tx.isOpen).toBe(false);
+  }
+  await (await writing(db, 'a')).commit();
+});
+
+test('a cluster of feature level 1 refuses', async () => {
+  await open({ featureLevel: { 1: 1, 2: 1, 3: 1 } });
+  for (const client of [db, follower])
+    expect((await expectCode(client.begin(), 'NOT_SUPPORTED')).message).toContain('0.2');
+});

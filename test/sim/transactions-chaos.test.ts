@@ -1,0 +1,187 @@
+/**
+ * Interactive transactions amid the faults of `chaos.test.ts`: transfers of a bank, and lists that are read and appended to. Each step
+ * goes to any node, some twice; commits are sent again until their fate is known. `CHAOS_SEEDS` and `CHAOS_FROM` choose the seeds.
+ */
+import { expect, test } from 'vitest';
+import { operationBytes } from '../../src/node/writes/encode-command.ts';
+import { createRandom, type Random } from '../../src/runtime/virtual/random.ts';
+import { COMMIT_CODE, STEP_CODE } from '../../src/wire/operation.ts';
+import type { CommandOutcome } from '../../src/wire/result.ts';
+import { encodeStatement, MODES, type Step, stepAnswer, writeStep } from '../../src/wire/transaction-steps.ts';
+import { startWrite } from '../kit/founded.ts';
+import { VirtualCluster } from '../kit/virtual-cluster.ts';
+import { ChaosFaults, WITH_FOURTH } from './chaos-faults.ts';
+import { anomalyIn, type Committed, type ListOperation } from './list-append.ts';
+
+const SEEDS = Number(process.env['CHAOS_SEEDS'] ?? 5);
+const FROM = Number(process.env['CHAOS_FROM'] ?? 1);
+const KEYS = 4;
+const TOTAL = 100 * KEYS;
+const WAIT_MS = 3000;
+const FAILED = Symbol('failed');
+
+/** Promises would not keep to virtual time. Null: the node has not answered. */
+type Dialogue<T> = Generator<Step, T, CommandOutcome | null>;
+type Run = (sql: string, ...params: (number | string)[]) => Dialogue<unknown>;
+
+class Clients {
+  readonly history: Committed[] = [];
+  readonly totals = new Set<unknown>();
+  running = 0;
+  isStopped = false;
+  readonly #cluster: VirtualCluster;
+  readonly #random: Random;
+  #count = 0;
+
+  constructor(cluster: VirtualCluster, random: Random) {
+    this.#cluster = cluster;
+    this.#random = random;
+  }
+
+  start(): void {
+    if (this.isStopped) return;
+    this.running++;
+    const dialogue = this.#transaction();
+    const next = (outcome: CommandOutcome | null): void => {
+      const step = dialogue.next(outcome);
+      if (!step.done) this.#send(step.value, next);
+      else {
+        this.running--;
+        this.#cluster.world.after(this.#random.between(1, 300), () => this.start());
+      }
+    };
+    next(null);
+  }
+
+  #send(step: Step, done: (outcome: CommandOutcome | null) => void): void {
+    const { world } = this.#cluster;
+    const isCommit = step.action === 'commit';
+    const operation = operationBytes((out) => writeStep(out, isCommit ? COMMIT_CODE : STEP_CODE, step));
+    const key = isCommit ? { scope: '', key: step.id, hash: new Uint8Array(16) } : undefined;
+    let isAnswered = false;
+    const answer = (outcome: CommandOutcome | null): void => {
+      if (!isAnswered) world.after(outcome?.ok ? 0.1 : 50, () => done(outcome));
+      isAnswered = true;
+    };
+    const send = (): void => {
+      const awake = this.#cluster.alive.filter(({ process }) => !process.paused);
+      const service = awake[this.#random.below(awake.length || 1)]?.service;
+      service?.write({ operation, key, timeoutMs: WAIT_MS }, answer);
+      if (service && this.#random.below(40) === 0)
+        startWrite(this.#cluster, service, 'UPDATE t SET balance = balance + 1 - 2 * id WHERE id < 2');
+    };
+    send();
+    if (this.#random.below(10) === 0) world.after(this.#random.between(0, 500), send);
+    world.after(WAIT_MS + 500, () => answer(null));
+  }
+
+  *#transaction(): Dialogue<void> {
+    const { world } = this.#cluster;
+    const begunAt = world.nowMs;
+    const mode = MODES[this.#random.below(3)]!;
+    const head = { id: String(++this.#count), ticket: 0, number: 0, flags: 0 };
+    function* ask(action: Step['action'], statement?: Uint8Array): Dialogue<unknown> {
+      const outcome = yield { ...head, action, statement, number: head.number++ };
+      if (!outcome?.ok || outcome.result.type !== 'statements') throw FAILED;
+      const { ticket, results } = stepAnswer(outcome.result.results);
+      head.ticket = ticket;
+      if (!('code' in results)) return results[0]?.rows?.[0]?.[0];
+      expect(['CONFLICT', 'TRANSACTION_ENDED']).toContain(results.code);
+      throw FAILED;
+    }
+    const run: Run = (sql, ...params) => ask('statement', encodeStatement(sql, params));
+    try {
+      yield* ask(mode);
+      const mayWrite = mode !== 'readonly';
+      const isBank = this.#random.below(3) === 0;
+      const operations = yield* isBank ? this.#bank(run, mayWrite) : this.#lists(run, mayWrite);
+      // Some vanish, some roll back.
+      if (this.#random.below(100) === 0) return;
+      if (this.#random.below(10) === 0) throw FAILED;
+      if (yield* this.#commit({ ...head, action: 'commit' }))
+        this.history.push({ begunAt, endedAt: world.nowMs, operations });
+    } catch (error) {
+      if (error !== FAILED) throw error;
+      yield { ...head, action: 'rollback' };
+    }
+  }
+
+  *#commit(step: Step): Dialogue<boolean> {
+    for (;;) {
+      const outcome = yield step;
+      if (outcome?.ok) return true;
+      if (outcome?.error.outcome !== 'not-applied') continue;
+      if (outcome.index > 0 || outcome.error.code === 'TRANSACTION_ENDED') return false;
+    }
+  }
+
+  /** The client computes what is written, so that an update can be lost. */
+  *#bank(run: Run, mayWrite: boolean): Dialogue<ListOperation[]> {
+    const read = 'SELECT balance FROM t WHERE id = ?';
+    for (const amount of mayWrite ? [7, -7] : []) {
+      const id = this.#random.below(KEYS);
+      const balance = Number(yield* run(read, id));
+      yield* run('UPDATE t SET balance = ? WHERE id = ?', balance + amount, id);
+    }
+    const others = Number(yield* run('SELECT sum(balance) FROM t WHERE id > 0'));
+    this.totals.add(others + Number(yield* run(read, 0)));
+    return [];
+  }
+
+  *#lists(run: Run, mayWrite: boolean): Dialogue<ListOperation[]> {
+    const operations: ListOperation[] = [];
+    for (let left = 2 + this.#random.below(3); left > 0; left--) {
+      const key = this.#random.below(KEYS);
+      if (mayWrite && this.#random.below(2) === 0) {
+        const value = ++this.#count;
+        yield* run('UPDATE t SET list = list || ? WHERE id = ?', ` ${value}`, key);
+        operations.push({ key, value });
+      } else operations.push({ key, list: listOf(yield* run('SELECT list FROM t WHERE id = ?', key)) });
+    }
+    return operations;
+  }
+}
+
+function listOf(text: unknown): number[] {
+  return String(text).split(' ').slice(1).map(Number);
+}
+
+const seeds = Array.from({ length: SEEDS }, (_, i) => FROM + i);
+
+test.each(seeds)('strictly serializable, each commit once: seed %s', { timeout: 180_000 }, (seed) => {
+  const random = createRandom(`transactions ${seed}`);
+  const cluster = new VirtualCluster(seed, {
+    world: { path: { latencyMs: [0.1, random.between(1, 20)] }, disk: { syncMs: [0.05, 30] } },
+    checkpoint: { bytes: 40_000, ms: 2000 },
+    limits: { transactionIdleMs: 1000 },
+    configured: WITH_FOURTH,
+  });
+  const { id } = cluster.elect(30_000);
+  cluster.execute(id, 'CREATE TABLE t (id INTEGER PRIMARY KEY, balance, list TEXT)');
+  for (let key = 0; key < KEYS; key++) cluster.execute(id, "INSERT INTO t VALUES (?, 100, '')", [key]);
+  const clients = new Clients(cluster, random);
+  const faults = new ChaosFaults(cluster, random, false, () => {});
+  for (let i = 0; i < 8; i++) clients.start();
+  for (let i = 0; i < 10; i++) {
+    cluster.world.run(500);
+    faults.next();
+  }
+  faults.heal();
+  clients.isStopped = true;
+  cluster.elect(60_000);
+  cluster.until(() => clients.running === 0, 60_000, 'transactions hang');
+  cluster.converge(60_000);
+  const lists = cluster.rows(1, 'SELECT list FROM t').map(([list]) => listOf(list));
+  expect(anomalyIn(clients.history, lists)).toBeNull();
+  expect([...clients.totals]).toEqual([TOTAL]);
+  expect(cluster.rows(1, 'SELECT sum(balance) FROM t')).toEqual([[TOTAL]]);
+  expect(lists.flat().length).toBeGreaterThan(0);
+});
+
+test('the judge finds write skew, stale reads and lost appends', () => {
+  const at = (begunAt: number, ...operations: ListOperation[]) => ({ begunAt, endedAt: begunAt + 1, operations });
+  const one = at(0, { key: 1, list: [] }, { key: 0, value: 1 });
+  expect(anomalyIn([one, at(0, { key: 0, list: [] }, { key: 1, value: 2 })], [[1], [2]])).toBe('a cycle');
+  expect(anomalyIn([one, at(2, { key: 0, list: [] })], [[1], []])).toBe('a cycle');
+  expect(anomalyIn([one], [[], []])).toMatch(/lost/);
+});

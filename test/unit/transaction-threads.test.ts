@@ -1,0 +1,59 @@
+/** Statements of interactive transactions that take long run in real threads, and the node serves meanwhile. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
+import { expectCode } from '../conformance/client-support.ts';
+import { type TestThreads, testThreads } from '../kit/reader-threads.ts';
+import { startThreaded } from '../kit/threaded-node.ts';
+
+const rows = (count: number) => `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`;
+let threads: TestThreads;
+let node: RunningNode;
+
+beforeAll(async () => {
+  threads = await testThreads();
+  const limits = { transactionIdleMs: 60_000, transactionMs: 120_000, requestTimeoutMs: 60_000 };
+  node = await startThreaded(threads, { limits });
+  await node.client.execute('CREATE TABLE t (v)');
+});
+
+afterAll(async () => {
+  await node.shutdown();
+  expect(threads.running).toEqual([]);
+});
+
+test('it moves there with its savepoints, goes beyond hardSteps, and outlives the thread', async () => {
+  const tx = await node.client.begin();
+  expect(await tx.queryValue(`${rows(300_000)} SELECT count(*) FROM n`)).toBe(300_000);
+  const chance = await tx.queryValue('INSERT INTO t VALUES (random()) RETURNING v');
+  await tx.savepoint('a');
+  await tx.execute(`${rows(30_000)} INSERT INTO t SELECT i FROM n`);
+  expect(threads.running).toHaveLength(2);
+  for (const thread of [...threads.running]) thread.crash();
+  expect(await tx.queryValue('SELECT count(*) FROM t')).toBe(30_001);
+  await expectCode(tx.query('SELECT nothing_there'), 'SQL_ERROR');
+  await tx.rollbackTo('a');
+  await tx.commit();
+  expect(await node.client.queryColumn('SELECT v FROM t')).toEqual([chance]);
+}, 120_000);
+
+test('beside an endless statement others are served, and its timeout frees the lock', async () => {
+  const db = node.client;
+  for (const mode of ['immediate', 'readonly'] as const) {
+    const [tx, reader] = [await db.begin({ mode }), await db.begin({ mode: 'readonly' })];
+    const endless = tx.query(`${rows(-1)} SELECT count(*) FROM n`, [], { timeoutMs: 500 });
+    await Promise.all([expectCode(endless, 'TIMEOUT'), reader.query('SELECT * FROM t')]);
+    await db.execute('DELETE FROM t');
+    await reader.commit();
+  }
+}, 120_000);
+
+test('a client in the same process that never waits leaves the loop its turns', async () => {
+  const tx = await node.client.begin({ mode: 'immediate' });
+  let hasTurned = false;
+  setImmediate(() => {
+    hasTurned = true;
+  });
+  while (!hasTurned) await tx.query('SELECT 1');
+  expect(tx.isOpen).toBe(true);
+  await tx.rollback();
+});
