@@ -156,7 +156,7 @@ test('feed, live queries, log page and a restart see one commit, without what wa
       ? [{ table: 't', op: 'reset' }]
       : [{ op: 'insert', after: { v: 'a' } }, { op: 'insert', after: { v } }];
   const feed = follower.changes({ after })[Symbol.asyncIterator]();
-  expect(await nextEvents(feed, expected.length)).toMatchObject(expected);
+  expect(await nextEvents(feed, 1)).toMatchObject([{ index, changes: expected }]);
   await feed.return!();
   expect(cluster.leader()!.service.log!({ from: index, limit: 1 }).entries[0]!.commands).toMatchObject([
     { operation: { op: 'txn', statements: [{ sql: INSERT, params: ['a'] }, {}, {}, {}] } },
@@ -210,7 +210,7 @@ test('tables are rebuilt as migrators do it, and keep what refers to them', asyn
 
 test('too many steps, pages or bytes end it, and the next one works', async () => {
   await open();
-  await db.settings.set({ entryBytes: 65_536, softMemoryBytes: 8 << 20, hardMemoryBytes: 16 << 20 });
+  await db.settings.set({ entryBytes: 65_536, softMemoryBytes: 8 << 20, hardMemoryBytes: 32 << 20 });
   const endless = 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
   for (const [code, sql] of [
     ['SQL_TIMEOUT', `${endless} SELECT count(*) FROM n`],

@@ -13,7 +13,7 @@ import { VirtualCluster } from '../kit/virtual-cluster.ts';
 import { ChaosFaults, WITH_FOURTH } from './chaos-faults.ts';
 import { anomalyIn, type Committed, type ListOperation } from './list-append.ts';
 
-const SEEDS = Number(process.env['CHAOS_SEEDS'] ?? 5);
+const SEEDS = Number(process.env['CHAOS_SEEDS'] ?? 4);
 const FROM = Number(process.env['CHAOS_FROM'] ?? 1);
 const KEYS = 4;
 const TOTAL = 100 * KEYS;

@@ -119,7 +119,8 @@ export class TransactionGate implements WriteGate {
     scope: string,
   ): void {
     const { limits, platform, engine } = this.#node.options;
-    if (this.#byId.size >= limits.maxTransactions)
+    // Those who may only read leave room for the others.
+    if (this.#byId.size >= limits.maxTransactions / (mode === 'readonly' ? 2 : 1))
       throw overloaded(`${this.#byId.size} transactions are open`, 'maxTransactions');
     const chance = new Uint8Array(SEED_BYTES + TICKET_BYTES);
     platform.entropy.fill(chance);
@@ -143,6 +144,7 @@ export class TransactionGate implements WriteGate {
       number,
       waiting: [write],
       answer: null,
+      answerBytes: 0,
       begunAt: Infinity,
       idleSince: Infinity,
     };

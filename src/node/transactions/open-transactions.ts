@@ -6,6 +6,8 @@ import {
   type Recorded,
 } from '../../state-machine/interactive/transcript.ts';
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
+import { rowBytes } from '../../state-machine/kept.ts';
+import { notDone } from '../writes/write-errors.ts';
 import { must } from '../../wire/assert.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -30,6 +32,8 @@ export class OpenTransactions {
   readonly #floor: number;
   /** Of all transcripts. */
   #bytes = 0;
+  /** Of the answers that are kept for copies of their steps. */
+  #answerBytes = 0;
 
   /** `ended` hears of each end, with the error unless the client asked for it. */
   constructor(node: NodeInside, ended: (it: Transaction, why: QuorliteError | null) => void) {
@@ -108,6 +112,7 @@ export class OpenTransactions {
     if (transaction.hasEnded) return;
     transaction.hasEnded = true;
     this.#bytes -= transaction.bytes;
+    this.#reserve(transaction, 0);
     this.#viewsOf(transaction).leave(transaction);
     this.#ended(transaction, why);
     this.lock.release(transaction, isCurrent);
@@ -155,10 +160,19 @@ export class OpenTransactions {
   #answer(transaction: Transaction, results: Answer): void {
     const { waiting } = transaction;
     const outcome = outcomeOf(transaction, results);
-    transaction.answer = outcome;
+    transaction.answer = this.#reserve(transaction, bytesOf(results)) ? outcome : notKept();
     transaction.waiting = [];
     transaction.idleSince = this.#node.now();
     for (const write of waiting) this.#node.replica.proposals.answer(write, outcome);
+  }
+
+  /** Room for its newest answer, in the place of the one before; false when there is none. */
+  #reserve(transaction: Transaction, bytes: number): boolean {
+    const others = this.#answerBytes - transaction.answerBytes;
+    const fits = others + bytes <= this.#node.options.limits.maxPendingBytes;
+    transaction.answerBytes = fits ? bytes : 0;
+    this.#answerBytes = others + transaction.answerBytes;
+    return fits;
   }
 
   /** Frees instances and threads; all transactions have ended. */
@@ -174,6 +188,17 @@ export function outcomeOf(transaction: Transaction | undefined, results: Answer)
     return stepOutcome({ state: State.ended, ticket: 0, results });
   const state = transaction.needsLog ? State.writing : State.reading;
   return stepOutcome({ state, ticket: transaction.ticket, results });
+}
+
+function bytesOf(answer: Answer): number {
+  let bytes = 0;
+  for (const { rows = [] } of 'code' in answer ? [] : answer)
+    for (const row of rows) bytes += rowBytes(row);
+  return bytes;
+}
+
+function notKept(): CommandOutcome {
+  return notDone('RESULT_NOT_KEPT', 'the answer was lost, and too large to be kept', 'not-applied');
 }
 
 function cannotWrite(): QuorliteError {

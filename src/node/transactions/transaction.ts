@@ -58,6 +58,7 @@ export interface Transaction {
   /** Copies of the newest step while it runs; afterwards its answer. */
   waiting: PendingWrite[];
   answer: CommandOutcome | null;
+  answerBytes: number;
   /** When its begin and its newest step were answered, monotonic; Infinity before. */
   begunAt: number;
   idleSince: number;

@@ -45,8 +45,7 @@ export class WriteLock {
   /** Calls back when `transaction` has the lock and a snapshot with all earlier writes. */
   acquire(transaction: Transaction, granted: () => void): void {
     if (this.#holder === null) this.#grant(transaction, null, granted);
-    // In a turn of its own: it may end at once, and so may a thousand behind it.
-    else this.#queue.set(transaction, () => this.#soon(granted));
+    else this.#queue.set(transaction, granted);
   }
 
   /** `transaction` has ended; its snapshot is closed, or handed on if it `isCurrent`: it shows what the log will lead to. */
@@ -65,7 +64,8 @@ export class WriteLock {
     for (const [next, granted] of this.#queue) {
       this.#queue.delete(next);
       if ('ticket' in next) {
-        this.#grant(next, inherited, granted!);
+        // A chain goes into one entry if it is quick. The next begins in a turn of its own: a thousand may end at once.
+        this.#grant(next, inherited, inherited ? granted! : () => this.#soon(granted!));
         return;
       }
       this.#replica.proposals.enqueue(next);

@@ -180,6 +180,8 @@ export class Proposals {
   route(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
     if (!write.done) return;
     if (!this.#leading) {
+      // Behind those that came before it.
+      this.#unsent.push(...this.#batches.drain());
       this.#returnOrKeep(write);
       this.#host.wake();
     } else if (this.#isForGate(body[0]!)) (this.#gate ??= this.#host.openGate!(write))?.take(write);

@@ -1,0 +1,136 @@
+/** What a view has answered, every kind of replica commits; and nothing else, whatever the bytes. */
+import { expect, test } from 'vitest';
+import { engineUnderTest } from '../../../test/kit/engine.ts';
+import { applyNext, execute, openTestMachine, raiseLevel } from '../../../test/kit/entries.ts';
+import { seededChooser, Trio } from '../../../test/kit/trio.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
+import { STEP_CODE } from '../../wire/operation.ts';
+import { decodeStep, encodeStatement, writeStep } from '../../wire/transaction-steps.ts';
+import type { StateMachine } from '../contract.ts';
+import { atOnce, Pace } from '../pace.ts';
+import type { ClusterSettings } from '../settings.ts';
+import { controlOf } from './control.ts';
+import { encodeTranscript, FLAG_SCRIPT, type Recorded } from './transcript.ts';
+import { View } from './view.ts';
+
+const { fts5 } = engineUnderTest().capabilities;
+const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, n UNIQUE, at DEFAULT CURRENT_TIMESTAMP);
+  CREATE TABLE other (n); CREATE ${fts5 ? 'VIRTUAL TABLE words USING fts5' : 'TABLE words'} (w);
+  CREATE TRIGGER noted AFTER INSERT ON t BEGIN INSERT INTO words VALUES ('w ' || new.n); END`;
+const STATEMENTS = [
+  'INSERT INTO t (n) VALUES (random()), (random()) RETURNING *',
+  'INSERT OR FAIL INTO t (n) VALUES (random()), (random() % 3)',
+  'INSERT OR ROLLBACK INTO t (n) VALUES (random() % 9)',
+  'DELETE FROM t WHERE id % 3 = 0',
+  'SELECT *, random(), changes(), total_changes(), last_insert_rowid() FROM t',
+  fts5 ? "SELECT w, rank FROM words('w')" : 'SELECT * FROM words',
+  'SAVEPOINT a',
+  'ROLLBACK TO a',
+  'RELEASE a',
+  'CREATE TABLE x AS SELECT n FROM t',
+  'ALTER TABLE x ADD m',
+  'CREATE INDEX of_x ON x (n)',
+  'SELECT * FROM x',
+  'DROP TABLE x',
+  'ANALYZE t',
+  'PRAGMA table_list',
+  "SELECT p.* FROM sqlite_schema s, pragma_table_info(s.name) p WHERE s.type = 'table'",
+  'PRAGMA user_version = 7',
+  'PRAGMA foreign_keys = OFF; SELECT 1',
+];
+
+/** The transcript of scripts that ran in a view; null when the transaction has ended by itself. */
+function rehearse(view: View, machine: StateMachine, scripts: readonly string[]): Uint8Array | null {
+  const settings = machine.settings() as ClusterSettings;
+  const seed = new Uint8Array(32).fill(machine.applied.index);
+  const schemaAt = machine.schema!.changedAt();
+  const manner = { level: 2, scope: '', mayWrite: true, mayLeave: false, slow: false, steps: 1000 };
+  const opening = { ...manner, seed, settings, schemaAt, past: [] };
+  const pages = machine.scratch();
+  const recorded: Recorded[] = [];
+  for (const [position, sql] of scripts.entries()) {
+    const flags = sql.includes(';') ? FLAG_SCRIPT : 0;
+    const statement = { bytes: encodeStatement(sql, []), position, flags, wall: 1e9 * position, digest: 0 };
+    const result = atOnce(view.run({ opening: position ? null : opening, statement }, pages));
+    if (result.type !== 'answered') break;
+    recorded.push({ ...statement, digest: result.digest });
+  }
+  view.leave();
+  pages.close();
+  return recorded.length < scripts.length ? null : encodeTranscript(seed, recorded, false);
+}
+
+test.each([1, 2])('replicas come to the answers of the view, amid other commands: seed %s', (seed) => {
+  const choose = seededChooser(seed);
+  const trio = new Trio(seed);
+  const view = new View(engineUnderTest(), new Pace(null));
+  trio.raise();
+  trio.apply({ op: 'batch', sql: SCHEMA, atomic: true }, { op: 'settings', patch: { changeMs: 60_000 } });
+  const beside = execute('INSERT INTO other VALUES (random() || CURRENT_TIME)');
+  let commits = 0;
+  for (let round = 0; round < 40; round++) {
+    const scripts = Array.from({ length: 1 + choose(12) }, () => STATEMENTS[choose(STATEMENTS.length)]!);
+    const operation = rehearse(view, trio.live, scripts);
+    if (operation === null || choose(4) === 0) continue;
+    const outcome = trio.apply(beside, { operation }, beside)[1]!;
+    expect(outcome.ok || scripts[outcome.error.statement!], scripts.join('\n')).toBe(true);
+    commits++;
+  }
+  expect(commits).toBeGreaterThan(15);
+  trio.close();
+}, 120_000);
+
+test('a transcript that is stale or damaged leaves nothing, and stops no replica', () => {
+  const machine = openTestMachine();
+  raiseLevel(machine);
+  applyNext(machine, execute('CREATE TABLE t (n)'));
+  const view = new View(engineUnderTest(), new Pace(null));
+  const good = rehearse(view, machine, ['SAVEPOINT a;', 'INSERT INTO t VALUES (1)', 'SELECT n FROM t'])!;
+  expect(applyNext(machine, { operation: good }, { operation: good })).toMatchObject([
+    { ok: true },
+    { error: { code: 'CONFLICT', statement: 1 } },
+  ]);
+  const hash = machine.databaseHash();
+  const choose = seededChooser(1);
+  for (let round = 0; round < 1000; round++) {
+    const operation = good.slice(0, round % 4 ? undefined : 3 + choose(good.length));
+    operation[2 + choose(operation.length - 2)] = choose(256);
+    expect(applyNext(machine, { operation })[0]!.ok).toBe(false);
+  }
+  expect(machine.databaseHash()).toBe(hash);
+  machine.close();
+});
+
+test('steps are read back, and damaged ones are read or refused', () => {
+  const statement = encodeStatement('SELECT ?', [1]);
+  const step = { action: 'statement', id: 'é', ticket: 2 ** 48, number: 3, flags: 16, statement } as const;
+  const out = new ByteWriter();
+  writeStep(out, STEP_CODE, step);
+  expect(decodeStep(out.view())).toEqual(step);
+  const choose = seededChooser(1);
+  for (let round = 0; round < 1000; round++) {
+    const bytes = out.view().slice(0, 1 + choose(out.length));
+    bytes[choose(bytes.length)] = choose(256);
+    try {
+      decodeStep(bytes);
+    } catch (error) {
+      expect(error).toMatchObject({ code: 'BAD_REQUEST' });
+    }
+  }
+});
+
+test('statements that control a transaction are known, whatever their blanks and names', () => {
+  const choose = seededChooser(1);
+  const pick = (all: readonly string[]): string => all[choose(all.length)]!;
+  for (let round = 0; round < 300; round++) {
+    const name = Array.from({ length: choose(6) }, () => pick([...'a";\'` -\né'])).join('');
+    const quote = pick([...'"\'`']);
+    const words = pick([' rollback to ', 'ROLLBACK Transaction TO savepoint ']);
+    const head = words.replaceAll(' ', () => pick([' ', '\n', '/* ; */', '--x\n']));
+    const sql = head + quote + name.replaceAll(quote, quote + quote) + quote + pick(['', '; END']);
+    expect(controlOf(sql), sql).toEqual({ verb: 'rollbackTo', name });
+  }
+  expect(controlOf('begin exclusive transaction')).toEqual({ verb: 'begin', mode: 'immediate' });
+  for (const sql of ['ROLLBACK TO', 'COMMIT now', 'SAVEPOINT 1', 'SAVEPOINT "a', 'ending'])
+    expect(controlOf(sql), sql).toBeNull();
+});
