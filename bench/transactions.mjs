@@ -2,7 +2,7 @@
  * Interactive transactions of four statements and a commit, beside an INSERT: three durable nodes, one of them in this process. Embedded
  * on the leader, one at a time, a transaction should take at most twice as long as the INSERT. Medians of rounds that take turns.
  *
- *     npm run build && node bench/transactions.mjs [--ms 1000] [--rounds 5]
+ *     npm run build && node bench/transactions.mjs [--ms 1000] [--rounds 5] [--warm 5000]
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -11,7 +11,7 @@ import { closedLoop, median } from './closed-loop.mjs';
 import { startNodes } from './three-nodes.mjs';
 
 const { values } = parseArgs({
-  options: { ms: { type: 'string', default: '1000' }, rounds: { type: 'string', default: '5' } },
+  options: { ms: { type: 'string', default: '1000' }, rounds: { type: 'string', default: '5' }, warm: { type: 'string', default: '5000' } },
 });
 
 const LOADS = {
@@ -30,10 +30,17 @@ async function order(db, mode) {
   await tx.commit();
 }
 
-/** The first round warms up. */
+/** The first few thousand of each load run before V8 has optimised them. */
+async function warmUp(db) {
+  for (const load of Object.values(LOADS)) {
+    let left = Number(values.warm);
+    await closedLoop(4, () => load(db), () => left-- > 0);
+  }
+}
+
 async function compare(where, db, outstanding) {
   const seen = { insert: [], immediate: [], deferred: [] };
-  for (let round = 0; round <= Number(values.rounds); round++) {
+  for (let round = 0; round < Number(values.rounds); round++) {
     for (const [name, load] of Object.entries(LOADS)) {
       const until = performance.now() + Number(values.ms);
       const result = await closedLoop(
@@ -41,7 +48,7 @@ async function compare(where, db, outstanding) {
         () => load(db),
         (now) => now < until,
       );
-      if (round > 0) seen[name].push(result);
+      seen[name].push(result);
     }
   }
   const of = (name, field) => median(seen[name].map((result) => result[field]));
@@ -82,8 +89,10 @@ try {
     CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, customer, total);
     CREATE TABLE items (order_id, product)`);
   await node.client.cluster.transfer(1);
+  await warmUp(node.client);
   for (const outstanding of [16, 1]) await compare('embedded', node.client, outstanding);
   await node.client.cluster.transfer(2);
+  await warmUp(remote);
   for (const outstanding of [16, 1]) await compare('remote', remote, outstanding);
   await longStatements(remote, 2);
 } finally {

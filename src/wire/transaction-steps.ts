@@ -27,6 +27,10 @@ const ACTIONS = [
 /** Characters of an id, with those of its owners. */
 const ID_MAX = 2048;
 
+const SCRATCH_BYTES = 4096;
+/** Where short statements are encoded. */
+let scratch: ByteWriter | null = null;
+
 /** Of a begin: all its statements together keep to `hardSteps`, also where threads could do more. */
 export const FLAG_BRIEF = 2;
 
@@ -50,11 +54,15 @@ export const State = { ended: 0, reading: 1, writing: 2 } as const;
 
 /** SQL with its parameters, as it stands in a `txn`. Throws `BAD_REQUEST`. */
 export function encodeStatement(sql: string, params: Params | undefined): Uint8Array {
-  const out = new ByteWriter(sql.length * 3 < 256 ? 320 : sql.length + 256);
+  const out = scratch ?? new ByteWriter(SCRATCH_BYTES);
+  scratch = null;
+  out.length = 0;
   out.text(sql, SQL_TEXT);
   out.u8(0);
   writeParams(out, params);
-  return out.view();
+  if (out.bytes.length > SCRATCH_BYTES) return out.view();
+  scratch = out;
+  return out.take();
 }
 
 /** Appends a step. `code` is `COMMIT_CODE` for a commit that may go into the log, else `STEP_CODE`. */

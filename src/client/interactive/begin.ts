@@ -1,6 +1,5 @@
 /** `db.begin()`: its options, and the calls of an interactive transaction. Loaded with the first one. */
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
-import type { StatementResult } from '../../wire/result.ts';
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
@@ -24,7 +23,7 @@ export interface ClientParts {
   readonly callLimits: FillLimits;
 }
 
-type Asked = [sql: string | Sql, params?: Params, options?: StatementOptions];
+type Asked = [sql: string | Sql, params?: Params | undefined, options?: StatementOptions | undefined];
 
 /** The interactive transactions of one client. */
 export class ClientTransactions {
@@ -52,7 +51,7 @@ export class ClientTransactions {
       stop?.();
     };
     await handle.begin(mode, limits, slow);
-    return callsOf(handle, this.#parts, options);
+    return new Calls(handle, this.#parts, options);
   }
 
   /** Rolls back what is open. */
@@ -62,32 +61,66 @@ export class ClientTransactions {
   }
 }
 
-function callsOf(
-  handle: TransactionHandle,
-  { dates, integers, callLimits }: ClientParts,
-  { timeoutMs, signal, decode }: BeginOptions,
-): InteractiveTransaction {
-  function limitsOf(options: CallOptions | undefined): CallLimits {
-    return callLimits({
-      timeoutMs: options?.timeoutMs ?? timeoutMs,
-      signal: options?.signal ?? signal,
-    });
+class Calls implements InteractiveTransaction {
+  readonly #handle: TransactionHandle;
+  readonly #parts: ClientParts;
+  readonly #defaults: BeginOptions;
+
+  constructor(handle: TransactionHandle, parts: ClientParts, defaults: BeginOptions) {
+    this.#handle = handle;
+    this.#parts = parts;
+    this.#defaults = defaults;
   }
 
-  async function run<T>(
-    script: boolean,
-    ...[text, given, options]: Asked
-  ): Promise<ExecuteResult<T>[]> {
+  get isOpen(): boolean {
+    return this.#handle.isOpen;
+  }
+
+  readonly execute = async <T>(...asked: Asked): Promise<ExecuteResult<T>> =>
+    (await this.#run<T>(false, asked))[0]!;
+  readonly query = async <T>(...asked: Asked): Promise<T[]> =>
+    (await this.#run<T>(false, asked))[0]!.rows;
+  readonly queryOne = async <T>(...asked: Asked): Promise<T> => exactlyOne(await this.query<T>(...asked));
+  readonly queryOptional = async <T>(...asked: Asked): Promise<T | undefined> => atMostOne(await this.query<T>(...asked));
+  readonly queryValue = async <T>(...asked: Asked): Promise<T> => exactlyOne(await this.queryColumn<T>(...asked));
+
+  readonly queryColumn = async <T>(...[sql, params, options]: Asked): Promise<T[]> => {
+    const asArrays = { ...options, format: 'arrays' } as const;
+    const { columns, rows } = (await this.#run<SqlValue[]>(false, [sql, params, asArrays]))[0]!;
+    const decoded = decodeRows(columns.slice(0, 1), rows, options?.decode ?? this.#defaults.decode);
+    return decoded.map((row) => row[0] as T);
+  };
+
+  readonly batch = async <T>(sql: string, options?: StatementOptions): Promise<{ results: ExecuteResult<T>[] }> => {
+    if (typeof sql !== 'string') throw badRequest('batch takes SQL');
+    return { results: await this.#run<T>(true, [sql, undefined, options]) };
+  };
+
+  readonly savepoint = (name: string): Promise<void> => this.#control('SAVEPOINT', name);
+  readonly rollbackTo = (name: string): Promise<void> => this.#control('ROLLBACK TO', name);
+  readonly release = (name: string): Promise<void> => this.#control('RELEASE', name);
+
+  readonly commit = async (options?: CallOptions): Promise<{ index: number }> => {
+    checkOptions('commit', options, ['timeoutMs', 'signal']);
+    return { index: await this.#handle.commit(this.#limits(options)) };
+  };
+
+  readonly rollback = (): Promise<void> => this.#handle.rollback();
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.rollback();
+  }
+
+  async #run<T>(script: boolean, [text, given, options]: Asked): Promise<ExecuteResult<T>[]> {
     checkOptions('a statement of a transaction', options, OF_STATEMENT);
+    const { integers = this.#parts.integers, decode = this.#defaults.decode } = options ?? {};
     const arrays = wantsArrays(options);
-    const limits = limitsOf(options);
+    const limits = this.#limits(options);
     const { sql, params } = statementText(text, given);
-    const statement = { sql, params: dates.params(params, limits), script, distinct: !arrays };
-    const results = await handle.run(statement, limits);
-    const shape = (result: StatementResult): ExecuteResult<T> =>
-      toExecuteResult(result, 0, options?.integers ?? integers, arrays, options?.decode ?? decode);
+    const dated = this.#parts.dates.params(params, limits);
+    const results = await this.#handle.run({ sql, params: dated, script, distinct: !arrays }, limits);
     try {
-      return results.map(shape);
+      return results.map((result) => toExecuteResult<T>(result, 0, integers, arrays, decode));
     } catch (error) {
       // A value that cannot be decoded: nothing is committed yet.
       const isApplied = (error as QuorliteError).outcome === 'applied';
@@ -95,48 +128,13 @@ function callsOf(
     }
   }
 
-  async function execute<T>(...asked: Asked): Promise<ExecuteResult<T>> {
-    return (await run<T>(false, ...asked))[0]!;
-  }
-
-  async function query<T>(...asked: Asked): Promise<T[]> {
-    return (await execute<T>(...asked)).rows;
-  }
-
-  async function queryColumn<T>(...[sql, params, options]: Asked): Promise<T[]> {
-    const asArrays = { ...options, format: 'arrays' } as const;
-    const { columns, rows } = await execute<SqlValue[]>(sql, params, asArrays);
-    const decoded = decodeRows(columns.slice(0, 1), rows, options?.decode ?? decode);
-    return decoded.map((row) => row[0] as T);
-  }
-
-  async function control(verb: string, name: string): Promise<void> {
+  async #control(verb: string, name: string): Promise<void> {
     if (typeof name !== 'string') throw badRequest('a savepoint needs a name');
-    await execute(`${verb} "${name.replaceAll('"', '""')}"`);
+    await this.execute(`${verb} "${name.replaceAll('"', '""')}"`);
   }
 
-  return {
-    get isOpen() {
-      return handle.isOpen;
-    },
-    execute,
-    query,
-    queryColumn,
-    queryOne: async <T>(...asked: Asked) => exactlyOne(await query<T>(...asked)),
-    queryOptional: async <T>(...asked: Asked) => atMostOne(await query<T>(...asked)),
-    queryValue: async <T>(...asked: Asked) => exactlyOne(await queryColumn<T>(...asked)),
-    async batch<T>(sql: string, options?: StatementOptions) {
-      if (typeof sql !== 'string') throw badRequest('batch takes SQL');
-      return { results: await run<T>(true, sql, undefined, options) };
-    },
-    savepoint: (name) => control('SAVEPOINT', name),
-    rollbackTo: (name) => control('ROLLBACK TO', name),
-    release: (name) => control('RELEASE', name),
-    async commit(options) {
-      checkOptions('commit', options, ['timeoutMs', 'signal']);
-      return { index: await handle.commit(limitsOf(options)) };
-    },
-    rollback: () => handle.rollback(),
-    [Symbol.asyncDispose]: () => handle.rollback(),
-  };
+  #limits(options: CallOptions | undefined): CallLimits {
+    const { timeoutMs = this.#defaults.timeoutMs, signal = this.#defaults.signal } = options ?? {};
+    return this.#parts.callLimits({ timeoutMs, signal });
+  }
 }

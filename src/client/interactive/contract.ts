@@ -29,7 +29,7 @@ export interface StatementOptions extends Omit<ExecuteOptions, 'slow'> {
 }
 
 type RowOptions = Omit<StatementOptions, 'format'>;
-type Asked<T> = [sql: Query<T>, params?: Params, options?: RowOptions];
+type Asked<T> = [sql: Query<T>, params?: Params | undefined, options?: RowOptions | undefined];
 
 /**
  * A transaction whose statements answer at once and see each other. Calls run in the order in which they are made. A statement that

@@ -23,6 +23,10 @@ import type { Transaction } from './transaction.ts';
 
 type Done = (result: ViewResult) => void;
 
+function* keeping(running: Sliced<ViewResult>, keep: Done): Sliced<void> {
+  keep(yield* running);
+}
+
 /** One view, which runs one statement at a time. */
 class Lane {
   readonly #options: PartOptions;
@@ -63,10 +67,10 @@ class Lane {
       ? this.#inThread(this.#thread, transaction, work)
       : this.#view.run(work, must(transaction.snapshot).pages);
     let result: ViewResult;
-    function* keep(): Sliced<void> {
-      result = yield* running;
-    }
-    this.#pace.run(keep(), (error) => {
+    const kept = keeping(running, (it) => {
+      result = it;
+    });
+    this.#pace.run(kept, (error) => {
       if (error !== null) result = { type: 'ended', answer: asQuorliteError(error, 'not-applied') };
       if (result.type !== 'answered') this.#current = null;
       done(result);

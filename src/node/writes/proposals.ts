@@ -164,7 +164,7 @@ export class Proposals {
     this.#waiting.push(write);
     if (this.#isForGate(builder.writer.bytes[bodyAt]!)) {
       this.#batches.takeOut(batch, write);
-      this.route(write);
+      this.route(write, write.command!.subarray(bodyAt - write.start));
     } else {
       this.#batches.enter(batch, write, manner);
       this.#host.wake();
