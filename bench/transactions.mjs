@@ -11,7 +11,11 @@ import { closedLoop, median } from './closed-loop.mjs';
 import { startNodes } from './three-nodes.mjs';
 
 const { values } = parseArgs({
-  options: { ms: { type: 'string', default: '1000' }, rounds: { type: 'string', default: '5' }, warm: { type: 'string', default: '5000' } },
+  options: {
+    ms: { type: 'string', default: '1000' },
+    rounds: { type: 'string', default: '5' },
+    warm: { type: 'string', default: '5000' },
+  },
 });
 
 const LOADS = {
@@ -34,7 +38,11 @@ async function order(db, mode) {
 async function warmUp(db) {
   for (const load of Object.values(LOADS)) {
     let left = Number(values.warm);
-    await closedLoop(4, () => load(db), () => left-- > 0);
+    await closedLoop(
+      4,
+      () => load(db),
+      () => left-- > 0,
+    );
   }
 }
 

@@ -6,8 +6,13 @@ import { startNode } from '../../src/runtime/node/start-node.ts';
 import { ask, codeOf, SECRET, secured } from './kit.ts';
 
 test('rights, tables and steps hold for each statement, and a revoked token commits nothing', async () => {
-  const { cluster, admin, holder } = await secured('begin', 'CREATE TABLE t (a); CREATE TABLE other (a)');
-  const reading = await (await holder('reader', { rights: ['read'], tables: ['t'] })).begin({ mode: 'immediate' });
+  const { cluster, admin, holder } = await secured(
+    'begin',
+    'CREATE TABLE t (a); CREATE TABLE other (a)',
+  );
+  const reading = await (await holder('reader', { rights: ['read'], tables: ['t'] })).begin({
+    mode: 'immediate',
+  });
   expect(await codeOf(reading.execute('DELETE FROM t'))).toBe('SQL_READ_ONLY');
   expect(await codeOf(reading.query('SELECT * FROM other'))).toBe('FORBIDDEN');
   const db = await holder('app', { rights: ['write'], tables: ['t'] });
@@ -22,17 +27,27 @@ test('rights, tables and steps hold for each statement, and a revoked token comm
   await admin.tokens.revoke('app');
   expect(await codeOf(revoked.commit())).toBe('UNAUTHENTICATED');
   expect(await admin.queryColumn('SELECT a FROM t')).toEqual([1]);
-  const limited = await (await holder('brief', { rights: ['read'], limits: { timeMs: 100 } })).begin();
-  const long = 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT sum(i) FROM n;';
+  const limited = await (
+    await holder('brief', { rights: ['read'], limits: { timeMs: 100 } })
+  ).begin();
+  const long =
+    'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT sum(i) FROM n;';
   expect(await codeOf(limited.batch(long.repeat(4)))).toBe('SQL_TIMEOUT');
   cluster.converge();
 });
 
 test('its id is of no use to another token', async ({ onTestFinished }) => {
-  const node = await startNode({ listen: '127.0.0.1:0', storage: 'memory', log: 'silent', secretApi: SECRET });
+  const node = await startNode({
+    listen: '127.0.0.1:0',
+    storage: 'memory',
+    log: 'silent',
+    secretApi: SECRET,
+  });
   onTestFinished(() => node.shutdown());
   const { token } = await node.client.tokens.create('app', { rights: ['write'] });
-  const { id } = (await (await ask(node.url, token, '/v1/transactions', {})).json()) as { id: string };
+  const { id } = (await (await ask(node.url, token, '/v1/transactions', {})).json()) as {
+    id: string;
+  };
   const path = `/v1/transactions/${id}`;
   const create = { sql: 'CREATE TABLE t (a)' };
   expect((await ask(node.url, token, `${path}/execute`, create)).status).toBe(200);

@@ -3,7 +3,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Client } from '../../src/client/contract.ts';
-import type { Counter } from '../../src/modules/counters/client.ts';
 import type { RuntimeNode } from '../conformance/runtime.ts';
 import { type BrowserPage, type BrowserProfile, launchProfile } from './chromium.ts';
 
@@ -72,20 +71,18 @@ export function browserNode(url: string, place: BrowserPlace): BrowserRuntimeNod
   }
 
   /**
-   * Calls a method of the node's client in the page, or one of the counter with a name. What comes bit by bit is gathered there.
+   * Calls a method of the node's client in the page, or of another `target` there. What comes bit by bit is gathered there.
    */
   async function call(
     method: string,
     args: readonly unknown[],
-    counter: string | null = null,
+    target = 'node.client',
   ): Promise<unknown> {
     const answer = await page!.evaluate<{ ok: boolean; text: string }>(`(async () => {
       ${CODEC}
       try {
         const args = unpack(${JSON.stringify(pack(args))});
-        const counter = ${JSON.stringify(counter)};
-        const called = counter === null ? node.client : node.client.counter(counter);
-        let value = await called[${JSON.stringify(method)}](...args);
+        let value = await ${target}[${JSON.stringify(method)}](...args);
         if (value?.[Symbol.asyncIterator]) {
           const parts = [];
           for await (const part of value) parts.push(part);
@@ -101,13 +98,20 @@ export function browserNode(url: string, place: BrowserPlace): BrowserRuntimeNod
     throw Object.assign(new Error(message), details);
   }
 
-  function counterOf(name: string): Counter {
-    return new Proxy({} as Counter, {
-      get:
-        (_, method: string) =>
-        (...args: unknown[]) =>
-          call(method, args, name),
-    });
+  /** Stands for an object of the page, which is no promise. */
+  function standIn(target: string): object {
+    const get = (_: object, method: string): unknown =>
+      method === 'then' ? undefined : (...args: unknown[]) => call(method, args, target);
+    return new Proxy({}, { get });
+  }
+
+  function counterOf(name: string): object {
+    return standIn(`node.client.counter(${JSON.stringify(name)})`);
+  }
+
+  async function begin(): Promise<object> {
+    await page!.evaluate('node.client.begin().then((tx) => void (globalThis.tx = tx))');
+    return standIn('tx');
   }
 
   async function* gathered(method: string, args: readonly unknown[]): AsyncGenerator<unknown> {
@@ -140,6 +144,7 @@ export function browserNode(url: string, place: BrowserPlace): BrowserRuntimeNod
         get: (_, method: string) => {
           if (method === 'close') return async () => {};
           if (method === 'counter') return counterOf;
+          if (method === 'begin') return begin;
           const isStream = method === 'stream' || method === 'export';
           return (...args: unknown[]) => (isStream ? gathered(method, args) : call(method, args));
         },

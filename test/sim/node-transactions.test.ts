@@ -49,7 +49,10 @@ test('writes wait in the order in which they came, up to a bound; reads and coun
   await db.counter('free').add(1);
   const late = await expectCode(db.execute(INSERT, ['late'], { timeoutMs: 50 }), 'TIMEOUT');
   expect(late.outcome).toBe('not-applied');
-  const waiting: unknown[] = [db.execute(INSERT, ['c']), writing(db, 'd').then((it) => it.commit())];
+  const waiting: unknown[] = [
+    db.execute(INSERT, ['c']),
+    writing(db, 'd').then((it) => it.commit()),
+  ];
   await sleep(10);
   waiting.push(db.execute(INSERT, ['e']));
   await expectCode(db.execute(INSERT, ['too many']), 'OVERLOADED');
@@ -154,11 +157,16 @@ test('feed, live queries, log page and a restart see one commit, without what wa
   const expected =
     engineUnderTest().parts?.name === 'sqljs'
       ? [{ table: 't', op: 'reset' }]
-      : [{ op: 'insert', after: { v: 'a' } }, { op: 'insert', after: { v } }];
+      : [
+          { op: 'insert', after: { v: 'a' } },
+          { op: 'insert', after: { v } },
+        ];
   const feed = follower.changes({ after })[Symbol.asyncIterator]();
   expect(await nextEvents(feed, 1)).toMatchObject([{ index, changes: expected }]);
   await feed.return!();
-  expect(cluster.leader()!.service.log!({ from: index, limit: 1 }).entries[0]!.commands).toMatchObject([
+  expect(
+    cluster.leader()!.service.log!({ from: index, limit: 1 }).entries[0]!.commands,
+  ).toMatchObject([
     { operation: { op: 'txn', statements: [{ sql: INSERT, params: ['a'] }, {}, {}, {}] } },
   ]);
   restartAll(cluster);
@@ -195,7 +203,9 @@ test('tables are rebuilt as migrators do it, and keep what refers to them', asyn
     for (const statement of sql.split(';')) await tx.execute(statement);
     await tx.commit();
     await db.batch(sql);
-    await db.migrate(scripts.slice(0, at + 1).map((sql, i) => ({ id: i + 1, name: 'rebuild', sql })));
+    await db.migrate(
+      scripts.slice(0, at + 1).map((sql, i) => ({ id: i + 1, name: 'rebuild', sql })),
+    );
     expect(await db.query('SELECT * FROM child'), sql).toEqual([{ t: 1 }]);
   }
   const broken = await db.begin();
@@ -210,7 +220,11 @@ test('tables are rebuilt as migrators do it, and keep what refers to them', asyn
 
 test('too many steps, pages or bytes end it, and the next one works', async () => {
   await open();
-  await db.settings.set({ entryBytes: 65_536, softMemoryBytes: 8 << 20, hardMemoryBytes: 32 << 20 });
+  await db.settings.set({
+    entryBytes: 65_536,
+    softMemoryBytes: 8 << 20,
+    hardMemoryBytes: 32 << 20,
+  });
   const endless = 'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
   for (const [code, sql] of [
     ['SQL_TIMEOUT', `${endless} SELECT count(*) FROM n`],

@@ -7,7 +7,13 @@ import { operationBytes } from '../../src/node/writes/encode-command.ts';
 import { createRandom, type Random } from '../../src/runtime/virtual/random.ts';
 import { COMMIT_CODE, STEP_CODE } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
-import { encodeStatement, MODES, type Step, stepAnswer, writeStep } from '../../src/wire/transaction-steps.ts';
+import {
+  encodeStatement,
+  MODES,
+  type Step,
+  stepAnswer,
+  writeStep,
+} from '../../src/wire/transaction-steps.ts';
 import { startWrite } from '../kit/founded.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 import { ChaosFaults, WITH_FOURTH } from './chaos-faults.ts';
@@ -56,7 +62,9 @@ class Clients {
   #send(step: Step, done: (outcome: CommandOutcome | null) => void): void {
     const { world } = this.#cluster;
     const isCommit = step.action === 'commit';
-    const operation = operationBytes((out) => writeStep(out, isCommit ? COMMIT_CODE : STEP_CODE, step));
+    const operation = operationBytes((out) =>
+      writeStep(out, isCommit ? COMMIT_CODE : STEP_CODE, step),
+    );
     const key = isCommit ? { scope: '', key: step.id, hash: new Uint8Array(16) } : undefined;
     let isAnswered = false;
     const answer = (outcome: CommandOutcome | null): void => {
@@ -68,7 +76,11 @@ class Clients {
       const service = awake[this.#random.below(awake.length || 1)]?.service;
       service?.write({ operation, key, timeoutMs: WAIT_MS }, answer);
       if (service && this.#random.below(40) === 0)
-        startWrite(this.#cluster, service, 'UPDATE t SET balance = balance + 1 - 2 * id WHERE id < 2');
+        startWrite(
+          this.#cluster,
+          service,
+          'UPDATE t SET balance = balance + 1 - 2 * id WHERE id < 2',
+        );
     };
     send();
     if (this.#random.below(10) === 0) world.after(this.#random.between(0, 500), send);
@@ -136,7 +148,8 @@ class Clients {
         const value = ++this.#count;
         yield* run('UPDATE t SET list = list || ? WHERE id = ?', ` ${value}`, key);
         operations.push({ key, value });
-      } else operations.push({ key, list: listOf(yield* run('SELECT list FROM t WHERE id = ?', key)) });
+      } else
+        operations.push({ key, list: listOf(yield* run('SELECT list FROM t WHERE id = ?', key)) });
     }
     return operations;
   }
@@ -148,40 +161,51 @@ function listOf(text: unknown): number[] {
 
 const seeds = Array.from({ length: SEEDS }, (_, i) => FROM + i);
 
-test.each(seeds)('strictly serializable, each commit once: seed %s', { timeout: 180_000 }, (seed) => {
-  const random = createRandom(`transactions ${seed}`);
-  const cluster = new VirtualCluster(seed, {
-    world: { path: { latencyMs: [0.1, random.between(1, 20)] }, disk: { syncMs: [0.05, 30] } },
-    checkpoint: { bytes: 40_000, ms: 2000 },
-    limits: { transactionIdleMs: 1000 },
-    configured: WITH_FOURTH,
-  });
-  const { id } = cluster.elect(30_000);
-  cluster.execute(id, 'CREATE TABLE t (id INTEGER PRIMARY KEY, balance, list TEXT)');
-  for (let key = 0; key < KEYS; key++) cluster.execute(id, "INSERT INTO t VALUES (?, 100, '')", [key]);
-  const clients = new Clients(cluster, random);
-  const faults = new ChaosFaults(cluster, random, false, () => {});
-  for (let i = 0; i < 8; i++) clients.start();
-  for (let i = 0; i < 10; i++) {
-    cluster.world.run(500);
-    faults.next();
-  }
-  faults.heal();
-  clients.isStopped = true;
-  cluster.elect(60_000);
-  cluster.until(() => clients.running === 0, 60_000, 'transactions hang');
-  cluster.converge(60_000);
-  const lists = cluster.rows(1, 'SELECT list FROM t').map(([list]) => listOf(list));
-  expect(anomalyIn(clients.history, lists)).toBeNull();
-  expect([...clients.totals]).toEqual([TOTAL]);
-  expect(cluster.rows(1, 'SELECT sum(balance) FROM t')).toEqual([[TOTAL]]);
-  expect(lists.flat().length).toBeGreaterThan(0);
-});
+test.each(seeds)(
+  'strictly serializable, each commit once: seed %s',
+  { timeout: 180_000 },
+  (seed) => {
+    const random = createRandom(`transactions ${seed}`);
+    const cluster = new VirtualCluster(seed, {
+      world: { path: { latencyMs: [0.1, random.between(1, 20)] }, disk: { syncMs: [0.05, 30] } },
+      checkpoint: { bytes: 40_000, ms: 2000 },
+      limits: { transactionIdleMs: 1000 },
+      configured: WITH_FOURTH,
+    });
+    const { id } = cluster.elect(30_000);
+    cluster.execute(id, 'CREATE TABLE t (id INTEGER PRIMARY KEY, balance, list TEXT)');
+    for (let key = 0; key < KEYS; key++)
+      cluster.execute(id, "INSERT INTO t VALUES (?, 100, '')", [key]);
+    const clients = new Clients(cluster, random);
+    const faults = new ChaosFaults(cluster, random, false, () => {});
+    for (let i = 0; i < 8; i++) clients.start();
+    for (let i = 0; i < 10; i++) {
+      cluster.world.run(500);
+      faults.next();
+    }
+    faults.heal();
+    clients.isStopped = true;
+    cluster.elect(60_000);
+    cluster.until(() => clients.running === 0, 60_000, 'transactions hang');
+    cluster.converge(60_000);
+    const lists = cluster.rows(1, 'SELECT list FROM t').map(([list]) => listOf(list));
+    expect(anomalyIn(clients.history, lists)).toBeNull();
+    expect([...clients.totals]).toEqual([TOTAL]);
+    expect(cluster.rows(1, 'SELECT sum(balance) FROM t')).toEqual([[TOTAL]]);
+    expect(lists.flat().length).toBeGreaterThan(0);
+  },
+);
 
 test('the judge finds write skew, stale reads and lost appends', () => {
-  const at = (begunAt: number, ...operations: ListOperation[]) => ({ begunAt, endedAt: begunAt + 1, operations });
+  const at = (begunAt: number, ...operations: ListOperation[]) => ({
+    begunAt,
+    endedAt: begunAt + 1,
+    operations,
+  });
   const one = at(0, { key: 1, list: [] }, { key: 0, value: 1 });
-  expect(anomalyIn([one, at(0, { key: 0, list: [] }, { key: 1, value: 2 })], [[1], [2]])).toBe('a cycle');
+  expect(anomalyIn([one, at(0, { key: 0, list: [] }, { key: 1, value: 2 })], [[1], [2]])).toBe(
+    'a cycle',
+  );
   expect(anomalyIn([one, at(2, { key: 0, list: [] })], [[1], []])).toBe('a cycle');
   expect(anomalyIn([one], [[], []])).toMatch(/lost/);
 });

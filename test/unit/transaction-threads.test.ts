@@ -5,7 +5,8 @@ import { expectCode } from '../conformance/client-support.ts';
 import { type TestThreads, testThreads } from '../kit/reader-threads.ts';
 import { startThreaded } from '../kit/threaded-node.ts';
 
-const rows = (count: number) => `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`;
+const rows = (count: number) =>
+  `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`;
 let threads: TestThreads;
 let node: RunningNode;
 

@@ -23,7 +23,11 @@ export interface ClientParts {
   readonly callLimits: FillLimits;
 }
 
-type Asked = [sql: string | Sql, params?: Params | undefined, options?: StatementOptions | undefined];
+type Asked = [
+  sql: string | Sql,
+  params?: Params | undefined,
+  options?: StatementOptions | undefined,
+];
 
 /** The interactive transactions of one client. */
 export class ClientTransactions {
@@ -80,9 +84,12 @@ class Calls implements InteractiveTransaction {
     (await this.#run<T>(false, asked))[0]!;
   readonly query = async <T>(...asked: Asked): Promise<T[]> =>
     (await this.#run<T>(false, asked))[0]!.rows;
-  readonly queryOne = async <T>(...asked: Asked): Promise<T> => exactlyOne(await this.query<T>(...asked));
-  readonly queryOptional = async <T>(...asked: Asked): Promise<T | undefined> => atMostOne(await this.query<T>(...asked));
-  readonly queryValue = async <T>(...asked: Asked): Promise<T> => exactlyOne(await this.queryColumn<T>(...asked));
+  readonly queryOne = async <T>(...asked: Asked): Promise<T> =>
+    exactlyOne(await this.query<T>(...asked));
+  readonly queryOptional = async <T>(...asked: Asked): Promise<T | undefined> =>
+    atMostOne(await this.query<T>(...asked));
+  readonly queryValue = async <T>(...asked: Asked): Promise<T> =>
+    exactlyOne(await this.queryColumn<T>(...asked));
 
   readonly queryColumn = async <T>(...[sql, params, options]: Asked): Promise<T[]> => {
     const asArrays = { ...options, format: 'arrays' } as const;
@@ -91,7 +98,10 @@ class Calls implements InteractiveTransaction {
     return decoded.map((row) => row[0] as T);
   };
 
-  readonly batch = async <T>(sql: string, options?: StatementOptions): Promise<{ results: ExecuteResult<T>[] }> => {
+  readonly batch = async <T>(
+    sql: string,
+    options?: StatementOptions,
+  ): Promise<{ results: ExecuteResult<T>[] }> => {
     if (typeof sql !== 'string') throw badRequest('batch takes SQL');
     return { results: await this.#run<T>(true, [sql, undefined, options]) };
   };
@@ -118,7 +128,10 @@ class Calls implements InteractiveTransaction {
     const limits = this.#limits(options);
     const { sql, params } = statementText(text, given);
     const dated = this.#parts.dates.params(params, limits);
-    const results = await this.#handle.run({ sql, params: dated, script, distinct: !arrays }, limits);
+    const results = await this.#handle.run(
+      { sql, params: dated, script, distinct: !arrays },
+      limits,
+    );
     try {
       return results.map((result) => toExecuteResult<T>(result, 0, integers, arrays, decode));
     } catch (error) {

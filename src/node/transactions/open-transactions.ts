@@ -7,13 +7,13 @@ import {
 } from '../../state-machine/interactive/transcript.ts';
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
 import { rowBytes } from '../../state-machine/kept.ts';
-import { notDone } from '../writes/write-errors.ts';
 import { must } from '../../wire/assert.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { State, stepOutcome, transactionEnded } from '../../wire/transaction-steps.ts';
 import type { NodeInside } from '../inside.ts';
 import { overloaded } from '../overloaded.ts';
+import { notDone } from '../writes/write-errors.ts';
 import { type Transaction, takeSnapshot } from './transaction.ts';
 import { Views } from './views.ts';
 import { WriteLock } from './write-lock.ts';

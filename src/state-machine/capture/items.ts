@@ -72,10 +72,12 @@ export class Items {
   /** Takes back all but the first `count`. */
   undo(count: number): void {
     if (count >= this.count) return;
+    for (let at = count; at < this.count && this.#reset.size > 0; at++)
+      if (this.out.bytes[this.#starts[at]!] === Item.reset)
+        this.#reset.delete(this.#tables[at]!.name);
     this.out.length = this.#starts[count]!;
     this.#starts.length = count;
     this.#tables.length = count;
-    this.#reset.clear();
   }
 
   /** The running transaction ends, and the next begins. */

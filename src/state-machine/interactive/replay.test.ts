@@ -40,7 +40,11 @@ const STATEMENTS = [
 ];
 
 /** The transcript of scripts that ran in a view; null when the transaction has ended by itself. */
-function rehearse(view: View, machine: StateMachine, scripts: readonly string[]): Uint8Array | null {
+function rehearse(
+  view: View,
+  machine: StateMachine,
+  scripts: readonly string[],
+): Uint8Array | null {
   const settings = machine.settings() as ClusterSettings;
   const seed = new Uint8Array(32).fill(machine.applied.index);
   const schemaAt = machine.schema!.changedAt();
@@ -50,7 +54,13 @@ function rehearse(view: View, machine: StateMachine, scripts: readonly string[])
   const recorded: Recorded[] = [];
   for (const [position, sql] of scripts.entries()) {
     const flags = sql.includes(';') ? FLAG_SCRIPT : 0;
-    const statement = { bytes: encodeStatement(sql, []), position, flags, wall: 1e9 * position, digest: 0 };
+    const statement = {
+      bytes: encodeStatement(sql, []),
+      position,
+      flags,
+      wall: 1e9 * position,
+      digest: 0,
+    };
     const result = atOnce(view.run({ opening: position ? null : opening, statement }, pages));
     if (result.type !== 'answered') break;
     recorded.push({ ...statement, digest: result.digest });
@@ -60,32 +70,46 @@ function rehearse(view: View, machine: StateMachine, scripts: readonly string[])
   return recorded.length < scripts.length ? null : encodeTranscript(seed, recorded, false);
 }
 
-test.each([1, 2])('replicas come to the answers of the view, amid other commands: seed %s', (seed) => {
-  const choose = seededChooser(seed);
-  const trio = new Trio(seed);
-  const view = new View(engineUnderTest(), new Pace(null));
-  trio.raise();
-  trio.apply({ op: 'batch', sql: SCHEMA, atomic: true }, { op: 'settings', patch: { changeMs: 60_000 } });
-  const beside = execute('INSERT INTO other VALUES (random() || CURRENT_TIME)');
-  let commits = 0;
-  for (let round = 0; round < 40; round++) {
-    const scripts = Array.from({ length: 1 + choose(12) }, () => STATEMENTS[choose(STATEMENTS.length)]!);
-    const operation = rehearse(view, trio.live, scripts);
-    if (operation === null || choose(4) === 0) continue;
-    const outcome = trio.apply(beside, { operation }, beside)[1]!;
-    expect(outcome.ok || scripts[outcome.error.statement!], scripts.join('\n')).toBe(true);
-    commits++;
-  }
-  expect(commits).toBeGreaterThan(15);
-  trio.close();
-}, 120_000);
+test.each([1, 2])(
+  'replicas come to the answers of the view, amid other commands: seed %s',
+  (seed) => {
+    const choose = seededChooser(seed);
+    const trio = new Trio(seed);
+    const view = new View(engineUnderTest(), new Pace(null));
+    trio.raise();
+    trio.apply(
+      { op: 'batch', sql: SCHEMA, atomic: true },
+      { op: 'settings', patch: { changeMs: 60_000 } },
+    );
+    const beside = execute('INSERT INTO other VALUES (random() || CURRENT_TIME)');
+    let commits = 0;
+    for (let round = 0; round < 40; round++) {
+      const scripts = Array.from(
+        { length: 1 + choose(12) },
+        () => STATEMENTS[choose(STATEMENTS.length)]!,
+      );
+      const operation = rehearse(view, trio.live, scripts);
+      if (operation === null || choose(4) === 0) continue;
+      const outcome = trio.apply(beside, { operation }, beside)[1]!;
+      expect(outcome.ok || scripts[outcome.error.statement!], scripts.join('\n')).toBe(true);
+      commits++;
+    }
+    expect(commits).toBeGreaterThan(15);
+    trio.close();
+  },
+  120_000,
+);
 
 test('a transcript that is stale or damaged leaves nothing, and stops no replica', () => {
   const machine = openTestMachine();
   raiseLevel(machine);
   applyNext(machine, execute('CREATE TABLE t (n)'));
   const view = new View(engineUnderTest(), new Pace(null));
-  const good = rehearse(view, machine, ['SAVEPOINT a;', 'INSERT INTO t VALUES (1)', 'SELECT n FROM t'])!;
+  const good = rehearse(view, machine, [
+    'SAVEPOINT a;',
+    'INSERT INTO t VALUES (1)',
+    'SELECT n FROM t',
+  ])!;
   expect(applyNext(machine, { operation: good }, { operation: good })).toMatchObject([
     { ok: true },
     { error: { code: 'CONFLICT', statement: 1 } },
@@ -103,7 +127,14 @@ test('a transcript that is stale or damaged leaves nothing, and stops no replica
 
 test('steps are read back, and damaged ones are read or refused', () => {
   const statement = encodeStatement('SELECT ?', [1]);
-  const step = { action: 'statement', id: 'é', ticket: 2 ** 48, number: 3, flags: 16, statement } as const;
+  const step = {
+    action: 'statement',
+    id: 'é',
+    ticket: 2 ** 48,
+    number: 3,
+    flags: 16,
+    statement,
+  } as const;
   const out = new ByteWriter();
   writeStep(out, STEP_CODE, step);
   expect(decodeStep(out.view())).toEqual(step);
