@@ -16,13 +16,13 @@ export const IDLE_MS = 5_000;
 /** Bytes of one request that are kept; a longer one is streamed, and sent once. */
 export const KEPT_BYTES = MIB;
 /** Bytes kept of all HTTP requests together; beyond, they are streamed. */
-export const ALL_KEPT_BYTES = 64 * MIB;
+export const ALL_KEPT_BYTES: number = 64 * MIB;
 /** Bytes of a body that is parsed to see how fresh its rows must be; a longer one goes to the leader. */
-export const PARSED_BYTES = 64 * KIB;
+export const PARSED_BYTES: number = 64 * KIB;
 /** Bytes that may wait for a WebSocket before its sources are paused. */
 export const BUFFERED_BYTES = MIB;
 /** Bytes that a client may send before a node has welcomed it. */
-export const LOGIN_BYTES = 64 * KIB;
+export const LOGIN_BYTES: number = 64 * KIB;
 /** Time for a login, milliseconds. */
 export const LOGIN_MS = 10_000;
 /** Pause before a WebSocket whose node for reads was lost gets another one, milliseconds. */
