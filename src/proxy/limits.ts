@@ -14,13 +14,13 @@ export const MEMBERS_MS = 10_000;
 /** Idle connections to nodes are closed before any node would do that, milliseconds. */
 export const IDLE_MS = 5_000;
 /** Bytes of one request that are kept; a longer one is streamed, and sent once. */
-export const KEPT_BYTES = MIB;
+export const KEPT_BYTES: number = MIB;
 /** Bytes kept of all HTTP requests together; beyond, they are streamed. */
 export const ALL_KEPT_BYTES: number = 64 * MIB;
 /** Bytes of a body that is parsed to see how fresh its rows must be; a longer one goes to the leader. */
 export const PARSED_BYTES: number = 64 * KIB;
 /** Bytes that may wait for a WebSocket before its sources are paused. */
-export const BUFFERED_BYTES = MIB;
+export const BUFFERED_BYTES: number = MIB;
 /** Bytes that a client may send before a node has welcomed it. */
 export const LOGIN_BYTES: number = 64 * KIB;
 /** Time for a login, milliseconds. */
