@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { type Browser, launchBrowser, type Page } from './demo-kit.ts';
+import { type Browser, type Locator, launchBrowser, type Page, WAIT_MS } from './demo-kit.ts';
 import { keepPicture, violations } from './looks.ts';
 
 /** What opens the console. */
@@ -74,6 +74,31 @@ export async function signIn(page: Page, token: string): Promise<void> {
   await page.locator('role=button[name="Sign in"]').click();
 }
 
+/** What a person does on a page, and sees there. */
+export interface Person {
+  named(role: string, name: string): Locator;
+  press(...buttons: string[]): Promise<void>;
+  follow(link: string): Promise<void>;
+  shows(text: string): Promise<void>;
+  texts(selector: string): ReturnType<typeof expect.poll<string[]>>;
+}
+
+/** A person at the page that is open at the time. */
+export function personAt(page: () => Page): Person {
+  const named: Person['named'] = (role, name) =>
+    page().locator(`role=${role}[name=${JSON.stringify(name)}]`);
+  return {
+    named,
+    async press(...buttons) {
+      for (const name of buttons) await named('button', name).click();
+    },
+    follow: (name) => named('link', name).first().click(),
+    shows: (text) => page().locator(`text=${text}`).first().waitFor(),
+    texts: (selector) =>
+      expect.poll(() => page().locator(selector).allTextContents(), { timeout: WAIT_MS / 2 }),
+  };
+}
+
 async function openPage(browser: Browser, url: string, complaints: string[]): Promise<Page> {
   const page = await browser.newPage({ viewport: SIZES.at(-1), colorScheme: 'light' });
   page.on('pageerror', (error) => complaints.push(`thrown: ${error.message}`));
@@ -102,9 +127,13 @@ export async function looksGood(page: Page, name: string): Promise<void> {
       await keepPicture(page, `console ${name}, ${size.width}, ${colorScheme}`);
     }
     const wider = await page.evaluate<number>(
-      "Math.max(...[document.documentElement, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth))",
+      "Math.max(...[document.documentElement, ...document.querySelectorAll('main, dialog')].map((e) => e.scrollWidth - e.clientWidth))",
     );
     expect(wider, `${name}: pixels beside a screen of ${size.width}`).toBeLessThanOrEqual(0);
+    const spilled = await page.evaluate<boolean>(
+      "[...document.querySelectorAll('.view-head')].some((e) => e.scrollHeight > e.clientHeight + 4)",
+    );
+    expect(spilled, `${name}: a head covers what follows at ${size.width}`).toBe(false);
   }
   expect(await violations(page), name).toEqual([]);
   // Themes differ in their colours alone.

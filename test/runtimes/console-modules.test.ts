@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { type Console, looksGood, startConsole } from './console-kit.ts';
+import { type Console, looksGood, personAt, startConsole } from './console-kit.ts';
 import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 
 /** Text that must stay text, in a page and in a path. */
@@ -25,13 +25,7 @@ describe.skipIf(!INSTALLED)(
       expect(served.complaints.splice(0)).toEqual([]);
     });
 
-    const named = (role: string, name: string) =>
-      page.locator(`role=${role}[name=${JSON.stringify(name)}]`);
-    const press = (name: string) => named('button', name).click();
-    const follow = (name: string) => named('link', name).first().click();
-    const shows = (text: string) => page.locator(`text=${text}`).first().waitFor();
-    const texts = (selector: string) =>
-      expect.poll(() => page.locator(selector).allTextContents(), { timeout: WAIT_MS / 2 });
+    const { named, press, follow, shows, texts } = personAt(() => page);
     const column = (heading: string) => texts(`td[data-heading="${heading}"]`);
     async function enter(label: string, text: string): Promise<void> {
       await named('textbox', label).fill(text);

@@ -1,21 +1,24 @@
 /** The frame of the console: who is asked, how the cluster is, and the views. */
+
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon, type IconName } from '../icons.tsx';
 import { count } from '../kit/format.ts';
 import { switchTheme } from '../kit/theme.ts';
 import { termStyle } from './logic/terms.ts';
-import { cluster, self, version } from './state/live.ts';
+import { cluster, clusterProblem, self, version } from './state/live.ts';
+import { isOffered } from './state/rights.ts';
 import { linkTo, route, VIEWS, type View } from './state/route.ts';
-import { answering, canSignOut, signedIn, signOut } from './state/session.ts';
+import { answering, canSignOut, holder, signedIn, signOut } from './state/session.ts';
 import { ClusterView } from './views/cluster-view.tsx';
 import { CountersView } from './views/counters-view.tsx';
 import { LateView } from './views/late-view.tsx';
 import { LogView } from './views/log-view.tsx';
 import { MetricsView } from './views/metrics-view.tsx';
+import { ProblemNote } from './views/problem.tsx';
 import { SignIn } from './views/sign-in.tsx';
 import { SqlView } from './views/sql-view.tsx';
-import { TablesView } from './views/tables-view.tsx';
+import { OwnToken } from './views/tokens/own-token.tsx';
 
 const NAMES: { readonly [view in View]: readonly [name: string, icon: IconName] } = {
   cluster: ['Cluster', 'cluster'],
@@ -30,6 +33,7 @@ const NAMES: { readonly [view in View]: readonly [name: string, icon: IconName] 
   log: ['Log', 'log'],
   metrics: ['Metrics', 'chart'],
   backup: ['Backup', 'disk'],
+  tokens: ['Tokens', 'key'],
 };
 
 /** Everything. */
@@ -39,7 +43,7 @@ export function App(): JSX.Element {
     <div class="frame">
       <Head />
       <nav class="nav" aria-label="Views">
-        {VIEWS.map((view) => {
+        {VIEWS.filter(isOffered).map((view) => {
           const [name, icon] = NAMES[view];
           const here = route.value.view === view;
           return (
@@ -72,13 +76,31 @@ function Main(): JSX.Element {
     box.current?.scrollTo(0, 0);
     const link = document.querySelector<HTMLElement>('.nav [aria-current]');
     link?.parentElement?.scrollTo({ left: link.offsetLeft - innerWidth / 2 });
-  }, [view]);
+  }, [view, holder.value]);
   return (
     <main ref={box} class="main" tabIndex={-1} aria-label={NAMES[view][0]}>
       {!answering.value && <Away view={view} />}
+      {answering.value && clusterProblem.value && (
+        <div class="away">
+          <ProblemNote problem={clusterProblem.value} />
+        </div>
+      )}
+      {holder.value &&
+        (isOffered(view) ? (
+          <Shown view={view} />
+        ) : (
+          <p class="view soft">Your token does not open this view.</p>
+        ))}
+    </main>
+  );
+}
+
+function Shown({ view }: { readonly view: View }): JSX.Element {
+  return (
+    <>
       {view === 'cluster' && <ClusterView />}
       {view === 'sql' && <SqlView />}
-      {view === 'tables' && <TablesView />}
+      {view === 'tables' && <LateView name="TablesView" />}
       {view === 'counters' && <CountersView />}
       {view === 'live' && <LateView name="LiveView" />}
       {view === 'changes' && <LateView name="ChangesView" />}
@@ -88,7 +110,8 @@ function Main(): JSX.Element {
       {view === 'log' && <LogView />}
       {view === 'metrics' && <MetricsView />}
       {view === 'backup' && <LateView name="BackupView" />}
-    </main>
+      {view === 'tokens' && <LateView name="TokensView" />}
+    </>
   );
 }
 
@@ -128,8 +151,9 @@ function Head(): JSX.Element {
         <button type="button" class="button icon" aria-label="Dark or light" onClick={switchTheme}>
           <Icon name="theme" />
         </button>
+        <OwnToken />
         {canSignOut.value && (
-          <button type="button" class="button" onClick={() => signOut()}>
+          <button aria-label="Sign out" type="button" class="button" onClick={() => signOut()}>
             <Icon name="leave" /> <span class="roomy">Sign out</span>
           </button>
         )}

@@ -11,6 +11,8 @@ export function Dialog(props: {
   readonly close: () => void;
   readonly children: ComponentChildren;
   readonly wide?: boolean;
+  /** A stray click beside it would lose something, and does not close it. */
+  readonly holdsWork?: boolean;
 }): JSX.Element {
   const { title, close, children, wide = false } = props;
   const box = useRef<HTMLDialogElement>(null);
@@ -33,7 +35,7 @@ export function Dialog(props: {
         close();
       }}
       onMouseDown={(event) => {
-        if (event.target === event.currentTarget) close();
+        if (event.target === event.currentTarget && !props.holdsWork) close();
       }}
     >
       <div class="dialog-body">

@@ -1,5 +1,7 @@
 /** What the API answers, as far as the console reads it. */
+
 import type { BackupStatus } from '../../../src/node/backup-contract.ts';
+import type { Grant } from '../../../src/wire/grant.ts';
 import type { JsonValue } from '../../kit/values.ts';
 
 /** One member in `GET /v1/cluster`. */
@@ -147,4 +149,11 @@ export interface Problem {
   readonly offset?: number;
   readonly sqliteCode?: string;
   readonly hint?: string;
+}
+
+/** `GET /v1/whoami`. */
+export interface TokenHolder extends Grant {
+  readonly kind: 'open' | 'secret' | 'token' | 'jwt';
+  readonly name: string;
+  readonly expiresAt: number | null;
 }

@@ -12,6 +12,8 @@ export interface PagedTable {
   readonly key: readonly string[];
   /** Name under which the row id can be asked for; null when `key` consists of columns. */
   readonly rowid: string | null;
+  /** What rows must meet. */
+  readonly filter?: PageQuery;
 }
 
 /** How rows are ordered. */
@@ -52,11 +54,13 @@ export function pageQuery(
   const shown = [...places, ...table.columns].map(quote).join(', ');
   const direction = order.descending ? ' DESC' : '';
   const ordered = places.map((name) => quote(name) + direction).join(', ');
-  const params: JsonValue[] = [];
+  const params = [...(table.filter?.params ?? [])];
+  const conditions = table.filter?.sql ? [table.filter.sql] : [];
   let sql = `SELECT ${shown} FROM ${quote(table.name)}`;
   if (after !== null && table.key.length > 0) {
-    sql += ` WHERE ${behind(places, after, order.descending, params)}`;
+    conditions.push(behind(places, after, order.descending, params));
   }
+  if (conditions.length > 0) sql += ` WHERE ${conditions.join(' AND ')}`;
   if (ordered !== '') sql += ` ORDER BY ${ordered}`;
   sql += ` LIMIT ${limit + 1}`;
   if (table.key.length === 0 && offset > 0) sql += ` OFFSET ${offset}`;

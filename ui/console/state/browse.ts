@@ -1,7 +1,8 @@
 /** Which page of which table the table browser shows, and how many rows a page has. */
+
 import { batch, type Signal, signal } from '@preact/signals';
 import type { JsonValue } from '../../kit/values.ts';
-import type { Problem, QueryAnswer } from '../logic/api-types.ts';
+import type { Problem, QueryAnswer, TxnAnswer } from '../logic/api-types.ts';
 import {
   type Order,
   type PagedTable,
@@ -9,10 +10,15 @@ import {
   pageQuery,
   positionColumns,
 } from '../logic/keyset.ts';
+import { rowsAllowed } from './rights.ts';
 import { problemIn, send, signedIn } from './session.ts';
 
-/** Rows of a page. */
-export const PAGE_ROWS = 100;
+const PAGE_ROWS = 100;
+
+/** Rows of a page: one more is asked for, within the token's limit. */
+export function pageRows(): number {
+  return Math.max(1, rowsAllowed(PAGE_ROWS + 1) - 1);
+}
 
 /** A page of a table. */
 export interface Page {
@@ -21,6 +27,8 @@ export interface Page {
   /** Where this page and those before it begin; the first one at null. */
   readonly begins: readonly (Position | null)[];
   readonly rows: readonly (readonly JsonValue[])[];
+  /** The key of each row. */
+  readonly keys: readonly Position[];
   /** Where the next page begins; null when this is the last one. */
   readonly next: Position | null;
   readonly index: number;
@@ -37,7 +45,8 @@ let newest: AbortController | null = null;
 
 /** Shows the first page of a table. */
 export function openTable(table: PagedTable, order: Order): void {
-  if (page.peek()?.table.name !== table.name) page.value = null;
+  // Rows of another filter must not be sorted or paged on.
+  if (page.peek()?.table !== table) page.value = null;
   void turn(table, order, [null]);
 }
 
@@ -62,30 +71,44 @@ export function turnTo(where: 'first' | 'back' | 'next' | 'stay'): void {
   else if (where === 'stay') void turn(table, order, begins);
 }
 
+/** Reads the page again, once this node has applied a write. */
+export function showWritten({ index, history }: TxnAnswer): void {
+  const shown = page.peek();
+  if (shown === null) return;
+  void turn(shown.table, shown.order, shown.begins, {
+    consistency: 'session',
+    minIndex: index,
+    history,
+  });
+}
+
 async function turn(
   table: PagedTable,
   order: Order,
   begins: readonly (Position | null)[],
+  freshness: object = { consistency: 'stale' },
 ): Promise<void> {
   newest?.abort();
   const controller = new AbortController();
   newest = controller;
   turning.value = true;
-  const offset = (begins.length - 1) * PAGE_ROWS;
-  const { sql, params } = pageQuery(table, order, begins.at(-1) ?? null, offset, PAGE_ROWS);
+  const size = pageRows();
+  const offset = (begins.length - 1) * size;
+  const { sql, params } = pageQuery(table, order, begins.at(-1) ?? null, offset, size);
   try {
-    const body = { sql, params, consistency: 'stale' };
+    const body = { sql, params, ...freshness };
     const answer = await send<QueryAnswer>('v1/query', body, { signal: controller.signal });
     const places = positionColumns(table, order).length;
-    const rows = answer.rows.slice(0, PAGE_ROWS);
+    const rows = answer.rows.slice(0, size);
     const last = rows.at(-1);
-    const more = answer.rows.length > PAGE_ROWS && last !== undefined;
+    const more = answer.rows.length > size && last !== undefined;
     batch(() => {
       page.value = {
         table,
         order,
         begins,
         rows: rows.map((row) => row.slice(places)),
+        keys: rows.map((row) => row.slice(places - table.key.length, places)),
         next: more ? last.slice(0, places) : null,
         index: answer.index,
       };
@@ -99,5 +122,8 @@ async function turn(
 }
 
 signedIn.subscribe((yes) => {
-  if (!yes) page.value = null;
+  if (yes) return;
+  newest?.abort();
+  page.value = null;
+  pageProblem.value = null;
 });

@@ -4,7 +4,7 @@ import type { ImportProgress, ImportResult } from '../../../src/import/contract.
 import type { Problem } from '../logic/api-types.ts';
 import { blocksIn } from '../logic/event-lines.ts';
 import { refreshSchema } from './schema.ts';
-import { call, problemIn } from './session.ts';
+import { call, problemIn, signedIn } from './session.ts';
 
 /** Parameters of the route; '' leaves one out. */
 export type ImportChoices = { readonly [name: string]: string };
@@ -23,6 +23,13 @@ export interface ImportState {
 export const importing: Signal<ImportState | null> = signal(null);
 
 let running: AbortController | undefined;
+
+signedIn.subscribe((yes) => {
+  if (yes) return;
+  cancelImport();
+  running = undefined;
+  importing.value = null;
+});
 
 /** Stops what runs. */
 export function cancelImport(): void {

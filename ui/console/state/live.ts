@@ -1,8 +1,8 @@
 /** How often the console asks for the cluster and the metrics, and how long the charts keep them. */
 import { type Signal, signal } from '@preact/signals';
-import type { ClusterStatus } from '../logic/api-types.ts';
+import type { ClusterStatus, Problem } from '../logic/api-types.ts';
 import { type Moment, momentOf, type Reading, readMetrics } from '../logic/prometheus.ts';
-import { call, get, signedIn } from './session.ts';
+import { call, get, holder, learnHolder, problemIn, signedIn } from './session.ts';
 
 /** Pause between two questions, milliseconds. */
 const CLUSTER_MS = 1000;
@@ -12,6 +12,9 @@ const KEPT_MOMENTS = 300;
 
 /** The cluster, as its leader sees it when it can be asked; null before the first answer. */
 export const cluster: Signal<ClusterStatus | null> = signal(null);
+
+/** Why the node does not tell of the cluster, as when it is cut off and cannot vouch for a token; null. */
+export const clusterProblem: Signal<Problem | null> = signal(null);
 
 /** This node's own status, when `cluster` is the leader's view. */
 export const self: Signal<number | null> = signal(null);
@@ -31,6 +34,16 @@ export async function refreshCluster(): Promise<void> {
   const served = Number(response.headers.get('quorlite-served-by'));
   if (served > 0) self.value = served;
   cluster.value = (await response.json()) as ClusterStatus;
+}
+
+async function keepUp(): Promise<void> {
+  try {
+    if (holder.peek() === null) await learnHolder();
+    await refreshCluster();
+    clusterProblem.value = null;
+  } catch (error) {
+    if (signedIn.peek()) clusterProblem.value = problemIn(error);
+  }
 }
 
 /** Asks for the metrics now. */
@@ -72,7 +85,7 @@ function repeat(ask: () => Promise<void>, pauseMs: number): void {
 
 /** Begins. */
 export function watchNode(): void {
-  repeat(refreshCluster, CLUSTER_MS);
+  repeat(keepUp, CLUSTER_MS);
   repeat(refreshMetrics, METRICS_MS);
   signedIn.subscribe((yes) => {
     if (yes) refreshVersion().catch(() => {});
@@ -83,6 +96,7 @@ export function watchNode(): void {
 /** Nothing stays on the page of who signed out. */
 function forget(): void {
   cluster.value = null;
+  clusterProblem.value = null;
   reading.value = null;
   moments.value = [];
   version.value = '';

@@ -2,8 +2,10 @@
  * How many entries the log view shows, and how often it asks for new ones: the newest, following, or a part from an
  * index on.
  */
+
 import { effect, type Signal, signal } from '@preact/signals';
 import type { LogAnswer, Problem } from '../logic/api-types.ts';
+import { isOffered } from './rights.ts';
 import { route } from './route.ts';
 import { get, problemIn, signedIn } from './session.ts';
 
@@ -54,7 +56,7 @@ function same(one: LogAnswer | null, other: LogAnswer): boolean {
 }
 
 function looking(): boolean {
-  return route.peek().view === 'log' && signedIn.peek() && !document.hidden;
+  return route.peek().view === 'log' && isOffered('log') && !document.hidden;
 }
 
 effect(() => {

@@ -15,6 +15,7 @@ export const VIEWS = [
   'log',
   'metrics',
   'backup',
+  'tokens',
 ] as const;
 
 /** A view. */

@@ -1,7 +1,9 @@
 /** The schema as it is now: tables, views, their columns and indexes. Read from this node, so it is there without a quorum. */
+
 import { computed, effect, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import type { Problem, QueryAnswer } from '../logic/api-types.ts';
 import { type PagedTable, rowidName } from '../logic/keyset.ts';
+import { isOffered, mayUse } from './rights.ts';
 import { route, type View } from './route.ts';
 import { problemIn, send, signedIn } from './session.ts';
 
@@ -29,8 +31,12 @@ export interface SchemaTable {
   readonly triggers: readonly { readonly name: string; readonly sql: string }[];
 }
 
-/** Tables and views by name. */
-export const tables: Signal<readonly SchemaTable[]> = signal([]);
+const everyTable: Signal<readonly SchemaTable[]> = signal([]);
+
+/** The tables that the token may read, by name, and all views: only the node knows what a view reaches. */
+export const tables: ReadonlySignal<readonly SchemaTable[]> = computed(() =>
+  everyTable.value.filter(({ name, kind }) => kind === 'view' || mayUse(name, 'read')),
+);
 
 /** Why the schema could not be read; null. */
 export const schemaProblem: Signal<Problem | null> = signal(null);
@@ -45,26 +51,29 @@ export const completion: ReadonlySignal<Record<string, string[]>> = computed(() 
   ),
 );
 
-const SHOW_TABLES: ReadonlySet<View> = new Set(['sql', 'tables', 'backup']);
+const SHOW_TABLES: ReadonlySet<View> = new Set(['sql', 'tables', 'changes', 'backup']);
 
-const LIST = `SELECT l.type, l.wr, m.name, m.sql, x.name, x.type, x."notnull", x.dflt_value, x.pk, x.hidden
+const LIST = `SELECT json_array(l.type, l.wr, m.name, iif(x.cid, '', m.sql), x.name, x.type, x."notnull", x.dflt_value, x.pk, x.hidden) AS line
 FROM pragma_table_list l JOIN sqlite_schema m ON m.name = l.name
 LEFT JOIN pragma_table_xinfo(l.name) x
 WHERE l.schema = 'main' AND l.type IN ('table', 'view', 'virtual') AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\'
 ORDER BY l.name COLLATE NOCASE, x.cid`;
 
-const BELONGING = `SELECT type, tbl_name, name, sql FROM sqlite_schema
+const BELONGING = `SELECT json_array(type, tbl_name, name, sql) AS line FROM sqlite_schema
 WHERE type IN ('index', 'trigger') AND sql IS NOT NULL ORDER BY name`;
 
-function ask(sql: string): Promise<QueryAnswer> {
-  return send<QueryAnswer>('v1/query', { sql, consistency: 'stale' });
+/** In one row, since a token may be limited to few. */
+async function ask(lines: string): Promise<Row[]> {
+  const sql = `SELECT json_group_array(json(line)) FROM (${lines})`;
+  const { rows } = await send<QueryAnswer>('v1/query', { sql, consistency: 'stale' });
+  return JSON.parse(rows[0]![0] as string);
 }
 
 /** Reads the schema again. */
 export async function refreshSchema(): Promise<void> {
   try {
     const [list, belonging] = await Promise.all([ask(LIST), ask(BELONGING)]);
-    tables.value = readTables(list.rows as readonly Row[], belonging.rows as readonly Row[]);
+    everyTable.value = readTables(list, belonging);
     schemaProblem.value = null;
     schemaKnown.value = true;
   } catch (error) {
@@ -134,11 +143,11 @@ export function pagedTable({ name, kind, columns, withoutRowid }: SchemaTable): 
 
 effect(() => {
   // Others change it too: whoever comes to look at tables sees those of now.
-  if (signedIn.value && SHOW_TABLES.has(route.value.view)) void refreshSchema();
+  if (isOffered('tables') && SHOW_TABLES.has(route.value.view)) void refreshSchema();
 });
 signedIn.subscribe((yes) => {
   if (yes) return;
-  tables.value = [];
+  everyTable.value = [];
   schemaKnown.value = false;
   schemaProblem.value = null;
 });

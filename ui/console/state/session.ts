@@ -2,8 +2,8 @@
  * Where the console keeps the token, and what happens when it is refused: it lives in this tab alone, and requests
  * carry it.
  */
-import { computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
-import type { Problem } from '../logic/api-types.ts';
+import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
+import type { Problem, TokenHolder } from '../logic/api-types.ts';
 
 /** Below which all paths are: the page's own folder, whatever it is mounted under. */
 export const BASE: URL = new URL('.', document.baseURI);
@@ -16,6 +16,15 @@ const needed =
 const KEY = `quorlite-token ${BASE.pathname}`;
 
 const token: Signal<string | null> = signal(needed ? recall() : null);
+
+const ANYBODY: TokenHolder = { kind: 'open', name: '', rights: ['admin'], expiresAt: null };
+
+/** Whose token it is, and what it may do; null until the node has said so. */
+export const holder: Signal<TokenHolder | null> = signal(needed ? null : ANYBODY);
+
+/** How often a request is sent again that the token's rate held back, and after how long. */
+const RATE_RETRIES = 3;
+const RATE_PAUSE_MS = 1000;
 
 /** Why the sign-in is shown again; ''. */
 export const refusal: Signal<string> = signal('');
@@ -49,16 +58,30 @@ function remember(value: string | null): void {
 
 /** Tries a token; throws what the node says of it. `keep`: until the tab is closed, else until the page is left. */
 export async function signIn(candidate: string, keep: boolean): Promise<void> {
-  await request('v1/cluster', {}, candidate);
-  token.value = candidate;
-  refusal.value = '';
+  const response = await request('v1/whoami', {}, candidate);
+  const found = (await response.json()) as TokenHolder;
+  batch(() => {
+    holder.value = found;
+    token.value = candidate;
+    refusal.value = '';
+  });
   remember(keep ? candidate : null);
+}
+
+/** Asks what a token may do that the tab has kept. */
+export async function learnHolder(): Promise<void> {
+  const used = token.peek();
+  const found = await get<TokenHolder>('v1/whoami');
+  if (used === token.peek()) holder.value = found;
 }
 
 /** Forgets the token. */
 export function signOut(why: string = ''): void {
-  token.value = null;
-  refusal.value = why;
+  batch(() => {
+    token.value = null;
+    refusal.value = why;
+    if (needed) holder.value = null;
+  });
   remember(null);
 }
 
@@ -131,13 +154,18 @@ async function problemOf(response: Response): Promise<Problem> {
 /** A request with the token in use. A refused one leads back to the sign-in. */
 export async function call(path: string, init: RequestInit = {}): Promise<Response> {
   const used = token.peek();
-  try {
-    return await request(path, init, used);
-  } catch (error) {
-    if (error instanceof ApiError && error.problem.status === 401 && used === token.peek()) {
-      signOut('The token is not valid any more.');
+  for (let retries = 0; ; retries++) {
+    try {
+      return await request(path, init, used);
+    } catch (error) {
+      if (!(error instanceof ApiError) || used !== token.peek()) throw error;
+      const { status, code } = error.problem;
+      if (status === 401)
+        signOut('The token is not valid any more: it was revoked or has expired.');
+      if (code !== 'RATE_LIMITED' || retries === RATE_RETRIES) throw error;
+      await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
+      if (used !== token.peek()) throw error;
     }
-    throw error;
   }
 }
 

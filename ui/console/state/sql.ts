@@ -12,7 +12,7 @@ import type {
 } from '../logic/api-types.ts';
 import { type PlanStep, planTree } from '../logic/plan.ts';
 import { refreshSchema } from './schema.ts';
-import { ApiError, problemIn, send, signedIn } from './session.ts';
+import { ApiError, problemIn, refusal, send, signedIn } from './session.ts';
 
 /** How fresh rows must be. */
 export type Level = 'linearizable' | 'session' | 'stale' | 'bounded';
@@ -42,8 +42,9 @@ export interface Past {
   readonly failed: boolean;
 }
 
+const FIRST_QUERY = 'SELECT name, type FROM sqlite_schema';
 /** The text in the editor. */
-export const sqlText: Signal<string> = signal('SELECT name, type FROM sqlite_schema');
+export const sqlText: Signal<string> = signal(FIRST_QUERY);
 /** Something to begin with, where there is no table. */
 const FIRST_TABLE = `CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL);
 INSERT INTO notes (text) VALUES ('the first row');
@@ -83,6 +84,8 @@ signedIn.subscribe((yes) => {
     running.peek()?.abort();
     outcomes.value = [];
     past.value = [];
+    // Whose token ended while typing goes on with a new one.
+    if (refusal.peek() === '') sqlText.value = FIRST_QUERY;
     written = null;
   });
 });

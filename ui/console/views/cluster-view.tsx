@@ -2,13 +2,16 @@
  * The cluster view: a map of its members, how many it can lose, and the members one by one with what can be done to
  * them.
  */
+
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
 import { Icon } from '../../icons.tsx';
 import { count, duration, plural } from '../../kit/format.ts';
 import type { ClusterStatus, MemberStatus } from '../logic/api-types.ts';
 import { type Change, type Quorum, quorumOf } from '../logic/quorum.ts';
 import { cluster, self } from '../state/live.ts';
+import { may } from '../state/rights.ts';
 import { AddMember, ChangeMember } from './change-member.tsx';
 import { ClusterMap } from './cluster-map.tsx';
 
@@ -23,6 +26,7 @@ function close(): void {
 export function ClusterView(): JSX.Element {
   const status = cluster.value;
   const chosen = deciding.value;
+  useEffect(() => close, []);
   return (
     <section class="view cluster" aria-label="Cluster">
       {status === null ? (
@@ -129,15 +133,17 @@ function Members({ status }: { readonly status: ClusterStatus }): JSX.Element {
     <section class="members" aria-labelledby="members-title">
       <header class="view-head">
         <h2 id="members-title">Members</h2>
-        <button
-          type="button"
-          class="button push"
-          onClick={() => {
-            deciding.value = 'add';
-          }}
-        >
-          <Icon name="plus" /> Add a node
-        </button>
+        {may('admin') && (
+          <button
+            type="button"
+            class="button push"
+            onClick={() => {
+              deciding.value = 'add';
+            }}
+          >
+            <Icon name="plus" /> Add a node
+          </button>
+        )}
       </header>
       <ul class="member-list">
         {status.members.map((member) => (
@@ -186,7 +192,7 @@ function Member(props: {
           </a>
         )}
       </span>
-      <Actions member={member} leader={status.leader} />
+      {may('admin') && <Actions member={member} leader={status.leader} />}
     </li>
   );
 }

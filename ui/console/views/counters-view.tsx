@@ -1,4 +1,5 @@
 /** The counters view: one counter, by its name, what it holds, and a change of it. */
+
 import { type Signal, signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
@@ -8,6 +9,7 @@ import { fullText, type JsonValue } from '../../kit/values.ts';
 import type { Problem } from '../logic/api-types.ts';
 import { sampleOf } from '../logic/prometheus.ts';
 import { reading } from '../state/live.ts';
+import { granted, may, mayList } from '../state/rights.ts';
 import { go, route } from '../state/route.ts';
 import { get, problemIn, send } from '../state/session.ts';
 import { newKey } from '../state/sql.ts';
@@ -54,6 +56,10 @@ export function CountersView(): JSX.Element {
     typedName.value = name;
     shown.value = null;
     if (name !== '') void look(name);
+    return () => {
+      shown.value = null;
+      problem.value = null;
+    };
   }, [name]);
   const all = reading.value === null ? null : sampleOf(reading.value, 'quorlite_counters');
   return (
@@ -64,6 +70,9 @@ export function CountersView(): JSX.Element {
           Integers by name, kept beside the tables.{' '}
           {all !== null && `There ${all === 1 ? 'is 1' : `are ${count(all)}`} on this node.`}
         </p>
+        {!mayList('counters') && (
+          <p class="soft">Your token has {granted('counters').join(', ')}.</p>
+        )}
         <form
           class="row"
           onSubmit={(event) => {
@@ -108,39 +117,41 @@ function Shown({ name, value }: { readonly name: string; readonly value: JsonVal
           <output>{fullText(value)}</output>
         </dd>
       </dl>
-      <div class="row">
-        <label class="labelled">
-          <span>Amount</span>
-          <input
-            class="field mono"
-            inputMode="numeric"
-            aria-invalid={!isAmount}
-            value={amount.value}
-            onInput={(event) => {
-              amount.value = event.currentTarget.value.trim();
-            }}
-          />
-        </label>
-        <button
-          type="button"
-          class="button primary"
-          disabled={!isAmount}
-          onClick={() => void change(name, { add: integer })}
-        >
-          <Icon name="plus" /> Add
-        </button>
-        <button
-          type="button"
-          class="button"
-          disabled={!isAmount}
-          onClick={() => void change(name, { set: integer })}
-        >
-          Set
-        </button>
-        <button type="button" class="button" onClick={() => void change(name, undefined)}>
-          Delete
-        </button>
-      </div>
+      {may('write') && (
+        <div class="row">
+          <label class="labelled">
+            <span>Amount</span>
+            <input
+              class="field mono"
+              inputMode="numeric"
+              aria-invalid={!isAmount}
+              value={amount.value}
+              onInput={(event) => {
+                amount.value = event.currentTarget.value.trim();
+              }}
+            />
+          </label>
+          <button
+            type="button"
+            class="button primary"
+            disabled={!isAmount}
+            onClick={() => void change(name, { add: integer })}
+          >
+            <Icon name="plus" /> Add
+          </button>
+          <button
+            type="button"
+            class="button"
+            disabled={!isAmount}
+            onClick={() => void change(name, { set: integer })}
+          >
+            Set
+          </button>
+          <button type="button" class="button" onClick={() => void change(name, undefined)}>
+            Delete
+          </button>
+        </div>
+      )}
     </article>
   );
 }

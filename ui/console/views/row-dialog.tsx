@@ -1,5 +1,5 @@
 /** One row of a table in a window of its own, each value whole, and from which length on a text is cut. */
-import type { JSX } from 'preact';
+import type { ComponentChildren, JSX } from 'preact';
 import { Dialog } from '../../kit/dialog.tsx';
 import { count } from '../../kit/format.ts';
 import { fullText, type JsonValue, kindOf } from '../../kit/values.ts';
@@ -15,6 +15,7 @@ export function RowDialog(props: {
   readonly types: readonly string[];
   readonly row: readonly JsonValue[];
   readonly close: () => void;
+  readonly children?: ComponentChildren;
 }): JSX.Element {
   const { title, columns, types, row, close } = props;
   return (
@@ -39,6 +40,7 @@ export function RowDialog(props: {
           );
         })}
       </dl>
+      {props.children}
     </Dialog>
   );
 }

@@ -1,7 +1,9 @@
 /** The list of tables, views and columns beside the SQL editor; a click puts a name into it. */
+
 import type { JSX } from 'preact';
 import { Icon } from '../../icons.tsx';
 import { plural } from '../../kit/format.ts';
+import { mayChangeSchema } from '../state/rights.ts';
 import { linkTo } from '../state/route.ts';
 import {
   refreshSchema,
@@ -33,9 +35,11 @@ export function SchemaTree({ insert }: { readonly insert: (text: string) => void
       {schemaKnown.value && tables.value.length === 0 && (
         <p class="soft side-empty">
           No tables yet.{' '}
-          <button type="button" class="link" onClick={offerFirstTable}>
-            Begin with an example
-          </button>
+          {mayChangeSchema() && (
+            <button type="button" class="link" onClick={offerFirstTable}>
+              Begin with an example
+            </button>
+          )}
         </p>
       )}
       <ul class="tree">

@@ -59,8 +59,8 @@ export function SignIn(): JSX.Element {
         </label>
         {problem.value !== null && <ProblemNote problem={problem.value} />}
         <p id="token-help" class="soft">
-          The value of <code class="mono">secretApi</code> of this cluster. It stays in this tab and
-          is sent to this node alone.
+          A token of this cluster, a JWT, or its <code class="mono">secretApi</code>. It stays in
+          this tab and is sent to this node alone.
         </p>
         <label class="choice">
           <input

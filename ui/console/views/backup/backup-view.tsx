@@ -7,6 +7,7 @@ import { bytes, count } from '../../../kit/format.ts';
 import type { Problem } from '../../logic/api-types.ts';
 import { sampleOf } from '../../logic/prometheus.ts';
 import { reading, refreshMetrics, self } from '../../state/live.ts';
+import { may } from '../../state/rights.ts';
 import { problemIn, send } from '../../state/session.ts';
 import { ProblemNote } from '../problem.tsx';
 import { BackupsCard } from './backups-card.tsx';
@@ -36,10 +37,10 @@ async function takeSnapshot(): Promise<void> {
 export function BackupView(): JSX.Element {
   return (
     <section class="view backup" aria-label="Backup">
-      <ImportCard />
-      <BackupsCard />
+      {may('admin') && <ImportCard />}
+      {may('admin') && <BackupsCard />}
       <ExportCard />
-      <Snapshot />
+      {may('admin') && <Snapshot />}
     </section>
   );
 }

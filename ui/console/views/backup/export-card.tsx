@@ -1,8 +1,10 @@
 /** Which exports the console offers as downloads, and what it says of each format. */
+
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { fileNameOf, holdsOneTable } from '../../../../src/wire/export-form.ts';
 import { Icon } from '../../../icons.tsx';
+import { hasAllTables } from '../../state/rights.ts';
 import { Download, download } from '../../state/save.ts';
 import { tables } from '../../state/schema.ts';
 import { Choice, DownloadRow } from './parts.tsx';
@@ -23,7 +25,7 @@ export function ExportCard(): JSX.Element {
   const [chosen, setChosen] = useState('');
   const format = form === 'spreadsheet' ? 'csv' : form;
   const names = tables.value.filter(({ kind }) => kind !== 'view').map(({ name }) => name);
-  if (!holdsOneTable(format)) names.unshift('');
+  if (!holdsOneTable(format) && hasAllTables()) names.unshift('');
   const table = names.includes(chosen) ? chosen : names[0];
   function start(): void {
     const query = new URLSearchParams({ format });

@@ -1,16 +1,18 @@
 /** The caches view, durable or volatile: their names, the keys of one, a value. Lists look at every entry, so they are asked for on request only. */
+
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Dialog } from '../../../kit/dialog.tsx';
 import type { JsonValue } from '../../../kit/values.ts';
 import { sampleOf } from '../../logic/prometheus.ts';
 import { reading } from '../../state/live.ts';
+import { mayList } from '../../state/rights.ts';
 import { go, linkTo, route } from '../../state/route.ts';
 import { useAnswer } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
 import { RowDialog } from '../row-dialog.tsx';
 import { List } from './lists.tsx';
-import { Head, useRemovals } from './parts.tsx';
+import { Granted, Head, LineForm, useRemovals } from './parts.tsx';
 
 const KINDS = {
   durable: { label: 'Durable', about: 'Kept on disk with the tables.', metrics: 'cache' },
@@ -79,6 +81,16 @@ function AllCaches({ kind }: { readonly kind: Kind }): JSX.Element {
       </div>
       {isUnused ? (
         <p class="soft no-entries">Volatile caches are not in use.</p>
+      ) : !mayList('caches') ? (
+        <>
+          <Granted list="caches" linkOf={(name) => linkTo('caches', `${kind}/${name}`)} />
+          <LineForm
+            label="Cache"
+            action="Open"
+            example="name"
+            submit={(name) => go('caches', `${kind}/${name}`)}
+          />
+        </>
       ) : (
         <List<{ cache: string }>
           key={kind}

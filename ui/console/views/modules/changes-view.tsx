@@ -1,9 +1,12 @@
 /** The changes view: the change feed from now on, row by row, and how far webhooks are. */
+
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { count, plural, timeOfDay } from '../../../kit/format.ts';
 import { cellText, type JsonValue } from '../../../kit/values.ts';
 import type { StreamEvent } from '../../logic/event-lines.ts';
+import { hasAllTables, may } from '../../state/rights.ts';
+import { tables as schema } from '../../state/schema.ts';
 import { useAnswer, useStream } from '../../state/watch.ts';
 import { PAGE, shorten, Table } from './lists.tsx';
 import { Head, LineForm, PauseButton } from './parts.tsx';
@@ -46,6 +49,7 @@ interface Webhook {
 /** The view. */
 export function ChangesView(): JSX.Element {
   const [{ tables, asked }, setFilter] = useState({ tables: '', asked: 0 });
+  const named = tables || (hasAllTables() ? '' : ownTables());
   const follow = (text: string): void =>
     setFilter({ tables: text.trim().replaceAll(/\s*,\s*/g, ','), asked: asked + 1 });
   return (
@@ -60,10 +64,19 @@ export function ChangesView(): JSX.Element {
         optional
         submit={follow}
       />
-      <Feed key={asked} path={`v1/changes${tables && `?tables=${encodeURIComponent(tables)}`}`} />
-      <Webhooks />
+      {(named !== '' || hasAllTables()) && (
+        <Feed key={asked} path={`v1/changes${named && `?tables=${encodeURIComponent(named)}`}`} />
+      )}
+      {may('admin') && <Webhooks />}
     </div>
   );
+}
+
+/** A narrowed token has to name them. */
+function ownTables(): string {
+  return schema.value
+    .flatMap(({ name, kind }) => (kind === 'table' && !name.includes(',') ? [name] : []))
+    .join();
 }
 
 function Feed({ path }: { readonly path: string }): JSX.Element {

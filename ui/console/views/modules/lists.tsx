@@ -1,6 +1,9 @@
 /** How the views of modules show lists: how long a page is, how one is searched, and that rows become cards on a phone. */
+
 import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import type { ScopeName } from '../../../../src/wire/grant.ts';
+import { may, prefixesOf, rowsAllowed } from '../../state/rights.ts';
 import { useAnswer, type Watched } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
 
@@ -10,7 +13,7 @@ export const PAGE = 100;
 /** What a table shows. */
 export interface TableProps<T> {
   readonly label: string;
-  /** Cells by their headings; that of buttons is ''. */
+  /** Cells by their headings; that of buttons is '', and is for tokens that may write. */
   readonly columns: { readonly [heading: string]: (entry: T) => ComponentChildren };
   /** Tells a row from all others. */
   readonly keyOf: (entry: T) => string | number;
@@ -21,7 +24,9 @@ export interface TableProps<T> {
 /** Entries, or why there are none. */
 export function Table<T>(props: TableProps<T> & Watched<readonly T[]>): JSX.Element {
   const { label, keyOf, none, value, problem } = props;
-  const columns = Object.entries(props.columns);
+  const columns = Object.entries(props.columns).filter(
+    ([heading]) => heading !== '' || may('write'),
+  );
   return (
     <>
       {problem && <ProblemNote problem={problem} />}
@@ -64,29 +69,54 @@ export interface ListProps<T> extends TableProps<T> {
   readonly version: number;
   /** Absent: it is asked for again on request. */
   readonly everyMs?: number;
+  /** The list of a token that says by which beginnings it may ask. */
+  readonly scope?: ScopeName;
 }
 
 /** A list of the API, a page at a time. */
 export function List<T>(props: ListProps<T>): JSX.Element {
+  const prefixes = props.scope ? prefixesOf(props.scope) : [''];
+  const [within, setWithin] = useState(prefixes[0] ?? '');
+  const size = rowsAllowed(PAGE);
   const { label, path, keyOf, nameOf = keyOf, version, everyMs } = props;
   const [prefix, setPrefix] = useState('');
   const [trail, setTrail] = useState<readonly string[]>([]);
   const [refreshes, setRefreshes] = useState(0);
   const field = label.toLowerCase();
-  const query = new URLSearchParams({ prefix, after: trail.at(-1) ?? '', limit: String(PAGE) });
+  const query = new URLSearchParams({
+    prefix: prefix.startsWith(within) ? prefix : within + prefix,
+    after: trail.at(-1) ?? '',
+    limit: String(size),
+  });
   const { value, problem } = useAnswer<{ [field: string]: T[] }>(
     path + query,
     version + refreshes,
     everyMs,
   );
   const entries = value?.[field] ?? null;
-  const isFull = entries !== null && entries.length >= PAGE;
+  const isFull = entries !== null && entries.length >= size;
   const none =
     trail.length > 0 ? 'There are no more.' : prefix ? 'None begins with that.' : props.none;
   return (
     <div class="part">
       <div class="view-head">
         <h3>{label}</h3>
+        {within !== '' && (
+          <select
+            class="field"
+            aria-label={`${label} of your token`}
+            onChange={(event) => {
+              setWithin(event.currentTarget.value);
+              setTrail([]);
+            }}
+          >
+            {prefixes.map((one) => (
+              <option key={one} value={one}>
+                {one}*
+              </option>
+            ))}
+          </select>
+        )}
         <input
           type="search"
           class="field push"

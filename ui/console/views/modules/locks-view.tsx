@@ -25,6 +25,7 @@ export function LocksView(): JSX.Element {
       </Head>
       <List<Holder>
         label="Locks"
+        scope="locks"
         path="v1/locks?consistency=stale&"
         version={version}
         everyMs={1000}

@@ -1,4 +1,5 @@
 /** What the views of modules share: their head with figures, a form of one field, and the question before something is destroyed. */
+
 import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { Icon } from '../../../icons.tsx';
@@ -7,6 +8,7 @@ import { bytes, count } from '../../../kit/format.ts';
 import type { Problem } from '../../logic/api-types.ts';
 import { sampleOf } from '../../logic/prometheus.ts';
 import { reading } from '../../state/live.ts';
+import { granted } from '../../state/rights.ts';
 import { problemIn, send } from '../../state/session.ts';
 import { ProblemNote } from '../problem.tsx';
 
@@ -41,6 +43,24 @@ function figureOf(metric: string): string {
   if (reading.value === null) return '…';
   return (metric.endsWith('bytes') ? bytes : count)(
     sampleOf(reading.value, `quorlite_${metric}`) ?? 0,
+  );
+}
+
+/** The names that a narrowed token has, which it may not ask the node to list. */
+export function Granted(props: {
+  readonly list: 'caches' | 'topics';
+  readonly linkOf: (name: string) => string;
+}): JSX.Element {
+  return (
+    <p class="name">
+      Your token has{' '}
+      {granted(props.list).map((name, i) => (
+        <span key={name} class="mono">
+          {i > 0 && ', '}
+          {name.endsWith('*') ? name : <a href={props.linkOf(name)}>{name}</a>}
+        </span>
+      ))}
+    </p>
   );
 }
 

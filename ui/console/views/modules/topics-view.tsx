@@ -1,15 +1,17 @@
 /** The topics view: what topics keep and what their groups have left to do; the events of one topic as they come, and a new one. */
+
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { count } from '../../../kit/format.ts';
 import type { Problem } from '../../logic/api-types.ts';
 import type { StreamEvent } from '../../logic/event-lines.ts';
+import { may, mayList, prefixesOf } from '../../state/rights.ts';
 import { go, linkTo, route } from '../../state/route.ts';
 import { call, problemIn } from '../../state/session.ts';
 import { useAnswer, useStream } from '../../state/watch.ts';
 import { ProblemNote } from '../problem.tsx';
 import { List, PAGE, shorten, Table } from './lists.tsx';
-import { Head, LineForm, PauseButton, useRemovals } from './parts.tsx';
+import { Granted, Head, LineForm, PauseButton, useRemovals } from './parts.tsx';
 
 const EVERY_MS = 2000;
 const FIGURES = {
@@ -46,54 +48,62 @@ export function TopicsView(): JSX.Element {
 
 function AllTopics(): JSX.Element {
   const { version, dialog, button } = useRemovals();
+  const canList = prefixesOf('topics').length > 0;
   return (
     <>
       <Head title="Topics and groups" figures={FIGURES}>
         Every listener gets every event; of a group, one member does.
       </Head>
-      <List<Topic>
-        label="Topics"
-        path="v1/topics?consistency=stale&"
-        version={0}
-        everyMs={EVERY_MS}
-        none="No topic has events. Open one below and publish the first."
-        keyOf={({ topic }) => topic}
-        columns={{
-          Topic: linkOf,
-          'Events kept': ({ events }) => count(events),
-          'Oldest index': ({ oldest }) => count(oldest),
-          'Newest index': ({ newest }) => count(newest),
-        }}
-      />
+      {!mayList('topics') && <Granted list="topics" linkOf={(name) => linkTo('topics', name)} />}
+      {canList && (
+        <List<Topic>
+          label="Topics"
+          scope="topics"
+          path="v1/topics?consistency=stale&"
+          version={0}
+          everyMs={EVERY_MS}
+          none={`No topic has events.${may('write') ? ' Open one below and publish the first.' : ''}`}
+          keyOf={({ topic }) => topic}
+          columns={{
+            Topic: linkOf,
+            'Events kept': ({ events }) => count(events),
+            'Oldest index': ({ oldest }) => count(oldest),
+            'Newest index': ({ newest }) => count(newest),
+          }}
+        />
+      )}
       <LineForm
         label="Any topic"
         action="Open"
         example="orders"
         submit={(name) => go('topics', name)}
       />
-      <List<Group>
-        label="Groups"
-        path="v1/groups?consistency=stale&"
-        version={version}
-        everyMs={EVERY_MS}
-        none="There is no group. One begins with db.consume(topic, group)."
-        keyOf={({ topic, group }) => `${topic}/${group}`}
-        columns={{
-          Topic: linkOf,
-          Group: ({ group }) => <span class="mono name">{group}</span>,
-          Waiting: ({ waiting }) => count(waiting),
-          Taken: ({ taken }) => count(taken),
-          Gaps: ({ gaps }) => <span class={gaps > 0 ? 'doubt-text' : ''}>{count(gaps)}</span>,
-          '': ({ topic, group }) =>
-            button({
-              action: 'Delete',
-              name: `${topic}/${group}`,
-              consequence:
-                'The cluster forgets which events the group has handled. A member that still runs begins it anew, and may get all of them again.',
-              path: `${pathOf(topic)}/groups/${encodeURIComponent(group)}`,
-            }),
-        }}
-      />
+      {canList && (
+        <List<Group>
+          label="Groups"
+          scope="topics"
+          path="v1/groups?consistency=stale&"
+          version={version}
+          everyMs={EVERY_MS}
+          none="There is no group. One begins with db.consume(topic, group)."
+          keyOf={({ topic, group }) => `${topic}/${group}`}
+          columns={{
+            Topic: linkOf,
+            Group: ({ group }) => <span class="mono name">{group}</span>,
+            Waiting: ({ waiting }) => count(waiting),
+            Taken: ({ taken }) => count(taken),
+            Gaps: ({ gaps }) => <span class={gaps > 0 ? 'doubt-text' : ''}>{count(gaps)}</span>,
+            '': ({ topic, group }) =>
+              button({
+                action: 'Delete',
+                name: `${topic}/${group}`,
+                consequence:
+                  'The cluster forgets which events the group has handled. A member that still runs begins it anew, and may get all of them again.',
+                path: `${pathOf(topic)}/groups/${encodeURIComponent(group)}`,
+              }),
+          }}
+        />
+      )}
       {dialog}
     </>
   );
@@ -101,10 +111,7 @@ function AllTopics(): JSX.Element {
 
 function OneTopic({ topic }: { readonly topic: string }): JSX.Element {
   const [refusal, setRefusal] = useState<Problem | null>(null);
-  const { value, problem } = useAnswer<{ topics: Topic[] }>(
-    `v1/topics?consistency=stale&limit=1&prefix=${encodeURIComponent(topic)}`,
-    0,
-  );
+
   function publish(body: string): void {
     setRefusal(null);
     const headers = { 'content-type': 'application/json' };
@@ -117,15 +124,31 @@ function OneTopic({ topic }: { readonly topic: string }): JSX.Element {
       <Head title={topic}>
         Its latest events as they come, newest first. <a href={linkTo('topics')}>All topics</a>
       </Head>
-      <LineForm label="New event, as JSON" action="Publish" example='{"id": 7}' submit={publish} />
+      {may('write') && (
+        <LineForm
+          label="New event, as JSON"
+          action="Publish"
+          example='{"id": 7}'
+          submit={publish}
+        />
+      )}
       {refusal && <ProblemNote problem={refusal} write />}
-      {value ? (
-        <Events topic={topic} kept={value.topics.find((one) => one.topic === topic)} />
+      {mayList('topics', topic) ? (
+        <LatestEvents topic={topic} />
       ) : (
-        problem && <ProblemNote problem={problem} />
+        <Events topic={topic} kept={undefined} />
       )}
     </>
   );
+}
+
+function LatestEvents({ topic }: { readonly topic: string }): JSX.Element | null {
+  const { value, problem } = useAnswer<{ topics: Topic[] }>(
+    `v1/topics?consistency=stale&limit=1&prefix=${encodeURIComponent(topic)}`,
+    0,
+  );
+  if (value === null) return problem && <ProblemNote problem={problem} />;
+  return <Events topic={topic} kept={value.topics.find((one) => one.topic === topic)} />;
 }
 
 function Events({

@@ -1,5 +1,7 @@
-/** The views of what stands beside SQL, which the console loads with the first of them. */
+/** The views that the console loads late, with the first of them. */
 export { BackupView } from '../backup/backup-view.tsx';
+export { TablesView } from '../tables/tables-view.tsx';
+export { TokensView } from '../tokens/tokens-view.tsx';
 export { CachesView } from './caches-view.tsx';
 export { ChangesView } from './changes-view.tsx';
 export { LiveView } from './live-view.tsx';

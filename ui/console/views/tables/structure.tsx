@@ -1,6 +1,6 @@
 /** What the table browser says of how a table is made: its columns, its indexes and triggers, the statement. */
 import type { JSX } from 'preact';
-import type { SchemaTable } from '../state/schema.ts';
+import type { SchemaTable } from '../../state/schema.ts';
 
 /** The description. */
 export function Structure({ table }: { readonly table: SchemaTable }): JSX.Element {

@@ -1,0 +1,134 @@
+/** Tokens in the console: made, listed and revoked, and what each kind is offered. */
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import type { TokenOptions } from '../../src/modules/tokens/client.ts';
+import { type Console, looksGood, personAt, signIn, startConsole } from './console-kit.ts';
+import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
+
+describe.skipIf(!INSTALLED)(
+  'tokens in the console (needs the packages of test/runtimes)',
+  { timeout: 2 * WAIT_MS },
+  () => {
+    let served: Console;
+    let page: Page;
+    const { named, press, follow, shows, texts } = personAt(() => page);
+
+    beforeAll(async () => {
+      served = await startConsole();
+      const db = served.client;
+      await db.batch(`
+        CREATE TABLE prices (a, b, c); CREATE TABLE salaries (n); CREATE TABLE shop_orders (n);
+        INSERT INTO prices (a) VALUES (1), (2), (3), (4), (5)`);
+      for (const key of ['shop/a', 'other']) await db.lock(key, { ttlMs: 600_000 });
+      await db.cache('carts').set('ada', 1);
+      await db.settings.set({ changeMs: 600_000 });
+    }, WAIT_MS);
+    afterAll(() => served?.close());
+    afterEach(async () => {
+      await page.close();
+      expect(served.complaints.splice(0)).toEqual([]);
+    });
+
+    async function enter(name: string, what: TokenOptions, view: string): Promise<void> {
+      const { token } = await served.client.tokens.create(name, what);
+      await served.caughtUp();
+      page = await served.visit(view, 2);
+      await signIn(page, token);
+    }
+    /** A view comes to show a text, without a refusal and without these buttons. */
+    async function visit(view: string, text: string, ...absent: string[]): Promise<void> {
+      await follow(view);
+      await shows(text);
+      await texts('role=alert').toEqual([]);
+      for (const name of absent)
+        expect(await page.locator(`role=button[name=/^${name}/]`).count(), name).toBe(0);
+    }
+
+    test('an admin makes a token, sees it once, and revokes its own', async () => {
+      await enter('root', { rights: ['admin'] }, 'tokens');
+      await press('New token');
+      await named('textbox', 'Name').fill('root');
+      await press('Make token');
+      await shows('a token named root already');
+      await named('textbox', 'Name').fill('billing');
+      await named('combobox', 'Rights').selectOption('write');
+      await page.locator('text="Narrow it to names"').click();
+      await named('textbox', 'Tables').fill('shop_*\n a, b\n');
+      await page.locator('text="Limits"').click();
+      await named('spinbutton', 'Rows of an answer').fill('500');
+      await looksGood(page, 'new token');
+      await press('Make token');
+      const token = (await named('status', 'Token').textContent())!;
+      await press('Copy', 'Done');
+      await texts('td[data-heading="Name"]').toEqual(['billing', 'root']);
+      expect(await page.locator('body').textContent()).not.toContain(token);
+      const [made] = await served.client.tokens.list();
+      expect(made).toMatchObject({
+        rights: ['write'],
+        tables: ['shop_*', 'a, b'],
+        limits: { rows: 500 },
+      });
+      expect(made!.expiresAt! - made!.createdAt).toBe(30 * 86_400_000);
+      await looksGood(page, 'tokens');
+      await press('Revoke root');
+      await shows('your own token');
+      await press('Revoke');
+      await signIn(page, token);
+      await shows('Your token does not open this view');
+      await press('Signed in as billing');
+      await texts('dialog dd').toEqual([
+        'billing',
+        'read, write',
+        'shop_*, "a, b"',
+        '500',
+        expect.any(String),
+      ]);
+    });
+
+    test('a reader is offered no change, also after a reload, and is out once revoked', async () => {
+      await enter('reader', { rights: ['read'] }, 'log');
+      await shows('CREATE TABLE prices');
+      await page.reload();
+      await shows('CREATE TABLE prices');
+      await texts('.nav-link').not.toContain('Tokens');
+      await visit('Cluster', 'serves this page', 'Add', 'Remove', 'Make');
+      await visit('Tables', 'rows 1 to 5', 'Add');
+      await visit('Locks', 'shop/a', 'Release');
+      await visit('Caches', 'carts', 'Clear');
+      await follow('Backup');
+      await texts('.card h2').toEqual(['Export']);
+      await visit('Changes', 'Listening');
+      await served.client.tokens.revoke('reader');
+      await shows('The token is not valid any more');
+      expect(await page.evaluate('sessionStorage.length')).toBe(0);
+    });
+
+    test('a narrowed and limited token finds its own, and meets no refusal', async () => {
+      const lists = {
+        tables: ['SHOP_*'],
+        readTables: ['prices'],
+        caches: ['carts'],
+        topics: ['orders', 'shop.*'],
+        locks: ['shop/*'],
+      };
+      await enter(
+        'shop',
+        { rights: ['write'], ...lists, limits: { rows: 3, readsPerSecond: 2 } },
+        '',
+      );
+      await texts('.nav-link').toEqual(
+        'Cluster SQL Tables Live Changes Caches Locks Topics Metrics'.split(' '),
+      );
+      await visit('Tables', 'rows 1 to 2', 'Add');
+      await texts('.table-link').toEqual(['prices', 'shop_orders']);
+      await follow('shop_orders');
+      await press('Add a row', 'Show statement', 'Run');
+      await shows('rows 1 to 1');
+      await visit('Changes', 'Listening');
+      await visit('Locks', 'shop/a', 'Release other');
+      await follow('Caches');
+      await visit('carts', 'ada');
+      await visit('Topics', 'There is no group');
+      await visit('orders', 'Listening');
+    });
+  },
+);

@@ -1,0 +1,81 @@
+/** How a value stands in a form, and what typed text means: its type is chosen, so NULL, '', 7, 7.0 and '7' stay apart. */
+import { decodeBase64, encodeBase64 } from '../../../src/wire/base64.ts';
+import { hexOf } from '../../../src/wire/hex.ts';
+import { fullText, type JsonValue, type ValueKind } from '../../kit/values.ts';
+
+/** Longest text or blob that is put into a form and compared as a whole. */
+export const MAX_CELL_BYTES = 65_536;
+
+/** A value as it is typed; a blob in hexadecimal digits. `default`: the column is left out of a new row. */
+export interface Cell {
+  readonly kind: ValueKind | 'default';
+  readonly text: string;
+  /** The bytes of a stored text that is not UTF-8. */
+  readonly raw?: JsonValue;
+  /** The length of a stored value that was too long to be fetched. */
+  readonly longBytes?: number;
+}
+
+const INTEGER = /^[+-]?\d+$/;
+const REAL = /^[+-]?((\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?|Infinity)$/;
+
+/** The type that a column prefers, by SQLite's rules of affinity; null when it is as good for texts as for numbers. */
+export function preferredKind(declared: string): ValueKind | null {
+  if (/int/i.test(declared)) return 'integer';
+  if (/char|clob|text/i.test(declared)) return 'text';
+  if (/blob/i.test(declared)) return 'blob';
+  return /real|floa|doub/i.test(declared) ? 'real' : null;
+}
+
+/** A stored value. A text comes as its bytes, and what is too long as its length. */
+export function storedCell(kind: ValueKind, value: JsonValue): Cell {
+  if (value === null) return { kind, text: '' };
+  if (kind === 'integer' || kind === 'real') return { kind, text: fullText(value) };
+  if (typeof value === 'number') return { kind, text: '', longBytes: value };
+  const bytes = decodeBase64((value as { $blob: string }).$blob)!;
+  if (kind === 'blob') return { kind, text: hexOf(bytes) };
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);
+  return text.includes('\ufffd') ? { kind, text, raw: value } : { kind, text };
+}
+
+/** Why the text is no value of its type; ''. */
+export function faultOf({ kind, text }: Cell): string {
+  const bare = text.trim();
+  if (kind === 'integer') {
+    if (!INTEGER.test(bare)) return 'Type a whole number, or choose another type.';
+    return BigInt.asIntN(64, BigInt(bare)) === BigInt(bare) ? '' : 'This exceeds 64 bits.';
+  }
+  if (kind === 'real' && !REAL.test(bare)) return 'Type a number such as 1.5 or 2e10.';
+  if (kind === 'blob' && bare.replace(/[\da-f]{2}|\s/gi, '') !== '') {
+    return 'Type two hexadecimal digits for each byte.';
+  }
+  return '';
+}
+
+/** The parameter for a cell without a fault. */
+export function parameterOf({ kind, text }: Cell): JsonValue {
+  if (kind === 'text') return text;
+  if (kind === 'integer') return { $int: String(BigInt(text)) };
+  if (kind === 'real') return { $real: fullText(Number(text)) };
+  if (kind !== 'blob') return null;
+  const bytes = Uint8Array.from(text.match(/\S\S/g) ?? [], (pair) => Number.parseInt(pair, 16));
+  return { $blob: encodeBase64(bytes) };
+}
+
+/** Whether writing one over the other changes nothing. */
+export function isSameCell(one: Cell, other: Cell): boolean {
+  return one.kind === other.kind && one.text === other.text && one.longBytes === other.longBytes;
+}
+
+/** Whether a stored cell is what a page showed, as far as the page can tell. */
+export function looksLike(cell: Cell, shown: JsonValue): boolean {
+  if (cell.longBytes || cell.raw) return true;
+  const isNumber = cell.kind === 'integer' || cell.kind === 'real';
+  return fullText(shown) === (isNumber ? cell.text : fullText(parameterOf(cell)));
+}
+
+/** A browser's fields know only LF: a text that had CRLF throughout keeps it. */
+export function withLineEndsOf(stored: string, typed: string): string {
+  const isCrLf = stored.includes('\r\n') && !/(^|[^\r])\n/.test(stored);
+  return isCrLf ? typed.replaceAll('\n', '\r\n') : typed;
+}

@@ -1,0 +1,46 @@
+/** What the console calls the lists, limits and end of a token. */
+import type { Grant, ScopeName, TokenLimits } from '../../../src/wire/grant.ts';
+import { count } from '../../kit/format.ts';
+
+/** Lists. */
+export const SCOPE_LABELS: Readonly<Record<ScopeName, string>> = {
+  tables: 'Tables',
+  readTables: 'Read-only tables',
+  caches: 'Caches',
+  topics: 'Topics',
+  counters: 'Counters',
+  locks: 'Locks',
+};
+
+/** Limits. */
+export const LIMIT_LABELS: Readonly<Record<keyof TokenLimits, string>> = {
+  readsPerSecond: 'Reads a second',
+  writesPerSecond: 'Writes a second',
+  callsPerSecond: 'Calls a second',
+  rows: 'Rows of an answer',
+  bytes: 'Bytes at a time',
+  timeMs: 'Query time, ms',
+  concurrency: 'Requests at once',
+};
+
+/** The lists and limits that it has. */
+export function boundsOf(grant: Grant): (readonly [label: string, words: string])[] {
+  const bounds: Record<string, unknown> = { ...grant, ...grant.limits };
+  return Object.entries({ ...SCOPE_LABELS, ...LIMIT_LABELS }).flatMap(([name, label]) => {
+    const bound = bounds[name];
+    if (bound === undefined) return [];
+    return [
+      [label, Array.isArray(bound) ? bound.map(nameOf).join(', ') || 'none' : count(Number(bound))],
+    ];
+  });
+}
+
+function nameOf(name: string): string {
+  return /[\s,]/.test(name) ? JSON.stringify(name) : name;
+}
+
+/** A moment in the viewer's zone; null is never. */
+export function dateOf(wallMs: number | null): string {
+  if (wallMs === null) return 'never';
+  return new Date(wallMs).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' });
+}

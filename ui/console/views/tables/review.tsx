@@ -1,0 +1,72 @@
+/** A change of a row as its statement, before it runs. It changes exactly one row or nothing, and once, however often it is sent. */
+import type { JSX } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Problem, TxnAnswer } from '../../logic/api-types.ts';
+import { type Statement, withLiterals, withParameters } from '../../logic/statement.ts';
+import { problemIn, send } from '../../state/session.ts';
+import { newKey } from '../../state/sql.ts';
+import { ProblemNote } from '../problem.tsx';
+
+/** The statement and its buttons; `missed`: it changed no row. */
+export function Review(props: {
+  readonly statement: Statement;
+  readonly destroys: boolean;
+  readonly back: () => void;
+  readonly done: (answer: TxnAnswer) => void;
+  readonly missed: () => void;
+}): JSX.Element {
+  const { statement, destroys, back, done, missed } = props;
+  const [key] = useState(newKey);
+  const [isBusy, setBusy] = useState(false);
+  const [problem, setProblem] = useState<Problem | null>(null);
+  const text = useRef<HTMLPreElement>(null);
+  useEffect(() => text.current?.focus(), []);
+  const isInDoubt = problem?.outcome === 'unknown';
+
+  async function run(): Promise<void> {
+    setBusy(true);
+    const statements = [{ ...withParameters(statement), expect: { rowsAffected: 1 } }];
+    try {
+      done(await send<TxnAnswer>('v1/txn', { statements }, { key }));
+    } catch (error) {
+      const found = problemIn(error);
+      if (found.code === 'EXPECTATION_FAILED') return missed();
+      // An attempt that did not get through says nothing of the one before.
+      setProblem(isInDoubt && found.retryable ? { ...found, outcome: 'unknown' } : found);
+      setBusy(false);
+    }
+  }
+
+  return (
+    <>
+      <pre
+        ref={text}
+        class="mono definition statement"
+        tabIndex={0}
+      >{`${withLiterals(statement)};`}</pre>
+      {problem ? (
+        <ProblemNote problem={problem} write>
+          {isInDoubt && <p>Ask again: it happens only once.</p>}
+        </ProblemNote>
+      ) : (
+        <p class="soft">
+          It applies to one row. Triggers, foreign keys and conflict clauses act as usual.
+        </p>
+      )}
+      <div class="dialog-foot">
+        <button type="button" class="button" disabled={isBusy || isInDoubt} onClick={back}>
+          Back
+        </button>
+        <button
+          type="button"
+          class={destroys ? 'button danger' : 'button primary'}
+          disabled={isBusy || (problem?.retryable === false && !isInDoubt)}
+          // The second half of a double click was meant for the button that stood here.
+          onClick={(event) => event.detail < 2 && void run()}
+        >
+          {isInDoubt ? 'Ask again' : 'Run'}
+        </button>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,206 @@
+/** The form for a new token, which starts at reading for 30 days, and the one time that the token is shown. */
+import type { JSX } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import { Dialog } from '../../../kit/dialog.tsx';
+import type { Problem } from '../../logic/api-types.ts';
+import { LIMIT_LABELS, SCOPE_LABELS } from '../../logic/grant-words.ts';
+import { problemIn, send } from '../../state/session.ts';
+import { Choice } from '../backup/parts.tsx';
+import { ProblemNote } from '../problem.tsx';
+
+const HOUR_MS = 3_600_000;
+const LIFETIMES = [
+  ['1', 'in an hour'],
+  ['24', 'in a day'],
+  ['168', 'in 7 days'],
+  ['720', 'in 30 days'],
+  ['8760', 'in a year'],
+  ['', 'never'],
+] as const;
+const RIGHTS: Readonly<Record<string, string>> = {
+  read: 'It reads, and changes nothing.',
+  write: 'It reads and writes. Unless narrowed, it also changes the schema.',
+  observe: 'It reads, and feeds an observer with a copy of the whole database.',
+  'observe, write': 'It feeds an observer with a copy of the whole database, and writes.',
+  admin: 'It may do everything: also tokens, members, imports, backups and restores.',
+};
+
+/** The window; `sent` is called whenever the list may have changed. */
+export function NewToken({
+  close,
+  sent,
+}: {
+  readonly close: () => void;
+  readonly sent: () => void;
+}): JSX.Element {
+  const [rights, setRights] = useState('read');
+  const [hours, setHours] = useState('720');
+  const [isBusy, setBusy] = useState(false);
+  const [problem, setProblem] = useState<Problem | null>(null);
+  const [token, setToken] = useState('');
+
+  async function make(form: FormData): Promise<void> {
+    setBusy(true);
+    const ttlMs = Number(hours) * HOUR_MS || undefined;
+    try {
+      const body = { ...fieldsOf(form), rights: rights.split(', '), ttlMs };
+      setToken((await send<{ token: string }>('v1/tokens', body)).token);
+    } catch (error) {
+      setProblem(problemIn(error));
+    }
+    setBusy(false);
+    sent();
+  }
+
+  return (
+    <Dialog title="New token" close={close} holdsWork>
+      {token !== '' ? (
+        <ShownOnce token={token} close={close} />
+      ) : (
+        <form
+          class="decide"
+          onSubmit={(event) => {
+            event.preventDefault();
+            void make(new FormData(event.currentTarget));
+          }}
+        >
+          <label class="labelled">
+            <span>Name</span>
+            <input
+              class="field"
+              name="name"
+              required
+              autofocus
+              autocomplete="off"
+              autocapitalize="off"
+            />
+          </label>
+          <div class="fields">
+            <Choice
+              label="Rights"
+              value={rights}
+              options={Object.keys(RIGHTS).map((one) => [one, one])}
+              set={setRights}
+            />
+            <Choice label="Expires" value={hours} options={LIFETIMES} set={setHours} />
+          </div>
+          <p class="soft">{RIGHTS[rights]}</p>
+          <Bounds canNarrow={rights === 'read' || rights === 'write'} />
+          {problem && (
+            <ProblemNote problem={problem} write>
+              {problem.outcome === 'unknown' && (
+                <p>If the list has it, revoke it and make another.</p>
+              )}
+            </ProblemNote>
+          )}
+          <div class="dialog-foot">
+            <button type="button" class="button" onClick={close}>
+              Cancel
+            </button>
+            <button type="submit" class="button primary" disabled={isBusy}>
+              Make token
+            </button>
+          </div>
+        </form>
+      )}
+    </Dialog>
+  );
+}
+
+function Bounds({ canNarrow }: { readonly canNarrow: boolean }): JSX.Element {
+  const limits = Object.entries(LIMIT_LABELS).filter(
+    ([name]) => canNarrow || (name !== 'rows' && name !== 'bytes'),
+  );
+  return (
+    <>
+      <details class="more" hidden={!canNarrow}>
+        <summary>Narrow it to names</summary>
+        <p class="soft">
+          One name a line; <code class="mono">shop_*</code> stands for all that begin so. With any
+          name, the token gets only what is named here.
+        </p>
+        <fieldset class="fields" disabled={!canNarrow}>
+          {Object.entries(SCOPE_LABELS).map(([name, label]) => (
+            <label key={name} class="labelled">
+              <span>{label}</span>
+              <textarea
+                class="field growing"
+                name={name}
+                rows={1}
+                spellcheck={false}
+                autocapitalize="off"
+              />
+            </label>
+          ))}
+        </fieldset>
+      </details>
+      <details class="more">
+        <summary>Limits</summary>
+        <div class="fields">
+          {limits.map(([name, label]) => (
+            <label key={name} class="labelled">
+              <span>{label}</span>
+              <input class="field" name={name} type="number" min={1} />
+            </label>
+          ))}
+        </div>
+      </details>
+    </>
+  );
+}
+
+/** Name, lists and limits, as far as they are filled in. */
+function fieldsOf(form: FormData): object {
+  const textOf = (name: string): string => String(form.get(name) ?? '').trim();
+  const filled = (labels: object, read: (text: string) => unknown): object =>
+    Object.fromEntries(
+      Object.keys(labels)
+        .filter(textOf)
+        .map((name) => [name, read(textOf(name))]),
+    );
+  return {
+    name: textOf('name'),
+    ...filled(SCOPE_LABELS, (text) => text.split(/\s*\n\s*/)),
+    limits: filled(LIMIT_LABELS, Number),
+  };
+}
+
+function ShownOnce({
+  token,
+  close,
+}: {
+  readonly token: string;
+  readonly close: () => void;
+}): JSX.Element {
+  const box = useRef<HTMLOutputElement>(null);
+  const [note, setNote] = useState('');
+  async function copy(): Promise<void> {
+    try {
+      await navigator.clipboard.writeText(token);
+      setNote('Copied.');
+    } catch {
+      // A page without TLS has no clipboard.
+      getSelection()?.selectAllChildren(box.current!);
+      setNote('Selected: copy it yourself.');
+    }
+  }
+  return (
+    <>
+      <p>Copy it now. It is shown only once: the cluster keeps only what checks it.</p>
+      <output ref={box} class="mono definition" aria-label="Token">
+        {token}
+      </output>
+      <div class="row">
+        <span class="soft" role="status">
+          {note}
+        </span>
+        <button type="button" class="button primary push" onClick={() => void copy()}>
+          Copy
+        </button>
+        <button type="button" class="button" onClick={close}>
+          Done
+        </button>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,67 @@
+/** The tokens view: those in force, and their revocation. A list goes through the log, so it is not asked for by the clock. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { Icon } from '../../../icons.tsx';
+import type { TokenHolder } from '../../logic/api-types.ts';
+import { boundsOf, dateOf } from '../../logic/grant-words.ts';
+import { holder } from '../../state/session.ts';
+import { List } from '../modules/lists.tsx';
+import { Head, useRemovals } from '../modules/parts.tsx';
+import { NewToken } from './new-token.tsx';
+
+type Entry = Omit<TokenHolder, 'kind'> & { readonly createdAt: number };
+
+/** The view. */
+export function TokensView(): JSX.Element {
+  const { version, dialog, button } = useRemovals();
+  const [isMaking, setMaking] = useState(false);
+  const [attempts, setAttempts] = useState(0);
+  const own = holder.value;
+  return (
+    <div class="view module tokens">
+      <Head title="Who may do what">
+        {own?.kind === 'open'
+          ? 'This node has no secretApi and lets everybody in. Tokens count once it has one.'
+          : 'Give each program and each person a token that opens only what they need.'}
+      </Head>
+      <div class="row">
+        <button type="button" class="button primary" onClick={() => setMaking(true)}>
+          <Icon name="plus" /> New token
+        </button>
+      </div>
+      <List<Entry>
+        label="Tokens"
+        path="v1/tokens?"
+        version={version + attempts}
+        none="There is no token yet."
+        keyOf={({ name }) => name}
+        columns={{
+          Name: ({ name }) => <span class="mono strong name">{name}</span>,
+          Rights: ({ rights }) => rights.join(', '),
+          'Limited to': Bounds,
+          Made: ({ createdAt }) => <span class="name">{dateOf(createdAt)}</span>,
+          Expires: ({ expiresAt }) => <span class="name">{dateOf(expiresAt)}</span>,
+          '': ({ name }) =>
+            button({
+              action: 'Revoke',
+              name,
+              consequence:
+                own?.kind === 'token' && own.name === name
+                  ? 'This is your own token: you will be signed out. It cannot be brought back.'
+                  : 'It ends at all nodes, with its connections and streams. It cannot be brought back.',
+              path: `v1/tokens/${encodeURIComponent(name)}`,
+            }),
+        }}
+      />
+      {isMaking && (
+        <NewToken close={() => setMaking(false)} sent={() => setAttempts(attempts + 1)} />
+      )}
+      {dialog}
+    </div>
+  );
+}
+
+function Bounds(entry: Entry): JSX.Element {
+  const lines = boundsOf(entry).map((bound) => bound.join(': '));
+  return <span class={lines.length > 0 ? 'name' : 'soft'}>{lines.join('\n') || 'no limits'}</span>;
+}
