@@ -171,3 +171,37 @@ test('exports and the change feed have its tables alone', async () => {
     expect(await codeOf(exported(options))).toBe('FORBIDDEN');
   }
 });
+
+test.each([
+  ['without deferred keys first', [false, true]],
+  ['with deferred keys first', [true, false]],
+] as const)(
+  'a replica that remembers a statement judges as a new one does: %s',
+  async (seed, order) => {
+    const { cluster, admin, holder } = await secured(seed, SCHEMA);
+    const db = await holder('app', GRANT);
+    // SQLite looks at the children of a new parent only while keys are deferred.
+    const insert = { sql: 'INSERT INTO my_parents VALUES (NULL)' };
+    const follower = cluster.alive.find((one) => one !== cluster.leader())!;
+    for (const defers of order) {
+      const statements = defers ? [{ sql: 'PRAGMA defer_foreign_keys = ON' }, insert] : [insert];
+      expect.soft(await codeOf(db.txn(statements))).toBe(defers ? 'FORBIDDEN' : 'OK');
+      cluster.converge();
+      await new Promise((done) => follower.service.checkpoint(done));
+      follower.process.restart();
+    }
+    expect(await admin.query('SELECT * FROM my_parents')).toHaveLength(1);
+  },
+);
+
+test('foreign keys that were off, and the change feed, leave its writes as they were', async () => {
+  const { admin, holder } = await secured('switches', SCHEMA);
+  const db = await holder('app', GRANT);
+  const insert = { sql: 'INSERT INTO mine (v) VALUES (1)' };
+  for (const changeMs of [0, 60_000]) {
+    await admin.settings.set({ changeMs });
+    await db.txn([insert]);
+    expect(await codeOf(db.txn([{ sql: 'PRAGMA foreign_keys = OFF' }, insert]))).toBe('FORBIDDEN');
+    await db.txn([insert]);
+  }
+});

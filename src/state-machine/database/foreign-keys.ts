@@ -123,7 +123,14 @@ export class ForeignKeys {
     const { writer } = this.#context;
     // SQLite forgets what is broken when it defers no longer.
     if (!on && writer.deferredForeignKeysPending()) this.#unchecked = true;
+    this.#switchDeferral(on);
+  }
+
+  #switchDeferral(on: boolean): void {
+    const { writer } = this.#context;
     writer.exec(`PRAGMA defer_foreign_keys = ${on ? 'ON' : 'OFF'}`);
+    // Which tables a statement reads depends on it: this makes the writer forget them.
+    writer.setForeignKeys(this.#enforcing);
     this.#deferred = on;
   }
 
@@ -160,7 +167,7 @@ export class ForeignKeys {
   #restore(): void {
     this.#enforce(true);
     this.#alterAsOfOld(false);
-    if (this.#deferred) this.#context.writer.exec('PRAGMA defer_foreign_keys = OFF');
+    if (this.#deferred) this.#switchDeferral(false);
   }
 }
 
