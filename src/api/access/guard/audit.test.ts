@@ -15,10 +15,10 @@ const WHO: Holder = {
   expiresAt: null,
 };
 
-function auditInto(lines: LogFields[]): Audit {
+function auditInto(lines: LogFields[], values = true): Audit {
   return new Audit({
     level: 'writes',
-    values: true,
+    values,
     write: (line) => lines.push(line),
     monotonicMs: () => 0,
   });
@@ -64,4 +64,11 @@ test('a flood of refusals is counted, and a log that cannot be written harms nob
   expect([lines.length, lines.at(-1)!['missed']]).toEqual([101, 900]);
   Object.freeze(lines);
   expect(() => audit.note(WHO, 'admin', { op: 'x' }, null)).not.toThrow();
+});
+
+test('a comment at the end of a statement neither hides the next one nor shows its values', () => {
+  const lines: LogFields[] = [];
+  const statements = [{ sql: 'SELECT 1 -- first' }, { sql: "UPDATE t SET a = 'Dear\nAda'" }];
+  auditInto(lines, false).note(WHO, 'writes', operationBytes({ op: 'txn', statements }), null);
+  expect(lines).toMatchObject([{ sql: 'SELECT ?; UPDATE t SET a = ?' }]);
 });

@@ -105,14 +105,15 @@ function fieldsOf(deed: Deed, values: boolean): LogFields {
 function ofWrite(operation: Uint8Array, values: boolean): LogFields {
   const code = operation[0]!;
   if (isStep(code)) return ofStep(decodeStep(operation), values);
-  const { op = 'session', sql } = statementOf({ operation }, true, callName) ?? {};
+  const { op = 'session', sql, texts = [] } = statementOf({ operation }, true, callName) ?? {};
   if (code === Op.settings) return { op, on: sql };
   const calls = callsIn(operation);
   return {
     op,
     on: shorten(calls.map(([, params]) => nameIn(params)).join()) || undefined,
     grant: code === CREATE.code ? String((calls[0]![1] as unknown[])[3]) : undefined,
-    sql: sql && (values ? sql : withoutValues(sql)),
+    // One by one: a comment or a literal that is open ends with its text.
+    sql: sql && (values ? sql : shorten(texts.map(withoutValues).join('; '))),
     params: values && !holdsSecrets(code) ? valuesOf(operation) : undefined,
   };
 }
