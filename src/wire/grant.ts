@@ -2,6 +2,7 @@
 import { badRequest } from './error.ts';
 import type { Role } from './module-operation.ts';
 import { didYouMean } from './nearest.ts';
+import { folded } from './sql-names.ts';
 
 /** Every right includes `read`, and `admin` includes all. `observe` lets an observer copy the database. */
 export type Right = Role | 'observe';
@@ -86,8 +87,20 @@ export function readGrant(given: unknown): Grant {
       'admin and observe reach the whole database: they cannot be narrowed, nor limited in rows or bytes',
     );
   }
-  if (JSON.stringify(grant).length <= MAX_GRANT_LENGTH) return grant;
-  throw badRequest(`the lists of a token have up to ${MAX_GRANT_LENGTH} characters: use PREFIX*`);
+  if (JSON.stringify(grant).length > MAX_GRANT_LENGTH)
+    throw badRequest(`the lists of a token have up to ${MAX_GRANT_LENGTH} characters: use PREFIX*`);
+  checkReadTables(grant);
+  return grant;
+}
+
+/** The lists add up: whoever means one as an exception to the other would grant more than intended. */
+function checkReadTables({ rights, tables = [], readTables = [] }: Grant): void {
+  const written = rights.includes('write') ? tables.map(folded) : [];
+  const both = readTables.find((name) => covers(written, folded(name)));
+  if (both === undefined) return;
+  throw badRequest(
+    `tables lets it write ${both}, and readTables takes nothing away: narrow tables`,
+  );
 }
 
 function checkNames(list: ScopeName, names: unknown = []): void {

@@ -1,10 +1,13 @@
 /** What the tests of tokens share. */
+import { NodeGate } from '../../src/api/access/gate.ts';
 import type { Client } from '../../src/client/contract.ts';
+import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { TokenOptions } from '../../src/modules/tokens/client.ts';
 // Loaded at once: virtual time would race on while a client waits for it.
 import '../../src/modules/tokens/late.ts';
 import '../../src/client/interactive/begin.ts';
 import { type RunningCluster, runningCluster } from '../kit/running-cluster.ts';
+import type { VirtualMember } from '../kit/virtual-cluster.ts';
 
 /** The API secret of every cluster here. */
 export const SECRET = 'the-secret-of-these-tests';
@@ -50,6 +53,11 @@ export async function secured(seed: string, schema = 'CREATE TABLE t (a)'): Prom
       return running.cluster.connect(node ? [node] : [1, 2, 3], { token, followLeader: !node });
     },
   };
+}
+
+/** A gate of its own before a member. */
+export function gateAt({ service, process: { platform } }: VirtualMember): NodeGate {
+  return new NodeGate({ service, platform, limits: DEFAULT_LIMITS, secret: SECRET });
 }
 
 /** A request with a token; with a body it is a POST unless `route` begins with a method. */

@@ -2,26 +2,19 @@
 
 import { expect, test } from 'vitest';
 import { TRUST_MS } from '../../src/api/access/credentials/token-table.ts';
-import { NodeGate } from '../../src/api/access/gate.ts';
 import { handleOver } from '../../src/client/interactive/handle.ts';
-import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import '../../src/modules/topics/listen.ts';
 import type { NodeService, WriteRequest } from '../../src/node/contract.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import { operationBytes } from '../kit/entries.ts';
-import type { VirtualMember } from '../kit/virtual-cluster.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
-import { all, codeOf, ENDLESS, SECRET, secured } from './kit.ts';
+import { all, codeOf, ENDLESS, gateAt, secured } from './kit.ts';
 
 const WRITER = { rights: ['write'] } as const;
 const STALE = { consistency: 'stale', timeoutMs: 5000 } as const;
 const LIMITS = { timeoutMs: 5000, signal: undefined };
 const YEAR_MS = 365 * 86_400_000;
-
-function gateAt({ service, process: { platform } }: VirtualMember): NodeGate {
-  return new NodeGate({ service, platform, limits: DEFAULT_LIMITS, secret: SECRET });
-}
 
 function write(
   service: NodeService,
@@ -161,6 +154,8 @@ test('what is no token is refused with a reason', async () => {
     ['a', { tables: ['a*b'] }, 'at the end'],
     ['a', { tables: ['a'.repeat(5000)] }, '4096'],
     ['a', { rights: ['observe'], tables: ['t'] }, 'cannot be narrowed'],
+    ['a', { tables: ['*'], readTables: ['prices'] }, 'lets it write prices'],
+    ['a', { tables: ['Shop_*'], readTables: ['shop_old*'] }, 'lets it write shop_old*'],
     ['a', { limits: { rows: 0 } }, 'limits.rows'],
     ['a', { ttlMs: 0 }, 'ttlMs'],
   ];

@@ -1,8 +1,10 @@
 /** Limits of tokens, and their turns, in virtual time. */
 import { expect, test } from 'vitest';
-import { all, codeOf, ENDLESS, first, secured } from './kit.ts';
+import { operationBytes } from '../kit/entries.ts';
+import { all, codeOf, ENDLESS, first, gateAt, secured } from './kit.ts';
 
 const INSERT = 'INSERT INTO t VALUES (?)';
+const MIB = new Uint8Array(2 ** 20);
 
 function times(count: number, work: () => Promise<unknown>): Promise<string[]> {
   return Promise.all(Array.from({ length: count }, () => codeOf(work())));
@@ -76,3 +78,51 @@ test('requests that are given up leave their places', async () => {
   await db.execute(INSERT, [1]);
   expect(await db.query('SELECT 1')).toHaveLength(1);
 });
+
+test('giving up a write that is on its way makes no room for the next one', async () => {
+  const { cluster, admin, pass } = await secured('impatient');
+  const { token } = await admin.tokens.create('app', {
+    rights: ['write'],
+    limits: { concurrency: 1 },
+  });
+  const follower = cluster.alive.find((one) => one !== cluster.leader())!;
+  const { service } = await gateAt(follower).admit(token);
+  const request = {
+    operation: operationBytes({ op: 'execute', sql: INSERT, params: [1] }),
+    timeoutMs: 5000,
+  };
+  await new Promise((done) => service.write(request, done));
+  for (let n = 0; n < 100; n++) {
+    const giveUp = service.write(request, () => {});
+    let isNextTurn = false;
+    follower.process.platform.timers.soon(() => void (isNextTurn = true));
+    cluster.world.runUntil(() => isNextTurn, 1000);
+    giveUp();
+  }
+  await pass(1000);
+  expect((await admin.query('SELECT * FROM t')).length).toBeLessThan(10);
+});
+
+test.each([[[MIB]], [{ a: MIB }]])(
+  'parameters count towards the bytes of reads that wait (%#)',
+  async (params) => {
+    const { cluster, admin } = await secured('bytes');
+    const { token } = await admin.tokens.create('app', {
+      rights: ['read'],
+      limits: { concurrency: 1 },
+    });
+    const { service } = await gateAt(cluster.leader()!).admit(token);
+    const request = {
+      sql: 'SELECT length(:a)',
+      params,
+      consistency: 'linearizable',
+      timeoutMs: 5000,
+    } as const;
+    const refused: unknown[] = [];
+    const reads = Array.from({ length: 35 }, () =>
+      service.query(request, (error) => refused.push(error?.code)),
+    );
+    expect(refused).toEqual(['RATE_LIMITED', 'RATE_LIMITED']);
+    for (const giveUp of reads) giveUp();
+  },
+);

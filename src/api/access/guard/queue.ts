@@ -54,6 +54,11 @@ export class Queue {
     }
   }
 
+  /** Takes a place beside the line, until `leave`. */
+  occupy(): void {
+    this.#free--;
+  }
+
   /** A job that was started is over. The next ones start in a turn of their own: the node may be amid its answers. */
   leave(): void {
     this.#free++;

@@ -98,7 +98,7 @@ function read<T>(
     if (isOver) return;
     const job = {
       client: given.client ?? guard,
-      bytes: given.sql.length,
+      bytes: bytesOf(given),
       timeoutMs: given.timeoutMs,
     };
     stop = inTurn(mayWait ? undefined : share?.reads, job, start, answer);
@@ -112,6 +112,14 @@ function read<T>(
     leave();
     stop?.();
   };
+}
+
+/** About what a read holds while it waits. */
+function bytesOf({ sql, params = [] }: QueryRequest): number {
+  let bytes = sql.length;
+  for (const value of Array.isArray(params) ? params : Object.values(params))
+    bytes += 8 + (value?.byteLength ?? value?.length ?? 0);
+  return bytes;
 }
 
 /** Returns the parameters that it runs with. Throws `RATE_LIMITED`, `FORBIDDEN`. */

@@ -17,11 +17,14 @@ import type { CommandOutcome, OperationResult } from '../../../wire/result.ts';
 import { decodeStep, ownedStep } from '../../../wire/transaction-steps.ts';
 import type { AuditLevel } from './audit.ts';
 import { type Guard, inTurn, thrownBy } from './guard.ts';
+import type { Queue } from './queue.ts';
 import { checkWrite, rightFor } from './rights.ts';
 import { isAboutSession, OwnSessions } from './sessions.ts';
 
 /** What was encoded here needs no second look, which takes long from so many bytes on. */
 const LONG_BYTES = 64 * 1024;
+/** Longest time for which a write that was given up keeps its place. */
+const KEPT_PLACE_MS = 10_000;
 const NOTHING = new Uint8Array(0);
 
 /** `NodeService.write` for one caller. */
@@ -65,18 +68,29 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       answer(refusal, null);
       return () => {};
     }
+    // A transaction must not stand in line behind writes that wait for its lock.
+    const queue = isStep(bytes[0]!) ? undefined : share?.writes;
     const giveUp = inTurn<CommandOutcome>(
-      // A transaction must not stand in line behind writes that wait for its lock.
-      isStep(bytes[0]!) ? undefined : share?.writes,
+      queue,
       { client: guard, bytes: bytes.length, timeoutMs },
       (leftMs, ran) =>
-        host.service.write(requestOf(request, bytes, leftMs), (outcome) => ran(null, outcome)),
+        host.service.write(requestOf(request, bytes, leftMs), (outcome) => {
+          if (queue && !outcome.ok && outcome.error.outcome === 'unknown')
+            keepPlace(host.service, queue);
+          ran(null, outcome);
+        }),
       answer,
     );
     return () => {
       if (!giveUp()) answer(new QuorliteError('ABORTED', 'the caller gave up'), null);
     };
   };
+}
+
+/** A write that was given up on its way is still applied: its place is free when the node has caught up with the log. */
+function keepPlace(service: NodeService, queue: Queue): void {
+  queue.occupy();
+  service.whenFresh({ consistency: 'linearizable', timeoutMs: KEPT_PLACE_MS }, () => queue.leave());
 }
 
 /** Throws for an encoded operation that a caller may not send, or not now. */
