@@ -162,7 +162,9 @@ export class Relay implements PeerEvents {
     if (preference === 'leader') return false;
     if (reader === null) this.#openReader(first);
     if (reader?.node.health !== 'ready') return false;
-    if (reader.node === copy && preference !== 'copy') return false;
+    // A first node that is cut off would not hear of a revocation, and a client may ignore `goodbye`.
+    const suitsCopy = preference === 'copy' && first.node.health === 'ready';
+    if (reader.node === copy && !suitsCopy) return false;
     return reader.takes(request, message.subarray(from, end));
   }
 

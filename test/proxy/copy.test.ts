@@ -1,0 +1,43 @@
+/** A WebSocket reads the proxy's copy only while the node that let it in would hear of a revocation. */
+import { expect, onTestFinished, test } from 'vitest';
+import { DEFAULT_LIMITS as limits } from '../../src/config/limits.ts';
+import { Pool } from '../../src/proxy/cluster/pool.ts';
+import { Prober } from '../../src/proxy/cluster/probe.ts';
+import type { ProxyContext } from '../../src/proxy/context.ts';
+import { Admission } from '../../src/proxy/copy/admission.ts';
+import { serveHttp, serveUpgrades } from '../../src/proxy/doors.ts';
+import { Upstream } from '../../src/proxy/upstream/upstream.ts';
+import { listenHttp } from '../../src/runtime/node/server.ts';
+import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
+import { eventually, ProcessCluster } from '../kit/process-cluster.ts';
+import { clientOf, whoReads, wiresTo } from './kit.ts';
+
+test('a client that stays at a node without a leader loses the copy', async () => {
+  const cluster = await ProcessCluster.create(1);
+  onTestFinished(() => cluster.dispose());
+  await cluster.start();
+  // One node plays both parts, over two wires.
+  const wires = await wiresTo([...cluster.urls, ...cluster.urls]);
+  const [first, copy] = wires.urls.map((url) => new Upstream(url)) as [Upstream, Upstream];
+  const pool = Object.assign(new Pool(), { nodes: [first], copy });
+  first.health = copy.health = 'ready';
+  const context: ProxyContext = {
+    pool,
+    watch: { heard() {}, learn() {} },
+    admission: new Admission(pool, new Prober(createNodePlatform().timers)),
+    limits,
+    keptBytes: 0,
+    lasting: new Set(),
+  };
+  const proxy = await listenHttp(
+    { host: '127.0.0.1', port: 0 },
+    serveUpgrades(context, console),
+    () => serveHttp(context, console),
+  );
+  onTestFinished(() => proxy.close());
+  const db = clientOf(proxy.url);
+  await eventually(async () => (await whoReads(db, wires)).includes(2));
+  first.health = 'unready';
+  pool.update();
+  expect(await whoReads(db, wires)).toEqual([1]);
+}, 60_000);
