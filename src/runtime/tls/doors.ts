@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage, RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { hranaOffer } from '../../api/hrana/offer.ts';
 import { problemHeaders, toProblem } from '../../api/problem.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -50,8 +51,14 @@ export class Doors {
   }
 
   /** What a WebSocket is refused with, or null. `hasPeers`: whether its port has the endpoint for them. */
-  refuseUpgrade({ socket, url = '' }: IncomingMessage, hasPeers: boolean): QuorliteError | null {
-    const isPeer = hasPeers && url.split('?')[0]!.endsWith(RAFT_PATH);
+  refuseUpgrade(
+    { socket, headers, url = '' }: IncomingMessage,
+    hasPeers: boolean,
+  ): QuorliteError | null {
+    const path = url.split('?')[0]!;
+    // Hrana's path ends with the name of a database, which may be any.
+    const isHrana = hranaOffer(path, (name) => String(headers[name] ?? '')) !== undefined;
+    const isPeer = hasPeers && path.endsWith(RAFT_PATH) && !isHrana;
     return this.#refusal(socket, isPeer ? 'peers' : 'clients');
   }
 
