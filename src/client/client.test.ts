@@ -104,13 +104,13 @@ describe('sessions', () => {
             const [sequence] = open.splice(pick % open.length, 1);
             session.answered(sequence!);
             session.answered(sequence!);
-          } else if (session.hasRoom) {
+          } else if (session.hasRoom()) {
             open.push(session.take());
             taken++;
           }
           const lowest = open.length > 0 ? Math.min(...open) : taken + 1;
           expect(session.acknowledged).toBe(lowest);
-          expect(session.hasRoom).toBe(taken + 1 - lowest < window);
+          expect(session.hasRoom()).toBe(taken + 1 - lowest < window);
         }
       }),
     );

@@ -144,3 +144,19 @@ test('a transaction whose leader dies leaves nothing, also when it is used on', 
   await add(db, 'c');
   expect(await names()).toEqual(['c']);
 });
+
+test('queries that an older kysely lets overlap a rollback do not run outside the transaction', async () => {
+  const driver = new QuorliteDialect(project.client).createDriver();
+  await driver.init();
+  const connection = await driver.acquireConnection();
+  await driver.beginTransaction(connection, {});
+  const insert = () => connection.executeQuery(sql`INSERT INTO users DEFAULT VALUES`.compile(db));
+  const queued = (async () => {
+    for (let i = 0; i < 10; i++) await insert().catch(() => {});
+  })();
+  await driver.rollbackTransaction(connection);
+  await driver.releaseConnection(connection);
+  await queued;
+  expect(await names()).toEqual([]);
+  await expect(insert()).rejects.toThrow('has ended');
+});

@@ -243,3 +243,30 @@ test('a cluster of feature level 1 refuses', async () => {
   for (const client of [db, follower])
     expect((await expectCode(client.begin(), 'NOT_SUPPORTED')).message).toContain('0.2');
 });
+
+test('writes that fill its connection and its session do not keep one from its end', async () => {
+  await open();
+  const remote = cluster.connect([1, 2, 3]);
+  await remote.execute('DELETE FROM t');
+  const tx = await writing(remote, 'a');
+  const waiting = Array.from({ length: 1100 }, (_, i) => i);
+  const written = Promise.all(waiting.map((i) => remote.execute(INSERT, [i])));
+  await tx.execute(INSERT, ['b']);
+  await Promise.all([tx.commit(), written]);
+  expect(await values()).toEqual(['a', 'b', ...waiting]);
+});
+
+test('those who waited at a node that died do not idle with the lock one after the other', async () => {
+  await open();
+  const [dying, living] = others(cluster, cluster.leader()!.id);
+  await writing(follower, 'lost');
+  for (let i = 0; i < 16; i++) follower.begin({ mode: 'immediate' }).catch(() => {});
+  await sleep(20);
+  const patient = writing(cluster.embedded(living!), 'a').then((tx) => tx.commit());
+  await sleep(20);
+  const { process } = cluster.member(dying!);
+  process.crash();
+  await Promise.all([patient, db.execute(INSERT, ['b'])]);
+  expect(await values(db)).toEqual(['a', 'b']);
+  process.restart();
+});

@@ -19,6 +19,7 @@ import {
   having,
   type OpenTransaction,
   openSource,
+  type Runner,
 } from '../connection.ts';
 import { MIGRATION_TIMEOUT_MS } from '../migrations.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
@@ -84,7 +85,7 @@ export class KyselyDriver implements Driver {
   }
 
   releaseConnection(connection: KyselyConnection): Promise<void> {
-    return connection.rollback();
+    return connection.release();
   }
 
   async destroy(): Promise<void> {
@@ -107,6 +108,7 @@ export class KyselyConnection implements DatabaseConnection {
   #connection: Connection;
   #open: OpenTransaction | undefined;
   #migrating: Lock | undefined;
+  #isReleased = false;
 
   constructor(connection: Connection) {
     this.#usual = connection;
@@ -118,7 +120,7 @@ export class KyselyConnection implements DatabaseConnection {
     try {
       if (query === this.control && (await this.#obey(sql))) return { rows: [] };
       this.#migrating?.signal.throwIfAborted();
-      const result = await (this.#open ?? this.#connection).run(sql, parameters, options?.signal);
+      const result = await this.#runner().run(sql, parameters, options?.signal);
       if (result.columns.length > 0) return { rows: lastWins(withBuffers(result)) as R[] };
       return {
         rows: [],
@@ -149,9 +151,14 @@ export class KyselyConnection implements DatabaseConnection {
     if (rows.length > 0) yield { rows };
   }
 
-  async rollback(): Promise<void> {
+  async release(): Promise<void> {
+    this.#isReleased = true;
     await this.#open?.tx.rollback();
-    this.#open = undefined;
+  }
+
+  #runner(): Runner {
+    if (this.#isReleased) throw badRequest('the transaction or connection of this query has ended');
+    return this.#open ?? this.#connection;
   }
 
   /** A migrator that was given a transaction is alone by that one's write lock, which this lock would wait for. */
@@ -182,7 +189,12 @@ export class KyselyConnection implements DatabaseConnection {
     if (sql !== COMMIT && sql !== ROLLBACK) return false;
     // After a commit that fails it stays, so that no later statement runs outside of it.
     if (sql === COMMIT) await this.#open?.tx.commit();
-    await this.rollback();
+    else {
+      await this.#open?.tx.rollback();
+      // Older releases of kysely roll back while queries still stand in line: those fail within this turn.
+      await new Promise((resolve) => setTimeout(resolve));
+    }
+    this.#open = undefined;
     return true;
   }
 
@@ -193,7 +205,7 @@ export class KyselyConnection implements DatabaseConnection {
   ): Promise<AsyncIterable<Record<string, SqlValue>> | Record<string, SqlValue>[]> {
     const { client, options } = this.#connection;
     if (this.#open || query.kind !== 'SelectQueryNode' || client.stream === undefined) {
-      return lastWins(await (this.#open ?? this.#connection).run(sql, parameters, signal));
+      return lastWins(await this.#runner().run(sql, parameters, signal));
     }
     const { consistency, timeoutMs } = options;
     return client.stream(sql, parameters as SqlInput[], {

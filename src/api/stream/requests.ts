@@ -11,7 +11,7 @@ import {
   writeLongOutcome,
   writeLongRows,
 } from '../../wire/long-result.ts';
-import { FLAG_TRANSCRIPT, hasCalls, Op } from '../../wire/operation.ts';
+import { FLAG_TRANSCRIPT, hasCalls, isStep, Op } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { type FrameType, type FrameWriter, finishFrame, restOfFrame } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -72,7 +72,7 @@ export class Requests implements OpenRequests {
     if (request === 0 || this.#running.has(request)) throw malformed(`request id ${request}`);
     const bytes = end - input.at;
     try {
-      this.#admit(bytes);
+      if (type !== StreamFrame.write) this.#admit(bytes, 1);
       if (type === StreamFrame.write) this.#write(request, bytes, input, end);
       else if (type === StreamFrame.query) this.#query(request, bytes, readQuery(input, end));
       else if (type === StreamFrame.observe) this.#observe(request, bytes, input, end);
@@ -87,11 +87,11 @@ export class Requests implements OpenRequests {
     }
   }
 
-  #admit(bytes: number): void {
+  #admit(bytes: number, share: number): void {
     const { limits } = this.context;
     if (this.#connection.isDraining) throw new QuorliteError('SHUTTING_DOWN', 'the node stops');
-    const full = this.#bytes > 0 && this.#bytes + bytes > limits.requestBytes;
-    if (full || this.#running.size >= limits.requests) {
+    const full = this.#bytes > 0 && this.#bytes + bytes > limits.requestBytes * share;
+    if (full || this.#running.size >= limits.requests * share) {
       throw new QuorliteError('OVERLOADED', 'too many requests run on this connection', {
         hint: 'send fewer at once, or raise limits.maxClientRequests and limits.maxBodyBytes of the node',
       });
@@ -108,6 +108,8 @@ export class Requests implements OpenRequests {
     const timeoutMs = this.#timeout(input.uint());
     const trace = readTrace(input, end);
     const operation = restOfFrame(input, end);
+    // Writes that wait for a transaction must not keep it from its end.
+    this.#admit(bytes, isStep(operation[0]) ? 2 : 1);
     if (operation.length === 0) throw malformed('a write without operation');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');

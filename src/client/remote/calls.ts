@@ -1,7 +1,9 @@
 /** Calls of a remote client: what is sent, what an answer means, what is known when none comes. */
+
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import { readConstraintNotes } from '../../wire/constraint-notes.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
+import { isStep } from '../../wire/operation.ts';
 import { type CommandOutcome, readOutcome } from '../../wire/result.ts';
 import type { FrameType, FrameWriter } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -57,6 +59,8 @@ export abstract class Call {
   settled = false;
   /** It waits for news: silence is no bad sign, and the leader is no better than another node. */
   listens = false;
+  /** A step of a transaction. It has room beyond the usual bounds, which writes may fill that wait for its lock. */
+  isStep = false;
   /** Stops listening to the caller's signal. */
   stopListening: (() => void) | null = null;
 
@@ -104,6 +108,7 @@ export class WriteCall extends Call {
   constructor(operation: Uint8Array, keyed: boolean, done: (outcome: CommandOutcome) => void) {
     super();
     this.keyed = keyed;
+    this.isStep = isStep(operation[0]);
     this.#operation = operation;
     this.#done = done;
   }

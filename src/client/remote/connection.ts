@@ -109,9 +109,9 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   }
 
   /** Whether another call may be sent now. */
-  get hasRoom(): boolean {
-    if (this.#state !== 'open' || this.draining || this.calls.size >= this.maxRequests)
-      return false;
+  hasRoom(isStep?: boolean): boolean {
+    const most = this.maxRequests * (isStep ? 2 : 1);
+    if (this.#state !== 'open' || this.draining || this.calls.size >= most) return false;
     return this.calls.size === 0 || this.#buffered <= this.#options.limits.bufferedBytes;
   }
 

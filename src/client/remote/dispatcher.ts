@@ -58,6 +58,8 @@ export class Dispatcher implements Dispatching {
   /** Calls to be sent, oldest first. Writes under the session may have to wait for it, or for room in its window. */
   #waitingWrites: Set<WriteCall> = new Set();
   #waitingOthers: Set<Call> = new Set();
+  /** The steps of transactions among both, which may pass the others. */
+  readonly #waitingSteps: Set<Call> = new Set();
   #bytes = 0;
   #nextId = 1;
   #index = 0;
@@ -112,20 +114,23 @@ export class Dispatcher implements Dispatching {
     if (this.#closed) return clientClosed('not-applied');
     if (signal?.aborted) return aborted(signal, 'not-applied');
     const { calls, callBytes } = this.limits;
-    const tooMany = this.#calls.size >= calls;
-    if (tooMany || (this.#bytes > 0 && this.#bytes + call.bytes > callBytes)) {
+    const share = call.isStep ? 2 : 1;
+    const tooMany = this.#calls.size >= calls * share;
+    if (tooMany || (this.#bytes > 0 && this.#bytes + call.bytes > callBytes * share)) {
       return new QuorliteError('OVERLOADED', 'too many calls of this client are unanswered');
     }
     return null;
   }
 
   #wait(call: Call): void {
+    if (call.isStep) this.#waitingSteps.add(call);
     if (isKeyed(call)) this.#waitingWrites.add(call);
     else this.#waitingOthers.add(call);
   }
 
   /** What was sent before goes first: its sequence may be what the session's window waits for. */
   #waitFirst(calls: readonly Call[]): void {
+    for (const call of calls) if (call.isStep) this.#waitingSteps.add(call);
     this.#waitingWrites = new Set([...calls.filter(isKeyed), ...this.#waitingWrites]);
     const others = calls.filter((call) => !isKeyed(call));
     this.#waitingOthers = new Set([...others, ...this.#waitingOthers]);
@@ -144,19 +149,28 @@ export class Dispatcher implements Dispatching {
       return;
     }
     for (const call of this.#waitingWrites) {
-      if (!connection.hasRoom) return;
+      if (!connection.hasRoom()) break;
       if (!this.#sessions.prepare(call)) break;
-      this.#waitingWrites.delete(call);
       this.#send(call, connection);
     }
     for (const call of this.#waitingOthers) {
-      if (!connection.hasRoom) return;
-      this.#waitingOthers.delete(call);
+      if (!connection.hasRoom()) break;
       this.#send(call, connection);
+    }
+    for (const call of this.#waitingSteps) {
+      if (!connection.hasRoom(true)) break;
+      if (!isKeyed(call) || this.#sessions.prepare(call)) this.#send(call, connection);
     }
   }
 
+  #stopWaiting(call: Call): void {
+    if (call.isStep) this.#waitingSteps.delete(call);
+    if (isKeyed(call)) this.#waitingWrites.delete(call);
+    else this.#waitingOthers.delete(call);
+  }
+
   #send(call: Call, connection: ClientConnection): void {
+    this.#stopWaiting(call);
     const { maxCallBytes } = connection;
     if (call.bytes > maxCallBytes) {
       this.#fail(call, tooLarge(call, maxCallBytes));
@@ -294,11 +308,8 @@ export class Dispatcher implements Dispatching {
     call.stopListening?.();
     this.#calls.delete(call.id);
     this.#bytes -= call.bytes;
-    this.#waitingOthers.delete(call);
-    if (isKeyed(call)) {
-      this.#waitingWrites.delete(call);
-      call.session?.answered(call.sequence);
-    }
+    this.#stopWaiting(call);
+    if (isKeyed(call)) call.session?.answered(call.sequence);
     if (this.#calls.size === 0) this.#deadlines.stop();
   }
 
@@ -317,7 +328,7 @@ export class Dispatcher implements Dispatching {
   /** A session that is not closed expires; closing it early frees its place. */
   #closeSession(): Promise<void> {
     const { id } = this.#sessions;
-    if (id === null || !this.#router.active?.hasRoom) return Promise.resolve();
+    if (id === null || !this.#router.active?.hasRoom()) return Promise.resolve();
     return new Promise((resolve) => {
       const out = new ByteWriter(16);
       writeOperation(out, { op: 'closeSession', session: id });

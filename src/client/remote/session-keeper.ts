@@ -60,7 +60,7 @@ export class SessionKeeper {
       this.#open(call);
       return false;
     }
-    if (!session.hasRoom) return false;
+    if (!session.hasRoom(call.isStep)) return false;
     call.session = session;
     call.sequence = session.take();
     return true;
@@ -85,7 +85,11 @@ export class SessionKeeper {
         this.#failures = 0;
         this.#lastError = null;
         this.#opening = null;
-        this.#current = new WriteSession(id, Math.min(this.window, limits.sessionWindow));
+        this.#current = new WriteSession(
+          id,
+          Math.min(this.window, limits.sessionWindow),
+          this.window,
+        );
         this.#options.opened();
       } else {
         this.#failed(outcome);

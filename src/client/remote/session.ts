@@ -9,16 +9,16 @@ export class WriteSession {
   #next = 1;
   #floor = 1;
 
-  /** `window`: sequences that may lie between the oldest unanswered and the newest one. */
-  constructor(id: number, window: number) {
+  /** `window`: sequences that may lie between the oldest unanswered and the newest one; `widest`: the same for a commit. */
+  constructor(id: number, window: number, widest: number = window) {
     this.id = id;
     this.#window = window;
-    this.#answered = new Uint8Array(window);
+    this.#answered = new Uint8Array(widest);
   }
 
   /** Whether another write may be sent. */
-  get hasRoom(): boolean {
-    return this.#next - this.#floor < this.#window;
+  hasRoom(isCommit?: boolean): boolean {
+    return this.#next - this.#floor < (isCommit ? this.#answered.length : this.#window);
   }
 
   /** Every sequence below is answered or given up. */

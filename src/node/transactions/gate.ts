@@ -250,8 +250,10 @@ export class TransactionGate implements WriteGate {
         ? transactionEnded('the leader stops')
         : this.#overdue(transaction, now);
       if (why === null) continue;
-      if (transaction.holdsLock)
+      if (transaction.holdsLock) {
         options.logger.warn('the write lock was taken back', { reason: why.message });
+        this.#open.callTheRoll();
+      }
       this.#open.end(transaction, why);
     }
     this.#open.lock.prune();

@@ -20,6 +20,8 @@ import { WriteLock } from './write-lock.ts';
 
 /** Of an entry, what is left for the headers around a transcript. */
 const HEADER_BYTES = 8192;
+/** How long other nodes have to answer a roll call, and how often that is looked for. */
+const ROLL_CALL = { ms: 1000, lookMs: 10 } as const;
 
 /** See the file's comment. */
 export class OpenTransactions {
@@ -34,6 +36,7 @@ export class OpenTransactions {
   #bytes = 0;
   /** Of the answers that are kept for copies of their steps. */
   #answerBytes = 0;
+  #rollCallEndsAt = -Infinity;
 
   /** `ended` hears of each end, with the error unless the client asked for it. */
   constructor(node: NodeInside, ended: (it: Transaction, why: QuorliteError | null) => void) {
@@ -121,11 +124,27 @@ export class OpenTransactions {
   }
 
   #whenLocked(transaction: Transaction, run: () => void): void {
-    this.lock.acquire(transaction, () => {
+    const granted = (): void => {
       if (transaction.hasEnded) return;
       if (transaction.waiting.some(({ done }) => done !== null)) run();
+      else if (this.#node.now() < this.#rollCallEndsAt)
+        this.#node.options.platform.timers.after(ROLL_CALL.lookMs, granted);
       else this.end(transaction, transactionEnded('its client left while it waited for the lock'));
-    });
+    };
+    this.lock.acquire(transaction, granted);
+  }
+
+  /**
+   * Nobody tells the leader when a client of another node is gone, and each of its transactions would idle with the lock in turn. So
+   * forwarded steps go back: those that are still wanted come again, and keep their place in line.
+   */
+  callTheRoll(): void {
+    const again = notDone('LEADER_CHANGED', 'the leader asks who still waits', 'not-applied');
+    for (const write of this.lock.waiters.flatMap(({ waiting }) => waiting)) {
+      if (write.deadline !== Infinity) continue;
+      this.#rollCallEndsAt = this.#node.now() + ROLL_CALL.ms;
+      this.#node.replica.proposals.answer(write, again);
+    }
   }
 
   /** A majority confirms the snapshot of one that cannot write now, that of others at their commit. */

@@ -37,6 +37,11 @@ export class WriteLock {
     return Boolean(next) && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES;
   }
 
+  /** The transactions in line. */
+  get waiters(): Transaction[] {
+    return [...this.#queue.keys()].filter((next) => 'ticket' in next);
+  }
+
   /** Keeps a write back until those before it have had their turn. */
   hold(write: PendingWrite): void {
     this.#queue.set(write, null);

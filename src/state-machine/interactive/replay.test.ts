@@ -165,3 +165,19 @@ test('statements that control a transaction are known, whatever their blanks and
   for (const sql of ['ROLLBACK TO', 'COMMIT now', 'SAVEPOINT 1', 'SAVEPOINT "a', 'ending'])
     expect(controlOf(sql), sql).toBeNull();
 });
+
+test.each([
+  'EXPLAIN SELECT * FROM t',
+  'SELECT words FROM words',
+  "SELECT 1; /* an address */ explain SELECT * FROM json_each('[1]')",
+])('what a connection did before decides no commit: %s', (sql) => {
+  const trio = new Trio();
+  const view = new View(engineUnderTest(), new Pace(null));
+  trio.raise();
+  trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });
+  for (let round = 0; round < 4; round++) {
+    const operation = rehearse(view, trio.live, ['INSERT INTO t (n) VALUES (random())', sql])!;
+    expect(trio.apply({ operation })).toMatchObject([{ ok: true }]);
+  }
+  trio.close();
+});
