@@ -3,6 +3,8 @@ import { folded } from './sql-names.ts';
 
 /** The folded name in the definition of a virtual table; null when it keeps its content itself, or has none. */
 export function contentTableOf(sql: string): string | null {
-  const found = /\bcontent\s*=\s*(?:['"`[](.*?)['"`\]]\s*[,)]|([^\s,)]+))/i.exec(sql);
+  // FTS5 takes every beginning of an option's name.
+  const found =
+    /\b(?:c|co|con|cont|conte|content?)\s*=\s*(?:['"`[](.*?)['"`\]]\s*[,)]|([^\s,)]+))/i.exec(sql);
   return folded(found?.[1] ?? found?.[2] ?? '') || null;
 }

@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { NodeConfig } from '../../src/config/node-config.ts';
 import { connect, startNode } from '../../src/exports/index.ts';
 import { eventually } from '../kit/process-cluster.ts';
+import { runningCluster } from '../kit/running-cluster.ts';
 import { all, ask, codeOf, SECRET, secured } from './kit.ts';
 import { Provider } from './provider.ts';
 
@@ -93,4 +94,10 @@ test.each([
 ])('the option refuses %j', async (more: object, reason) => {
   const jwt = { jwksUrl: 'http://127.0.0.1:1/', issuer: 'a', audience: 'b', ...more };
   await expect(startNode({ ...NODE, jwt })).rejects.toThrow(reason);
+});
+
+test('an API secret that looks like one still works unencrypted', async () => {
+  const token = new Provider().issue();
+  const { cluster } = runningCluster('lookalike', { token });
+  expect(await cluster.connect([1], { token }).queryValue('SELECT 1')).toBe(1);
 });

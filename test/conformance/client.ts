@@ -71,8 +71,8 @@ export function testClient(name: string, factory: () => Promise<ClientUnderTest>
     testClientTools(fixture);
     testClientConstraints(fixture);
     testClientReads(fixture);
-    testClientTypedRows(fixture);
     testClientLive(fixture);
+    testClientTypedRows(fixture);
     testClientTransactions(fixture);
     testClientBegin(fixture);
     testClientCounters(fixture);

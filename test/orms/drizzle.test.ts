@@ -226,6 +226,17 @@ describe('transactions', () => {
     expect(await names()).toEqual(['a', 'c']);
   });
 
+  test('nested ones that run side by side fail together', async () => {
+    const both = db.transaction((tx) =>
+      Promise.allSettled([
+        tx.transaction((nested) => add(nested, 'a')),
+        tx.transaction((nested) => add(nested, 'b').then(() => nested.rollback())),
+      ]),
+    );
+    await expect(both).rejects.toThrow();
+    expect(await names()).toEqual([]);
+  });
+
   test.each([{}, { behavior: 'deferred', retries: 1 } as const])(
     'sixteen at a time lose nothing: %j',
     async (config) => {

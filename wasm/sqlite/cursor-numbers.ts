@@ -1,9 +1,8 @@
 /**
- * Makes FTS5 number its cursors from 1 again. The hidden column that has its table's name shows that number, which otherwise tells how
+ * Where FTS5 counts its cursors. The hidden column that has its table's name shows that number, which would tell how
  * many searches the connection has run. No call resets it, so it is found through the connection's list of modules.
  */
-import type { Writer } from '../engine.ts';
-import type { WriterConnection } from './writer.ts';
+import type { Connection } from './connection.ts';
 
 /** Of the connection object, in which the list begins. */
 const SEARCHED_WORDS = 256;
@@ -13,18 +12,8 @@ const MODULES_MAX = 100;
 const FIELD = { next: 0, data: 2, key: 3, pAux: 3, db: 6, iNextId: 8 } as const;
 const NAME = 'fts5\0';
 
-const counters = new WeakMap<Writer, number | null>();
-
-/** Between two statements, when no cursor is open. */
-export function restartCursorNumbers(writer: Writer): void {
-  const connection = writer as WriterConnection;
-  let at = counters.get(writer);
-  if (at === undefined) counters.set(writer, (at = findCounter(connection)));
-  if (at !== null) connection.instance.i32.fill(0, at, at + 2);
-}
-
-/** Its position among the words of the memory; null in an engine without FTS5. */
-function findCounter({ instance, db }: WriterConnection): number | null {
+/** Its position among the words of the memory; 0 in an engine without FTS5. */
+export function findCursorCounter({ instance, db }: Connection): number {
   const word = (pointer: number, field: number): number =>
     instance.i32[(pointer >>> 2) + field] ?? 0;
   const bytes = new Uint8Array(instance.i32.buffer);
@@ -41,5 +30,5 @@ function findCounter({ instance, db }: WriterConnection): number | null {
       element = word(element, FIELD.next);
     }
   }
-  return null;
+  return 0;
 }

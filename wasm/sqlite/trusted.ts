@@ -5,7 +5,6 @@
 import type { SqlValue, Statement, Writer } from '../engine.ts';
 import { SQLITE } from './codes.ts';
 import { NO_HEAP_LIMIT, WORD } from './control.ts';
-import { restartCursorNumbers } from './cursor-numbers.ts';
 import { plainError } from './errors.ts';
 import { Script } from './script.ts';
 import type { WriterConnection } from './writer.ts';
@@ -14,8 +13,7 @@ const DBCONFIG_DEFENSIVE = 1010;
 
 /** Amid a command: SQLite's generator draws again from its host, and FTS5 counts its cursors anew. */
 export function forgetHistory(writer: Writer): void {
-  (writer as WriterConnection).instance.forgetRandomness();
-  restartCursorNumbers(writer);
+  (writer as WriterConnection).forgetHistory();
 }
 
 /** See the file's comment. What these statements do counts towards the budget of the command. */

@@ -8,6 +8,7 @@ import type { PageStore } from '../page-store.ts';
 import { Connection } from './connection.ts';
 import { NO_HEAP_LIMIT, WORD } from './control.ts';
 import { type CounterOffsets, Counters } from './counters.ts';
+import { findCursorCounter } from './cursor-numbers.ts';
 import type { Pointer } from './exports.ts';
 import type { LinkedInstance } from './linked.ts';
 import type { CompiledStatement } from './statement.ts';
@@ -33,6 +34,7 @@ export class WriterConnection extends Connection implements Writer {
   readonly #store: PageStore;
   readonly #counters: Counters;
   readonly #onClose: (memory: WebAssembly.Memory | null) => void;
+  #cursorCounter: number | undefined;
   #privileged = false;
   /** Total changes, steps and heap when the command began. */
   #totalAtBegin = 0;
@@ -147,10 +149,17 @@ export class WriterConnection extends Connection implements Writer {
     return this.#counters.deferredPending;
   }
 
+  /** Resets what a statement could see of earlier ones, which differ between replicas. No cursor may be open. */
+  forgetHistory(): void {
+    this.instance.forgetRandomness();
+    this.#cursorCounter ??= findCursorCounter(this);
+    if (this.#cursorCounter > 0) this.instance.i32[this.#cursorCounter] = 0;
+  }
+
   beginCommand(budget: Budget): void {
     const { instance, linked } = this;
     this.dropLargeStatements();
-    instance.forgetRandomness();
+    this.forgetHistory();
     this.#counters.reset();
     this.#totalAtBegin = this.#counters.totalChanges;
     const words = instance.i32;

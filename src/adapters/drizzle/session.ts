@@ -126,6 +126,9 @@ export class QuorliteTransaction<
 > extends SQLiteTransaction<'async', ExecuteResult, S, ExtractTablesWithRelations<S>> {
   private readonly parts: SessionParts<S>;
   private readonly open: OpenTransaction;
+  /** Nested ones that run, and whether they did so side by side: a savepoint then holds writes of the others. */
+  private running = 0;
+  private overlapped = false;
 
   constructor(parts: SessionParts<S>, open: OpenTransaction, depth: number) {
     super('async', parts.dialect, new Session(parts, open), parts.schema, depth);
@@ -136,14 +139,17 @@ export class QuorliteTransaction<
   override async transaction<T>(body: Body<S, T>): Promise<T> {
     const { parts, open, nestedIndex } = this;
     const name = `sp${nestedIndex}`;
+    this.overlapped = this.running++ > 0;
     await open.tx.savepoint(name).catch(throwAsSqlite);
     try {
       return await body(new QuorliteTransaction(parts, open, nestedIndex + 1));
     } catch (error) {
       // What cannot be undone alone must not be committed.
-      await open.tx.rollbackTo(name).catch(() => open.tx.rollback());
+      if (this.overlapped) await open.tx.rollback();
+      else await open.tx.rollbackTo(name).catch(() => open.tx.rollback());
       throw error;
     } finally {
+      this.running--;
       if (open.tx.isOpen) await open.tx.release(name).catch(throwAsSqlite);
     }
   }

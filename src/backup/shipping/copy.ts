@@ -13,8 +13,8 @@ import type { BackupStore } from '../stores/contract.ts';
 import { pause } from '../waiting.ts';
 import { deleteBase } from './retention.ts';
 
-/** Pause before each read from the disk, which makes about 14 MB/s, while an entry was committed within `BUSY_MS`. */
-const REST_MS = 8;
+/** Pause before each read from the disk, which makes about 7 MB/s, while an entry was committed within `BUSY_MS`. */
+const REST_MS = 16;
 const BUSY_MS = 100;
 /** Times that a part is uploaded before the copy is given up, and the pause between them. */
 const ATTEMPTS = 60;

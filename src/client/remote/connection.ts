@@ -73,6 +73,8 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   maxCallBytes = 0;
   readonly #options: ConnectionOptions;
   readonly #handshake: ClientHandshake;
+  /** The token looks like a JWT, which others could read here. It may still be the API secret. */
+  #withholds = false;
   #link: ClientLink = NO_LINK;
   #state: 'connecting' | 'open' | 'closed' = 'connecting';
   #unwatch = (): void => {};
@@ -122,13 +124,11 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   opened(): void {
     if (this.#state !== 'connecting') return;
     const token = this.#options.credentials?.token ?? '';
-    if (isJwt(token) && !this.#link.carriesToken && !mayCarry(token, streamUrl(this.url))) {
-      this.#fail(new QuorliteError('FORBIDDEN', `${this.url}: a JWT needs https`));
-      return;
-    }
+    this.#withholds =
+      isJwt(token) && !this.#link.carriesToken && !mayCarry(token, streamUrl(this.url));
     const nonce = new Uint8Array(NONCE_BYTES);
     this.#options.runtime.entropy.fill(nonce);
-    this.#handshake.hello(this.frames, nonce, this.#options.agent);
+    this.#handshake.hello(this.frames, nonce, this.#options.agent, this.#withholds);
     this.#flush();
   }
 
@@ -294,7 +294,8 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   #fail(error: QuorliteError): void {
     if (this.#state === 'closed') return;
     this.#link.close(error.code);
-    this.#end(error);
+    const wasJwt = this.#withholds && error.code === 'UNAUTHENTICATED';
+    this.#end(wasJwt ? new QuorliteError('FORBIDDEN', `${this.url}: a JWT needs https`) : error);
   }
 
   #end(error: QuorliteError): void {

@@ -25,8 +25,8 @@ export class ClientHandshake {
     this.#credentials = credentials;
   }
 
-  /** Appends the hello. */
-  hello(frames: FrameWriter, nonce: Uint8Array, agent: string): void {
+  /** Appends the hello. With `withholds` it names nobody, so that the token is proved as the API secret. */
+  hello(frames: FrameWriter, nonce: Uint8Array, agent: string, withholds: boolean = false): void {
     if (nonce.length !== NONCE_BYTES) throw malformed('nonce');
     frames.begin(StreamFrame.hello, 0);
     const bodyAt = frames.length;
@@ -35,7 +35,7 @@ export class ClientHandshake {
     writeHello(frames.out, {
       oldest,
       newest,
-      identity: this.#credentials?.identity ?? '',
+      identity: withholds ? '' : (this.#credentials?.identity ?? ''),
       agent,
       nonce,
       level,

@@ -181,3 +181,13 @@ test.each([
   }
   trio.close();
 });
+
+test.runIf(fts5).each([1, 2])('nor what a plain write stores, at level %i', (level) => {
+  const trio = new Trio();
+  if (level > 1) trio.raise();
+  trio.apply({ op: 'batch', sql: `${SCHEMA}; CREATE TABLE seen (n)`, atomic: true });
+  const sql = "INSERT INTO words VALUES ('a'); INSERT INTO seen SELECT words FROM words";
+  for (let round = 0; round < 4; round++)
+    expect(trio.apply({ op: 'batch', sql, atomic: true })).toMatchObject([{ ok: true }]);
+  trio.close();
+});
