@@ -43,7 +43,8 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
     'a leader is elected, a row is written, the leader dies, the row survives',
     async () => {
       const page = await demo.openLed();
-      await runSql(page, "INSERT INTO notes (text) VALUES ('a visitor')");
+      const written = await runSql(page, "INSERT INTO notes (text) VALUES ('a visitor')");
+      expect(written).toMatch(/index \d+/);
       const leader = await leaderName(page);
       await page.locator('.node.leader').click();
       await page.locator('.node-menu >> text="Kill"').click();

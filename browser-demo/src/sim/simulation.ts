@@ -20,6 +20,8 @@ export const FOUNDERS: readonly number[] = [1, 2, 3, 4, 5];
 /** A picture is taken so often, milliseconds. */
 const FRAME_MS = 20;
 const ADMIN_MS = 8000;
+/** How long a statement waits for the table that the first leader makes. */
+const FURNISH_MS = 1000;
 
 /** Clocks begin at midnight: the time of a row is that of the run. */
 const WALL_MS = Date.UTC(2000, 0, 1);
@@ -148,7 +150,11 @@ export class Simulation {
   }
 
   /** The visitor, or chaos, does something. What cannot be done now is not done. */
-  act(input: Input): void {
+  act(input: Input, waitedMs: number = 0): void {
+    if (input.type === 'sql' && this.#furnished !== 'yes' && waitedMs < FURNISH_MS) {
+      this.world.after(FRAME_MS, () => this.act(input, waitedMs + FRAME_MS));
+      return;
+    }
     this.#acts ??= this.#stage();
     this.#acts.do(input);
     this.picture();

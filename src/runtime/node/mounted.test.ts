@@ -3,7 +3,7 @@ import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
 import { Hono } from 'hono';
-import { afterEach, expect, test } from 'vitest';
+import { afterAll, afterEach, expect, test } from 'vitest';
 import { proves } from '../../../test/kit/proves.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { connect } from '../servers/connect.ts';
@@ -12,6 +12,15 @@ import { startNode } from './start-node.ts';
 
 const servers: Server[] = [];
 const nodes: RunningNode[] = [];
+
+// Hono's adapter replaces them, as in a user's program; the next file of tests needs the real ones.
+const { Request: realRequest, Response: realResponse } = globalThis;
+afterAll(() => {
+  Object.defineProperties(globalThis, {
+    Request: { value: realRequest },
+    Response: { value: realResponse },
+  });
+});
 
 afterEach(async () => {
   await Promise.all(nodes.splice(0).map((node) => node.shutdown()));
