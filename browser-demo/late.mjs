@@ -71,7 +71,6 @@ const LATE = [
   'src/modules/topics/pages.ts',
   'src/modules/topics/state.ts',
   // What a leader says, and what comes back.
-  'src/node/writes/encode-command.ts',
   'src/node/in-turns.ts',
   'src/node/writes/write-errors.ts',
   'src/raft/follower.ts',
