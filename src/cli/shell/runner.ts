@@ -3,6 +3,7 @@ import { jsonOf } from '../../api/json/values.ts';
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import type { Consistency } from '../../node/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { mayRead } from '../../wire/may-read.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Output } from '../output.ts';
 import { formatRows, type ResultRows, type RowFormat } from './format.ts';
@@ -29,9 +30,6 @@ export interface Shell {
   readonly reading: readonly string[];
 }
 
-/** Statements that begin like this are tried as reads first; what turns out to write is then run as a write. */
-const READS = /^\s*(?:--[^\n]*\n\s*|\/\*[\s\S]*?\*\/\s*)*(select|values|with|explain|pragma)\b/i;
-
 /** Runs one statement and prints its result. Rejects with its `QuorliteError`. */
 export async function runStatement(
   shell: Shell,
@@ -40,7 +38,7 @@ export async function runStatement(
 ): Promise<void> {
   const begin = performance.now();
   const { settings, output } = shell;
-  const read = READS.test(sql) ? await tryRead(shell, sql, signal) : null;
+  const read = mayRead(sql) ? await tryRead(shell, sql, signal) : null;
   if (read !== null) await printRows(shell, read);
   else await printWrite(shell, await write(shell, sql, signal));
   if (shell.tally !== null) shell.tally.statements++;
