@@ -2,7 +2,6 @@
 
 import { DEFAULT_LIMITS, type NodeLimits } from '../../src/config/limits.ts';
 import { GET } from '../../src/modules/counters/operations.ts';
-import * as company from '../../src/node/company.ts';
 import type {
   ClusterStatus,
   NodeService,
@@ -10,29 +9,23 @@ import type {
   QueryResult,
 } from '../../src/node/contract.ts';
 import type { Seldom } from '../../src/node/operators.ts';
-import * as seldom from '../../src/node/operators-late.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
-import { openNode } from '../../src/node/service.ts';
 import type {
   VirtualProcess,
   VirtualWorld,
   VirtualWorldOptions,
 } from '../../src/runtime/virtual/contract.ts';
 import { createVirtualWorld } from '../../src/runtime/virtual/world.ts';
-import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
+import { openVirtualNode, urlOf } from '../../src/simulator/cluster/virtual-node.ts';
 import type { SyncMode } from '../../src/storage/contract.ts';
-import { createFileLogStore } from '../../src/storage/file-log/file-log.ts';
-import { createIdentityStore } from '../../src/storage/identity.ts';
-import { openFileBacking } from '../../src/storage/page-backing/file.ts';
-import { silentLogger } from '../../src/telemetry/logger.ts';
 import type { Transport } from '../../src/transport/contract.ts';
-import { createLinkTransport } from '../../src/transport/link-transport.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import { type Operation, writeOperation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import type { Engine } from '../../wasm/engine.ts';
-import { TRANSPORT_LIMITS } from './connection-limits.ts';
 import { engineUnderTest } from './engine.ts';
+
+export { urlOf };
 
 export interface VirtualClusterOptions {
   readonly size?: number;
@@ -111,56 +104,30 @@ export class VirtualCluster {
   }
 
   #open(id: number, runtime: VirtualProcess): NodeService {
-    const { configured, roles, secrets } = this.#options;
-    const sync = this.#options.syncOf?.[id] ?? this.#options.sync ?? { mode: 'durable' };
-    const { platform } = runtime;
-    const folder = runtime.folder('data');
-    folder.lock();
-    const link = createLinkTransport({
-      dialer: runtime.dialer,
-      platform,
-      secret: secrets?.[id] ?? 'a secret that all nodes share',
-      logger: silentLogger,
-      limits: TRANSPORT_LIMITS,
-    });
-    runtime.listen(urlOf(id), (socket, remote) => link.accept(socket, remote));
+    const given = this.#options;
+    const { transport } = given;
     const engine = engineUnderTest();
-    const numbers = configured?.[id] ?? Array.from({ length: this.#size }, (_, i) => i + 1);
-    return openNode({
-      company: () => company,
-      sendWebhooks: this.#options.leading,
-      seldom: this.#options.seldom ?? seldom,
+    return openVirtualNode(runtime, {
       node: id,
-      url: this.#options.advertised?.[id] ?? urlOf(id),
-      nodes: new Map(numbers.map((number) => [number, urlOf(number)])),
-      role: roles?.[id] ?? 'voter',
-      expectExisting: this.#options.expectExisting?.[id] ?? false,
-      foundWith: this.#options.foundWith ?? null,
-      featureLevel: this.#options.featureLevel?.[id],
-      heartbeatMs: 150,
-      electionMs: 1000,
-      checkpoint: this.#options.checkpoint ?? { bytes: 8 * 1024 * 1024, ms: 60_000 },
-      limits: { ...DEFAULT_LIMITS, ...this.#options.limits },
-      platform,
-      logger: silentLogger,
-      engine: this.#options.engine?.(engine, id, runtime) ?? engine,
-      engineBytes: this.#options.engineBytes?.[id],
-      large: this.#options.large?.includes(id),
-      wakeMs: this.#options.wakeMs?.[id],
-      transport: this.#options.transport?.(link, id) ?? link,
-      storage: {
-        identity: createIdentityStore(folder),
-        log: createFileLogStore({
-          folder,
-          sync,
-          clock: platform.clock,
-          timers: platform.timers,
-          entropy: platform.entropy,
-          segmentBytes: MEMORY_SEGMENT_BYTES,
-        }),
-        snapshots: createSnapshotStore({ folder }),
-        sync,
-        openPages: () => openFileBacking(folder),
+      configured: given.configured?.[id] ?? Array.from({ length: this.#size }, (_, i) => i + 1),
+      engine: given.engine?.(engine, id, runtime) ?? engine,
+      sync: given.syncOf?.[id] ?? given.sync ?? { mode: 'durable' },
+      segmentBytes: MEMORY_SEGMENT_BYTES,
+      secret: given.secrets?.[id],
+      transport: transport && ((link) => transport(link, id)),
+      options: {
+        ...(given.seldom && { seldom: given.seldom }),
+        ...(given.checkpoint && { checkpoint: given.checkpoint }),
+        sendWebhooks: given.leading,
+        url: given.advertised?.[id] ?? urlOf(id),
+        role: given.roles?.[id] ?? 'voter',
+        expectExisting: given.expectExisting?.[id] ?? false,
+        foundWith: given.foundWith ?? null,
+        featureLevel: given.featureLevel?.[id],
+        limits: { ...DEFAULT_LIMITS, ...given.limits },
+        engineBytes: given.engineBytes?.[id],
+        large: given.large?.includes(id),
+        wakeMs: given.wakeMs?.[id],
       },
     });
   }
@@ -283,9 +250,4 @@ export class VirtualCluster {
   status(id: number): ClusterStatus {
     return this.opened(id).service.status();
   }
-}
-
-/** Where a node of a virtual cluster listens. */
-export function urlOf(id: number): string {
-  return `http://n${id}:4001`;
 }

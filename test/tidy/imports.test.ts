@@ -32,6 +32,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'src/telemetry/': 'telemetry',
   'src/runtime/': 'runtime',
   'src/runtime/virtual/': 'virtual',
+  'src/simulator/': 'simulator',
   'src/exports/': 'entry',
   'src/exports/client': 'client-entry',
   'src/exports/client-node.ts': 'entry',
@@ -151,10 +152,11 @@ const USES: { readonly [room: string]: readonly string[] } = {
   api: [...BASE, 'import-options', 'export', 'config', 'telemetry', 'node', 'client', 'embedded'],
   backup: [...BASE, 'config', 'telemetry', 'node'],
   virtual: [...SHARED, 'engines'],
+  simulator: [...SHARED, 'client-entry', 'virtual'],
   runtime: [...SHARED, 'client-entry', 'engines'],
   'client-entry': ['import', 'wire', 'client', 'remote'],
   proxy: [...SHARED, 'runtime'],
-  cli: [...SHARED, 'engines', 'runtime', 'proxy'],
+  cli: [...SHARED, 'engines', 'runtime', 'proxy', 'simulator'],
   entry: [...SHARED, 'engines', 'runtime', 'client-entry', 'adapters'],
 };
 

@@ -1,0 +1,73 @@
+/** Both ends of the client protocol in virtual processes. */
+import { NodeGate } from '../../api/access/gate.ts';
+import type { StreamServer } from '../../api/stream/contract.ts';
+import { type StreamLimits, streamLimits } from '../../api/stream/limits.ts';
+import { rareRequests } from '../../api/stream/rare-requests.ts';
+import { createStreamServer } from '../../api/stream/server.ts';
+import { TokenProofs } from '../../api/stream/token-proofs.ts';
+import { plainHashing } from '../../client/remote/plain-hashing.ts';
+import type { ClientRuntime } from '../../client/remote/runtime.ts';
+import { DEFAULT_LIMITS } from '../../config/limits.ts';
+import type { NodeService } from '../../node/contract.ts';
+import * as people from '../../node/reports/for-people.ts';
+import { Explaining } from '../../node/reports/late-explanations.ts';
+import { withStatementLog } from '../../node/reports/statement-log.ts';
+import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
+import { silentLogger } from '../../telemetry/logger.ts';
+import type { TokenVerifier } from '../../wire/token-proof.ts';
+import { urlOf } from './virtual-node.ts';
+
+/** What a node asks of its clients. */
+export interface ServingOptions {
+  readonly token?: { readonly secret: string; readonly verifier: TokenVerifier } | undefined;
+  readonly limits?: Partial<StreamLimits> | undefined;
+}
+
+/** Lets a node listen for clients. */
+export function serveClients(
+  runtime: VirtualRuntime,
+  node: NodeService,
+  { token, limits }: ServingOptions = {},
+): StreamServer {
+  const { platform } = runtime;
+  const service = explained(node, runtime);
+  const server = createStreamServer({
+    service,
+    platform,
+    logger: silentLogger,
+    proofs: token ? new TokenProofs(() => token.verifier) : null,
+    limits: { ...streamLimits(DEFAULT_LIMITS), ...limits },
+    gate: new NodeGate({
+      service,
+      platform,
+      limits: DEFAULT_LIMITS,
+      secret: token?.secret ?? null,
+    }),
+    rare: rareRequests,
+  });
+  const url = `${urlOf(node.id).replace(/^http/, 'ws')}/v1/stream`;
+  runtime.listen(url, (link, remote) => server.accept(link, remote));
+  return server;
+}
+
+/** The service as runtimes hand it out. */
+export function explained(service: NodeService, { platform }: VirtualRuntime): NodeService {
+  return withStatementLog(service, {
+    logger: silentLogger,
+    settings: { logStatements: false, slowQueryMs: Number.POSITIVE_INFINITY },
+    monotonicMs: () => platform.clock.monotonicMs(),
+    explaining: new Explaining(() => service.schema?.(), people),
+  });
+}
+
+/** What a remote client needs, out of a virtual process. */
+export function clientRuntime(runtime: VirtualRuntime): ClientRuntime {
+  const { platform } = runtime;
+  return {
+    monotonicMs: () => platform.clock.monotonicMs(),
+    timers: platform.timers,
+    entropy: platform.entropy,
+    dial: (url, events) => runtime.dialer.dial(url, events),
+    findHashing: async () => plainHashing,
+  };
+}

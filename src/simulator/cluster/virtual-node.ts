@@ -1,0 +1,83 @@
+/** The real node in a virtual process: its log and checkpoints on that disk, its peers behind that network. */
+import { DEFAULT_LIMITS } from '../../config/limits.ts';
+import * as company from '../../node/company.ts';
+import type { NodeService } from '../../node/contract.ts';
+import type { NodeOptions } from '../../node/node-options.ts';
+import * as seldom from '../../node/operators-late.ts';
+import { openNode } from '../../node/service.ts';
+import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
+import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
+import type { SyncMode } from '../../storage/contract.ts';
+import { createFileLogStore } from '../../storage/file-log/file-log.ts';
+import { createIdentityStore } from '../../storage/identity.ts';
+import { openFileBacking } from '../../storage/page-backing/file.ts';
+import { silentLogger } from '../../telemetry/logger.ts';
+import type { Transport } from '../../transport/contract.ts';
+import { transportLimits } from '../../transport/limits.ts';
+import { createLinkTransport } from '../../transport/link-transport.ts';
+
+/** The folder of a node on its disk. */
+export const DATA_FOLDER = 'data';
+
+/** How a virtual node is opened; what is left out is as in a node that is not configured. */
+export interface VirtualNodeOptions {
+  readonly node: number;
+  /** Numbers of the nodes in its configuration, its own included. */
+  readonly configured: readonly number[];
+  readonly engine: NodeOptions['engine'];
+  readonly sync: SyncMode;
+  readonly segmentBytes: number;
+  readonly secret?: string | undefined;
+  /** What the node has in the place of its transport: it wraps the real one. */
+  readonly transport?: ((transport: Transport) => Transport) | undefined;
+  readonly options: Partial<NodeOptions>;
+}
+
+/** Where a virtual node listens. */
+export function urlOf(id: number): string {
+  return `http://n${id}:4001`;
+}
+
+/** Opens it and lets it listen for its peers. Throws what `openNode` throws. */
+export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptions): NodeService {
+  const { node, sync, segmentBytes } = given;
+  const { platform } = runtime;
+  const { clock, timers, entropy } = platform;
+  const logger = given.options.logger ?? silentLogger;
+  const folder = runtime.folder(DATA_FOLDER);
+  folder.lock();
+  const link = createLinkTransport({
+    dialer: runtime.dialer,
+    platform,
+    secret: given.secret ?? 'a secret that all nodes share',
+    logger,
+    limits: transportLimits(DEFAULT_LIMITS),
+  });
+  runtime.listen(urlOf(node), (socket, remote) => link.accept(socket, remote));
+  return openNode({
+    company: () => company,
+    seldom,
+    node,
+    url: urlOf(node),
+    nodes: new Map(given.configured.map((id) => [id, urlOf(id)])),
+    role: 'voter',
+    expectExisting: false,
+    foundWith: null,
+    heartbeatMs: 150,
+    electionMs: 1000,
+    checkpoint: { bytes: 8 * 1024 * 1024, ms: 60_000 },
+    limits: DEFAULT_LIMITS,
+    platform,
+    logger,
+    engine: given.engine,
+    transport: given.transport?.(link) ?? link,
+    storage: {
+      identity: createIdentityStore(folder),
+      log: createFileLogStore({ folder, sync, clock, timers, entropy, segmentBytes }),
+      snapshots: createSnapshotStore({ folder }),
+      sync,
+      openPages: () => openFileBacking(folder),
+    },
+    ...given.options,
+  });
+}
