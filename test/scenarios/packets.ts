@@ -1,7 +1,8 @@
 /** What is on its way between replicas of a transcript's world, and how its commands name it. */
+
+import type { Checkpoint } from '../../src/simulator/core/disk.ts';
 import type { ReplicaId } from '../../src/wire/entry.ts';
 import type { Message } from '../../src/wire/message.ts';
-import type { Checkpoint } from '../sim/virtual-disk.ts';
 import { describeMessage, typeName } from './describe.ts';
 
 /** A message, or a checkpoint that is streamed. */

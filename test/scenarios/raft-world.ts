@@ -1,10 +1,15 @@
 /** The world behind raft transcripts: nothing happens in it but what a command says. */
 import type { ProposeRefusal, RaftLimits } from '../../src/raft/contract.ts';
+import {
+  foundOn,
+  memberOf,
+  type ReplicaEvents,
+  VirtualReplica,
+} from '../../src/simulator/core/replica.ts';
+import { SafetyRules } from '../../src/simulator/core/rules/safety.ts';
 import { AssertionError, assert } from '../../src/wire/assert.ts';
 import { type Entry, EntryKind, makeEntry, type ReplicaId } from '../../src/wire/entry.ts';
 import type { MemberChange } from '../../src/wire/membership.ts';
-import { CoreChecker } from '../sim/core-checker.ts';
-import { foundOn, memberOf, type ReplicaEvents, VirtualReplica } from '../sim/virtual-replica.ts';
 import {
   describeEntry,
   describeMembership,
@@ -48,7 +53,7 @@ const LIMITS: RaftLimits = {
  */
 export class RaftWorld {
   readonly #replicas: Map<ReplicaId, VirtualReplica> = new Map();
-  readonly #checker: CoreChecker = new CoreChecker(this.#replicas);
+  readonly #checker: SafetyRules = new SafetyRules(this.#replicas);
   readonly #cut: Set<string> = new Set();
   #flight: Packet[] = [];
   #held: Packet[] = [];

@@ -1,30 +1,26 @@
-/** Random clusters of cores. `CORE_SEEDS` sets how many, `CORE_SEED` runs one, `CORE_STEPS` how long each is. */
+/** Random clusters of bare cores; `quorlite sim` runs any number of them. */
 import { expect, test } from 'vitest';
-import { CoreWorld } from './core-world.ts';
+import { simulateCore } from '../../src/simulator/core/simulate-core.ts';
 
-const STEPS = Number(process.env['CORE_STEPS'] ?? 1500);
-const ONE = process.env['CORE_SEED'];
-const SEEDS = Number(process.env['CORE_SEEDS'] ?? 150);
-const FIRST = Number(process.env['CORE_FIRST'] ?? 1);
+const SEEDS = 150;
 
 test('any schedule keeps a cluster of cores safe, and a healed one goes on', {
-  timeout: 3_600_000,
+  timeout: 600_000,
 }, () => {
-  const seeds =
-    ONE === undefined ? Array.from({ length: SEEDS }, (_, at) => FIRST + at) : [Number(ONE)];
   let committed = 0;
   let reads = 0;
-  for (const seed of seeds) {
-    const world = new CoreWorld(seed);
-    try {
-      world.run(STEPS);
-    } catch (cause) {
-      throw new Error(`seed ${seed} ${JSON.stringify(world.swarm)}: ${cause}`, { cause });
-    }
-    committed += world.checker.lastCommitted;
-    reads += world.readsServed;
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const run = simulateCore(seed);
+    expect(run.failure, `seed ${seed} ${JSON.stringify(run.options)}`).toBeNull();
+    committed += run.counts.committed;
+    reads += run.counts.reads;
   }
   // The schedules must get somewhere, or they prove nothing.
-  expect(committed).toBeGreaterThan(seeds.length * 20);
-  expect(reads).toBeGreaterThan(seeds.length * 5);
+  expect(committed).toBeGreaterThan(SEEDS * 20);
+  expect(reads).toBeGreaterThan(SEEDS * 5);
+});
+
+test('one seed is one run, and another seed another', () => {
+  expect(simulateCore(7)).toEqual(simulateCore(7));
+  expect(simulateCore(8).traceHash).not.toBe(simulateCore(7).traceHash);
 });

@@ -1,8 +1,8 @@
 /** One consensus core with a virtual disk and a toy state machine: what a node is, without time and threads. */
-import type { Effects, Raft, RaftLimits, ReadGrant, SoftState } from '../../src/raft/contract.ts';
-import { createRaft } from '../../src/raft/raft.ts';
-import { assert, must } from '../../src/wire/assert.ts';
-import { ByteReader, ByteWriter } from '../../src/wire/bytes.ts';
+import type { Effects, Raft, RaftLimits, ReadGrant, SoftState } from '../../raft/contract.ts';
+import { createRaft } from '../../raft/raft.ts';
+import { assert, must } from '../../wire/assert.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import {
   ENTRY_HEADER_BYTES,
   type Entry,
@@ -10,15 +10,16 @@ import {
   type LogIndex,
   makeEntry,
   type ReplicaId,
-} from '../../src/wire/entry.ts';
-import type { MemberInfo, Membership } from '../../src/wire/membership.ts';
-import { encodeMembershipEntry } from '../../src/wire/membership-bytes.ts';
-import { type Message, readMessage, writeMessage } from '../../src/wire/message.ts';
-import { type Checkpoint, type Remains, VirtualDisk } from './virtual-disk.ts';
+} from '../../wire/entry.ts';
+import type { MemberInfo, Membership } from '../../wire/membership.ts';
+import { encodeMembershipEntry } from '../../wire/membership-bytes.ts';
+import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
+import { type Checkpoint, type Remains, VirtualDisk } from './disk.ts';
 
 /** What a replica tells the world while it runs. */
 export interface ReplicaEvents {
-  message(message: Message): void;
+  /** A copy that went over the wire as `bytes`. */
+  message(message: Message, bytes: Uint8Array): void;
   /** A follower needs a checkpoint at or behind `index`. */
   snapshot(from: VirtualReplica, to: ReplicaId, index: LogIndex): void;
   softState?(replica: VirtualReplica, state: SoftState): void;
@@ -43,7 +44,7 @@ export interface ReplicaOptions {
   readonly relaxed: boolean;
 }
 
-/** Address of a replica in tests. */
+/** Address of a bare core. */
 export function memberOf(replica: ReplicaId): MemberInfo {
   return { replica, node: replica, url: `http://node-${replica}` };
 }
@@ -53,16 +54,6 @@ export function foundOn(disk: VirtualDisk, voters: readonly ReplicaId[]): void {
   const payload = encodeMembershipEntry({ type: 'found', members: voters.map(memberOf) });
   disk.hardState = { term: 1, vote: 0, commit: 1 };
   disk.entries = [makeEntry(1, 1, EntryKind.membership, payload)];
-}
-
-/** A copy that went over the wire. */
-export function overTheWire(message: Message): Message {
-  const out = new ByteWriter();
-  writeMessage(out, message);
-  const input = new ByteReader(out.take());
-  const copy = readMessage(input);
-  input.finish();
-  return copy;
 }
 
 /** See the head of this file. Crash and restart keep the disk and nothing else. */
@@ -153,7 +144,7 @@ export class VirtualReplica {
     const snapshots = [...effects.snapshots];
     this.toApply.push(...effects.committed);
     this.reads.push(...effects.reads);
-    for (const message of [...effects.messages]) events.message(overTheWire(message));
+    for (const message of [...effects.messages]) this.#send(message);
     if (softState !== null) events.softState?.(this, softState);
     for (const { to, index } of snapshots) events.snapshot(this, to, index);
     for (const context of dropped) events.readDropped?.(this, context);
@@ -162,6 +153,16 @@ export class VirtualReplica {
     if (this.options.relaxed) this.#acknowledge(writes);
     if (recoveredAt !== null) this.#recovered(recoveredAt);
     this.#serveReads();
+  }
+
+  #send(message: Message): void {
+    const out = new ByteWriter();
+    writeMessage(out, message);
+    const bytes = out.take();
+    const input = new ByteReader(bytes);
+    const copy = readMessage(input);
+    input.finish();
+    this.#events.message(copy, bytes);
   }
 
   /** Relaxed mode: written is good enough, but for terms and votes. */

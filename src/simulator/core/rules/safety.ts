@@ -1,10 +1,10 @@
 /** What must hold at every step of any cluster of cores (Raft dissertation, figure 3.2, and the rules of durability). */
-import { isVoter } from '../../src/raft/quorum.ts';
-import { assert } from '../../src/wire/assert.ts';
-import type { Entry, LogIndex, ReplicaId, Term } from '../../src/wire/entry.ts';
-import { type Message, MessageType } from '../../src/wire/message.ts';
-import { agree, type CoreRules } from './core-rules.ts';
-import { checksum, type VirtualReplica } from './virtual-replica.ts';
+
+import type { Entry, LogIndex, ReplicaId, Term } from '../../../wire/entry.ts';
+import { type Message, MessageType } from '../../../wire/message.ts';
+import { checksum, type VirtualReplica } from '../replica.ts';
+import { demand } from './demand.ts';
+import { agree, type StepRules } from './steps.ts';
 
 interface Committed {
   readonly term: Term;
@@ -12,7 +12,7 @@ interface Committed {
 }
 
 /** Watches replicas; throws at the first violation. */
-export class CoreChecker {
+export class SafetyRules {
   readonly #replicas: Map<ReplicaId, VirtualReplica>;
   readonly #leaders: Map<Term, ReplicaId> = new Map();
   readonly #votes: Map<string, ReplicaId> = new Map();
@@ -20,12 +20,12 @@ export class CoreChecker {
   readonly #hashes: Map<LogIndex, number> = new Map();
   readonly #commits: Map<VirtualReplica, { boot: number; commit: LogIndex }> = new Map();
   readonly #roles: Map<VirtualReplica, string> = new Map();
-  readonly #rules: CoreRules | null;
+  readonly #rules: StepRules | null;
   /** Every entry that any replica knew to be committed; position = index. */
   readonly committed: Committed[] = [{ term: 0, sum: 0 }];
 
   /** With `rules` when whoever runs the replicas tells them of every step. */
-  constructor(replicas: Map<ReplicaId, VirtualReplica>, rules: CoreRules | null = null) {
+  constructor(replicas: Map<ReplicaId, VirtualReplica>, rules: StepRules | null = null) {
     this.#replicas = replicas;
     this.#rules = rules;
   }
@@ -41,14 +41,14 @@ export class CoreChecker {
     const role = this.#observeRole(replica);
     const seen = this.#commits.get(replica);
     const before = seen?.boot === replica.boots ? seen.commit : 0;
-    assert(raft.commit >= before, () => `commit of ${replica.id} went back`);
+    demand(raft.commit >= before, () => `commit of ${replica.id} went back`);
     if (raft.commit > before) {
       this.#commits.set(replica, { boot: replica.boots, commit: raft.commit });
       this.#observeCommit(replica, before);
     }
     const followers = raft.progress();
     for (const { match, next } of followers) {
-      assert(match < next, () => `match ${match} < next ${next}`);
+      demand(match < next, () => `match ${match} < next ${next}`);
     }
     if (raft.role === 'leader') this.#observeBytes(replica);
     const committed = raft.commit > before && seen?.boot === replica.boots;
@@ -59,7 +59,7 @@ export class CoreChecker {
     let bytes = 0;
     const entries = raft.entries(raft.commit + 1, raft.lastIndex, Number.POSITIVE_INFINITY);
     for (const entry of entries) bytes += entry.bytes.length;
-    assert(raft.uncommittedBytes === bytes, `uncommitted ${raft.uncommittedBytes}, not ${bytes}`);
+    demand(raft.uncommittedBytes === bytes, `uncommitted ${raft.uncommittedBytes}, not ${bytes}`);
   }
 
   /** Election safety and leader completeness. Returns whether the role is news. */
@@ -70,11 +70,11 @@ export class CoreChecker {
     this.#roles.set(replica, role);
     if (raft.role !== 'leader') return true;
     const other = this.#leaders.get(raft.term) ?? id;
-    assert(other === id, () => `${other} and ${id} both lead term ${raft.term}`);
+    demand(other === id, () => `${other} and ${id} both lead term ${raft.term}`);
     this.#leaders.set(raft.term, id);
     for (let index = raft.firstIndex; index <= this.lastCommitted; index++) {
       const held = raft.termAt(index) === this.committed[index]!.term;
-      assert(held, () => `leader ${id} of term ${raft.term} lacks committed entry ${index}`);
+      demand(held, () => `leader ${id} of term ${raft.term} lacks committed entry ${index}`);
     }
     return true;
   }
@@ -95,12 +95,12 @@ export class CoreChecker {
     const sum = checksum(entry);
     const known = this.committed[index];
     if (known === undefined) {
-      assert(index === this.committed.length, () => `commit ${index} leaves a gap`);
+      demand(index === this.committed.length, () => `commit ${index} leaves a gap`);
       this.committed.push({ term, sum });
       return;
     }
     const same = known.term === term && known.sum === sum;
-    assert(same, () => `${replica.id} committed another entry at ${index}`);
+    demand(same, () => `${replica.id} committed another entry at ${index}`);
   }
 
   #checkQuorum(leader: VirtualReplica, index: LogIndex): void {
@@ -111,7 +111,7 @@ export class CoreChecker {
       const replica = this.#replicas.get(id);
       return replica !== undefined && holds(replica, index, term);
     });
-    assert(quorum, () => `${index} is committed without a durable quorum`);
+    demand(quorum, () => `${index} is committed without a durable quorum`);
   }
 
   /** Log matching: one (index, term) has one content and one predecessor. */
@@ -121,9 +121,9 @@ export class CoreChecker {
       const key = `${entry.index}/${entry.term}`;
       const known = this.#written.get(key);
       const sum = checksum(entry);
-      assert(known === undefined || known.sum === sum, () => `two entries ${key}`);
+      demand(known === undefined || known.sum === sum, () => `two entries ${key}`);
       const matches = known?.previous == null || previous === null || known.previous === previous;
-      assert(matches, () => `entry ${key} has two predecessors`);
+      demand(matches, () => `entry ${key} has two predecessors`);
       this.#written.set(key, { sum, previous: previous ?? known?.previous ?? null });
     }
   }
@@ -132,14 +132,14 @@ export class CoreChecker {
   observeRecovered({ disk, id }: VirtualReplica, floor: LogIndex): void {
     for (let index = disk.compacted.index + 1; index <= floor; index++) {
       const held = disk.termAt(index) === this.committed[index]!.term;
-      assert(held, () => `${id} counts again, and lacks committed entry ${index}`);
+      demand(held, () => `${id} counts again, and lacks committed entry ${index}`);
     }
   }
 
   /** Equal state at equal index. */
   observeApply(replica: VirtualReplica, index: LogIndex): void {
     const hash = this.#hashes.get(index) ?? replica.hash;
-    assert(hash === replica.hash, () => `state of ${replica.id} differs at ${index}`);
+    demand(hash === replica.hash, () => `state of ${replica.id} differs at ${index}`);
     this.#hashes.set(index, hash);
   }
 
@@ -154,18 +154,18 @@ export class CoreChecker {
     if (grants || type === MessageType.vote) {
       const candidate = grants ? to : from;
       const voted = this.#votes.get(`${from}/${term}`) ?? candidate;
-      assert(voted === candidate, () => `${from} votes twice in term ${term}`);
+      demand(voted === candidate, () => `${from} votes twice in term ${term}`);
       this.#votes.set(`${from}/${term}`, candidate);
       const durable = disk.hardState.term > term || disk.hardState.vote === candidate;
-      assert(disk.hardState.term >= term && durable, () => `vote of ${from} is not durable`);
+      demand(disk.hardState.term >= term && durable, () => `vote of ${from} is not durable`);
     }
     if (type === MessageType.vote && !sender.options.relaxed) {
-      assert(disk.last >= message.index, () => `candidate ${from} boasts of unsynced entries`);
+      demand(disk.last >= message.index, () => `candidate ${from} boasts of unsynced entries`);
     }
     if (type === MessageType.appendReply && !message.reject && !sender.options.relaxed) {
       const durable = Math.max(disk.last, disk.checkpoint.index) >= message.index;
-      assert(durable, () => `${from} acknowledges ${message.index} before it is durable`);
-      assert(disk.hardState.term >= term, () => `${from} acknowledges in an unwritten term`);
+      demand(durable, () => `${from} acknowledges ${message.index} before it is durable`);
+      demand(disk.hardState.term >= term, () => `${from} acknowledges in an unwritten term`);
     }
   }
 }
@@ -175,9 +175,4 @@ function holds(replica: VirtualReplica, index: LogIndex, term: Term): boolean {
     return index < replica.raft.firstIndex || replica.raft.termAt(index) === term;
   }
   return replica.disk.holds(index, term);
-}
-
-/** Whether `replica` may vote as its own applied configuration says. */
-export function votes(replica: VirtualReplica): boolean {
-  return replica.up && isVoter(replica.membership, replica.id);
 }

@@ -1,8 +1,8 @@
 /** A disk in memory that tells written from durable, and loses what is only written. */
-import type { HardState, RaftStart, StorageWrite } from '../../src/raft/contract.ts';
-import { assert } from '../../src/wire/assert.ts';
-import type { Entry, LogIndex, Term } from '../../src/wire/entry.ts';
-import { EMPTY_MEMBERSHIP, type Membership } from '../../src/wire/membership.ts';
+import type { HardState, RaftStart, StorageWrite } from '../../raft/contract.ts';
+import { assert } from '../../wire/assert.ts';
+import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
+import { EMPTY_MEMBERSHIP, type Membership } from '../../wire/membership.ts';
 
 /** A state machine's content at an index. `hash` runs over every entry applied. */
 export interface Checkpoint {

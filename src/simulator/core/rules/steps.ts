@@ -3,13 +3,13 @@
  * what a leadership, a commit and a read stand, what a message may change. A broken rule shows here at its first step, long
  * before chance makes a wrong state of it.
  */
-import type { ProgressView } from '../../src/raft/contract.ts';
-import { assert } from '../../src/wire/assert.ts';
-import { EntryKind, type LogIndex, type ReplicaId, type Term } from '../../src/wire/entry.ts';
-import type { Membership } from '../../src/wire/membership.ts';
-import { type Message, MessageType } from '../../src/wire/message.ts';
-import { FlowRules } from './flow-rules.ts';
-import type { VirtualReplica } from './virtual-replica.ts';
+import type { ProgressView } from '../../../raft/contract.ts';
+import { EntryKind, type LogIndex, type ReplicaId, type Term } from '../../../wire/entry.ts';
+import type { Membership } from '../../../wire/membership.ts';
+import { type Message, MessageType } from '../../../wire/message.ts';
+import type { VirtualReplica } from '../replica.ts';
+import { demand } from './demand.ts';
+import { FlowRules } from './flow.ts';
 
 /** Whether a majority of each half says yes, counted one by one. */
 export function agree(
@@ -38,7 +38,7 @@ interface Leading {
 }
 
 /** Watches replicas step by step; throws at the first broken rule. */
-export class CoreRules {
+export class StepRules {
   readonly flow: FlowRules = new FlowRules();
   readonly #replicas: Map<ReplicaId, VirtualReplica>;
   readonly #electionTicks: number;
@@ -122,19 +122,19 @@ export class CoreRules {
     if (leads && message.term === raft.term) this.#silence.set(id, 0);
     if (message.term < term) {
       const same = raft.lastIndex === last && raft.termAt(last) === lastTerm;
-      assert(same, () => `${id} takes entries of the old term ${message.term}`);
+      demand(same, () => `${id} takes entries of the old term ${message.term}`);
     }
     if (raft.commit === commit) return;
     const vouched =
       type === MessageType.append ? message.index + message.entries.length : raft.commit;
     const told = type === MessageType.appendReply ? raft.commit : message.commit;
-    assert(
+    demand(
       raft.commit <= Math.max(commit, Math.min(vouched, told)),
       () => `${id} commits ${raft.commit}, further than a message vouches for (rule R2)`,
     );
     if (leads || type === MessageType.appendReply) return;
     const known = raft.termAt(message.commit) === message.hintTerm;
-    assert(known, () => `${id} takes another entry at ${message.commit} for committed`);
+    demand(known, () => `${id} takes another entry at ${message.commit} for committed`);
   }
 
   /** A tick has passed at `replica`. */
@@ -155,7 +155,7 @@ export class CoreRules {
     }
     const since = ++leading.ticks - 3 * this.#electionTicks;
     const { heard } = leading;
-    assert(
+    demand(
       since <= 0 || agree(membership, (voter) => voter === id || (heard.get(voter) ?? 0) >= since),
       () => `${id} leads on without a quorum (rule P6)`,
     );
@@ -178,11 +178,11 @@ export class CoreRules {
     this.flow.sent(sender, message, progress);
     if (type === MessageType.heartbeat) {
       const holds = message.commit <= progress.match;
-      assert(holds, () => `${from} tells ${to} of a commit that it may not hold (rule R2)`);
+      demand(holds, () => `${from} tells ${to} of a commit that it may not hold (rule R2)`);
     }
     if (type === MessageType.timeoutNow) {
       const whole = progress.match === sender.raft.lastIndex;
-      assert(whole, () => `${from} hands over to ${to}, which lacks entries (rule T5)`);
+      demand(whole, () => `${from} hands over to ${to}, which lacks entries (rule T5)`);
     }
   }
 
@@ -190,17 +190,17 @@ export class CoreRules {
     const pre = type === MessageType.preVoteReply;
     const kind = pre ? MessageType.preVote : MessageType.vote;
     const may = this.#mayGrant.get(`${id}/${to}/${kind}/${term}`);
-    assert(may === true, () => `${id} may not grant ${to} a vote in term ${term} (rules E2, P3)`);
+    demand(may === true, () => `${id} may not grant ${to} a vote in term ${term} (rules E2, P3)`);
     if (pre) this.#preVotes.add(`${id}/${to}/${term}`);
     else this.#votes.set(`${id}/${term}`, to);
   }
 
   #standing(replica: VirtualReplica): void {
     const { raft, id, applied } = replica;
-    assert(!replica.stalled, () => `${id} campaigns with a disk that hangs (rule P7)`);
+    demand(!replica.stalled, () => `${id} campaigns with a disk that hangs (rule P7)`);
     const entries = raft.entries(applied + 1, raft.commit, Number.POSITIVE_INFINITY);
     const pending = entries.some(({ kind }) => kind === EntryKind.membership);
-    assert(!pending, () => `${id} campaigns, and has a membership to apply (rule E6)`);
+    demand(!pending, () => `${id} campaigns, and has a membership to apply (rule E6)`);
   }
 
   /** After each step of `replica`; `committed` when its commit index moved, `role` when its role did. */
@@ -226,7 +226,7 @@ export class CoreRules {
     if (this.#forced.has(`${id}/${boots}`)) return;
     const would = (voter: ReplicaId): boolean =>
       voter === id || this.#preVotes.has(`${voter}/${id}/${raft.term}`);
-    assert(agree(membership, would), () => `${id} stands in term ${raft.term} unasked (rule P1)`);
+    demand(agree(membership, would), () => `${id} stands in term ${raft.term} unasked (rule P1)`);
   }
 
   #checkVotes({ raft, id, disk, membership }: VirtualReplica): void {
@@ -234,7 +234,7 @@ export class CoreRules {
     const own = disk.hardState.term === term && disk.hardState.vote === id;
     const voted = (voter: ReplicaId): boolean =>
       voter === id ? own : this.#votes.get(`${voter}/${term}`) === id;
-    assert(agree(membership, voted), () => `${id} leads term ${term} without a quorum of votes`);
+    demand(agree(membership, voted), () => `${id} leads term ${term} without a quorum of votes`);
   }
 
   #checkCommit({ raft, id, membership }: VirtualReplica): void {
@@ -242,9 +242,9 @@ export class CoreRules {
       raft.progress().map(({ replica, match, recovering }) => [replica, recovering ? 0 : match]),
     );
     const quorum = agree(membership, (voter) => (counted.get(voter) ?? 0) >= raft.commit);
-    assert(quorum, () => `${id} commits ${raft.commit} without a quorum`);
+    demand(quorum, () => `${id} commits ${raft.commit} without a quorum`);
     const own = raft.termAt(raft.commit) === raft.term;
-    assert(own, () => `${id} commits ${raft.commit} of an earlier term by counting (rule E9)`);
+    demand(own, () => `${id} commits ${raft.commit} of an earlier term by counting (rule E9)`);
   }
 
   /** What a leader believes a follower to hold, it holds, as long as it follows nobody newer (rules D2, R8). */
@@ -262,7 +262,7 @@ export class CoreRules {
     const held = options.relaxed
       ? match < replica.raft.firstIndex || replica.raft.termAt(match) === term
       : disk.holds(match, term);
-    assert(held, () => `${leader.id} believes ${peer} to hold ${match}, and it does not (rule R8)`);
+    demand(held, () => `${leader.id} believes ${peer} to hold ${match}, and it does not (rule R8)`);
   }
 
   /** A leader grants a read only after a quorum took a heartbeat that was sent since it was asked (rules L2, L4). */
@@ -274,6 +274,6 @@ export class CoreRules {
       voter === id ||
       ((this.#contacts.get(`${id}/${raft.term}/${voter}`) ?? 0) > asked &&
         lost.every(({ replica }) => replica !== voter));
-    assert(agree(membership, confirms), () => `${id} grants a read without a quorum (rule L2)`);
+    demand(agree(membership, confirms), () => `${id} grants a read without a quorum (rule L2)`);
   }
 }

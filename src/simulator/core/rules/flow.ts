@@ -3,13 +3,13 @@
  * a probe awaits its answer, nothing goes out twice without a reason, and news of a commit goes out once, at once. Mistakes
  * here cost time and traffic; no wrong state would ever show them.
  */
-import type { ProgressView, Raft } from '../../src/raft/contract.ts';
-import { isVoter } from '../../src/raft/quorum.ts';
-import { assert } from '../../src/wire/assert.ts';
-import type { Entry, LogIndex, ReplicaId, Term } from '../../src/wire/entry.ts';
-import { type Message, MessageType } from '../../src/wire/message.ts';
+import type { ProgressView, Raft } from '../../../raft/contract.ts';
+import { isVoter } from '../../../raft/quorum.ts';
+import type { Entry, LogIndex, ReplicaId, Term } from '../../../wire/entry.ts';
+import { type Message, MessageType } from '../../../wire/message.ts';
+import type { VirtualReplica } from '../replica.ts';
+import { demand } from './demand.ts';
 import { Feed } from './feed.ts';
-import type { VirtualReplica } from './virtual-replica.ts';
 
 interface Leadership {
   readonly boots: number;
@@ -87,12 +87,12 @@ export class FlowRules {
 
   #checkHeartbeat(leader: VirtualReplica, feed: Feed, { session, commit, to }: Message): void {
     if (session === 0) {
-      assert(commit > feed.told, () => `${leader.id} tells ${to} twice of commit ${commit}`);
+      demand(commit > feed.told, () => `${leader.id} tells ${to} twice of commit ${commit}`);
     } else if (this.#ticking === leader) {
       feed.lagging = feed.view.match < leader.raft.lastIndex;
       feed.silence = 0;
     } else {
-      assert(isVoter(leader.membership, to), () => `${to} confirms reads, and is no voter`);
+      demand(isVoter(leader.membership, to), () => `${to} confirms reads, and is no voter`);
     }
     feed.session = Math.max(feed.session, session);
     feed.told = Math.max(feed.told, commit);
@@ -111,7 +111,7 @@ export class FlowRules {
     // Index 0 stands for an append of an old term.
     if (index === 0) return;
     const due = this.#hints.get(`${id}/${boots}`)?.shift();
-    assert(
+    demand(
       hintIndex === due,
       () => `${id} refuses ${index} with the hint ${hintIndex}, not ${due}`,
     );
@@ -133,9 +133,9 @@ export class FlowRules {
     if (feed === null || before === undefined) return;
     const { raft } = leader;
     if (term !== raft.term || session !== feed.session) {
-      assertSame(before, feed.view, 'an answer to something else (rule R8)');
+      demandSame(before, feed.view, 'an answer to something else (rule R8)');
     } else if (type === MessageType.heartbeatReply) {
-      assertSame(before, feed.view, 'a heartbeat');
+      demandSame(before, feed.view, 'a heartbeat');
       feed.heard();
     } else if (reply.reject) {
       checkRefusal(raft, feed, before, reply);
@@ -149,10 +149,10 @@ export class FlowRules {
     const feed = this.#feed(leader, peer);
     if (feed === null) return;
     const { firstIndex } = leader.raft;
-    assert(!feed.asked, () => `${peer} is sent two snapshots at once`);
-    assert(feed.view.next < firstIndex, () => `${peer} is sent a snapshot, and needs none`);
-    assert(feed.installed < firstIndex - 1, () => `${peer} is sent a snapshot after the other`);
-    assert(feed.isPlaced, () => `${peer} is sent a snapshot unasked (rule R14)`);
+    demand(!feed.asked, () => `${peer} is sent two snapshots at once`);
+    demand(feed.view.next < firstIndex, () => `${peer} is sent a snapshot, and needs none`);
+    demand(feed.installed < firstIndex - 1, () => `${peer} is sent a snapshot after the other`);
+    demand(feed.isPlaced, () => `${peer} is sent a snapshot unasked (rule R14)`);
     feed.asked = true;
   }
 
@@ -164,11 +164,11 @@ export class FlowRules {
     if (ok) feed.installed = Math.max(feed.installed, index);
     if (before.state === 'snapshot') feed.isPlaced = ok;
     if (before.state !== 'snapshot') {
-      assertSame(before, feed.view, 'a stream that nobody waits for');
+      demandSame(before, feed.view, 'a stream that nobody waits for');
       return;
     }
     const reached = ok ? Math.max(index, before.match) : before.match;
-    assertProbe(feed.view, Math.min(reached, leader.raft.lastIndex) + 1, 'a stream');
+    demandProbe(feed.view, Math.min(reached, leader.raft.lastIndex) + 1, 'a stream');
     feed.waiting = true;
   }
 
@@ -178,10 +178,10 @@ export class FlowRules {
     const feed = this.#feed(leader, peer);
     if (feed === null || before === undefined) return;
     if (before.state !== 'replicate') {
-      assertSame(before, feed.view, 'a failed connection');
+      demandSame(before, feed.view, 'a failed connection');
       return;
     }
-    assertProbe(feed.view, before.match + 1, 'a failed connection');
+    demandProbe(feed.view, before.match + 1, 'a failed connection');
     feed.waiting = true;
   }
 
@@ -191,8 +191,8 @@ export class FlowRules {
     const feed = this.#feed(leader, peer);
     if (feed === null || before === undefined) return;
     const { view, session } = feed;
-    assertProbe(view, before.next, 'a new boot');
-    assert(view.match === 0, () => `the boot of ${peer} that ended still counts (rule R8)`);
+    demandProbe(view, before.next, 'a new boot');
+    demand(view.match === 0, () => `the boot of ${peer} that ended still counts (rule R8)`);
     const fresh = new Feed(view);
     fresh.after = session;
     this.#feeds(leader).set(peer, fresh);
@@ -214,14 +214,14 @@ function checkSettled({ raft, id, options }: VirtualReplica, feed: Feed): void {
   const { view, told } = feed;
   const { replica, match, next, state } = view;
   const { heartbeatTicks } = options.limits;
-  assert(feed.silence < heartbeatTicks, () => `${id} sends ${replica} no heartbeat in time`);
-  assert(told >= Math.min(match, raft.commit), () => `${id} keeps a commit from ${replica}`);
-  if (state === 'snapshot') assert(feed.asked, () => `${replica} waits for a snapshot in vain`);
-  if (state === 'probe') assert(feed.waiting, () => `${id} forgets to probe ${replica}`);
+  demand(feed.silence < heartbeatTicks, () => `${id} sends ${replica} no heartbeat in time`);
+  demand(told >= Math.min(match, raft.commit), () => `${id} keeps a commit from ${replica}`);
+  if (state === 'snapshot') demand(feed.asked, () => `${replica} waits for a snapshot in vain`);
+  if (state === 'probe') demand(feed.waiting, () => `${id} forgets to probe ${replica}`);
   if (state !== 'replicate') return;
   const idle = next <= raft.lastIndex && !feed.isFull(options.limits);
-  assert(!idle, () => `${id} keeps entries from ${replica}, whose window has room (rule R7)`);
-  assert(!feed.nudge, () => `${id} does not ask ${replica} for what may be lost (rule R7)`);
+  demand(!idle, () => `${id} keeps entries from ${replica}, whose window has room (rule R7)`);
+  demand(!feed.nudge, () => `${id} does not ask ${replica} for what may be lost (rule R7)`);
 }
 
 function checkAppend({ raft, id, options }: VirtualReplica, feed: Feed, append: Message): void {
@@ -230,24 +230,24 @@ function checkAppend({ raft, id, options }: VirtualReplica, feed: Feed, append: 
   const last = index + entries.length;
   const bytes = bytesOf(entries);
   const { state, next } = feed.view;
-  assert(session > feed.after, () => `${id} feeds ${to} in a session that has ended (rule R8)`);
-  assert(entries.length < 2 || bytes <= limits.maxAppendBytes, () => `an append of ${bytes} bytes`);
+  demand(session > feed.after, () => `${id} feeds ${to} in a session that has ended (rule R8)`);
+  demand(entries.length < 2 || bytes <= limits.maxAppendBytes, () => `an append of ${bytes} bytes`);
   if (state === 'probe') {
-    assert(!feed.waiting, () => `${id} sends ${to} a second probe before an answer (rule R4)`);
-    assert(index === next - 1, () => `${id} probes ${to} at ${index}, not behind ${next - 1}`);
+    demand(!feed.waiting, () => `${id} sends ${to} a second probe before an answer (rule R4)`);
+    demand(index === next - 1, () => `${id} probes ${to} at ${index}, not behind ${next - 1}`);
     feed.waiting = true;
   } else if (entries.length === 0) {
-    assert(feed.nudge, () => `${id} sends ${to} an append without entries or need`);
+    demand(feed.nudge, () => `${id} sends ${to} an append without entries or need`);
     feed.nudge = false;
   } else {
-    assert(!feed.isFull(limits), () => `${id} sends ${to} more than the window holds (rule R7)`);
-    assert(index === feed.next - 1, () => `${id} sends ${to} ${index + 1}, not ${feed.next}`);
+    demand(!feed.isFull(limits), () => `${id} sends ${to} more than the window holds (rule R7)`);
+    demand(index === feed.next - 1, () => `${id} sends ${to} ${index + 1}, not ${feed.next}`);
     feed.window.push({ last, bytes });
     feed.next = last + 1;
   }
   if (entries.length > 0 && last < raft.lastIndex) {
     const more = bytesOf(raft.entries(last + 1, last + 1, 1));
-    assert(bytes + more > limits.maxAppendBytes, () => `${id} sends ${to} entries one by one`);
+    demand(bytes + more > limits.maxAppendBytes, () => `${id} sends ${to} entries one by one`);
   }
   feed.session = Math.max(feed.session, session);
   feed.told = Math.max(feed.told, Math.min(commit, last));
@@ -255,10 +255,10 @@ function checkAppend({ raft, id, options }: VirtualReplica, feed: Feed, append: 
 
 function checkAcknowledgement(raft: Raft, feed: Feed, before: ProgressView, index: LogIndex): void {
   const { match, state, replica } = feed.view;
-  assert(match === Math.max(before.match, index), () => `${replica} holds ${index}, not ${match}`);
+  demand(match === Math.max(before.match, index), () => `${replica} holds ${index}, not ${match}`);
   const needed = { replicate: 0, probe: before.next - 1, snapshot: raft.firstIndex - 1 };
   const due = match >= needed[before.state] ? 'replicate' : before.state;
-  assert(state === due, () => `${replica} holds ${index}, and is in state ${state} (rule S7)`);
+  demand(state === due, () => `${replica} holds ${index}, and is in state ${state} (rule S7)`);
   feed.acknowledged(index);
   feed.isPlaced = true;
 }
@@ -269,11 +269,11 @@ function checkRefusal(raft: Raft, feed: Feed, before: ProgressView, reply: Messa
   const { match, next, state } = before;
   const fresh = state === 'replicate' ? index > match : state === 'probe' && index === next - 1;
   if (!fresh) {
-    assertSame(before, feed.view, 'a stale refusal (rule R6)');
+    demandSame(before, feed.view, 'a stale refusal (rule R6)');
     return;
   }
   const agreed = lastAgreeing(raft, hintIndex, hintTerm);
-  assertProbe(feed.view, Math.max(Math.min(index, agreed + 1), match + 1), 'a refusal (rule R5)');
+  demandProbe(feed.view, Math.max(Math.min(index, agreed + 1), match + 1), 'a refusal (rule R5)');
   feed.waiting = false;
   feed.isPlaced = true;
   // One from before a snapshot can look like the answer to the probe behind it, and then costs another snapshot.
@@ -287,13 +287,13 @@ function lastAgreeing(raft: Raft, index: LogIndex, term: Term): LogIndex {
   return raft.termAt(at) === null ? 0 : at;
 }
 
-function assertSame(before: ProgressView, after: ProgressView, cause: string): void {
+function demandSame(before: ProgressView, after: ProgressView, cause: string): void {
   const same =
     before.state === after.state && before.match === after.match && before.next === after.next;
-  assert(same, () => `${cause} changes what is known of ${after.replica}`);
+  demand(same, () => `${cause} changes what is known of ${after.replica}`);
 }
 
-function assertProbe({ state, next, replica }: ProgressView, due: LogIndex, cause: string): void {
+function demandProbe({ state, next, replica }: ProgressView, due: LogIndex, cause: string): void {
   const right = state === 'probe' && next === due;
-  assert(right, () => `after ${cause} ${replica} is to be probed for ${due}, not ${state} ${next}`);
+  demand(right, () => `after ${cause} ${replica} is to be probed for ${due}, not ${state} ${next}`);
 }

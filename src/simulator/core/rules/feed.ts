@@ -1,6 +1,6 @@
 /** What one leadership has sent to one follower, as an onlooker counts it. */
-import type { ProgressView, RaftLimits } from '../../src/raft/contract.ts';
-import type { LogIndex } from '../../src/wire/entry.ts';
+import type { ProgressView, RaftLimits } from '../../../raft/contract.ts';
+import type { LogIndex } from '../../../wire/entry.ts';
 
 /** Kept up to date by `FlowRules`. */
 export class Feed {

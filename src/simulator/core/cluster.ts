@@ -1,0 +1,174 @@
+/** Bare cores on a network, under the eyes of the rules: how they boot, what arrives at them, and what they are asked. */
+import type { Random } from '../../runtime/virtual/random.ts';
+import { Trace } from '../../runtime/virtual/trace.ts';
+import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
+import type { Checkpoint } from './disk.ts';
+import { CoreNetwork, type Packet } from './network.ts';
+import { foundOn, type ReplicaEvents, VirtualReplica } from './replica.ts';
+import { demand } from './rules/demand.ts';
+import { SafetyRules } from './rules/safety.ts';
+import { StepRules } from './rules/steps.ts';
+import type { CoreSwarm } from './swarm.ts';
+
+/** A read that is not answered: where it was asked, and what it must not miss. */
+export interface OpenRead {
+  readonly replica: VirtualReplica;
+  readonly boot: number;
+  readonly floor: LogIndex;
+}
+
+/** Nothing happens in it by itself. Every method throws at the first broken rule. */
+export class CoreCluster {
+  readonly replicas: Map<ReplicaId, VirtualReplica> = new Map();
+  readonly swarm: CoreSwarm;
+  readonly network: CoreNetwork;
+  readonly rules: StepRules;
+  readonly safety: SafetyRules;
+  readonly trace: Trace = new Trace();
+  readonly openReads: Map<number, OpenRead> = new Map();
+  /** Replicas that have heard that they were removed. */
+  readonly gone: Set<ReplicaId> = new Set();
+  readsServed: number = 0;
+  /** Steps so far, which is all the time that there is. */
+  step: number = 0;
+  readonly #random: Random;
+  readonly #events: ReplicaEvents = this.#makeEvents();
+  /** What senders are yet to hear of the streams of checkpoints that ended; followers answer sooner or later than that. */
+  readonly #reports: (() => void)[] = [];
+  /** What was committed when a replica began the boot in which it recovers. */
+  readonly #floors: Map<ReplicaId, LogIndex> = new Map();
+  #contexts = 0;
+
+  constructor(random: Random, swarm: CoreSwarm) {
+    this.#random = random;
+    this.swarm = swarm;
+    this.network = new CoreNetwork(random.split('network'), swarm);
+    this.rules = new StepRules(this.replicas, swarm.limits.electionTicks);
+    this.safety = new SafetyRules(this.replicas, this.rules);
+  }
+
+  #makeEvents(): ReplicaEvents {
+    return {
+      message: (message, bytes) => {
+        this.trace.add(this.step, 'message', message.from, '', '', bytes);
+        this.safety.observeSend(message);
+        this.network.send(message);
+      },
+      snapshot: (replica, to, index) => {
+        const { checkpoint } = replica.disk;
+        demand(checkpoint.index >= index, 'a checkpoint reaches back to the log');
+        this.rules.flow.wanted(replica, to);
+        this.network.send({ from: replica.id, to, checkpoint });
+      },
+      read: (replica, grant) => {
+        const { floor } = this.openReads.get(grant.context)!;
+        demand(replica.applied >= floor, () => `read at ${replica.id} misses entry ${floor}`);
+        this.openReads.delete(grant.context);
+        this.readsServed++;
+      },
+      readDropped: (_replica, context) => this.openReads.delete(context),
+      arriving: (replica, message) => this.rules.arriving(replica, message),
+      arrived: (replica, message) => this.rules.arrived(replica, message),
+      ticked: (replica) => this.rules.ticked(replica),
+      recovered: (replica) => this.safety.observeRecovered(replica, this.#floors.get(replica.id)!),
+      applied: (replica, entry) => {
+        this.trace.add(this.step, 'io', replica.id, '', '', entry.bytes);
+        this.safety.observeApply(replica, entry.index);
+      },
+      stepped: (replica) => this.safety.observe(replica),
+      effects: (replica, effects) => {
+        for (const write of effects.writes) this.safety.observeWrite(replica, write.entries);
+        for (const { context } of effects.reads) this.rules.granted(replica, context);
+      },
+      removed: (replica) => this.gone.add(replica.id),
+    };
+  }
+
+  get up(): VirtualReplica[] {
+    return [...this.replicas.values()].filter((replica) => replica.up);
+  }
+
+  /** Those that believe to lead, deposed ones too. */
+  get leaders(): VirtualReplica[] {
+    return this.up.filter((replica) => replica.raft.role === 'leader');
+  }
+
+  /** Starts the voters; the first of them has the founding on its disk, and campaigns. */
+  found(): void {
+    const voters = Array.from({ length: this.swarm.voters }, () => this.add());
+    const founder = voters[0]!;
+    foundOn(founder.disk, [...this.replicas.keys()]);
+    for (const replica of voters) this.boot(replica);
+    founder.apply();
+    founder.raft.campaign();
+    founder.drain();
+  }
+
+  /** A replica with an empty disk, not started yet. */
+  add(): VirtualReplica {
+    const replica = new VirtualReplica(this.replicas.size + 1, this.swarm, this.#events);
+    this.replicas.set(replica.id, replica);
+    return replica;
+  }
+
+  /** Starts `replica`. Its peers hear of that when it lost its boot, and otherwise perhaps. */
+  boot(replica: VirtualReplica): void {
+    this.#floors.set(replica.id, this.safety.lastCommitted);
+    replica.start(this.#random.u32());
+    for (const peer of this.up) {
+      if (peer === replica) continue;
+      if (peer.recovering) replica.raft.peerRestarted(peer.id, true);
+      if (!replica.recovering && this.#random.chance(0.5)) continue;
+      peer.drain();
+      peer.raft.peerRestarted(replica.id, replica.recovering);
+      this.rules.restarted(peer, replica);
+      peer.drain();
+    }
+  }
+
+  /** Asks `replica` for a linearizable read. */
+  read(replica: VirtualReplica): void {
+    const context = ++this.#contexts;
+    const floor = this.safety.lastCommitted;
+    this.openReads.set(context, { replica, boot: replica.boots, floor });
+    this.rules.asked(context);
+    replica.raft.readIndex(context);
+    replica.drain();
+  }
+
+  /** One packet arrives, and perhaps a sender hears how a stream ended. */
+  deliverOne(): void {
+    if (this.#random.chance(0.3)) this.#reports.shift()?.();
+    const packet = this.network.takeOne();
+    if (packet !== undefined) this.#arrive(packet);
+  }
+
+  /** All that is under way arrives. */
+  deliverAll(): void {
+    for (const packet of this.network.takeAll()) this.#arrive(packet);
+    for (const report of this.#reports.splice(0)) report();
+  }
+
+  #arrive(packet: Packet): void {
+    const receiver = this.replicas.get(packet.to)!;
+    const reached = receiver.up && !this.network.isCut(packet.from, packet.to);
+    if ('checkpoint' in packet) {
+      const sender = this.replicas.get(packet.from)!;
+      this.#endStream(sender, receiver, packet.checkpoint, reached && !receiver.stalled);
+    } else if (reached) {
+      receiver.take(packet);
+      if (!this.#random.chance(this.swarm.batch)) receiver.drain();
+    }
+  }
+
+  #endStream(from: VirtualReplica, to: VirtualReplica, checkpoint: Checkpoint, ok: boolean): void {
+    if (ok) to.install(checkpoint);
+    const { boots } = from;
+    this.#reports.push(() => {
+      if (!from.up || from.boots !== boots) return;
+      from.raft.snapshotReport(to.id, checkpoint.index, ok);
+      this.rules.flow.reported(from, to.id, checkpoint.index, ok);
+      from.drain();
+    });
+  }
+}

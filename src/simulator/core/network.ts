@@ -1,0 +1,75 @@
+/** What lies between bare cores: packets that are lost, doubled and overtaken, and links that are cut one way or both. */
+import type { Random } from '../../runtime/virtual/random.ts';
+import type { ReplicaId } from '../../wire/entry.ts';
+import type { Message } from '../../wire/message.ts';
+import type { Checkpoint } from './disk.ts';
+import type { CoreSwarm } from './swarm.ts';
+
+/** A message, or the whole stream of a snapshot. */
+export type Packet =
+  | Message
+  | { readonly from: ReplicaId; readonly to: ReplicaId; readonly checkpoint: Checkpoint };
+
+/** One queue for all packets; links are whole at first. */
+export class CoreNetwork {
+  readonly #random: Random;
+  readonly #swarm: CoreSwarm;
+  readonly #cut: Set<string> = new Set();
+  readonly #packets: Packet[] = [];
+  /** Nothing is lost or doubled any more. */
+  reliable: boolean = false;
+
+  constructor(random: Random, swarm: CoreSwarm) {
+    this.#random = random;
+    this.#swarm = swarm;
+  }
+
+  /** A stream is never lost without its sender hearing of it. */
+  send(packet: Packet): void {
+    const faulty = !this.reliable && !('checkpoint' in packet);
+    if (faulty && this.#random.chance(this.#swarm.loss)) return;
+    this.#packets.push(packet);
+    if (faulty && this.#random.chance(this.#swarm.duplicate)) this.#packets.push(packet);
+  }
+
+  /** One of the oldest packets. */
+  takeOne(): Packet | undefined {
+    const among = Math.min(this.#packets.length, this.#swarm.reorder);
+    return among === 0 ? undefined : this.#packets.splice(this.#random.below(among), 1)[0];
+  }
+
+  takeAll(): Packet[] {
+    return this.#packets.splice(0);
+  }
+
+  isCut(from: ReplicaId, to: ReplicaId): boolean {
+    return this.#cut.size > 0 && this.#cut.has(`${from}>${to}`);
+  }
+
+  /** Makes all links whole. */
+  mend(): void {
+    this.#cut.clear();
+  }
+
+  /** Nobody hears `id`, and it hears nobody. */
+  isolate(id: ReplicaId, replicas: Iterable<ReplicaId>): void {
+    for (const other of replicas) {
+      this.#cut.add(`${id}>${other}`);
+      this.#cut.add(`${other}>${id}`);
+    }
+  }
+
+  /** Cuts a share of all links, each in one direction or in both. */
+  cutSome(replicas: readonly ReplicaId[]): void {
+    const share = this.#random.pick([0.1, 0.3, 0.6]);
+    const twoWay = this.#random.chance(0.6);
+    for (const a of replicas) {
+      for (const b of replicas) {
+        if (a >= b || !this.#random.chance(share)) continue;
+        const [from, to] = this.#random.shuffle([a, b]);
+        this.#cut.add(`${from}>${to}`);
+        if (twoWay) this.#cut.add(`${to}>${from}`);
+      }
+    }
+  }
+}

@@ -1,0 +1,42 @@
+/** What a healed cluster of cores owes in the end: a leader whom all members follow, and every answer. */
+import { isVoter } from '../../../raft/quorum.ts';
+import type { CoreCluster } from '../cluster.ts';
+import type { VirtualReplica } from '../replica.ts';
+import { demand } from './demand.ts';
+
+/** Throws unless all is done that the cluster was asked. */
+export function demandProgress(cluster: CoreCluster): void {
+  checkConverged(cluster);
+  checkAnswered(cluster);
+}
+
+function leaderOf({ leaders }: CoreCluster): VirtualReplica {
+  const [leader] = leaders
+    .filter(({ membership, id }) => isVoter(membership, id))
+    .sort((a, b) => b.raft.term - a.raft.term);
+  demand(leader !== undefined, 'no leader after healing');
+  return leader;
+}
+
+function checkConverged(cluster: CoreCluster): void {
+  const leader = leaderOf(cluster);
+  const { commit, lastIndex, membership } = leader.raft;
+  demand(commit === lastIndex, () => `commit ${commit} stays behind ${lastIndex}`);
+  demand(membership.outgoing.length === 0, 'the joint membership was never left');
+  for (const { replica: id } of membership.members) {
+    const replica = cluster.replicas.get(id)!;
+    demand(replica.applied === commit, () => `${id} stays at ${replica.applied} of ${commit}`);
+    demand(replica.hash === leader.hash, () => `${id} has another state`);
+    demand(!replica.recovering, () => `${id} never recovered`);
+  }
+}
+
+/** Only who died is excused, and who was removed before it could serve what it was granted. */
+function checkAnswered({ openReads, gone }: CoreCluster): void {
+  for (const [context, { replica, boot }] of openReads) {
+    const dismissed =
+      gone.has(replica.id) && replica.reads.some((read) => read.context === context);
+    const excused = replica.boots !== boot || dismissed;
+    demand(excused, () => `read ${context} at ${replica.id} was never answered`);
+  }
+}
