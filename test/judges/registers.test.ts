@@ -3,18 +3,16 @@
  * and stopped. `PORCUPINE=30 npx vitest run test/judges` records for so many seconds; it needs Go. Node.js, Deno and Bun are the
  * nodes where they are installed.
  */
-import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
 import { quorliteOn, SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import { recordModules } from './modules.ts';
+import { judge } from './porcupine.ts';
 import { type Operation, recordHistory, SCHEMA } from './registers.ts';
 
 const SECONDS = Number(process.env['PORCUPINE'] ?? 0);
 const WHY = SECONDS === 0 ? ' (needs PORCUPINE=seconds, and Go)' : '';
-const JUDGE = fileURLToPath(new URL('porcupine', import.meta.url));
 
 test.skipIf(SECONDS === 0)(`the judge notices a read that is late by one write${WHY}`, () => {
   const call = { Key: 0, From: 0, Swapped: false };
@@ -52,17 +50,6 @@ test.skipIf(SECONDS === 0)(
     }
   },
 );
-
-/** A line for each key: the key, its operations, and `Ok`, `Illegal` or `Unknown`. */
-function judge(history: readonly Operation[]): string[] {
-  const { error, status, stdout, stderr } = spawnSync('go', ['run', '.'], {
-    cwd: JUDGE,
-    input: JSON.stringify(history),
-    encoding: 'utf8',
-  });
-  if (error !== undefined || status !== 0) throw error ?? new Error(`the judge failed: ${stderr}`);
-  return stdout.trim().split('\n');
-}
 
 /** Kills a node, or stops one for longer than an election takes, again and again. */
 async function breakNodes(cluster: ProcessCluster, isOver: () => boolean): Promise<void> {

@@ -23,7 +23,10 @@ const CALL_MS = 4_000;
 export const SCHEMA = `CREATE TABLE registers (key INTEGER PRIMARY KEY, value INTEGER NOT NULL);
   INSERT INTO registers VALUES ${Array.from({ length: KEYS }, (_, key) => `(${key}, 0)`)}`;
 
-/** Lets clients call all nodes until `isOver`. Writes whose outcome is unknown and whose value nobody saw are left out. */
+/**
+ * Lets clients call all nodes until `isOver`. Writes whose outcome is unknown and whose value nobody saw are left out, and with
+ * them the swaps that missed, which they may explain.
+ */
 export async function recordHistory(
   nodes: readonly NodeProcess[],
   isOver: () => boolean,
@@ -62,7 +65,9 @@ export async function recordHistory(
   };
   await Promise.all(Array.from({ length: CLIENTS }, client));
   const known = new Set(history.flatMap(valuesSeen));
-  return history.filter(({ Returned, Value }) => Returned >= 0 || known.has(Value));
+  return history.filter(({ Kind, Returned, Value, Swapped }) =>
+    Returned < 0 ? known.has(Value) : Kind !== 'swap' || Swapped,
+  );
 }
 
 function valuesSeen({ Kind, Value, Swapped, From }: Operation): number[] {

@@ -5,6 +5,11 @@
 import { expect, test } from 'vitest';
 import { operationBytes } from '../../src/node/writes/encode-command.ts';
 import { createRandom, type Random } from '../../src/runtime/virtual/random.ts';
+import {
+  checkListAppend,
+  type ListStep,
+  type ListTransaction,
+} from '../../src/simulator/checkers/list-append.ts';
 import { COMMIT_CODE, STEP_CODE } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import {
@@ -17,7 +22,6 @@ import {
 import { startWrite } from '../kit/founded.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 import { ChaosFaults, WITH_FOURTH } from './chaos-faults.ts';
-import { anomalyIn, type Committed, type ListOperation } from './list-append.ts';
 
 const SEEDS = Number(process.env['CHAOS_SEEDS'] ?? 4);
 const FROM = Number(process.env['CHAOS_FROM'] ?? 1);
@@ -31,7 +35,7 @@ type Dialogue<T> = Generator<Step, T, CommandOutcome | null>;
 type Run = (sql: string, ...params: (number | string)[]) => Dialogue<unknown>;
 
 class Clients {
-  readonly history: Committed[] = [];
+  readonly history: ListTransaction[] = [];
   readonly totals = new Set<unknown>();
   running = 0;
   isStopped = false;
@@ -111,7 +115,7 @@ class Clients {
       if (this.#random.below(100) === 0) return;
       if (this.#random.below(10) === 0) throw FAILED;
       if (yield* this.#commit({ ...head, action: 'commit' }))
-        this.history.push({ begunAt, endedAt: world.nowMs, operations });
+        this.history.push({ begunAt, endedAt: world.nowMs, ending: 'ok', input: operations });
     } catch (error) {
       if (error !== FAILED) throw error;
       yield { ...head, action: 'rollback' };
@@ -128,7 +132,7 @@ class Clients {
   }
 
   /** The client computes what is written, so that an update can be lost. */
-  *#bank(run: Run, mayWrite: boolean): Dialogue<ListOperation[]> {
+  *#bank(run: Run, mayWrite: boolean): Dialogue<ListStep[]> {
     const read = 'SELECT balance FROM t WHERE id = ?';
     for (const amount of mayWrite ? [7, -7] : []) {
       const id = this.#random.below(KEYS);
@@ -140,8 +144,8 @@ class Clients {
     return [];
   }
 
-  *#lists(run: Run, mayWrite: boolean): Dialogue<ListOperation[]> {
-    const operations: ListOperation[] = [];
+  *#lists(run: Run, mayWrite: boolean): Dialogue<ListStep[]> {
+    const operations: ListStep[] = [];
     for (let left = 2 + this.#random.below(3); left > 0; left--) {
       const key = this.#random.below(KEYS);
       if (mayWrite && this.#random.below(2) === 0) {
@@ -189,23 +193,12 @@ test.each(seeds)(
     cluster.until(() => clients.running === 0, 60_000, 'transactions hang');
     cluster.converge(60_000);
     const lists = cluster.rows(1, 'SELECT list FROM t').map(([list]) => listOf(list));
-    expect(anomalyIn(clients.history, lists)).toBeNull();
+    const now = cluster.world.nowMs + 1;
+    const input = lists.map((list, key) => ({ key, list }));
+    clients.history.push({ begunAt: now, endedAt: now, ending: 'ok', input });
+    expect(checkListAppend(clients.history)).toEqual({ status: 'good' });
     expect([...clients.totals]).toEqual([TOTAL]);
     expect(cluster.rows(1, 'SELECT sum(balance) FROM t')).toEqual([[TOTAL]]);
     expect(lists.flat().length).toBeGreaterThan(0);
   },
 );
-
-test('the judge finds write skew, stale reads and lost appends', () => {
-  const at = (begunAt: number, ...operations: ListOperation[]) => ({
-    begunAt,
-    endedAt: begunAt + 1,
-    operations,
-  });
-  const one = at(0, { key: 1, list: [] }, { key: 0, value: 1 });
-  expect(anomalyIn([one, at(0, { key: 0, list: [] }, { key: 1, value: 2 })], [[1], [2]])).toBe(
-    'a cycle',
-  );
-  expect(anomalyIn([one, at(2, { key: 0, list: [] })], [[1], []])).toBe('a cycle');
-  expect(anomalyIn([one], [[], []])).toMatch(/lost/);
-});

@@ -39,8 +39,7 @@ var register = porcupine.Model{
 		case operation.Returned < 0 && operation.From == state:
 			return true, operation.Value
 		default:
-			// Another write that nobody saw may have come between.
-			return true, state
+			return operation.From != state, state
 		}
 	},
 }

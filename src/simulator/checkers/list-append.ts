@@ -1,0 +1,167 @@
+/**
+ * Whether transactions that read lists and append to them are strictly serializable. Every value is appended once, so a read
+ * tells the order of all writes before it (Kingsbury and Alvaro, "Elle", 2020): the history is good if the reads agree on that
+ * order, and the dependencies between transactions make no cycle with real time.
+ */
+import { Precedence } from './cycles.ts';
+import { type Call, describeCall, GOOD, groupBy, type Verdict } from './history.ts';
+
+/** An append of a value that nobody else appends to `key`, or a read; that has its `list` in the output of a transaction. */
+export type ListStep =
+  | { readonly key: number; readonly value: number }
+  | { readonly key: number; readonly list?: readonly number[] };
+
+/** A transaction: the steps that were asked for, at least all appends, and the steps as they went. */
+export type ListTransaction = Call<readonly ListStep[], readonly ListStep[]>;
+
+interface Append {
+  readonly by: ListTransaction;
+  readonly key: number;
+  readonly value: number;
+  /** What the same transaction appended to the key just before. */
+  readonly follows: number | undefined;
+  isLast: boolean;
+}
+
+interface Read {
+  readonly by: ListTransaction;
+  readonly key: number;
+  readonly list: readonly number[];
+  /** What the same transaction had appended to the key by then. */
+  readonly own: readonly number[];
+}
+
+/** All that happened to one list. */
+interface ListHistory {
+  readonly key: number;
+  readonly appends: ReadonlyMap<number, Append>;
+  readonly reads: readonly Read[];
+  /** The longest read: the order of the values that anybody saw. */
+  readonly order: readonly number[];
+}
+
+/** Judges a history. It never gives up; a last read of every list makes it see the most. */
+export function checkListAppend(transactions: readonly ListTransaction[]): Verdict {
+  const lists = listHistories(transactions);
+  for (const list of lists) {
+    const why = anomalyOfReads(list) ?? anomalyOfOrder(list) ?? lostAppend(list);
+    if (why !== undefined) return { status: 'bad', why: `list ${list.key}: ${why}` };
+  }
+  const committed = new Set(transactions.filter(({ ending }) => ending === 'ok'));
+  for (const { order, appends } of lists)
+    for (const value of order) committed.add(appends.get(value)!.by);
+  const graph = new Precedence<ListTransaction>();
+  for (const list of lists) addDependencies(graph, list, committed);
+  addRealTime(graph, [...committed]);
+  const cycle = graph.findCycle();
+  if (cycle === null) return GOOD;
+  const lines = cycle.map(({ from, why }) => `\n  ${describeCall(from)}\n    ${why}`);
+  return { status: 'bad', why: `a cycle, in which each precedes the next:${lines.join('')}` };
+}
+
+function listHistories(transactions: readonly ListTransaction[]): ListHistory[] {
+  return [...groupBy(transactions.flatMap(accessesOf), ({ key }) => key)].map(([key, accesses]) => {
+    const appends = accesses.filter((access) => 'value' in access);
+    const reads = accesses.filter((access) => 'list' in access);
+    const order = reads.reduce<readonly number[]>(
+      (longest, { list }) => (list.length > longest.length ? list : longest),
+      [],
+    );
+    return { key, appends: new Map(appends.map((one) => [one.value, one])), reads, order };
+  });
+}
+
+function accessesOf(by: ListTransaction): (Append | Read)[] {
+  const appends: Append[] = [];
+  const reads: Read[] = [];
+  for (const step of by.output ?? by.input) {
+    const { key } = step;
+    const own = appends.filter((append) => append.key === key);
+    const last = own.at(-1);
+    if ('value' in step) {
+      if (last) last.isLast = false;
+      appends.push({ by, key, value: step.value, follows: last?.value, isLast: true });
+    } else if (by.ending === 'ok' && step.list) {
+      reads.push({ by, key, list: step.list, own: own.map(({ value }) => value) });
+    }
+  }
+  return [...appends, ...reads];
+}
+
+/** How much of a read others wrote. */
+function foreignLength({ list, own }: Read): number {
+  return list.length - own.length;
+}
+
+function anomalyOfReads({ reads, appends, order }: ListHistory): string | undefined {
+  for (const read of reads) {
+    const { by, list, own } = read;
+    const foreign = foreignLength(read);
+    const last = appends.get(list[foreign - 1]!);
+    if (list.some((value, at) => value !== order[at]))
+      return `incompatible orders: [${order}] and ${describeCall(by)}`;
+    if (own.some((value, at) => value !== list[foreign + at]) || last?.by === by)
+      return `a read does not end in what its transaction has appended: ${describeCall(by)}`;
+    if (last?.isLast === false)
+      return `intermediate read: ${describeCall(by)} saw a part of ${describeCall(last.by)}`;
+  }
+  return undefined;
+}
+
+function anomalyOfOrder({ appends, order }: ListHistory): string | undefined {
+  const seen = new Set<number>();
+  for (const [at, value] of order.entries()) {
+    const append = appends.get(value);
+    if (append === undefined) return `${value} was read, and nobody appended it`;
+    if (seen.has(value)) return `duplicate: ${value} is there twice, by ${describeCall(append.by)}`;
+    if (append.by.ending === 'fail') return `aborted read: ${value} of ${describeCall(append.by)}`;
+    if (append.follows !== undefined && append.follows !== order[at - 1])
+      return `the appends of ${describeCall(append.by)} are torn apart in [${order}]`;
+    seen.add(value);
+  }
+  return undefined;
+}
+
+function lostAppend(list: ListHistory): string | undefined {
+  const lastRead = list.reads.reduce((last, { by }) => Math.max(last, by.begunAt), -Infinity);
+  const lost = unseenAppends(list).find(({ by }) => by.ending === 'ok' && by.endedAt < lastRead);
+  return lost && `lost append: no later read has ${lost.value} of ${describeCall(lost.by)}`;
+}
+
+function unseenAppends({ appends, order }: ListHistory): Append[] {
+  const seen = new Set(order);
+  return [...appends.values()].filter(({ value }) => !seen.has(value));
+}
+
+/** Appends that nobody saw come behind all that were seen, in any order. */
+function addDependencies(
+  graph: Precedence<ListTransaction>,
+  list: ListHistory,
+  committed: ReadonlySet<ListTransaction>,
+): void {
+  const { key, order, appends, reads } = list;
+  const writers = order.map((value) => appends.get(value)!.by);
+  const unseen = unseenAppends(list).flatMap(({ by }) => (committed.has(by) ? [by] : []));
+  const writersAt = (at: number): ListTransaction[] => (writers[at] ? [writers[at]] : unseen);
+  for (const [at, writer] of writers.entries())
+    for (const next of writersAt(at + 1)) graph.add(writer, next, `appended to ${key} before`);
+  for (const read of reads) {
+    const foreign = foreignLength(read);
+    if (foreign > 0) graph.add(writers[foreign - 1]!, read.by, `was seen in ${key} by`);
+    for (const next of writersAt(foreign)) graph.add(read.by, next, `read ${key} without`);
+  }
+}
+
+/** Only from the transactions that ended last: the others precede those. */
+function addRealTime(graph: Precedence<ListTransaction>, all: readonly ListTransaction[]): void {
+  const byEnd = all.filter(({ ending }) => ending === 'ok').sort((a, b) => a.endedAt - b.endedAt);
+  let frontier: ListTransaction[] = [];
+  let next = 0;
+  for (const begun of [...all].sort((a, b) => a.begunAt - b.begunAt)) {
+    for (; next < byEnd.length && byEnd[next]!.endedAt < begun.begunAt; next++) {
+      const ended = byEnd[next]!;
+      frontier = [...frontier.filter(({ endedAt }) => endedAt >= ended.begunAt), ended];
+    }
+    for (const ended of frontier) graph.add(ended, begun, 'ended before the begin of');
+  }
+}
