@@ -35,6 +35,8 @@ export abstract class Compiler implements Authorized {
   collector: TableCollector | null = null;
   programs: Set<number> | null = null;
   altered: string | null = null;
+  isCompiling = false;
+  wroteOptions = false;
   /** Grows with everything that may change the schema. */
   schemaGeneration = 0;
   abstract readonly interruptKind: 'steps' | 'timeout';
@@ -193,11 +195,13 @@ export abstract class Compiler implements Authorized {
       this.programs = this.#programs;
     }
     const flags = persistent ? PREPARE_PERSISTENT : 0;
+    this.isCompiling = true;
     try {
       return instance.x.sqlite3_prepare_v3(db, sql, -1, flags, scratch, scratch + 4);
     } catch (error) {
       throw instance.crash(error);
     } finally {
+      this.isCompiling = false;
       this.programs = null;
       if (!instance.dead) {
         instance.setWord(WORD.armed, armed);

@@ -23,6 +23,7 @@ export const WORD = {
   stackFloor: 22,
   wrapped: 23,
   chargeRest: 30,
+  filter: 31,
 } as const;
 
 /** Value of `armed` while a statement is compiled: the planner's ticks count, memory does not. */

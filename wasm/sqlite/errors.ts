@@ -104,7 +104,8 @@ function messageOf(kind: SqlErrorKind, text: string, compiling: boolean): string
     case 'memory':
       return 'the statement needs more memory than its limit allows';
     default:
-      return text;
+      // SQLite calls the table of a PRAGMA as the first statement of the connection spelled it.
+      return compiling ? text.replace(/\bpragma_\w+/gi, (name) => name.toLowerCase()) : text;
   }
 }
 

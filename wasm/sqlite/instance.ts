@@ -81,6 +81,7 @@ export class Instance {
   #death: SqlError | null = null;
   /** SQLite took a seed from its host since `forgetRandomness`. */
   #seeded = false;
+  #isSeedFixed = false;
 
   /** `used` is what another instance gave away. */
   constructor(
@@ -115,7 +116,9 @@ export class Instance {
         control: new WebAssembly.Global({ value: 'i32' }, this.control),
         random: (bytes: number, out: Pointer) => {
           this.#seeded = true;
-          host.random(this.u8.subarray(out, out + bytes));
+          const seed = this.u8.subarray(out, out + bytes);
+          if (this.#isSeedFixed) seed.fill(0);
+          else host.random(seed);
           return bytes;
         },
         now: () => host.wallMs(),
@@ -173,6 +176,16 @@ export class Instance {
     if (!this.#seeded) return;
     this.#seeded = false;
     this.x.sqlite3_randomness(0, 0);
+  }
+
+  /** What SQLite draws while `run` runs is the same in every instance. */
+  withFixedSeed<T>(run: () => T): T {
+    this.forgetRandomness();
+    this.#isSeedFixed = true;
+    const result = run();
+    this.#isSeedFixed = false;
+    this.forgetRandomness();
+    return result;
   }
 
   /** A signed 64-bit integer in memory. */

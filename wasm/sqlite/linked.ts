@@ -24,6 +24,10 @@ export interface Authorized {
   programs: Set<number> | null;
   /** The table of the ALTER TABLE that is being compiled. */
   altered: string | null;
+  /** False while a statement runs: what is compiled then are those of virtual tables. */
+  isCompiling: boolean;
+  /** Set when FTS5 compiles the statement that stores its options: once for a table, until the schema is loaded again. */
+  wroteOptions: boolean;
 }
 
 /** A function as the trampoline calls it: results go through `sqlite3_result_*`. */
@@ -88,9 +92,11 @@ export class LinkedInstance {
     const connection = must(this.#connections.get(id));
     const { instance } = this;
     const { collector } = connection;
-    collector?.note(action, instance.text(first) ?? '');
-    if (connection.rights.unchecked) return SQLITE.OK;
     const name = instance.text(first) ?? '';
+    collector?.note(action, name);
+    if (action === ACTION.INSERT && !connection.isCompiling && name.endsWith('_config'))
+      connection.wroteOptions = true;
+    if (connection.rights.unchecked) return SQLITE.OK;
     const other = instance.text(second) ?? '';
     if (action === ACTION.ALTER_TABLE) connection.altered = other;
     const refusal =

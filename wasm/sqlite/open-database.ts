@@ -25,7 +25,9 @@ const FLAGS = { reader: 1, writer: 6 } as const;
 export function openDatabase(instance: Instance, role: keyof typeof FLAGS): Pointer {
   const { x } = instance;
   const name = instance.allocateText(DATABASE_NAME).pointer;
-  const rc = x.sqlite3_open_v2(name, instance.scratch, FLAGS[role], 0);
+  const open = (): number => x.sqlite3_open_v2(name, instance.scratch, FLAGS[role], 0);
+  // FTS5 draws the bytes that every value of `fts5_locale()` begins with, and a write may store one.
+  const rc = role === 'writer' ? instance.withFixedSeed(open) : open();
   x.free(name);
   const db = instance.i32[instance.scratch >> 2]!;
   assert(rc === SQLITE.OK, () => `opening the database gave ${rc}`);

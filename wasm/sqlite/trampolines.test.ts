@@ -14,7 +14,7 @@ test('trampolines.wasm is what trampolines.wat assembles to', async () => {
 test('every callback that is put into the function table has its trampoline', () => {
   const names = WebAssembly.Module.exports(new WebAssembly.Module(committed)).map((e) => e.name);
   const wanted = [...IO_METHODS, ...VFS_METHODS, ...MEMORY_METHODS].filter((name) => name !== '');
-  for (const name of [...wanted, 'progress', 'authorizer', 'function', 'preupdate']) {
+  for (const name of [...wanted, 'progress', 'authorizer', 'function', 'preupdate', 'filter']) {
     expect(names).toContain(name);
   }
 });

@@ -22,6 +22,7 @@
 ;;   88 i32 stack floor   an allocation with the stack below this address fails: SQLite's stack has no end of its own
 ;;   92 7 x i32 wrapped   where SQLite's own functions behind like and wrapped0 to wrapped5 stand in its table
 ;;  120 i32 rest          bytes that these looked at and that do not make a unit yet
+;;  124 i32 filter        where FTS5's own xFilter stands in the table
 ;;
 ;; An open file (64 bytes): 0 methods | 4 id | 8 reader | 12 locked | 16 f64 epoch | 24 i64 bytes | 32 16 header bytes
 (module
@@ -370,6 +371,16 @@
     (call $first (i32.const 112) (local.get 0) (local.get 1) (local.get 2)))
   (func (export "wrapped5") (param i32 i32 i32)
     (call $first (i32.const 116) (local.get 0) (local.get 1) (local.get 2)))
+
+  ;; ---- FTS5's xFilter. Its cursor: 16 i64 number | 24 i32 plan, 3 for a query that begins with * | 64 i64 the answer to that
+
+  (type $filter (func (param i32 i32 i32 i32 i32) (result i32)))
+
+  (func (export "filter") (param $cursor i32) (param i32 i32 i32 i32) (result i32)
+    (call_indirect $functions (type $filter) (local.get $cursor) (local.get 1) (local.get 2) (local.get 3) (local.get 4)
+      (i32.load offset=124 (global.get $C)))
+    (if (i32.eq (i32.load offset=24 (local.get $cursor)) (i32.const 3))
+      (then (i64.store offset=64 (local.get $cursor) (i64.load offset=16 (local.get $cursor))))))
 
   ;; ---- for JavaScript: no BigInt for integers that are safe, one crossing per row
 

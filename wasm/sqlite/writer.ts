@@ -8,7 +8,7 @@ import type { PageStore } from '../page-store.ts';
 import { Connection } from './connection.ts';
 import { NO_HEAP_LIMIT, WORD } from './control.ts';
 import { type CounterOffsets, Counters } from './counters.ts';
-import { findCursorCounter } from './cursor-numbers.ts';
+import { takeOverCursors } from './cursor-numbers.ts';
 import type { Pointer } from './exports.ts';
 import type { LinkedInstance } from './linked.ts';
 import type { CompiledStatement } from './statement.ts';
@@ -71,6 +71,8 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   override exec(sql: string): void {
+    // FTS5 keeps some options that were rolled back, for as long as its table is connected.
+    if (this.wroteOptions && this.autocommit()) this.reloadSchema();
     super.exec(sql);
     if (this.autocommit()) this.#store.abort();
   }
@@ -152,7 +154,7 @@ export class WriterConnection extends Connection implements Writer {
   /** Resets what a statement could see of earlier ones, which differ between replicas. No cursor may be open. */
   forgetHistory(): void {
     this.instance.forgetRandomness();
-    this.#cursorCounter ??= findCursorCounter(this);
+    this.#cursorCounter ??= takeOverCursors(this);
     if (this.#cursorCounter > 0) this.instance.i32[this.#cursorCounter] = 0;
   }
 
@@ -224,6 +226,7 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   reloadSchema(): void {
+    if (this.autocommit()) this.wroteOptions = false;
     this.clearStatements();
     this.exec('PRAGMA writable_schema = RESET');
     this.#loadSchema();

@@ -214,6 +214,7 @@ export class CommandContext {
 
   #take(statement: Statement, rows: SqlValue[][]): void {
     const row = statement.row();
+    if (statement.explain) hideHistory(row);
     const { wholeReals } = statement;
     if (wholeReals !== undefined) this.#wholeReals?.set(row, wholeReals);
     // Results are kept in checkpoints, whose bytes at level 1 are those of the first release.
@@ -259,6 +260,12 @@ export class CommandContext {
     if (this.#distinct && columns !== undefined) refuseRepeated(columns);
     return columns;
   }
+}
+
+/** A program names virtual tables by their addresses, and counts how often its connection has loaded the schema. */
+function hideHistory(instruction: SqlValue[]): void {
+  const [, opcode, , , , operand] = instruction;
+  if (opcode === 'Transaction' || /^vtab:/.test(`${operand}`)) instruction[5] = null;
 }
 
 function refuseRepeated(columns: readonly Column[]): void {

@@ -9,6 +9,7 @@ import { CommandEntropy } from '../entropy.ts';
 import type { Sliced } from '../pace.ts';
 import { endOfEncoded } from '../well-formed.ts';
 import { Statements, staleRead } from './statements.ts';
+import { digestOf } from './transcript.ts';
 
 /** Runs a `txn` that is a transcript; `input` stands behind its flags. */
 export function* runTranscript(context: CommandContext): Sliced<OperationResult> {
@@ -37,7 +38,7 @@ function* replay(context: CommandContext, notes: ByteReader, seed: Uint8Array): 
     // One that fails has not read all of its parameters.
     const end = endOfEncoded(input.bytes, input.at, context.end);
     const answer = yield* statements.run({ position, flags: notes.u8(), wall: notes.uint() });
-    if ((yield* statements.digest(answer, seed)) !== notes.uint()) {
+    if ((yield* digestOf(answer, seed, context.pace)) !== notes.uint()) {
       const isFull = 'code' in answer && answer.code === 'TRANSACTION_TOO_LARGE';
       throw isFull ? answer : staleRead(position);
     }

@@ -15,15 +15,14 @@ import { runScriptStep } from '../database/script.ts';
 import type { SqlText } from '../database/texts.ts';
 import type { Sliced } from '../pace.ts';
 import { pragmaAt, refuseMore } from '../pragmas.ts';
-import { endOfStatement, skipBlank } from '../sql-text.ts';
+import { endOfStatement } from '../sql-text.ts';
 import { type Control, controlOf } from './control.ts';
-import { type Answer, type Circumstances, digestOf, FLAG_SCRIPT } from './transcript.ts';
+import { type Answer, type Circumstances, FLAG_SCRIPT } from './transcript.ts';
 
 /** Savepoints that may be open: SQLite looks at each for every page that it changes. */
 const SAVEPOINTS_MAX = 10_000;
 const NOTHING: StatementResult = { rowsAffected: 0, lastInsertRowid: 0 };
 const SELECT = /\s*select\b/iy;
-const EXPLAIN = /explain\b/iy;
 
 interface Savepoint {
   readonly name: string;
@@ -40,8 +39,6 @@ export class Statements {
   readonly #savepoints: Savepoint[] = [];
   /** Items of the change feed before the running statement; null unless it has a savepoint to undo it. */
   #undoTo: number | null = null;
-  /** Results of EXPLAIN in the newest answer. */
-  #plans: Set<StatementResult> | null = null;
 
   constructor(context: CommandContext) {
     this.#context = context;
@@ -58,7 +55,6 @@ export class Statements {
     const text = context.texts.read(input);
     if (input.u8() !== 0) throw malformed('statement of a transaction');
     const results: StatementResult[] = [];
-    this.#plans = null;
     try {
       if (flags & FLAG_SCRIPT) yield* this.#runScript(text.sql, results);
       else results.push(this.#runOne(text));
@@ -68,19 +64,6 @@ export class Statements {
       this.#undo();
       return publicError(error, flags & FLAG_SCRIPT ? results.length : undefined);
     }
-  }
-
-  /** Of the newest answer, without what EXPLAIN shows: addresses and counters of one connection, on which replicas would disagree. */
-  digest(answer: Answer, seed: Uint8Array): Sliced<number> {
-    const plans = this.#plans;
-    const agreed =
-      plans === null || 'code' in answer ? answer : answer.filter((it) => !plans.has(it));
-    return digestOf(agreed, seed, this.#context.pace);
-  }
-
-  #notePlan(sql: string, from: number, result: StatementResult): void {
-    EXPLAIN.lastIndex = skipBlank(sql, from, true);
-    if (EXPLAIN.test(sql)) (this.#plans ??= new Set()).add(result);
   }
 
   #runOne(text: SqlText): StatementResult {
@@ -99,7 +82,6 @@ export class Statements {
     this.#before(text.sql, 0);
     const result = text.maintenance === null ? run() : context.writer.privileged(run);
     this.#keep();
-    this.#notePlan(text.sql, 0, result);
     return result;
   }
 
@@ -112,7 +94,6 @@ export class Statements {
         const { result, next } = yield* runScriptStep(context, sql, from);
         this.#keep();
         if (result === null) return;
-        this.#notePlan(sql, from, result);
         results.push(result);
         from = next;
       } else {

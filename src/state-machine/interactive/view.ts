@@ -20,7 +20,7 @@ import type { Pace, Sliced } from '../pace.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { engineLimits } from '../settings-module.ts';
 import { Statements, staleRead } from './statements.ts';
-import type { Recorded } from './transcript.ts';
+import { digestOf, type Recorded } from './transcript.ts';
 import type { Opening, ViewResult, ViewWork } from './view-contract.ts';
 
 /** An instance that has grown beyond this is not kept for the next transaction. */
@@ -138,7 +138,7 @@ export class View {
     const before = statements.settings;
     context.begin(new ByteReader(statement.bytes));
     const answer = yield* statements.run(statement);
-    const digest = yield* statements.digest(answer, opening.seed);
+    const digest = yield* digestOf(answer, opening.seed, context.pace);
     const isSetting = statements.settings !== before;
     return { type: 'answered', answer, digest, hasWritten: context.hasWritten, isSetting };
   }

@@ -1,0 +1,82 @@
+/** Nothing that a connection did before reaches the result of a write: replicas that restart, crash and use threads stay equal. */
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { engineUnderTest } from '../../test/kit/engine.ts';
+import { Trio } from '../../test/kit/trio.ts';
+import type { CommandOutcome } from '../wire/result.ts';
+
+const { fts5 } = engineUnderTest().capabilities;
+const SCHEMA = `CREATE VIRTUAL TABLE words USING fts5 (w); CREATE TABLE seen (n); CREATE TABLE asked (query);
+  CREATE VIEW counted AS SELECT words AS n FROM words WHERE words = '*reads';
+  CREATE TRIGGER asks AFTER INSERT ON asked BEGIN INSERT INTO seen SELECT words FROM words(new.query); END`;
+const ROUNDS = 6;
+const WRITE = "INSERT INTO words VALUES ('a b'), ('a a c'); DELETE FROM words WHERE rowid % 3 = 0";
+
+let trio: Trio;
+
+function script(sql: string): CommandOutcome {
+  return trio.apply({ op: 'batch', sql, atomic: true })[0]!;
+}
+
+describe.runIf(fts5).each([1, 2])('at level %i', (level) => {
+  beforeEach(() => {
+    trio = new Trio();
+    if (level > 1) trio.raise();
+    expect(script(SCHEMA)).toMatchObject({ ok: true });
+  });
+  afterEach(() => trio.close());
+
+  test.each([
+    "INSERT INTO seen SELECT words FROM words WHERE words MATCH '*reads'",
+    "INSERT INTO seen SELECT words FROM words WHERE words = '* READS ' || random()",
+    "INSERT INTO seen SELECT words FROM words('*id')",
+    'INSERT INTO seen SELECT n FROM counted',
+    "INSERT INTO asked VALUES ('*reads'), ('*id')",
+    "INSERT INTO seen VALUES (fts5_locale('en', 'a'))",
+    'EXPLAIN SELECT * FROM words',
+    'EXPLAIN INSERT INTO asked VALUES (1)',
+  ])('%s', (sql) => {
+    for (let round = 0; round < ROUNDS; round++)
+      expect(script(`${WRITE}; ${sql}`)).toMatchObject({ ok: true });
+  });
+
+  test('a bound query', () => {
+    const sql = 'INSERT INTO seen SELECT words FROM words WHERE words MATCH ?';
+    for (let round = 0; round < ROUNDS; round++) {
+      script(WRITE);
+      expect(trio.apply({ op: 'execute', sql, params: ['*reads'] })).toMatchObject([{ ok: true }]);
+    }
+  });
+
+  test('how the table of a PRAGMA was spelled first', () => {
+    script('SELECT * FROM PRAGMA_TABLE_INFO(1)');
+    for (let round = 0; round < ROUNDS; round++)
+      expect(script('SELECT * FROM pragma_table_info(1, 2, 3)')).toMatchObject({ ok: false });
+  });
+
+  test('an operand of a program, stored by a reference', () => {
+    const statements = [
+      { sql: 'EXPLAIN SELECT * FROM words' },
+      {
+        sql: 'INSERT INTO seen VALUES (?)',
+        params: [{ $ref: { statement: 0, row: 1, column: 'p4' } }],
+      },
+    ];
+    for (let round = 0; round < ROUNDS; round++)
+      expect(trio.apply({ op: 'txn', statements })).toMatchObject([{ ok: true }]);
+  });
+
+  test.each(["'secure-delete', 1", "'rank', 'bm25(0.0)'", "'pgsz', 64"])(
+    'an option that was rolled back: %s',
+    (option) => {
+      // The statement that stores options has been compiled before.
+      script("INSERT INTO words (words, rank) VALUES ('automerge', 2)");
+      script(WRITE);
+      const set = `INSERT INTO words (words, rank) VALUES (${option}); SELECT no_such_function()`;
+      expect(script(set)).toMatchObject({ ok: false });
+      for (let round = 0; round < ROUNDS; round++)
+        expect(script(`${WRITE}; INSERT INTO seen SELECT rank FROM words('a')`)).toMatchObject({
+          ok: true,
+        });
+    },
+  );
+});
