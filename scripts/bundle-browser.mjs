@@ -69,6 +69,10 @@ const SCRIPT_URL = {
 /** In parts: what few need is loaded when it is needed. */
 const IN_PARTS = { format: 'esm', splitting: true, chunkNames: 'part-[hash]' };
 
+/** The scripts that a page with a node loads for its first answer. */
+export const FIRST_SCRIPTS =
+  /(exports\/browser|browser\/tabs\/worker|open-member|storage-opfs)\.ts$/;
+
 /** What is built. A page and its worker share what both need: the browser has it when the worker asks. */
 export const BROWSER_BUNDLES = [
   {
@@ -112,7 +116,9 @@ export async function bundleForBrowsers(folder) {
   mkdirSync(folder, { recursive: true });
   const options = { ...BROWSER_OPTIONS, outdir: folder, metafile: true };
   const builds = await Promise.all(
-    BROWSER_BUNDLES.map((one) => (one.splitting ? buildInFewParts : build)({ ...options, ...one })),
+    BROWSER_BUNDLES.map((one) => ({ ...options, ...one })).map((one) =>
+      one.splitting ? buildInFewParts(one, FIRST_SCRIPTS) : build(one),
+    ),
   );
   for (const { metafile } of builds) flattenImports(metafile, root);
   for (const path of Object.keys(builds[0].metafile.outputs)) {

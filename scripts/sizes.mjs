@@ -6,7 +6,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
-import { BROWSER_BUNDLES, BROWSER_OPTIONS, tightened } from './bundle-browser.mjs';
+import { BROWSER_BUNDLES, BROWSER_OPTIONS, FIRST_SCRIPTS, tightened } from './bundle-browser.mjs';
 import { buildConsoleFiles } from './bundle-console.mjs';
 import { buildInFewParts } from './fewer-parts.mjs';
 
@@ -14,8 +14,6 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const KB = 1000;
 const CONSOLE_BUDGET = 40 * KB;
 const PAGE_BUDGET = 177 * KB;
-/** What the worker of a page with a node loads for its first answer. */
-const FIRST_LATE = /(open-member|storage-opfs)\.ts$/;
 
 /** Budgets hold what is reached today; the goals stand in `docs/roadmap.md`. What is bundled: `code` as a user would write it, with the package's sources in place of its name. */
 const BUNDLES = [
@@ -80,13 +78,10 @@ async function measure({ name, code, platform, external, budget }) {
 /** The scripts of a page from `dist/browser` until its node has answered; SQLite comes beside them. */
 async function measurePage() {
   const options = { ...BROWSER_OPTIONS, ...BROWSER_BUNDLES[0], outdir: 'bundle' };
-  const result = await buildInFewParts({ ...options, metafile: true, write: false });
+  const result = await buildInFewParts({ ...options, metafile: true, write: false }, FIRST_SCRIPTS);
   for (const file of result.outputFiles) file.contents = Buffer.from(tightened(file.text));
-  const entries = new RegExp(
-    `exports/browser\\.ts$|browser/tabs/worker\\.ts$|${FIRST_LATE.source}`,
-  );
   const name = 'page until a node answers';
-  return { name, budget: PAGE_BUDGET, ...sizeOf(result, entries, PAGE_BUDGET) };
+  return { name, budget: PAGE_BUDGET, ...sizeOf(result, FIRST_SCRIPTS, PAGE_BUDGET) };
 }
 
 /** Raw and gzipped bytes of entries with all that comes with them, and their largest inputs. */

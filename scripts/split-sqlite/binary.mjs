@@ -14,6 +14,8 @@ export const SECTION = {
   export: 7,
   element: 9,
   code: 10,
+  data: 11,
+  dataCount: 12,
 };
 
 const HEADER = [0x00, 0x61, 0x73, 0x6d, 1, 0, 0, 0];

@@ -137,16 +137,37 @@ function hotModule(source, plan, label) {
   const parts = [...bodies, gateBody(source, plan)];
   for (const index of plan.cold) parts[index] = callBody(source, plan, index, gate);
   const functions = [...typeOf, typeLike(source, [I32], [I32])];
+  // What nobody here calls may have any type: one for all compresses best.
+  for (const index of plan.cold) if (!plan.slots.has(index)) functions[index] = 0;
   const stack = [...named('stack_pointer'), KIND.global, 0];
   const hot = elements(source, plan, plan.hot);
   return writeSections([
-    ...sections,
+    // Without a count of segments a module is invalid whose code names one.
+    ...[...sections].filter(([id]) => id !== SECTION.dataCount),
     [SECTION.function, listOf(functions.map(unsigned))],
     [SECTION.table, listOf([[FUNCREF, 0, ...unsigned(plan.linker + 1)]])],
     [SECTION.export, extended(sections.get(SECTION.export), stack)],
     [SECTION.element, extended(sections.get(SECTION.element), hot)],
     [SECTION.code, listOf(parts.map(sized))],
+    [SECTION.data, oneSegment(sections.get(SECTION.data))],
     [SECTION.custom, label],
+  ]);
+}
+
+/** The same memory from one segment: the zeros between hundreds of them compress better than their addresses. */
+function oneSegment(section) {
+  const reader = new Reader(section);
+  const segments = reader.list(() => {
+    reader.bytes(2); // flags of an active segment, and the constant that says where it begins
+    const address = reader.number();
+    reader.byte();
+    return { address, bytes: reader.bytes() };
+  });
+  const [{ address: start }, last] = [segments[0], segments.at(-1)];
+  const memory = Buffer.alloc(last.address + last.bytes.length - start);
+  for (const { address, bytes } of segments) memory.set(bytes, address - start);
+  return listOf([
+    Buffer.concat([Buffer.from([0, OP.i32Const, ...signed(start), OP.end]), sized(memory)]),
   ]);
 }
 

@@ -76,8 +76,6 @@ export interface LogStore {
    * there was a log; a store whose log cannot go missing without the rest need not look.
    */
   open(mustExist?: boolean): RecoveredLog;
-  /** Reads what is left of a log that `open` refuses, and changes nothing. Absent where nothing can be damaged alone. */
-  salvage?(): SalvagedLog;
   /**
    * Appends in order. `done` is called once, in the order of the appends, when the write is as safe as the mode says;
    * possibly before this call returns. `done(error)` means the store failed and accepts nothing any more.

@@ -86,3 +86,9 @@ export function corruptFile(file: string, offset: number, what: string): Quorlit
     outcome: 'unknown',
   });
 }
+
+/** What is not a failure of the file layer is a broken invariant and goes on up. */
+export function fileErrorOf(error: unknown): FileError {
+  if (error instanceof FileError) return error;
+  throw error;
+}

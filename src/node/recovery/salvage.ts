@@ -33,10 +33,11 @@ export interface Salvaged {
 }
 
 /** Reads what is left and changes nothing. Throws the damage itself when there is nothing to go on from. */
-export function salvage(options: RecoverOptions, damage: DamagedStorage): Salvaged {
-  const { storage } = options;
-  const log = storage.log.salvage?.();
-  if (log === undefined) throw damage;
+export function salvage(
+  options: RecoverOptions,
+  damage: DamagedStorage,
+  log: SalvagedLog,
+): Salvaged {
   const content = newestGood(options);
   try {
     const { index, term } = content?.meta ?? { index: 0, term: 0 };

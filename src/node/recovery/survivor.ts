@@ -10,7 +10,7 @@
 import type { HardState } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import * as modules from '../../state-machine/modules.ts';
-import type { Identity, LogStore } from '../../storage/contract.ts';
+import type { Identity, LogStore, SalvagedLog } from '../../storage/contract.ts';
 import { must } from '../../wire/assert.ts';
 import { type Entry, EntryKind, type LogIndex, makeEntry, type Term } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -33,6 +33,8 @@ export interface SurvivorOptions extends Omit<RecoverOptions, 'modules'> {
 
 /** What becomes of the files of a damaged storage. */
 export interface DamagedFiles {
+  /** What can still be read of the log. Changes nothing. */
+  salvageLog(): SalvagedLog;
   /** Keeps all of them under other names, and returns where. */
   keep(reason: string): string;
   /** A log in the place of the damaged one. */
@@ -139,7 +141,7 @@ function readRemains(asked: SurvivorOptions): Remains {
   } catch (error) {
     const damage = asDamage(error, null, options);
     if (!(damage instanceof DamagedStorage) || options.damaged === undefined) throw error;
-    const { checkpoint, ...salvaged } = salvage(options, damage);
+    const { checkpoint, ...salvaged } = salvage(options, damage, options.damaged.salvageLog());
     return {
       ...salvaged,
       checkpointIndex: checkpoint.index,

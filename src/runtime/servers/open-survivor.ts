@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { openSurvivor, type Survivor } from '../../node/recovery/survivor.ts';
 import { timing } from '../../node/replica/timing.ts';
+import { salvageLog } from '../../storage/file-log/salvage.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -41,6 +42,7 @@ export async function openSurvivorFolder(
       platform,
       storage,
       damaged: disk && {
+        salvageLog: () => salvageLog(disk.folder),
         keep: (reason) => keepAside(disk.folder, reason),
         freshLog: () => disk.freshLog(),
       },

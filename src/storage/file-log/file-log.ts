@@ -8,13 +8,13 @@
  * comes after those of all earlier appends.
  */
 import type { Clock, Entropy, TimerHandle, Timers } from '../../platform/contract.ts';
-import { FileError, type FileFolder } from '../../platform/files.ts';
+import type { FileError, FileFolder } from '../../platform/files.ts';
 import type { StorageWrite } from '../../raft/contract.ts';
 import { assert } from '../../wire/assert.ts';
 import type { LogIndex, Term } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { LogStore, RecoveredLog, SalvagedLog, SyncMode } from '../contract.ts';
-import { storageFailed } from '../file-io.ts';
+import type { LogStore, RecoveredLog, SyncMode } from '../contract.ts';
+import { fileErrorOf, storageFailed } from '../file-io.ts';
 import {
   LOG_CLAIM_MS,
   LOG_SEGMENT_BYTES,
@@ -26,7 +26,6 @@ import { BatchQueue, type Done, type Item } from './batch-queue.ts';
 import { LogTail, TAIL_BYTES } from './log-tail.ts';
 import { openLog } from './open-log.ts';
 import { alignRecord, RECORD_HEADER_BYTES } from './record.ts';
-import { salvageLog } from './salvage.ts';
 import { type SegmentFile, SegmentPool } from './segment-pool.ts';
 import { SyncPolicy } from './sync-policy.ts';
 
@@ -133,14 +132,6 @@ class FileLog implements LogStore {
     } catch (error) {
       this.#pool.close();
       if (error instanceof QuorliteError) throw error;
-      throw storageFailed(this.#folder.label, fileErrorOf(error), 'unknown');
-    }
-  }
-
-  salvage(): SalvagedLog {
-    try {
-      return salvageLog(this.#folder, this.#pool.list());
-    } catch (error) {
       throw storageFailed(this.#folder.label, fileErrorOf(error), 'unknown');
     }
   }
@@ -344,12 +335,6 @@ class FileLog implements LogStore {
     }
     this.#queue.refuse(this.#error);
   }
-}
-
-/** What is not a failure of the file layer is a broken invariant and goes on up. */
-function fileErrorOf(error: unknown): FileError {
-  if (error instanceof FileError) return error;
-  throw error;
 }
 
 function ignore(): void {}

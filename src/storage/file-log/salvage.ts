@@ -6,7 +6,8 @@
 import type { FileFolder } from '../../platform/files.ts';
 import type { Entry, LogIndex } from '../../wire/entry.ts';
 import type { SalvagedLog } from '../contract.ts';
-import { readFully } from '../file-io.ts';
+import { fileErrorOf, readFully, storageFailed } from '../file-io.ts';
+import { isLogFile } from './file-log.ts';
 import {
   hasMagic,
   RECORD_ALIGN,
@@ -23,9 +24,9 @@ interface GoodRecord {
   readonly cut: boolean;
 }
 
-/** Reads the files `names`. Throws `FileError` when that is not possible. */
-export function salvageLog(folder: FileFolder, names: readonly string[]): SalvagedLog {
-  const records = names.flatMap((name) => recordsIn(folder, name));
+/** Reads what is left of a log that does not open. Throws `STORAGE_FAILED` when its files cannot be read. */
+export function salvageLog(folder: FileFolder): SalvagedLog {
+  const records = goodRecords(folder);
   const salt = newestOf(records)?.header.salt;
   const ordered = inOrder(records.filter(({ header }) => header.salt === salt));
   const last = ordered.at(-1);
@@ -38,6 +39,17 @@ export function salvageLog(folder: FileFolder, names: readonly string[]): Salvag
         ? null
         : ordered.reduce((end, { header }) => Math.max(end, endOf(header)), 0),
   };
+}
+
+function goodRecords(folder: FileFolder): GoodRecord[] {
+  try {
+    return folder
+      .list()
+      .filter(isLogFile)
+      .flatMap((name) => recordsIn(folder, name));
+  } catch (error) {
+    throw storageFailed(folder.label, fileErrorOf(error), 'unknown');
+  }
 }
 
 function recordsIn(folder: FileFolder, name: string): GoodRecord[] {
