@@ -7,7 +7,7 @@
  * | level | since | brings |
  * | --- | --- | --- |
  * | 1 | 0.1 | |
- * | 2 | 0.2 | a statement's own ids and counts, foreign keys off in every script, barred numbers, operations of modules, this level itself |
+ * | 2 | 0.2 | a statement's own ids and counts, foreign keys off in every script, barred numbers, guards that see through every join, operations of modules, this level itself |
  */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';

@@ -40,12 +40,12 @@ const EXACT = [
   'SELECT * FROM outside',
   'SELECT * FROM boxes WHERE a < 4',
   "SELECT n, value FROM parent, json_each('[1, 2]')",
+  'SELECT parent.n FROM parent JOIN boxes USING (id)',
+  'SELECT docs.id FROM docs JOIN words USING (body)',
   'SELECT name, sql FROM sqlite_schema',
 ];
 const QUERIES = [
   ...EXACT,
-  'SELECT parent.n FROM parent JOIN boxes USING (id)',
-  'SELECT docs.id FROM docs JOIN words USING (body)',
   'SELECT * FROM terms',
   'SELECT count(*) FROM words_content',
   'SELECT * FROM sqlite_sequence',

@@ -1,6 +1,6 @@
 /**
  * Asks a connection what a statement would do, without running it. Nothing here counts towards the limits of a command, so that
- * replicas agree whether or not they remember an answer. Apart from the connection, since pages load it late.
+ * replicas agree whether or not they remember an answer.
  */
 import type { Connection, SqlValue, Statement } from '../engine.ts';
 import { trustedRights } from './authorizer.ts';

@@ -24,6 +24,7 @@ import type { Effect } from './effect.ts';
 import { EntryHost } from './entry-host.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { RETAINED_BYTES } from './retained.ts';
+import { TableSources } from './table-sources.ts';
 import type { TableMarks } from './tables.ts';
 import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './texts.ts';
 
@@ -53,6 +54,7 @@ export class CommandContext {
   /** What the operations of modules in this transaction answered, by their position. */
   answers: readonly (StatementResult | undefined)[] = NO_ANSWERS;
   #keys: ForeignKeys | null = null;
+  #sources: { readonly schema: number; readonly known: TableSources } | null = null;
   /** Between two statements it is asked whether others have their turn. */
   readonly pace: Pace;
   writer!: Writer;
@@ -106,6 +108,14 @@ export class CommandContext {
   /** Who enforces foreign keys, made for the first command. */
   get keys(): ForeignKeys {
     return (this.#keys ??= new ForeignKeys(this));
+  }
+
+  /** What guards have to watch under the schema of now. */
+  get sources(): TableSources {
+    const { schema, writer } = this;
+    if (this.#sources?.schema !== schema)
+      this.#sources = { schema, known: new TableSources(writer) };
+    return this.#sources.known;
   }
 
   /** An entry begins; its commands stand in `input`. */

@@ -92,9 +92,11 @@ function refuseChanged(
 }
 
 /** The tables that a table or view stands for. */
-function tablesBehind({ writer }: CommandContext, table: string): readonly string[] {
+function tablesBehind(context: CommandContext, table: string): readonly string[] {
+  const sql = selectAllOf(table);
   try {
-    return writer.prepare(selectAllOf(table))?.tables().read ?? [];
+    const named = context.writer.prepare(sql)?.tables().read ?? [];
+    return context.level > 1 ? context.sources.of(sql, named) : named;
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     // What may be read though not in a write, such as the function of a PRAGMA, has no marks of its own.

@@ -5,7 +5,7 @@
  */
 import type { Statement } from '../../../wasm/engine.ts';
 import type { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { contentTableOf } from '../../wire/full-text.ts';
+import { sourceOf } from '../../wire/full-text.ts';
 import { selectAllOf } from '../database/names.ts';
 import { pragmaAt } from '../pragmas.ts';
 import { firstTokens, skipBlank } from '../sql-text.ts';
@@ -23,8 +23,6 @@ const ABOUT_ROWS = /^(SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 const OF_SCHEMA =
   /^(table_(x?info|list)|index_(x?info|list)|foreign_key_list|(user|schema)_version|application_id|no_answer)$/;
 const OF_JSON = /^jsonb?_(each|tree)$/;
-/** The index that a table of `fts5vocab` shows: its last argument but one. */
-const VOCABULARY = /[(,]\s*['"`[]?([^'"`\],(]+?)['"`\]]?\s*,[^,]*$/;
 const SCHEMA =
   "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";
 
@@ -123,10 +121,4 @@ export class Footprints {
     if (counterReads > 0) found.read.add('sqlite_sequence');
     return addresses;
   }
-}
-
-/** The table whose rows a virtual table shows, where that is another one. */
-function sourceOf(definition: string): string | null {
-  if (!/\busing\W+fts5vocab\b/i.test(definition)) return contentTableOf(definition);
-  return VOCABULARY.exec(definition)?.[1] ?? '';
 }

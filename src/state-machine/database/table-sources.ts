@@ -1,0 +1,86 @@
+/**
+ * Which tables a guard has to watch for a read. SQLite's authorizer misses a table whose only columns in use are those of USING or
+ * NATURAL, which the compiled program opens all the same, and the tables whose rows a virtual table shows.
+ */
+import { type Connection, SqlError, type SqlValue } from '../../../wasm/engine.ts';
+import { Inspector } from '../../../wasm/sqlite/inspector.ts';
+import { ownerOfShadow } from '../../../wasm/sqlite/tables.ts';
+import { sourceOf } from '../../wire/full-text.ts';
+import { selectAllOf } from './names.ts';
+
+const SCHEMA =
+  "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";
+const HIDING_JOIN = /using|natural/i;
+
+/** Answers under one schema. Names are lower case; nothing here counts towards the limits of a command. */
+export class TableSources {
+  readonly #inspector: Inspector;
+  /** Tables by their root pages and those of their indexes. */
+  readonly #byPage = new Map<SqlValue, string>();
+  /** Names of virtual tables as they are written, and how they were created. */
+  readonly #virtual = new Map<string, readonly [written: string, sql: string]>();
+  readonly #known = new WeakMap<readonly string[], string[]>();
+  #viewsMayHide = false;
+
+  constructor(connection: Connection) {
+    this.#inspector = new Inspector(connection);
+    this.#inspector.each(SCHEMA, (at) => {
+      const [page, table, type, sql] = at.row() as [number, string, string, string];
+      if (page) this.#byPage.set(page, table.toLowerCase());
+      else if (type === 'table') this.#virtual.set(table.toLowerCase(), [table, sql]);
+      else this.#viewsMayHide ||= HIDING_JOIN.test(sql);
+    });
+  }
+
+  /** All tables behind `sql`, of which the authorizer has `named` some. */
+  of(sql: string, named: readonly string[]): string[] {
+    let found = this.#known.get(named);
+    if (found === undefined) this.#known.set(named, (found = this.#find(sql, named)));
+    return found;
+  }
+
+  #find(sql: string, named: readonly string[]): string[] {
+    const tables = new Set(named);
+    if (this.#viewsMayHide || HIDING_JOIN.test(sql)) this.#addOpened(sql, tables);
+    // The loop comes to what it adds.
+    for (const name of tables) {
+      const owner = ownerOfShadow(name);
+      if (this.#virtual.has(owner)) tables.add(owner);
+      const source = sourceOf(this.#virtual.get(name)?.[1] ?? '');
+      if (source) this.#addOpened(selectAllOf(source), tables);
+    }
+    return [...tables];
+  }
+
+  #addOpened(sql: string, tables: Set<string>): void {
+    const opened = this.#opened(sql);
+    for (const page of opened) {
+      const name = this.#byPage.get(page);
+      if (name !== undefined) tables.add(name);
+    }
+    if (!opened.some((one) => typeof one === 'string')) return;
+    for (const [name, [written]] of this.#virtual) {
+      if (this.#opened(selectAllOf(written)).some((one) => opened.includes(one))) tables.add(name);
+    }
+  }
+
+  /** Root pages, and addresses of virtual tables. None where the text cannot be compiled, as the EXPLAIN of some PRAGMAs. */
+  #opened(sql: string): SqlValue[] {
+    const opened: SqlValue[] = [];
+    try {
+      this.#inspector.each(`EXPLAIN ${sql}`, (at) => {
+        const opcode = at.column(1);
+        if (opcode === 'OpenRead' || opcode === 'ReopenIdx') opened.push(at.column(3));
+        else if (opcode === 'VOpen') opened.push(at.column(5));
+      });
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+    }
+    return opened;
+  }
+}
+
+/** Whether an error says that a text is wrong or forbidden, rather than that the engine is in trouble. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof SqlError && (error.kind === 'sql' || error.kind === 'not-allowed');
+}
