@@ -1,19 +1,21 @@
 /**
  * How long volatile caches remember what became of a write, so that one that is sent again takes effect once; of how many senders,
- * and how many bytes of values. Sessions are not opened here: one begins with its first write. An idempotency key is a session of
+ * how many writes, and how many bytes of values. Sessions are not opened here: one begins with its first write. An idempotency key is a session of
  * one write.
  */
-import { Session } from '../../state-machine/sessions/session.ts';
 import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { readValue, writeValue } from '../../wire/value.ts';
+import { KeptAnswers } from './answers.ts';
 
 /** A sender that is silent for so long is forgotten, replicated milliseconds. */
 const SENDER_MS = 600_000;
 /** Beyond so many those are forgotten that have been silent longest. */
 const MAX_SENDERS = 100_000;
+/** The same beyond so many outcomes of all senders together. */
+const MAX_OUTCOMES = 400_000;
 /** Values that `swap` and `take` answered are kept up to this length, all together. */
 const KEPT_BYTES = 32 * 1024 * 1024;
 /** How exactly it is known when a sender wrote last, milliseconds. */
@@ -24,15 +26,19 @@ export interface Sender {
   readonly name: number | string;
   /** Of the request that brought a key; '' for a session. */
   readonly hash: string;
-  readonly session: Session;
+  readonly answers: KeptAnswers;
+  /** Senders of earlier generations may be in a snapshot, and are not changed. */
+  readonly generation: number;
+  /** When it wrote last, replicated milliseconds. */
+  used: number;
 }
 
 /** See the file's comment. */
 export class Senders {
   /** The one that has been silent longest comes first. */
   readonly #all = new Map<number | string, Sender>();
-  /** Sessions of earlier generations may be in a snapshot, and are not changed. */
   #generation = 0;
+  #outcomes = 0;
   #keptBytes = 0;
   #now = 0;
   /** Commands of one sender mostly follow each other. */
@@ -44,11 +50,10 @@ export class Senders {
     if (now === this.#now) return;
     this.#now = now;
     this.#last = undefined;
-    for (const { name, session } of this.#all.values()) {
-      if (session.used + SENDER_MS >= now && this.#all.size <= MAX_SENDERS) return;
-      session.forEach((_, outcome) => {
-        this.drop(outcome);
-      });
+    for (const { name, used, answers } of this.#all.values()) {
+      const isFull = this.#all.size > MAX_SENDERS || this.#outcomes > MAX_OUTCOMES;
+      if (used + SENDER_MS >= now && !isFull) return;
+      for (const outcome of answers.bySequence.values()) this.drop(outcome);
       this.#all.delete(name);
     }
   }
@@ -58,43 +63,53 @@ export class Senders {
     const { key, acknowledged } = command;
     const hash = key ? key.hash.join() : '';
     const sender = this.#find(key ? `${key.key}\n${key.scope}` : command.session, hash);
-    const { session } = sender;
+    const { answers } = sender;
     const sequence = key ? 1 : command.sequence;
     if (sender.hash !== hash) {
       const message = 'this idempotency key was used for another request';
       return { ok: false, index, error: new QuorliteError('IDEMPOTENCY_MISMATCH', message) };
     }
-    if (acknowledged > session.base) session.acknowledge(acknowledged, this);
-    if (sequence < session.base) return notKept(index, 'unknown');
-    const known = session.at(sequence) as CommandOutcome | undefined;
+    if (acknowledged > answers.base) answers.acknowledge(acknowledged, this);
+    if (sequence < answers.base) return notKept(index, 'unknown');
+    const known = answers.bySequence.get(sequence);
     if (known !== undefined) return known;
     const outcome = run();
-    const kept = this.#keptBytes + bytesOf(outcome);
-    session.set(sequence, kept > KEPT_BYTES ? notKept(index, 'applied') : outcome);
-    if (kept <= KEPT_BYTES) this.#keptBytes = kept;
+    const kept =
+      this.#keptBytes + bytesOf(outcome) > KEPT_BYTES ? notKept(index, 'applied') : outcome;
+    answers.bySequence.set(sequence, kept);
+    this.#keep(kept);
     return outcome;
   }
 
   #find(name: number | string, hash: string): Sender {
     if (this.#last?.name === name) return this.#last;
     const generation = this.#generation;
+    const used = this.#now;
     let sender = this.#all.get(name) ?? {
       name,
       hash,
-      session: new Session(0, this.#now, generation),
+      answers: new KeptAnswers(),
+      generation,
+      used,
     };
-    if (sender.session.generation !== generation) {
-      sender = { ...sender, session: sender.session.clone(generation) };
+    if (sender.generation !== generation) {
+      sender = { ...sender, answers: new KeptAnswers(sender.answers), generation };
     }
-    if (sender.session.used !== this.#now) this.#all.delete(name);
-    sender.session.used = this.#now;
+    if (sender.used !== used) this.#all.delete(name);
+    sender.used = used;
     this.#all.set(name, sender);
     this.#last = sender;
     return sender;
   }
 
+  #keep(outcome: CommandOutcome): void {
+    this.#outcomes++;
+    this.#keptBytes += bytesOf(outcome);
+  }
+
   /** An outcome is not kept any more. */
   drop(outcome: CommandOutcome): void {
+    this.#outcomes--;
     this.#keptBytes -= bytesOf(outcome);
   }
 
@@ -109,19 +124,19 @@ export class Senders {
   restore(input: ByteReader): void {
     const name = readValue(input) as number | string;
     const hash = input.text();
-    const session = Session.decode(0, input.blob(), this.#generation);
-    session.forEach((_, outcome) => {
-      this.#keptBytes += bytesOf(outcome);
-    });
-    this.#all.set(name, { name, hash, session });
+    const used = input.uint();
+    const answers = KeptAnswers.read(input);
+    for (const outcome of answers.bySequence.values()) this.#keep(outcome);
+    this.#all.set(name, { name, hash, answers, generation: this.#generation, used });
   }
 }
 
 /** Appends a sender to a snapshot. */
-export function writeSender(out: ByteWriter, { name, hash, session }: Sender): void {
+export function writeSender(out: ByteWriter, { name, hash, used, answers }: Sender): void {
   writeValue(out, name);
   out.text(hash);
-  out.blob(session.encode());
+  out.uint(used);
+  answers.write(out);
 }
 
 function bytesOf(outcome: CommandOutcome): number {
