@@ -30,7 +30,7 @@ import { threadsOf } from './reads/threads-of.ts';
 import { NodeMemory } from './recovery/node-memory.ts';
 import { type RecoverOptions, recover, removedBefore, wholeBoot } from './recovery/recover.ts';
 import { Arrival } from './replica/caught-up.ts';
-import { expireWhenDue } from './replica/expiry.ts';
+import { expireWhenDue, stampForPeer } from './replica/expiry.ts';
 import { Replica } from './replica/replica.ts';
 import type { ReplicaHooks } from './replica/replica-options.ts';
 import { Ticker } from './replica/ticker.ts';
@@ -204,6 +204,7 @@ export class Node implements NodeParts {
     }
     if (this.sleepers.up(peer.hello)) this.#updatePeers();
     if (!known) this.options.logger.info('peer connected', { peer: node });
+    stampForPeer(this);
     this.volatile?.group.met(peer);
     this.#changed(peer);
     if (this.pristine) this.joining.step();

@@ -49,3 +49,63 @@ test('evicts and expires alike on all nodes, also on one that comes with a snaps
   expect(cluster.converge().hash).toBe(hash);
   expect(everywhere(cluster, keys)).toEqual(Array(3).fill([null, null, null, value, value]));
 });
+
+const TTL_MS = 60_000;
+const IDLE_MS = 40_000;
+
+/** Stops the leader; returns when there is another. */
+function killLeader(cluster: VirtualCluster): number {
+  const { id, process } = cluster.leader()!;
+  process.crash();
+  cluster.elect();
+  return id;
+}
+
+/** How long after its time an entry ends when `disturb` is done to the idle cluster, milliseconds. */
+function lateness(disturb: (cluster: VirtualCluster) => void): number {
+  const cluster = founded(3);
+  const began = cluster.world.nowMs;
+  cluster.write(cluster.leader()!.id, change({ key: 'k', set: 1, ttlMs: TTL_MS }));
+  cluster.world.run(IDLE_MS);
+  disturb(cluster);
+  while (!everywhere(cluster, ['k']).flat().includes(null));
+  return cluster.world.nowMs - began - TTL_MS;
+}
+
+test.each<[string, (cluster: VirtualCluster) => void]>([
+  ['the leader dies', killLeader],
+  [
+    'two leaders die',
+    (cluster) => {
+      cluster.member(killLeader(cluster)).process.restart();
+      cluster.world.run(2000);
+      killLeader(cluster);
+    },
+  ],
+  [
+    'the followers start anew and the leader dies',
+    (cluster) => {
+      for (const id of others(cluster, cluster.leader()!.id)) {
+        cluster.member(id).process.crash();
+        cluster.member(id).process.restart();
+        cluster.world.run(1000);
+      }
+      killLeader(cluster);
+    },
+  ],
+])('the time of an idle cluster counts when %s', (_, disturb) => {
+  const late = lateness(disturb);
+  expect(late).toBeGreaterThanOrEqual(0);
+  expect(late).toBeLessThan(6000);
+});
+
+test('the time without a leader does not count', () => {
+  const late = lateness((cluster) => {
+    const gone = [cluster.leader()!.id, others(cluster, cluster.leader()!.id)[0]!];
+    for (const id of gone) cluster.member(id).process.crash();
+    cluster.world.run(30_000);
+    for (const id of gone) cluster.member(id).process.restart();
+    cluster.elect();
+  });
+  expect(late).toBeGreaterThanOrEqual(30_000);
+});

@@ -28,6 +28,7 @@ import { Proposals } from '../writes/proposals.ts';
 import { newStamper } from '../writes/stamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
+import { IdleTime } from './idle-time.ts';
 import { Inbox } from './inbox.ts';
 import type { Pacer } from './pacer.ts';
 import type { ReplicaOptions } from './replica-options.ts';
@@ -54,6 +55,7 @@ export class Replica {
   #written: number[] = [];
   readonly #toApply: ApplyQueue;
   readonly #slow: SlowHold;
+  readonly #idle: IdleTime;
   #leader: ReplicaId = 0;
   #term = 0;
 
@@ -64,6 +66,7 @@ export class Replica {
     this.clock = new TurnClock(platform.clock);
     this.inbox = new Inbox(limits.maxInboxBytes);
     this.#slow = new SlowHold(platform.clock, timing);
+    this.#idle = new IdleTime(timing.electionMs);
     this.stateMachine = options.stateMachine;
     this.raft = createRaft(options.start);
     this.applyWaiters = new ApplyWaiters(this.stateMachine.applied.index, () => {
@@ -233,7 +236,10 @@ export class Replica {
 
   #deliver(): void {
     this.inbox.empty((message) => {
-      if (message.from === this.raft.leader) this.#slow.leaderSpoke();
+      const isOfLeader = message.from === this.raft.leader;
+      if (isOfLeader) this.#slow.leaderSpoke();
+      if (isOfLeader || this.raft.role === 'leader') this.#idle.heard(this.clock.now());
+      this.#idle.appended(message.entries);
       (this.#pacer ??= this.#newPacer()).heard(message);
       this.raft.step(message);
     });
@@ -287,6 +293,7 @@ export class Replica {
   #write(write: StorageWrite): void {
     const { token } = write;
     this.#mark?.('appended', write.entries);
+    this.#idle.appended(write.entries);
     this.#options.log.append(write, (error) => {
       if (error) {
         this.fail(error);
@@ -321,7 +328,8 @@ export class Replica {
     if (state.role === 'leader') {
       const { raft, stateMachine } = this;
       const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
-      this.proposals.lead(newStamper(this.#options.platform.clock, raft, stateMachine, isAlone));
+      const { clock } = this.#options.platform;
+      this.proposals.lead(newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms));
     }
     this.#options.hooks.roleChanged(state);
   }
@@ -389,6 +397,7 @@ export class Replica {
   installed(machine: StateMachine, membership: Membership): void {
     const { index, term } = machine.applied;
     this.stateMachine = machine;
+    this.#idle.reset();
     this.#toApply.skip(index);
     this.#toApply.paused = false;
     this.raft.installed({ index, term, membership });

@@ -58,12 +58,16 @@ export class Stamper {
   }
 }
 
-/** Stamps of a new leader: they continue behind the newest entry of its log, applied or not. `isAlone`: it is the only voter. */
+/**
+ * Stamps of a new leader: they continue `idleMs` behind the newest entry of its log, applied or not. `isAlone`: it is the only
+ * voter.
+ */
 export function newStamper(
   clock: Clock,
   raft: Pick<Raft, 'firstIndex' | 'lastIndex' | 'entries'>,
   stateMachine: Pick<StateMachine, 'applied' | 'wall' | 'elapsed'> & { readonly level?: number },
   isAlone: boolean = false,
+  idleMs: number = 0,
 ): Stamper {
   const { applied, wall, elapsed, level = 1 } = stateMachine;
   const from = Math.max(raft.firstIndex, applied.index + 1);
@@ -74,5 +78,6 @@ export function newStamper(
   // At feature level 1 sessions and keys outlive any pause.
   const isRaised = level > 1 || entries.some(({ kind }) => kind === EntryKind.level);
   const sleptMs = isAlone && isRaised && last.wall > 0 ? Math.floor(clock.wallMs()) - last.wall : 0;
-  return new Stamper(clock, last, Math.max(0, sleptMs));
+  if (sleptMs > 0) return new Stamper(clock, last, sleptMs);
+  return new Stamper(clock, { wall: last.wall, elapsed: last.elapsed + Math.floor(idleMs) });
 }
