@@ -84,4 +84,8 @@ export const ExitCode = {
   usage: 2,
   noQuorum: 3,
   unknown: 4,
+  /** Of `quorlite sim`: how a run failed. */
+  crash: 5,
+  safety: 6,
+  liveness: 7,
 } as const;

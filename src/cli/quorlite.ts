@@ -97,6 +97,11 @@ export const quorliteCommand: Command = {
       summary: 'measure a running cluster',
       load: async () => (await import('./bench/bench.ts')).benchCommand,
     },
+    {
+      name: 'sim',
+      summary: 'run whole clusters under faults in virtual time, from a seed',
+      load: async () => (await import('./sim/sim.ts')).simCommand,
+    },
   ],
   examples: ['quorlite dev', 'quorlite sql http://127.0.0.1:4001', 'quorlite help serve'],
 };

@@ -8,6 +8,7 @@ import { createTokens } from '../modules/tokens/client.ts';
 import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
 import { asQuorliteError } from '../wire/error.ts';
+import { latePart } from './at-hand.ts';
 import { createBackups } from './backups.ts';
 import { checkAddress, checkMember, createCallLimits, freshness } from './call-options.ts';
 import type { Client, IntegerMode } from './contract.ts';
@@ -53,9 +54,11 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     txn,
     async begin(options) {
       if (!interactive) {
-        const code = await import('./interactive/begin.ts').catch((error) => {
-          throw asQuorliteError(error, 'not-applied');
-        });
+        const code = await latePart('begin', () => import('./interactive/begin.ts')).catch(
+          (error) => {
+            throw asQuorliteError(error, 'not-applied');
+          },
+        );
         interactive ??= new code.ClientTransactions({ driver, dates, integers, callLimits });
       }
       return interactive.begin(options);

@@ -2,15 +2,19 @@
  * Errors as callers get them: with what SQLite's code tells, which neither the client protocol nor the first release carries. It
  * is loaded with the first error that lacks it; when it does not come, the error is told as it is.
  */
+
 import { mapErrors } from '../wire/constraint-notes.ts';
 import { lacksReading, type QuorliteError, withReading } from '../wire/error.ts';
 import type { CommandOutcome } from '../wire/result.ts';
+import { latePart } from './at-hand.ts';
 
 type Reader = (error: QuorliteError) => QuorliteError;
 
 /** What adds to errors; what does nothing when it cannot be loaded. */
 async function loadReader(): Promise<Reader> {
-  const reading = await import('../wire/sqlite-reading.ts').catch(() => null);
+  const reading = await latePart('reading', () => import('../wire/sqlite-reading.ts')).catch(
+    () => null,
+  );
   return (error) => (reading === null ? error : withReading(error, reading.readSqlite));
 }
 

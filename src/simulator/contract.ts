@@ -6,6 +6,8 @@
 import type { Client } from '../client/contract.ts';
 import type { ConnectOptions } from '../client/remote/connect.ts';
 import type { Random } from '../runtime/virtual/random.ts';
+import type { CommandOutcome } from '../wire/result.ts';
+import type { SqlInput } from '../wire/value.ts';
 
 /** A kind of load, with the oracle that judges it. */
 export interface Workload {
@@ -35,6 +37,15 @@ export interface SimulatedClientOptions extends Omit<ConnectOptions, 'runtime' |
   readonly nodes?: readonly number[] | undefined;
 }
 
+/** A statement that is posted to one node. */
+export interface PostedWrite {
+  readonly sql: string;
+  readonly params: SqlInput[];
+  /** Its idempotency key. */
+  readonly key?: string | undefined;
+  readonly timeoutMs: number;
+}
+
 /** What may befall this run, for oracles whose promise depends on it. What was acknowledged is never lost in any run. */
 export interface Conditions {
   /** Wall clocks of nodes may jump, by hours and both ways. */
@@ -43,6 +54,8 @@ export interface Conditions {
   readonly driftPpm: number;
   /** Nodes may lose their memory, all of them at once too. */
   readonly restarts: boolean;
+  /** The cluster may have one voter only, at times. */
+  readonly soleVoter: boolean;
   /** The feature level at which the cluster is founded. */
   readonly firstLevel: 1 | 2;
 }
@@ -63,6 +76,11 @@ export interface WorkloadContext {
   sleep(ms: number): Promise<void>;
   /** A remote client in a process of its own, whose connections suffer as those of nodes do. It is closed with the run. */
   connect(options?: SimulatedClientOptions): Client;
+  /**
+   * A write without a session, as `POST /v1/execute` makes it at node `node`. When that is down the answer is `NO_QUORUM`, not
+   * applied; when it does not answer, `TIMEOUT`, unknown.
+   */
+  post(node: number, write: PostedWrite): Promise<CommandOutcome>;
   /** Adds to a figure of the summary, such as `writes` or `unknown`; it is shown behind the workload's name. */
   count(what: string, by?: number): void;
 }

@@ -129,7 +129,7 @@ export class VirtualCluster {
         large: given.large?.includes(id),
         wakeMs: given.wakeMs?.[id],
       },
-    });
+    }).service;
   }
 
   member(id: number): VirtualMember {

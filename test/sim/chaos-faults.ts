@@ -1,6 +1,6 @@
 /** What befalls a chaotic cluster. Everything that takes a disk away leaves a majority of whole ones. */
 import type { Random } from '../../src/runtime/virtual/random.ts';
-import { copyDisk } from '../kit/copy-disk.ts';
+import { copyDisk } from '../../src/simulator/cluster/copy-disk.ts';
 import { urlOf, type VirtualCluster, type VirtualMember } from '../kit/virtual-cluster.ts';
 
 /** The node that comes and goes. */

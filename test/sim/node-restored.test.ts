@@ -3,7 +3,7 @@
  * twice nor help to forget what it had acknowledged (rules M6, D13).
  */
 import { expect, test } from 'vitest';
-import { copyDisk } from '../kit/copy-disk.ts';
+import { copyDisk } from '../../src/simulator/cluster/copy-disk.ts';
 import { founded, others } from '../kit/founded.ts';
 
 test.each([1, 2, 5])(

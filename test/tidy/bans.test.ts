@@ -37,6 +37,8 @@ const RUNTIME_DIFFERENCES: readonly Ban[] = [
   { what: '** with what may be a fraction', pattern: /\*\*=?(?!\s*\d+\b(?!\s*\.\d))/g },
 ];
 
+const LATE_CODE: Ban = { what: 'import()', pattern: /(?<![.\w$])import\s*\(/g };
+
 const NODE_ONLY: readonly Ban[] = [
   { what: 'Buffer', pattern: /(?<![.\w$])Buffer\b/g },
   {
@@ -83,6 +85,12 @@ describe('determinism', () => {
   test('the virtual runtime has its time and chance from the seed', () => {
     const bans = [...CLOCKS_AND_CHANCE, ...PROMISES, ...RUNTIME_DIFFERENCES];
     expect(sources(['src/runtime/virtual']).flatMap((s) => violations(s, bans))).toEqual([]);
+  });
+
+  test('the simulator too; its promises wait for one turn of the loop, whenever that comes', () => {
+    const all = sources(['src/simulator']).filter(({ path }) => !path.endsWith('/turns.ts'));
+    const bans = [...CLOCKS_AND_CHANCE, ...RUNTIME_DIFFERENCES, LATE_CODE];
+    expect(all.flatMap((source) => violations(source, bans))).toEqual([]);
   });
 
   test('the node, its log and its network take clock and chance from the platform', () => {

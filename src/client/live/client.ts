@@ -1,8 +1,10 @@
 /** `db.live(…)`, `db.queryCache` and reads with `cache`: what every client has of them before their code is loaded. */
+
 import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { type Params, writeParams } from '../../wire/value.ts';
 import { clientClosed } from '../abort.ts';
+import { latePart } from '../at-hand.ts';
 import { checkOptions, driverQuery, type FillLimits } from '../call-options.ts';
 import type { Client, IntegerMode, LiveOptions, Sql } from '../contract.ts';
 import type { Dates } from '../dates.ts';
@@ -24,7 +26,7 @@ export function createTracking(
   const all = new Set<AbortController>();
   let cache: CachedReads | undefined;
   const late = () =>
-    import('./late.ts').catch((error) => {
+    latePart('live', () => import('./late.ts')).catch((error) => {
       throw asQuorliteError(error, 'not-applied');
     });
   const loadCache = () => late().then((code) => (cache ??= new code.CachedReads(tools)));

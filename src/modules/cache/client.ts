@@ -1,4 +1,5 @@
 /** `db.cache(…)`: what applications call. */
+import { latePart } from '../../client/at-hand.ts';
 import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
@@ -155,7 +156,7 @@ export function createCaches(
         change(DELETE, options, () => [cache, key, conditionOf(options?.onlyIf)]),
       clear: (options) => change(CLEAR, options, () => [cache]),
       async getOrSet(key, make, options) {
-        const { getOrSet } = await import('./get-or-set.ts');
+        const { getOrSet } = await latePart('getOrSet', () => import('./get-or-set.ts'));
         return getOrSet(own, { name: cache, volatile, open, lock }, key, make, options);
       },
     };

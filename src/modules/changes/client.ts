@@ -1,4 +1,5 @@
 /** `db.changes(…)`: what applications call, and what they get. */
+import { latePart } from '../../client/at-hand.ts';
 import { checkOptions } from '../../client/call-options.ts';
 import type { IntegerMode, ReadOptions, Row } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
@@ -105,7 +106,7 @@ export function createChanges(
     const first = page(from, 0);
     first.catch(() => {});
     return (async function* () {
-      const { follow } = await import('./listen.ts');
+      const { follow } = await latePart('changes', () => import('./listen.ts'));
       yield* follow({ ...options, page, clock, integers }, from, first);
     })();
   };

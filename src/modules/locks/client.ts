@@ -1,6 +1,8 @@
 /** `db.lock(…)`, `db.semaphore(…)`, `db.lead(…)` and `db.locks()`: what applications call. */
 /// <reference lib="esnext.disposable" preserve="true" />
+
 import { aborted as abortedCall, clientClosed } from '../../client/abort.ts';
+import { latePart } from '../../client/at-hand.ts';
 import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
@@ -74,7 +76,7 @@ export function createLocks(
   const lost = (what: string): QuorliteError => new QuorliteError('LOCK_LOST', what);
   const aborted = (signal: AbortSignal): QuorliteError => abortedCall(signal, 'not-applied');
   const holding: Holding = { calls, clock, held, lost, aborted };
-  const late = () => import('./late.ts');
+  const late = () => latePart('locks', () => import('./late.ts'));
   const lock: Locks['lock'] = async (key, options) => {
     checkOptions('lock', options, [...LEAD_OPTIONS, 'waitMs', 'token']);
     return (await late()).hold(holding, key, options);

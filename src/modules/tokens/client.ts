@@ -1,4 +1,5 @@
 /** `db.tokens`: what admins call. */
+import { latePart } from '../../client/at-hand.ts';
 import type { CallOptions } from '../../client/contract.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { Grant } from '../../wire/grant.ts';
@@ -41,7 +42,8 @@ export interface Tokens {
 
 /** See `Tokens`. Few clients use them: their code is loaded with the first call. */
 export function createTokens({ write }: ModuleCalls): Tokens {
-  const late = async (): Promise<Tokens> => (await import('./late.ts')).tokenCalls(write);
+  const late = async (): Promise<Tokens> =>
+    (await latePart('tokens', () => import('./late.ts'))).tokenCalls(write);
   return {
     create: async (...args) => (await late()).create(...args),
     revoke: async (...args) => (await late()).revoke(...args),

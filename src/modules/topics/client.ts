@@ -1,5 +1,6 @@
 /** `db.notify(…)`, `db.listen(…)` and `db.topics()`: what applications call. */
 
+import { latePart } from '../../client/at-hand.ts';
 import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
@@ -90,7 +91,7 @@ export function createTopics(
   clock: Pick<Driver, 'pause' | 'monotonicMs'>,
 ): Topics {
   const { read, write, list } = calls;
-  const groups = () => import('./consume.ts');
+  const groups = () => latePart('consume', () => import('./consume.ts'));
   /** Index of the last event of this client: for a listener that begins behind it, that is no news. */
   let minIndex = 0;
   return {
@@ -117,7 +118,7 @@ export function createTopics(
       const first = page(from, 0);
       first.catch(() => {});
       return (async function* () {
-        const { follow } = await import('./listen.ts');
+        const { follow } = await latePart('listen', () => import('./listen.ts'));
         yield* follow({ page, clock, signal, readContent }, from, first);
       })();
     },

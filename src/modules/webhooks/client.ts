@@ -1,4 +1,5 @@
 /** `db.webhooks`: what admins call. */
+import { latePart } from '../../client/at-hand.ts';
 import type { CallOptions } from '../../client/contract.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 
@@ -47,7 +48,8 @@ export interface Webhooks {
 
 /** See `Webhooks`. Few clients use them: their code is loaded with the first call. */
 export function createWebhooks({ write }: ModuleCalls): Webhooks {
-  const late = async (): Promise<Webhooks> => (await import('./late.ts')).webhookCalls(write);
+  const late = async (): Promise<Webhooks> =>
+    (await latePart('webhooks', () => import('./late.ts'))).webhookCalls(write);
   return {
     set: async (...args) => (await late()).set(...args),
     delete: async (...args) => (await late()).delete(...args),

@@ -195,6 +195,7 @@ export class End implements Link {
     if (!this.open) return;
     this.#out.put({ type: 'message', bytes });
     this.#onLost?.();
+    this.life.onSend?.();
   }
 
   close(reason: string = 'closed'): void {

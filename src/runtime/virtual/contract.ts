@@ -102,6 +102,8 @@ export interface VirtualProcess extends VirtualRuntime {
   readonly paused: boolean;
   /** Grows with each start; the first is 1. */
   readonly starts: number;
+  /** Called behind each message that this life sends, and may end it there; null: nothing is. */
+  onSend: (() => void) | null;
   /** `kill -9`: everything written stays, peers see their connections close. */
   kill(): void;
   /**

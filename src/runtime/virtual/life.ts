@@ -15,6 +15,8 @@ export class Life {
   /** When it began, true microseconds. */
   readonly bornAt: number;
   alive = true;
+  /** Called behind each message that it sends. */
+  onSend: (() => void) | null = null;
   readonly #scheduler: Scheduler;
   readonly #held: WorldEvent[] = [];
   /** Until when its one thread is busy with what it did last, true microseconds. */

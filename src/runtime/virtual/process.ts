@@ -64,6 +64,14 @@ export class Process implements VirtualProcess {
     return must(this.#dialer, `${this.name} is dead`);
   }
 
+  get onSend(): (() => void) | null {
+    return this.#life?.onSend ?? null;
+  }
+
+  set onSend(run: (() => void) | null) {
+    if (this.#life !== null) this.#life.onSend = run;
+  }
+
   /** The life that runs now; null when the process is dead. */
   get life(): Life | null {
     return this.#life;

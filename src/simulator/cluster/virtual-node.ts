@@ -2,16 +2,17 @@
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
+import type { NodeInside } from '../../node/inside.ts';
 import type { NodeOptions } from '../../node/node-options.ts';
 import * as seldom from '../../node/operators-late.ts';
-import { openNode } from '../../node/service.ts';
+import { openInspectedNode } from '../../node/service.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
 import type { SyncMode } from '../../storage/contract.ts';
 import { createFileLogStore } from '../../storage/file-log/file-log.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
 import { openFileBacking } from '../../storage/page-backing/file.ts';
-import { silentLogger } from '../../telemetry/logger.ts';
+import { type Logger, silentLogger } from '../../telemetry/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
@@ -38,23 +39,36 @@ export function urlOf(id: number): string {
   return `http://n${id}:4001`;
 }
 
+/** A running node, from outside and from inside. */
+export interface VirtualNode {
+  readonly service: NodeService;
+  readonly inside: NodeInside;
+}
+
+/** A transport that takes the connections of node `node`; not started. */
+export function openVirtualTransport(
+  runtime: VirtualRuntime,
+  node: number,
+  logger: Logger,
+  secret = 'a secret that all nodes share',
+): Transport {
+  const { dialer, platform } = runtime;
+  const limits = transportLimits(DEFAULT_LIMITS);
+  const transport = createLinkTransport({ dialer, platform, secret, logger, limits });
+  runtime.listen(urlOf(node), (link, remote) => transport.accept(link, remote));
+  return transport;
+}
+
 /** Opens it and lets it listen for its peers. Throws what `openNode` throws. */
-export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptions): NodeService {
+export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptions): VirtualNode {
   const { node, sync, segmentBytes } = given;
   const { platform } = runtime;
   const { clock, timers, entropy } = platform;
   const logger = given.options.logger ?? silentLogger;
   const folder = runtime.folder(DATA_FOLDER);
   folder.lock();
-  const link = createLinkTransport({
-    dialer: runtime.dialer,
-    platform,
-    secret: given.secret ?? 'a secret that all nodes share',
-    logger,
-    limits: transportLimits(DEFAULT_LIMITS),
-  });
-  runtime.listen(urlOf(node), (socket, remote) => link.accept(socket, remote));
-  return openNode({
+  const link = openVirtualTransport(runtime, node, logger, given.secret);
+  return openInspectedNode({
     company: () => company,
     seldom,
     node,
@@ -76,6 +90,7 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
       log: createFileLogStore({ folder, sync, clock, timers, entropy, segmentBytes }),
       snapshots: createSnapshotStore({ folder }),
       sync,
+      folder,
       openPages: () => openFileBacking(folder),
     },
     ...given.options,

@@ -1,0 +1,143 @@
+/** `quorlite sim`: which seeds are run with what, and which exit code tells how they ended. */
+import { loadAnySqliteEngine } from '../../../wasm/load/node.ts';
+import { runCampaign } from '../../simulator/campaign.ts';
+import { FAULTS } from '../../simulator/faults/list.ts';
+import type { RunKind, RunResult } from '../../simulator/result.ts';
+import { type SimulateOptions, simulate } from '../../simulator/simulate.ts';
+import { WORKLOADS } from '../../simulator/workloads/list.ts';
+import { type Command, ExitCode, type Flags, type Invocation } from '../command.ts';
+import { UsageError } from '../usage.ts';
+import { printCampaign, printFailure, printRun } from './report.ts';
+
+const DEFAULT_SEEDS = 100;
+/** A campaign ends when so many seeds have failed. */
+const MAX_FAILURES = 10;
+/** How often a campaign says how far it is, milliseconds. */
+const PROGRESS_MS = 30_000;
+/** Flags that change what a seed does. */
+const NARROWING = ['kind', 'workloads', 'faults'] as const;
+
+/** `quorlite sim`. */
+export const simCommand: Command = {
+  name: 'sim',
+  summary: 'run whole clusters under faults in virtual time, from a seed',
+  flags: {
+    seed: { type: 'integer', shape: 'N', help: 'run this one seed, and show all about it' },
+    seeds: { type: 'integer', shape: 'N', help: 'run so many', fallback: `${DEFAULT_SEEDS}` },
+    minutes: { type: 'integer', shape: 'N', help: 'run seeds for so long' },
+    from: { type: 'integer', shape: 'N', help: 'the first of these seeds', fallback: '1' },
+    kind: {
+      type: 'text',
+      choices: ['node', 'core'],
+      help: 'only whole nodes, or only bare consensus cores',
+      fallback: 'nodes for odd seeds',
+    },
+    workloads: { type: 'text', shape: 'A,B', help: 'draw from these workloads only' },
+    faults: { type: 'text', shape: 'A,B', help: 'draw from these faults only; none: no faults' },
+    log: {
+      type: 'boolean',
+      help: 'with --seed of whole nodes: tell faults and their logs on stderr',
+    },
+  },
+  details: `Needs no cluster, and touches neither disk nor network. A seed decides everything: the size of the cluster, its limits,
+which workloads and faults take part, and each moment of the run. With one release it gives one trace hash on every runtime.
+--workloads and --faults are about whole nodes, and leave the cores out.
+
+Workloads: ${WORKLOADS.map(({ name }) => name).join(', ')}.
+
+Faults: ${FAULTS.map(({ name }) => name).join(', ')}.
+
+Exit codes: ${ExitCode.crash} a node or a client crashed, ${ExitCode.safety} a promise was broken, ${ExitCode.liveness} the healed cluster did not get on. A campaign
+has that of its first failure, and ends with its ${MAX_FAILURES}th.`,
+  examples: [
+    'quorlite sim --seed 7',
+    'quorlite sim --minutes 60 --from 100000',
+    'quorlite sim --seeds 20 --faults crash,partition',
+  ],
+  run: sim,
+};
+
+async function sim(invocation: Invocation): Promise<number> {
+  const { flags } = invocation;
+  const seed = flags.integer('seed');
+  const many = ['seeds', 'minutes', 'from'].find((name) => flags.integer(name) !== undefined);
+  if (seed !== undefined && many !== undefined)
+    throw new UsageError(`--seed runs one seed, --${many} is for many`, 'leave one of them out');
+  if (seed === undefined && flags.on('log'))
+    throw new UsageError('--log tells the story of one seed', 'name it with --seed');
+  const options = { ...narrowing(flags), engine: await loadAnySqliteEngine() };
+  const failed =
+    seed === undefined ? campaign(invocation, options) : one(invocation, seed, options);
+  return ExitCode[(await failed)?.failure?.kind ?? 'ok'];
+}
+
+async function one(
+  { flags, output }: Invocation,
+  seed: number,
+  options: SimulateOptions,
+): Promise<RunResult> {
+  const log = flags.on('log') ? (line: string) => output.note(line) : undefined;
+  const result = await simulate(seed, { ...options, log });
+  const repeat = repeating(seed, flags);
+  output.result({ ...result, repeat }, () => printRun(result, repeat, output));
+  return result;
+}
+
+/** Resolves to the first run that failed. */
+async function campaign(
+  { flags, output }: Invocation,
+  options: SimulateOptions,
+): Promise<RunResult | undefined> {
+  const minutes = flags.integer('minutes');
+  const most = flags.integer('seeds') ?? (minutes === undefined ? DEFAULT_SEEDS : Infinity);
+  if (most < 1 || minutes === 0) throw new UsageError('a campaign needs at least one seed');
+  const began = performance.now();
+  const end = began + (minutes ?? Infinity) * 60_000;
+  let toldAt = began;
+  const result = await runCampaign(
+    {
+      from: flags.integer('from') ?? 1,
+      goesOn: ({ seeds, failures }) =>
+        seeds < most && failures < MAX_FAILURES && performance.now() < end,
+      ran(run) {
+        if (run.failure && !output.json) printFailure(run, repeating(run.seed, flags), output);
+        if (performance.now() - toldAt < PROGRESS_MS) return;
+        toldAt = performance.now();
+        output.note(`at seed ${run.seed} after ${Math.round((toldAt - began) / 1000)} s`);
+      },
+    },
+    options,
+  );
+  const seconds = Math.round((performance.now() - began) / 1000);
+  const failures = result.failures.map((run) => ({ ...run, repeat: repeating(run.seed, flags) }));
+  output.result({ ...result, failures, seconds }, () => printCampaign(result, seconds, output));
+  return result.failures[0];
+}
+
+function narrowing(flags: Flags): Omit<SimulateOptions, 'engine'> {
+  const workloads = chosen('workloads', flags, WORKLOADS);
+  const faults = flags.text('faults') === 'none' ? [] : chosen('faults', flags, FAULTS);
+  const kind = flags.text('kind') as RunKind | undefined;
+  if (workloads === undefined && faults === undefined) return { kind };
+  if (kind === 'core') throw new UsageError('--workloads and --faults are not for --kind core');
+  return { kind: 'node', workloads, faults };
+}
+
+function chosen<T extends { readonly name: string }>(
+  flag: string,
+  flags: Flags,
+  all: readonly T[],
+): T[] | undefined {
+  const names = flags.text(flag)?.split(',');
+  if (names === undefined) return undefined;
+  const known = all.map(({ name }) => name);
+  const stranger = names.find((name) => !known.includes(name));
+  if (stranger === undefined) return all.filter(({ name }) => names.includes(name));
+  throw new UsageError(`--${flag} does not know "${stranger}"`, `there are ${known.join(', ')}`);
+}
+
+/** The command that runs `seed` as this one did. */
+function repeating(seed: number, flags: Flags): string {
+  const given = NARROWING.filter((name) => flags.text(name) !== undefined);
+  return `quorlite sim --seed ${seed}${given.map((name) => ` --${name} ${flags.text(name)}`).join('')}`;
+}

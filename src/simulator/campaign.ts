@@ -1,0 +1,62 @@
+/** Many seeds in a row, and the sums that show whether their runs got anywhere. */
+import type { Counts, RunKind, RunResult } from './result.ts';
+import { type SimulateOptions, simulate } from './simulate.ts';
+
+/** The runs of one kind. */
+export interface Tally {
+  readonly runs: number;
+  /** Sums over them, in the order of their names. */
+  readonly counts: Counts;
+}
+
+/** What came of a campaign. */
+export interface CampaignResult {
+  readonly from: number;
+  readonly seeds: number;
+  readonly tallies: { readonly [K in RunKind]: Tally };
+  readonly failures: readonly RunResult[];
+}
+
+/** Which seeds a campaign runs. */
+export interface CampaignPlan {
+  readonly from: number;
+  /** Asked before each seed. */
+  goesOn(sofar: { readonly seeds: number; readonly failures: number }): boolean;
+  /** Is told of each run. */
+  ran?(result: RunResult): void;
+}
+
+/** Runs the seeds from `plan.from` on. */
+export async function runCampaign(
+  plan: CampaignPlan,
+  options: SimulateOptions,
+): Promise<CampaignResult> {
+  const sums = { node: new Sums(), core: new Sums() };
+  const failures: RunResult[] = [];
+  let seeds = 0;
+  for (; plan.goesOn({ seeds, failures: failures.length }); seeds++) {
+    const result = await simulate(plan.from + seeds, options);
+    sums[result.kind].add(result.counts);
+    if (result.failure !== null) failures.push(result);
+    plan.ran?.(result);
+  }
+  const tallies = { node: sums.node.tally(), core: sums.core.tally() };
+  return { from: plan.from, seeds, tallies, failures };
+}
+
+class Sums {
+  #runs = 0;
+  readonly #counts = new Map<string, number>();
+
+  add(counts: Counts): void {
+    this.#runs++;
+    for (const [what, count] of Object.entries(counts)) {
+      this.#counts.set(what, (this.#counts.get(what) ?? 0) + count);
+    }
+  }
+
+  tally(): Tally {
+    const sorted = [...this.#counts].sort(([one], [other]) => (one < other ? -1 : 1));
+    return { runs: this.#runs, counts: Object.fromEntries(sorted) };
+  }
+}

@@ -1,0 +1,32 @@
+/** Faults of clocks: they jump, and change their pace within the drift of the run. */
+import type { Fault } from './contract.ts';
+
+/** The longest jumps, milliseconds: each of these is as likely. */
+const JUMPS = [100, 10_000, 5 * 3_600_000];
+
+/** The clock stays wrong. */
+export const clockJump: Fault = {
+  name: 'clock-jump',
+  async strike(scene) {
+    const { random } = scene;
+    const { name, process } = await scene.victim();
+    const ms = random.pick([-1, 1]) * random.between(1, random.pick(JUMPS));
+    scene.say(`the clock of ${name} jumps by ${ms} ms`);
+    process.clock.jumpWall(ms);
+    return true;
+  },
+};
+
+const drift: Fault = {
+  name: 'clock-drift',
+  async strike(scene) {
+    const { name, process } = await scene.victim();
+    const ppm = scene.random.pick([-1, 1]) * scene.cluster.swarm.driftPpm;
+    scene.say(`the clock of ${name} drifts by ${ppm} ppm`);
+    process.clock.setDrift(ppm);
+    return ppm !== 0;
+  },
+};
+
+/** See the file's comment. */
+export const CLOCK_FAULTS: readonly Fault[] = [clockJump, drift];

@@ -1,0 +1,94 @@
+/** Faults of disks that lose nothing: errors, no room, short writes, syncs that hang. */
+import type { FaultPlan } from '../../storage/faulty-folder.ts';
+import type { Machine } from '../cluster/machine.ts';
+import type { Fault, Scene } from './contract.ts';
+
+/** Lets `plan` decide about the operations of a disk during `time`, unless another one does. */
+export async function withPlan(
+  { process: { disk } }: Machine,
+  plan: FaultPlan,
+  time: () => Promise<unknown>,
+): Promise<boolean> {
+  if (disk.plan !== null) return false;
+  disk.plan = plan;
+  await time();
+  disk.plan = null;
+  return true;
+}
+
+/** One operation fails, some do, or all from one on; also while the node starts again. */
+const ioError: Fault = {
+  name: 'eio',
+  restarts: true,
+  strike(scene) {
+    const { random } = scene;
+    const chance = random.pick([0, 0.1, 1]);
+    let left = random.between(1, 30);
+    return failing(scene, 'EIO', () => {
+      const fails = --left === 0 || (left < 0 && random.chance(chance));
+      return fails ? { type: 'error', kind: 'io' } : null;
+    });
+  },
+};
+
+/** The write that fills the disk is cut short. Sometimes there is room for the log, and none for a checkpoint. */
+const noSpace: Fault = {
+  name: 'enospc',
+  restarts: true,
+  strike(scene) {
+    const { random } = scene;
+    const sparesLog = random.chance(0.5);
+    let room = random.below(random.pick([500, 50_000]));
+    return failing(scene, 'ENOSPC', ({ kind, file, length }) => {
+      if (kind !== 'write' || (sparesLog && file.startsWith('log'))) return null;
+      const bytes = Math.min(room, length);
+      room -= bytes;
+      if (bytes === length) return null;
+      return bytes > 0 ? { type: 'short', bytes } : { type: 'error', kind: 'no-space' };
+    });
+  },
+};
+
+async function failing(scene: Scene, what: string, plan: FaultPlan): Promise<boolean> {
+  const victim = await scene.victim();
+  let struck = false;
+  const noting: FaultPlan = (operation) => {
+    const fault = plan(operation);
+    if (fault?.type !== 'error') return fault;
+    scene.say(`${what} on ${victim.name}: ${operation.kind} of ${operation.file}`);
+    victim.diskFailed = struck = true;
+    return fault;
+  };
+  await withPlan(victim, noting, async () => {
+    if (await scene.awaits(() => struck)) await scene.linger();
+  });
+  return struck;
+}
+
+/** Reads and writes do a part of what they are asked for, as they may: no reason to stop. */
+const shortIo: Fault = {
+  name: 'short-io',
+  async strike(scene) {
+    const { random } = scene;
+    const victim = await scene.victim();
+    scene.say(`short reads and writes on ${victim.name}`);
+    const plan: FaultPlan = ({ length }) =>
+      length > 1 && random.chance(0.5) ? { type: 'short', bytes: random.between(1, length) } : null;
+    return withPlan(victim, plan, () => scene.linger());
+  },
+};
+
+const hang: Fault = {
+  name: 'disk-hang',
+  async strike(scene) {
+    const { name, process } = await scene.victim();
+    const ms = scene.random.between(10, 5 * scene.cluster.swarm.electionMs);
+    scene.say(`the disk of ${name} hangs for ${ms} ms`);
+    process.disk.hang(ms);
+    await scene.linger();
+    return true;
+  },
+};
+
+/** See the file's comment. */
+export const DISK_FAULTS: readonly Fault[] = [ioError, noSpace, shortIo, hang];

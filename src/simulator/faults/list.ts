@@ -1,0 +1,18 @@
+/** The faults that a run draws from. */
+import { CLOCK_FAULTS } from './clocks.ts';
+import type { Fault } from './contract.ts';
+import { DAMAGE_FAULTS } from './damage.ts';
+import { DISK_FAULTS } from './disks.ts';
+import { MEMBER_FAULTS } from './members.ts';
+import { NETWORK_FAULTS } from './network.ts';
+import { PROCESS_FAULTS } from './processes.ts';
+
+/** All of them; a seed picks by position. */
+export const FAULTS: readonly Fault[] = [
+  ...NETWORK_FAULTS,
+  ...PROCESS_FAULTS,
+  ...DISK_FAULTS,
+  ...DAMAGE_FAULTS,
+  ...CLOCK_FAULTS,
+  ...MEMBER_FAULTS,
+];

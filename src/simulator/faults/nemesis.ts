@@ -1,0 +1,128 @@
+/** Lets faults strike side by side for a time, at the moments when they hurt, and heals all of it in the end. */
+import type { VirtualNetwork } from '../../runtime/virtual/contract.ts';
+import type { Random } from '../../runtime/virtual/random.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { Machine } from '../cluster/machine.ts';
+import { makeWhole } from '../cluster/operator.ts';
+import type { Fault, Scene } from './contract.ts';
+
+/** How long a fault waits for its moment, in election timeouts. */
+const WAITS = 5;
+/** How long faults last at most, in election timeouts: each of these is as likely. */
+const LENGTHS = [0.05, 0.5, 2, 2, 4, 8];
+
+/** One time of faults. */
+export class Nemesis {
+  isOver = false;
+  /** The damage budget is in use. */
+  isSpent: boolean;
+  readonly cluster: Cluster;
+  readonly #random: Random;
+  readonly #strands: Promise<void>[] = [];
+
+  /** Begins at once. A cluster that is not founded yet has nothing to spare. */
+  constructor(cluster: Cluster, random: Random, faults: readonly Fault[]) {
+    this.cluster = cluster;
+    this.#random = random;
+    this.isSpent = !cluster.isWhole;
+    for (let strand = 0; faults.length > 0 && strand < cluster.swarm.strands; strand++) {
+      this.alongside((scene) => this.#strike(scene, faults));
+    }
+  }
+
+  /** Runs `work` as one more strand: the healing waits for it. */
+  alongside(work: (scene: Scene) => Promise<void>): void {
+    const scene = new Strand(this, this.#random.split(`strand ${this.#strands.length}`));
+    this.#strands.push(work(scene).catch((error) => this.cluster.run.fail(error)));
+  }
+
+  /** Ends all faults; resolves when the cluster is whole. */
+  async heal(): Promise<void> {
+    this.cluster.run.log?.('healing');
+    this.isOver = true;
+    await Promise.all(this.#strands);
+    await makeWhole(this.cluster, this.#random.split('healing'));
+  }
+
+  async #strike(scene: Scene, faults: readonly Fault[]): Promise<void> {
+    const { run, swarm } = this.cluster;
+    const { random } = scene;
+    while (!(await run.until(() => this.isOver, random.between(1, swarm.restMs)))) {
+      const fault = random.pick(faults);
+      if (await fault.strike(scene)) run.count(`fault ${fault.name}`);
+    }
+  }
+}
+
+class Strand implements Scene {
+  readonly cluster: Cluster;
+  readonly network: VirtualNetwork;
+  readonly random: Random;
+  readonly #nemesis: Nemesis;
+
+  constructor(nemesis: Nemesis, random: Random) {
+    this.#nemesis = nemesis;
+    this.cluster = nemesis.cluster;
+    this.network = nemesis.cluster.run.world.network;
+    this.random = random;
+  }
+
+  get isOver(): boolean {
+    return this.#nemesis.isOver;
+  }
+
+  async linger(): Promise<void> {
+    const { run, swarm } = this.cluster;
+    const longest = Math.ceil(this.random.pick(LENGTHS) * swarm.electionMs);
+    await run.until(() => this.isOver, this.random.between(1, longest));
+  }
+
+  async awaits(holds: () => boolean): Promise<boolean> {
+    const { run, swarm } = this.cluster;
+    return (await run.until(() => this.isOver || holds(), WAITS * swarm.electionMs)) && holds();
+  }
+
+  async victim(): Promise<Machine> {
+    const { cluster, random } = this;
+    const way = random.pick(['leader', 'anybody', 'delicate']);
+    const found = way === 'delicate' ? await this.#delicate() : null;
+    return found ?? (way === 'anybody' ? null : cluster.leader) ?? random.pick(cluster.members);
+  }
+
+  async #delicate(): Promise<Machine | null> {
+    const machines = [...this.cluster.machines];
+    const before = machines.map(stageOf);
+    const moved = (): Machine | undefined =>
+      machines.find((machine, at) => stageOf(machine) !== before[at]);
+    if (!(await this.awaits(() => moved() !== undefined))) return null;
+    const found = moved() ?? null;
+    // At once, or a few round trips later.
+    if (this.random.chance(0.5)) {
+      const { run, swarm } = this.cluster;
+      await run.sleep((this.random.below(100) / 25) * (swarm.latencyMs[1] + swarm.syncMs[1]));
+    }
+    return found;
+  }
+
+  async spend(episode: () => Promise<boolean>): Promise<boolean> {
+    const nemesis = this.#nemesis;
+    if (nemesis.isSpent || this.isOver) return false;
+    nemesis.isSpent = true;
+    const happened = await episode();
+    if (happened) await makeWhole(this.cluster, this.random);
+    nemesis.isSpent = false;
+    return happened;
+  }
+
+  say(what: string): void {
+    this.cluster.run.log?.(`FAULT ${what}`);
+  }
+}
+
+/** Changes when a node starts, votes, is elected, takes a snapshot in, or its membership is joint. */
+function stageOf({ node }: Machine): number {
+  if (node === null) return 0;
+  const { raft, installing } = node.inside.replica;
+  const flags = [raft.role === 'leader', installing, raft.membership.outgoing.length > 0];
+  return flags.reduce((stage, flag) => 2 * stage + Number(flag), raft.term + 1);
+}

@@ -1,0 +1,175 @@
+/** Faults of processes: stopped, killed, paused, without power; between two events, or at any effect within one. */
+import type { FileOperation } from '../../storage/faulty-folder.ts';
+import type { Machine } from '../cluster/machine.ts';
+import { Standstill } from '../result.ts';
+import type { Fault, Scene } from './contract.ts';
+import { withPlan } from './disks.ts';
+
+/** A shutdown takes no longer, whatever else goes on: twice `shutdownMs`, and pauses. */
+const SHUTDOWN_MS = 60_000;
+
+const kill: Fault = {
+  name: 'kill',
+  restarts: true,
+  async strike(scene) {
+    const victim = await scene.victim();
+    scene.say(`kill ${victim.name}`);
+    victim.process.kill();
+    return comeBack(scene, [victim]);
+  },
+};
+
+const shutdown: Fault = {
+  name: 'shutdown',
+  restarts: true,
+  async strike(scene) {
+    const victim = await scene.victim();
+    await shutDown(scene, victim);
+    return comeBack(scene, [victim]);
+  },
+};
+
+/** Stops a node in the orderly way. */
+export async function shutDown(scene: Scene, machine: Machine): Promise<void> {
+  scene.say(`shut ${machine.name} down`);
+  if (await machine.shutDown(SHUTDOWN_MS)) return;
+  throw new Standstill(`node ${machine.id} does not shut down${scene.cluster.describe()}`);
+}
+
+const pause: Fault = {
+  name: 'pause',
+  async strike(scene) {
+    const { process } = await scene.victim();
+    if (!process.alive) return false;
+    scene.say(`pause ${process.name}`);
+    process.pause();
+    await scene.linger();
+    scene.say(`resume ${process.name}`);
+    if (process.paused) process.resume();
+    return true;
+  },
+};
+
+const powerCut: Fault = {
+  name: 'power-cut',
+  restarts: true,
+  async strike(scene) {
+    const victim = await scene.victim();
+    return withoutPower(scene, async () => {
+      cutPower(scene, victim);
+      return comeBack(scene, [victim]);
+    });
+  },
+};
+
+/** All machines at once, at an effect of one. Where syncs are relaxed that may lose writes, so only the processes die. */
+const blackout: Fault = {
+  name: 'blackout',
+  restarts: true,
+  async strike(scene) {
+    const { machines, swarm } = scene.cluster;
+    const struck = await atEffect(scene, await scene.victim(), () => {
+      for (const machine of machines) {
+        if (swarm.sync.mode === 'durable') cutPower(scene, machine);
+        else machine.process.kill();
+      }
+    });
+    return struck && comeBack(scene, machines);
+  },
+};
+
+/** Then again while it starts and recovers, up to three times. */
+const crash: Fault = {
+  name: 'crash',
+  restarts: true,
+  async strike(scene) {
+    const { random } = scene;
+    const victim = await scene.victim();
+    const crashes = async (die: () => void): Promise<boolean> => {
+      if (!(await atEffect(scene, victim, die))) return false;
+      await scene.linger();
+      for (let again = random.below(4); again > 0; again--) {
+        victim.start();
+        await atDiskOperation(scene, victim, die, () => true, random.between(1, 40));
+      }
+      victim.start();
+      return true;
+    };
+    if (random.chance(0.7))
+      return withoutPower(scene, () => crashes(() => cutPower(scene, victim)));
+    return crashes(() => {
+      scene.say(`kill ${victim.name}`);
+      victim.process.kill();
+    });
+  },
+};
+
+/** Where syncs are relaxed a power cut takes acknowledged entries: others must have them. */
+function withoutPower(scene: Scene, episode: () => Promise<boolean>): Promise<boolean> {
+  const { cluster } = scene;
+  if (cluster.swarm.sync.mode === 'durable') return episode();
+  return scene.spend(async () => cluster.canSpareOne && episode());
+}
+
+/** What was not synced is all kept, all dropped, or kept, dropped and torn piece by piece. */
+function cutPower(scene: Scene, { name, process }: Machine): void {
+  const fate = scene.random.pick(['kept', 'dropped', 'dropped', 'torn', 'torn']);
+  scene.say(`power cut of ${name}, unsynced writes ${fate}`);
+  const survives = fate === 'torn' ? undefined : () => fate === 'kept';
+  process.crash({ survives, silent: scene.random.chance(0.7) });
+}
+
+/** Which operations of a disk are counted; the rare ones have their own turn. */
+const OPERATIONS: readonly ((operation: FileOperation) => boolean)[] = [
+  ({ kind }) => kind === 'write' || kind === 'sync',
+  ({ kind, file }) => kind !== 'read' && !file.startsWith('log'),
+  ({ kind }) => kind !== 'read' && kind !== 'write' && kind !== 'sync',
+];
+
+/** Calls `die` behind a message or before an operation of the disk, both drawn. False when it did not get there. */
+async function atEffect(scene: Scene, victim: Machine, die: () => void): Promise<boolean> {
+  const { random } = scene;
+  const { process } = victim;
+  let left = random.between(1, random.pick([3, 20]));
+  if (random.chance(0.6)) return atDiskOperation(scene, victim, die, random.pick(OPERATIONS), left);
+  process.onSend = () => {
+    if (--left === 0) die();
+  };
+  await scene.awaits(() => left <= 0 || !process.alive);
+  process.onSend = null;
+  return left <= 0;
+}
+
+async function atDiskOperation(
+  scene: Scene,
+  victim: Machine,
+  die: () => void,
+  counts: (operation: FileOperation) => boolean,
+  number: number,
+): Promise<boolean> {
+  let left = number;
+  await withPlan(
+    victim,
+    (operation) => {
+      if (!counts(operation) || --left !== 0) return null;
+      scene.say(`${victim.name} dies before ${operation.kind} of ${operation.file}`);
+      die();
+      return { type: 'crash' };
+    },
+    () => scene.awaits(() => left <= 0),
+  );
+  return left <= 0;
+}
+
+async function comeBack(scene: Scene, machines: readonly Machine[]): Promise<boolean> {
+  await Promise.all(
+    machines.map(async (machine) => {
+      await scene.linger();
+      machine.start();
+    }),
+  );
+  return true;
+}
+
+/** See the file's comment. */
+export const PROCESS_FAULTS: readonly Fault[] = [kill, shutdown, pause, powerCut, blackout, crash];

@@ -1,0 +1,27 @@
+/** A rolling upgrade: the nodes of a cluster at feature level 1 are exchanged one by one, while other faults go on. */
+import { type Release, thisRelease } from '../cluster/machine.ts';
+import type { Scene } from './contract.ts';
+import { shutDown } from './processes.ts';
+
+/** This release, held at the level of the first one. */
+export const heldBack: Release = (runtime, given) =>
+  thisRelease(runtime, { ...given, options: { ...given.options, featureLevel: 1 } });
+
+/** Resolves when every machine has this release. */
+export async function upgrade(scene: Scene): Promise<void> {
+  const { cluster, random } = scene;
+  for (;;) {
+    await scene.linger();
+    const old = cluster.machines.filter(({ release }) => release !== thisRelease);
+    // A machine that is made behind the last exchange is not let in with the old release.
+    if (old.length <= 1) cluster.release = thisRelease;
+    if (old.length === 0) return;
+    const machine = random.pick(old);
+    if (random.chance(0.7)) await shutDown(scene, machine);
+    scene.say(`upgrade ${machine.name}`);
+    machine.process.kill();
+    machine.release = thisRelease;
+    machine.start();
+    cluster.run.count('cluster nodes upgraded');
+  }
+}

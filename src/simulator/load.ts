@@ -1,0 +1,103 @@
+/** The workloads of a run: what they are given, and how they are begun, stopped and checked. */
+import type { Client } from '../client/contract.ts';
+import { connect } from '../client/remote/connect.ts';
+import type { Random } from '../runtime/virtual/random.ts';
+import type { Cluster } from './cluster/cluster.ts';
+import { post } from './cluster/post.ts';
+import { clientRuntime } from './cluster/virtual-clients.ts';
+import { urlOf } from './cluster/virtual-node.ts';
+import type {
+  Conditions,
+  SimulatedClientOptions,
+  Workload,
+  WorkloadContext,
+  WorkloadRun,
+} from './contract.ts';
+import type { Run } from './run.ts';
+
+/** See the file's comment. */
+export class Load {
+  readonly #cluster: Cluster;
+  readonly #run: Run;
+  readonly #nodes: readonly number[];
+  readonly #conditions: Conditions;
+  readonly #begun: WorkloadRun[] = [];
+  readonly #actors: Promise<void>[] = [];
+  /** Names of the actors that have not ended. */
+  readonly #acting = new Set<string>();
+  readonly #clients: Client[] = [];
+  #running = true;
+  #stamp = 0;
+
+  constructor(cluster: Cluster, conditions: Conditions) {
+    this.#cluster = cluster;
+    this.#run = cluster.run;
+    this.#nodes = cluster.founders.map(({ id }) => id);
+    this.#conditions = conditions;
+  }
+
+  /** Who has not ended, in words. */
+  get acting(): string {
+    return [...this.#acting].join(', ');
+  }
+
+  /** Sets `workloads` up, then lets their actors begin. */
+  async begin(workloads: readonly Workload[]): Promise<void> {
+    const runs = workloads.map((workload) => workload.create(this.#contextOf(workload)));
+    for (const run of runs) await run.setup();
+    this.#begun.push(...runs);
+    for (const [at, { actors }] of runs.entries()) {
+      for (const [number, actor] of actors.entries()) {
+        this.#actors.push(this.#act(`actor ${number} of ${workloads[at]!.name}`, actor));
+      }
+    }
+  }
+
+  async #act(name: string, actor: () => Promise<void>): Promise<void> {
+    this.#acting.add(name);
+    await actor().catch((error) => this.#run.fail(error));
+    this.#acting.delete(name);
+  }
+
+  /** Resolves when all actors have ended. */
+  async stop(): Promise<void> {
+    this.#running = false;
+    await Promise.all(this.#actors);
+  }
+
+  /** Lets each workload judge, then closes the clients. */
+  async check(): Promise<void> {
+    for (const run of this.#begun) await run.check();
+    await Promise.all(this.#clients.splice(0).map((client) => client.close()));
+  }
+
+  /** A client in a process of its own. */
+  connect(random: Random, { nodes, ...options }: SimulatedClientOptions = {}): Client {
+    const { world } = this.#run;
+    const runtime = clientRuntime(world.createProcess(`c${world.processes.length}`));
+    const urls = (nodes ?? random.shuffle(this.#nodes)).map(urlOf);
+    const client = connect(urls, { ...options, runtime });
+    this.#clients.push(client);
+    return client;
+  }
+
+  #contextOf({ name }: Workload): WorkloadContext {
+    const run = this.#run;
+    const orders = run.world.random.split(`clients of ${name}`);
+    const isRunning = (): boolean => this.#running;
+    return {
+      random: run.world.random.split(`workload ${name}`),
+      conditions: this.#conditions,
+      nodes: this.#nodes,
+      get running() {
+        return isRunning();
+      },
+      nowMs: () => run.world.nowMs,
+      stamp: () => ++this.#stamp,
+      sleep: (ms) => run.sleep(ms),
+      connect: (options) => this.connect(orders, options),
+      post: (node, write) => post(run, this.#cluster.machines[node - 1]!, write),
+      count: (what, by) => run.count(`${name} ${what}`, by),
+    };
+  }
+}

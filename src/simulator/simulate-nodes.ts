@@ -1,0 +1,180 @@
+/**
+ * One seed of whole nodes: founding, a safety phase of faults under load, healing, and then the demand that the cluster
+ * elects, converges and serves, and that no call hangs.
+ */
+import type { Engine } from '../../wasm/engine.ts';
+import { createRandom } from '../runtime/virtual/random.ts';
+import { Cluster } from './cluster/cluster.ts';
+import { type Release, thisRelease } from './cluster/machine.ts';
+import { makeWhole } from './cluster/operator.ts';
+import { Violation, type Workload } from './contract.ts';
+import { clockJump } from './faults/clocks.ts';
+import type { Fault, Scene } from './faults/contract.ts';
+import { FAULTS } from './faults/list.ts';
+import { churn, recallFounders } from './faults/members.ts';
+import { Nemesis } from './faults/nemesis.ts';
+import { heldBack, upgrade } from './faults/upgrade.ts';
+import { compareReplicas } from './invariants/replicas.ts';
+import { Invariants } from './invariants/running.ts';
+import { provideLateCode } from './late-code.ts';
+import { Load } from './load.ts';
+import { type RunResult, Standstill } from './result.ts';
+import { Run } from './run.ts';
+import { drawSwarm, type Swarm } from './swarm.ts';
+import { WORKLOADS } from './workloads/list.ts';
+
+/** What a healed cluster has for each step of its way, virtual milliseconds: a join that was given up (`JOIN_MS`) is made again in it. */
+const PATIENCE_MS = 120_000;
+
+/** What a run of whole nodes needs, and how it is narrowed. */
+export interface NodeRunOptions {
+  readonly engine: Engine;
+  /** Those to draw from; default all. */
+  readonly workloads?: readonly Workload[] | undefined;
+  readonly faults?: readonly Fault[] | undefined;
+  /** Options that hold whatever the seed says. */
+  readonly swarm?: Partial<Swarm> | undefined;
+  /** What upgrades begin with; default this release, held at feature level 1. */
+  readonly earlierRelease?: Release | undefined;
+  /** Takes the story of the run, line by line: faults, and the logs of all nodes. It changes nothing. */
+  readonly log?: ((line: string) => void) | undefined;
+}
+
+/** Runs `seed`. */
+export async function simulateNodes(seed: number, options: NodeRunOptions): Promise<RunResult> {
+  provideLateCode();
+  const { workloads = WORKLOADS, faults = FAULTS } = options;
+  const drawn = drawSwarm(createRandom(seed).split('swarm'), workloads, faults);
+  const swarm = { ...drawn, ...options.swarm };
+  const { latencyMs, syncMs, driftPpm } = swarm;
+  const run = new Run(seed, { path: { latencyMs }, disk: { syncMs }, driftPpm }, options.log);
+  const story = new Story(run, swarm, {
+    ...options,
+    workloads: workloads.filter(({ name }) => swarm.workloads.includes(name)),
+    faults: faults.filter(({ name }) => swarm.faults.includes(name)),
+  });
+  const failure = await run.play(() => story.tell());
+  const traceHash = run.world.traceHash();
+  run.count('cluster virtual seconds', Math.round(run.world.nowMs / 1000));
+  return { seed, kind: 'node', options: swarm, traceHash, counts: run.counts, failure };
+}
+
+interface Cast extends NodeRunOptions {
+  readonly workloads: readonly Workload[];
+  readonly faults: readonly Fault[];
+}
+
+class Story {
+  readonly #run: Run;
+  readonly #cast: Cast;
+  readonly #cluster: Cluster;
+  readonly #load: Load;
+
+  constructor(run: Run, swarm: Swarm, cast: Cast) {
+    this.#run = run;
+    this.#cast = cast;
+    this.#cluster = new Cluster(run, swarm, {
+      engine: cast.engine,
+      release: swarm.upgrade ? (cast.earlierRelease ?? heldBack) : thisRelease,
+      openBackups: undefined,
+    });
+    new Invariants(this.#cluster);
+    this.#load = new Load(this.#cluster, {
+      soleVoter: swarm.voters === 1 || cast.faults.includes(churn),
+      clockJumps: cast.faults.includes(clockJump),
+      driftPpm: swarm.driftPpm,
+      restarts: swarm.upgrade || cast.faults.some(({ restarts }) => restarts),
+      firstLevel: swarm.upgrade ? 1 : 2,
+    });
+  }
+
+  async tell(): Promise<void> {
+    const { swarm } = this.#cluster;
+    const load = this.#load;
+    const { workloads } = this.#cast;
+    await this.#suffer('founding', swarm.roughFounding ? 4 * swarm.electionMs : 0);
+    const early = workloads.filter(({ level }) => swarm.upgrade && level === 1);
+    if (swarm.upgrade) {
+      await this.#demand('the setup does not end', load.begin(early));
+      await this.#suffer('upgrade', swarm.faultsMs / 2, upgrade);
+    }
+    await this.#reach('the feature level does not rise', () => this.#level === 2);
+    const late = workloads.filter((workload) => !early.includes(workload));
+    await this.#demand('the setup does not end', load.begin(late));
+    await this.#suffer('faults', swarm.faultsMs / (swarm.upgrade ? 2 : 1));
+    await this.#run.within(PATIENCE_MS, load.stop(), () => this.#lack(`${load.acting} hang`));
+    await this.#demand('the checks do not end', load.check());
+    await this.#demand('not every node serves', this.#serve());
+    await this.#compare();
+  }
+
+  /** Faults for `ms`, perhaps beside `work`; then healing, until the cluster is whole and all of it is ready. */
+  async #suffer(act: string, ms: number, work?: (scene: Scene) => Promise<void>): Promise<void> {
+    const cluster = this.#cluster;
+    const random = this.#run.world.random.split(act);
+    const nemesis = new Nemesis(cluster, random, this.#cast.faults);
+    if (work) nemesis.alongside(work);
+    await this.#run.sleep(ms);
+    await this.#demand('the healed cluster does not become whole', nemesis.heal());
+    recallFounders(cluster);
+    await this.#demand('nodes are not taken in again', makeWhole(cluster, random));
+    await this.#reach('not every node is ready', () =>
+      cluster.members.every(({ node }) => node?.service.readiness().ok),
+    );
+  }
+
+  /** The feature level that all members have. */
+  get #level(): number {
+    const { members } = this.#cluster;
+    return Math.min(...members.map(({ node }) => node?.inside.replica.stateMachine.level ?? 1));
+  }
+
+  /** Each member takes a write, and shows all that went before. */
+  async #serve(): Promise<void> {
+    const random = this.#run.world.random.split('serving');
+    for (const [before, { id }] of this.#cluster.members.entries()) {
+      const client = this.#load.connect(random, { nodes: [id], followLeader: false });
+      if (before === 0) await client.execute('CREATE TABLE served (node)');
+      await client.execute('INSERT INTO served VALUES (?)', [id]);
+      const { length } = await client.query('SELECT node FROM served');
+      if (length !== before + 1)
+        throw new Violation(`node ${id} shows ${length} rows behind ${before + 1} writes`);
+      await client.close();
+    }
+  }
+
+  async #compare(): Promise<void> {
+    const { members } = this.#cluster;
+    const replicas = () => members.map(({ node }) => node?.inside.replica);
+    await this.#reach('the replicas do not converge, or calls are left in them', () => {
+      const last = this.#cluster.leader?.node?.inside.replica.raft.lastIndex;
+      return replicas().every(
+        (replica) =>
+          replica?.applying === false &&
+          replica.stateMachine.applied.index === last &&
+          replica.proposals.pending + replica.reads.pending === 0,
+      );
+    });
+    const { pages, records } = compareReplicas(
+      replicas().map((replica, at) => ({
+        name: members[at]!.name,
+        cut: replica!.stateMachine.cut(0, replica!.raft.membership),
+      })),
+    );
+    this.#run.count('cluster pages compared', pages);
+    this.#run.count('cluster records compared', records);
+  }
+
+  #demand(lacking: string, work: Promise<void>): Promise<void> {
+    return this.#run.within(PATIENCE_MS, work, () => this.#lack(lacking));
+  }
+
+  async #reach(lacking: string, holds: () => boolean): Promise<void> {
+    if (await this.#run.until(holds, PATIENCE_MS)) return;
+    throw new Standstill(`for ${PATIENCE_MS / 1000} s ${this.#lack(lacking)}`);
+  }
+
+  #lack(lacking: string): string {
+    return `${lacking}${this.#cluster.describe()}`;
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * What a seed makes of a run of whole nodes: the size of the cluster, its times and limits, and which workloads and faults
+ * take part. Each run leaves most of them out: what is rare among all faults is frequent among a few.
+ */
+import type { NodeLimits } from '../config/limits.ts';
+import type { Range } from '../runtime/virtual/contract.ts';
+import type { Random } from '../runtime/virtual/random.ts';
+import type { SyncMode } from '../storage/contract.ts';
+
+/** The options of one run; plain JSON. */
+export interface Swarm {
+  /** At the founding. */
+  readonly voters: number;
+  readonly learners: number;
+  readonly workloads: readonly string[];
+  readonly faults: readonly string[];
+  /** How many faults may be under way at once, and the longest rest between two of a strand. */
+  readonly strands: number;
+  readonly restMs: number;
+  /** How long the safety phase lasts. */
+  readonly faultsMs: number;
+  /** Faults strike while the cluster is founded, too. */
+  readonly roughFounding: boolean;
+  /** The cluster begins at feature level 1, and its nodes are exchanged one by one. */
+  readonly upgrade: boolean;
+  /** The leader ships backups; in the end one is verified, and restored into the cluster. */
+  readonly backups: boolean;
+  readonly electionMs: number;
+  readonly latencyMs: Range;
+  readonly syncMs: Range;
+  readonly driftPpm: number;
+  readonly sync: SyncMode;
+  readonly segmentBytes: number;
+  readonly checkpoint: { readonly bytes: number; readonly ms: number };
+  readonly limits: Partial<NodeLimits>;
+}
+
+interface Named {
+  readonly name: string;
+}
+
+/** Small values of limits, each taken in a third of the runs. */
+const TIGHT: { readonly [N in keyof NodeLimits]?: readonly number[] } = {
+  maxPendingWrites: [16, 64],
+  maxPendingReads: [16, 64],
+  maxBatchCommands: [1, 3],
+  applyGatherMs: [0, 100],
+  sendGatherMs: [0, 30],
+  maxAppendBytes: [1024, 4096],
+  maxInflightMessages: [1, 2, 8],
+  maxApplyBytes: [1024],
+  snapshotChunkBytes: [4096, 16_384],
+  pageCacheBytes: [64 * 1024],
+};
+
+/** Draws the options from `workloads` and `faults`. */
+export function drawSwarm(
+  random: Random,
+  workloads: readonly Named[],
+  faults: readonly Named[],
+): Swarm {
+  const some = (name: string, all: readonly Named[], counts: number[]): string[] => {
+    const own = random.split(name);
+    const drawn = own.shuffle(all).slice(0, own.pick(counts));
+    return drawn.map((one) => one.name).sort();
+  };
+  const limits = Object.entries(TIGHT).flatMap(([name, values]) =>
+    random.chance(1 / 3) ? [[name, random.pick(values)]] : [],
+  );
+  const electionMs = random.pick([300, 600, 1000]);
+  return {
+    voters: random.pick([1, 2, 3, 3, 3, 3, 3, 3, 4, 5]),
+    learners: random.pick([0, 0, 0, 1]),
+    workloads: some('workloads', workloads, [1, 2, 2, 3]),
+    faults: some('faults', faults, [1, 2, 3, 4, 6, 8, 12, faults.length]),
+    strands: random.between(1, 3),
+    restMs: electionMs * random.pick([1, 2, 4]),
+    faultsMs: random.between(12, 24) * 1000,
+    roughFounding: random.chance(0.2),
+    upgrade: random.chance(0.15),
+    backups: random.chance(0.15),
+    electionMs,
+    latencyMs: [0.1, random.pick([0.5, 2, 10, electionMs / 20])],
+    syncMs: [0.05, random.pick([0.2, 2, 10, 30])],
+    driftPpm: random.pick([0, 200, 200, 20_000]),
+    sync: random.chance(0.8)
+      ? { mode: 'durable' }
+      : random.pick<SyncMode>([{ mode: 'interval', ms: 200 }, { mode: 'os' }]),
+    segmentBytes: random.pick([4096, 16_384, 65_536]),
+    checkpoint: random.pick([
+      { bytes: 1000, ms: 300 },
+      { bytes: 4000, ms: 2000 },
+      { bytes: 20_000, ms: 5000 },
+      { bytes: 8 * 1024 * 1024, ms: 60_000 },
+    ]),
+    limits: Object.fromEntries(limits),
+  };
+}
