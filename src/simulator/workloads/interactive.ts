@@ -1,0 +1,87 @@
+/**
+ * Interactive transactions (`begin`) in all modes on lists, with savepoints, failing statements, rollbacks and clients that vanish,
+ * beside plain writers and readers. Oracle: strict serializability, and no trace of what was undone.
+ */
+import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
+import type { Random } from '../../runtime/virtual/random.ts';
+import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
+import { MODES } from '../../wire/transaction-steps.ts';
+import type { ListStep } from '../checkers/list-append.ts';
+import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { type Actor, actors } from './kit/actor.ts';
+import { attempt } from './kit/attempt.ts';
+import { Lists, stepWith } from './kit/lists.ts';
+import { demand } from './kit/oracles.ts';
+
+const ENDS: readonly ErrorCode[] = ['CONFLICT', 'TRANSACTION_ENDED', 'ABORTED'];
+
+/** See the file's comment. */
+export const interactive: Workload = { name: 'interactive', level: 2, create };
+
+function create(context: WorkloadContext): WorkloadRun {
+  const lists = new Lists(context, 'interactive');
+
+  function transact(actor: Actor): Promise<unknown> {
+    const { db, random } = actor;
+    const mode = random.pick(MODES);
+    const steps = lists.plan(random, mode === 'readonly' ? 0 : 0.6);
+    async function call(): Promise<ListStep[]> {
+      const tx = await db.begin({ mode });
+      const vanishes = random.chance(0.005);
+      try {
+        const done = await runSteps(tx, random, steps, mode !== 'readonly');
+        // What a read-only transaction has read holds without a commit.
+        if (mode === 'readonly' && random.chance(0.5)) return done;
+        if (vanishes || random.chance(0.1)) throw new QuorliteError('ABORTED', 'given up');
+        await tx.commit();
+        return done;
+      } finally {
+        if (!vanishes) await tx.rollback();
+      }
+    }
+    return lists.record(actor, mode, steps, call, ENDS);
+  }
+
+  async function runSteps(
+    tx: InteractiveTransaction,
+    random: Random,
+    steps: readonly ListStep[],
+    mayWrite: boolean,
+  ): Promise<ListStep[]> {
+    const done: ListStep[] = [];
+    for (const step of steps) {
+      if (mayWrite && random.chance(0.2)) await random.pick([undo, stumble])(tx, random);
+      const { rows } = await tx.execute(lists.sqlOf(step));
+      done.push(stepWith(step, rows[0]?.['list']));
+      await context.sleep(random.chance(0.05) ? 300 : random.below(5));
+    }
+    return done;
+  }
+
+  /** Appends values that are in no history, and takes them back. */
+  async function undo(tx: InteractiveTransaction, random: Random): Promise<void> {
+    await tx.savepoint('before');
+    for (const step of lists.plan(random, 1)) await tx.execute(lists.sqlOf(step));
+    await tx.rollbackTo('before');
+    context.count('savepoints');
+  }
+
+  async function stumble(tx: InteractiveTransaction, random: Random): Promise<void> {
+    const call = tx.execute(lists.failing(random, ['ABORT', 'FAIL']));
+    const result = await attempt(context, call, [...ENDS, 'SQL_CONSTRAINT']);
+    demand(result.ending === 'fail', () => `a statement that must fail is ${result.ending}`);
+    if (result.error.code !== 'SQL_CONSTRAINT') throw result.error;
+    demand(tx.isOpen, () => 'a statement that failed has ended its transaction');
+  }
+
+  return {
+    setup: () => lists.setup(),
+    actors: [
+      ...actors(context, 'talker', 3, transact),
+      ...actors(context, 'other', 1, (actor) =>
+        actor.random.chance(0.5) ? lists.transact(actor) : lists.read(actor),
+      ),
+    ],
+    check: () => lists.check(),
+  };
+}

@@ -1,0 +1,75 @@
+/** Small oracles that several workloads use: writes that take effect once, numbers that only grow. */
+import type { Verdict } from '../../checkers/history.ts';
+import { Violation } from '../../contract.ts';
+import type { Attempt } from './attempt.ts';
+
+/** Throws a `Violation` unless a promise `holds`. */
+export function demand(holds: boolean, broken: () => string): asserts holds {
+  if (!holds) throw new Violation(broken());
+}
+
+/** Throws a `Violation` unless both are the same as JSON. */
+export function demandEqual(what: string, found: unknown, expected: unknown): void {
+  const [is, should] = [JSON.stringify(found), JSON.stringify(expected)];
+  demand(is === should, () => `${what}: found ${is}, expected ${should}`);
+}
+
+/** Throws a `Violation` for a bad history, and an ordinary error for one that the checker gave up on. */
+export function demandGood(verdict: Verdict): void {
+  if (verdict.status === 'bad') throw new Violation(verdict.why);
+  if (verdict.status === 'undecided') throw new Error(`the checker ${verdict.why}`);
+}
+
+/** Numbers the writes of a workload, and knows which must have left a trace and which must not. */
+export class Ledger {
+  readonly #applied = new Set<number>();
+  /** With the code of the error. */
+  readonly #refused = new Map<number, string>();
+  #last = 0;
+
+  /** The number of a new write. */
+  next(): number {
+    return ++this.#last;
+  }
+
+  note(id: number, result: Attempt<unknown>): void {
+    if (result.ending === 'ok' || result.error.outcome === 'applied') this.#applied.add(id);
+    else if (result.ending === 'fail') this.#refused.set(id, result.error.code);
+  }
+
+  /** Judges the traces that are there in the end. */
+  check(found: readonly number[]): void {
+    const present = new Set<number>();
+    for (const id of found) {
+      const refusal = this.#refused.get(id);
+      demand(id >= 1 && id <= this.#last, () => `nobody asked for write ${id}`);
+      demand(!present.has(id), () => `write ${id} took effect twice`);
+      demand(!refusal, () => `write ${id} took effect, and was not-applied (${refusal})`);
+      present.add(id);
+    }
+    for (const id of this.#applied)
+      demand(present.has(id), () => `write ${id} was acknowledged, and is lost`);
+  }
+}
+
+/** Numbers that are given out once, each greater than all that were known when it was asked for. */
+export class Ascending {
+  readonly #what: string;
+  readonly #given = new Set<number>();
+  #greatest = 0;
+
+  constructor(what: string) {
+    this.#what = what;
+  }
+
+  /** To be called before asking; what it returns takes the number that came. */
+  ask(): (number: number) => void {
+    const floor = this.#greatest;
+    return (number) => {
+      demand(!this.#given.has(number), () => `${this.#what} ${number} was given out twice`);
+      demand(number > floor, () => `${this.#what} ${number} was given out after ${floor}`);
+      this.#given.add(number);
+      this.#greatest = Math.max(this.#greatest, number);
+    };
+  }
+}
