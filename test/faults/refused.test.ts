@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Hello } from '../../src/transport/contract.ts';
 import {
   eventually,
-  freePorts,
   type NodeProcess,
   ProcessCluster,
   patientClient,
@@ -53,18 +52,6 @@ async function expectHealthy(): Promise<void> {
 }
 
 describe('at start', () => {
-  test('a second process on a folder that is in use', async () => {
-    const [port] = await freePorts(1);
-    const { id, dataDir, pid } = cluster.nodes[1]!;
-    const url = `http://127.0.0.1:${port}`;
-    const args = ['--data-dir', dataDir, '--listen', `127.0.0.1:${port}`];
-    const twin = cluster.guest(id, url, dataDir, args);
-    const output = await refusedAtStart(twin, USAGE);
-    expect(output).toContain(`in use by another node (process ${pid})`);
-    expect(output).toContain('dataDir');
-    await expectHealthy();
-  });
-
   test('a data folder that cannot be', async () => {
     const file = join(cluster.directory, 'file');
     writeFileSync(file, '');

@@ -20,7 +20,8 @@ import {
 } from './describe.ts';
 import { describePacket, type Packet, pickPackets } from './packets.ts';
 
-const LIMITS: RaftLimits = {
+/** What cores run with unless `cluster` says otherwise. */
+export const LIMITS: RaftLimits = {
   electionTicks: 10,
   heartbeatTicks: 1,
   maxAppendBytes: 1_000_000,

@@ -78,20 +78,6 @@ describe('a damaged checkpoint', () => {
     expect(filesOf(member.process)).toHaveLength(1);
   });
 
-  test('the newest one: the node starts from the one before it', () => {
-    const cluster = founded(2, ON_DEMAND);
-    const member = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
-    for (let round = 0; round < 3; round++) {
-      insert(cluster, round * 10, round * 10 + 10);
-      cluster.converge();
-      checkpoint(cluster, member);
-    }
-    member.process.kill();
-    spoil(member.process, filesOf(member.process).at(-1)!);
-    member.process.restart();
-    expectRows(cluster, member.id, 30);
-  });
-
   test('behind a snapshot from a peer: the node starts from the snapshot and the log behind it', () => {
     const { cluster, member } = installed(3);
     insert(cluster, 30, 40);

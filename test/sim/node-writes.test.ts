@@ -123,28 +123,6 @@ describe('with a leader', () => {
     expect(writes.every(({ outcome }) => outcome!.ok)).toBe(true);
     expect(cluster.rows(leader.id, "SELECT count(*) FROM t WHERE v LIKE 'lossy%'")).toEqual([[20]]);
   });
-
-  test('a write whose entry a snapshot takes away is sent again, and answered (S9)', () => {
-    const cluster = founded(12, { checkpoint: { bytes: 2000, ms: 500 } });
-    const { process, service } = cluster.leader()!;
-    cluster.world.network.isolate(process.name);
-    const write = startWrite(cluster, service, "INSERT INTO t (v) VALUES ('late')", {
-      timeoutMs: 600_000,
-    });
-    cluster.world.run(5000);
-    const next = others(cluster, service.id).find((id) => cluster.status(id).role === 'leader')!;
-    for (let i = 0; i < 40; i++) {
-      cluster.execute(next, 'INSERT INTO t VALUES (?, ?)', [i, 'x'.repeat(1000)]);
-      if (i % 10 === 9) cluster.world.run(2000);
-    }
-    expect(write.answers).toBe(0);
-    cluster.world.network.healAll();
-    cluster.until(() => write.answers > 0, 20_000, 'not answered');
-    const received = service.metrics().find(({ name }) => name.includes('snapshot_received'));
-    expect(received?.value).toBeGreaterThan(0);
-    expect(write.outcome).toMatchObject({ ok: true });
-    expect(cluster.rows(next, "SELECT count(*) FROM t WHERE v = 'late'")).toEqual([[1]]);
-  });
 });
 
 test('long results of more bytes than may wait for a follower all reach it', () => {

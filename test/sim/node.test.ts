@@ -195,48 +195,6 @@ describe('writes', () => {
 });
 
 describe('disks', () => {
-  test('a wiped node comes back as a new replica and takes its old place', () => {
-    const cluster = founded(20);
-    cluster.execute(1, 'INSERT INTO t (id) VALUES (1)');
-    const victim = cluster.member(others(cluster, cluster.leader()!.id)[0]!);
-    const old = victim.service.status().replica;
-    victim.process.kill();
-    victim.process.wipe();
-    cluster.execute(cluster.leader()!.id, 'INSERT INTO t (id) VALUES (2)');
-    victim.process.restart();
-    cluster.until(
-      () => {
-        const { members } = cluster.leader()?.service.status() ?? { members: [] };
-        const now = members.filter((member) => member.id === victim.id);
-        return members.length === 3 && now.length === 1 && now[0]!.voter && now[0]!.replica !== old;
-      },
-      20_000,
-      'not replaced',
-    );
-    cluster.converge();
-    expect(cluster.rows(victim.id, 'SELECT count(*) FROM t', 'stale')).toEqual([[2]]);
-  });
-
-  test('all nodes lose power at once: every acknowledged write is there', () => {
-    const cluster = founded(21, { world: { disk: { syncMs: [0.1, 2] } } });
-    for (let i = 0; i < 50; i++) cluster.execute((i % 3) + 1, 'INSERT INTO t (id) VALUES (?)', [i]);
-    for (const { process } of cluster.members) process.crash();
-    cluster.world.run(1000);
-    for (const { process } of cluster.members) process.restart();
-    cluster.elect();
-    expect(cluster.rows(1, 'SELECT count(*) FROM t')).toEqual([[50]]);
-    cluster.converge();
-  });
-
-  test('a leader whose disk hangs loses leadership', () => {
-    const cluster = founded(22);
-    const { id, process } = cluster.leader()!;
-    process.disk.hang(60_000);
-    const other = others(cluster, id)[0]!;
-    cluster.execute(other, 'INSERT INTO t (id) VALUES (1)');
-    expect(cluster.leader()?.id).not.toBe(id);
-  });
-
   test('a node that restarts from a checkpoint and the log behind it', () => {
     const cluster = founded(23, { checkpoint: { bytes: 2000, ms: 1000 } });
     for (let i = 0; i < 100; i++)

@@ -1,0 +1,42 @@
+/** Incidents of the consensus core, message by message, in the world of the transcripts. */
+import { readFileSync } from 'node:fs';
+import { expect } from 'vitest';
+import { RaftWorld } from '../scenarios/raft-world.ts';
+import { replay } from '../scenarios/transcript.ts';
+
+/** Runs commands of `RaftWorld`, parted by `;` or lines; returns what they printed. A broken invariant fails the test. */
+export type Run = (commands: string) => string;
+
+/** A new world, in which `commands` have run. */
+export function core(commands: string = ''): Run {
+  const world = new RaftWorld();
+  const run: Run = (text) => {
+    const each = text.split(/[;\n]/).filter((command) => command.trim() !== '');
+    const printed = each.flatMap((command) => world.run(command.trim())).join('\n');
+    expect(printed).not.toMatch(/^! /m);
+    return printed;
+  };
+  run(commands);
+  return run;
+}
+
+/**
+ * Plays a transcript of `test/scenarios/raft` that has the incident in it, and expects `passages` in this order: the
+ * trigger, then what must hold. They hold also when the transcript is written afresh. Returns the world, to go on in.
+ */
+export function played(name: string, passages: readonly string[]): Run {
+  const run = core();
+  const text = readFileSync(new URL(`../scenarios/raft/${name}.txt`, import.meta.url), 'utf8');
+  const fresh = replay(text, (command) => run(command).split('\n').filter(Boolean));
+  let rest = fresh.replace(/^#.*\n/gm, '').replace(/\n+/g, '\n');
+  for (const passage of passages) {
+    expect(rest).toContain(passage);
+    rest = rest.slice(rest.indexOf(passage) + passage.length);
+  }
+  return run;
+}
+
+/** The replicas that lead. */
+export function leaders(run: Run): number[] {
+  return Array.from(run('status').matchAll(/^(\d+) leader /gm), ([, id]) => Number(id));
+}

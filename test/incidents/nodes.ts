@@ -1,0 +1,119 @@
+/** What incidents of whole nodes in virtual time share. */
+import type { QueryResult } from '../../src/node/contract.ts';
+import type { Fault, FileOperation } from '../../src/storage/faulty-folder.ts';
+import type { Lane, Transport } from '../../src/transport/contract.ts';
+import type { QuorliteError } from '../../src/wire/error.ts';
+import { others } from '../kit/founded.ts';
+import type { VirtualCluster, VirtualMember } from '../kit/virtual-cluster.ts';
+
+/** The shortest election timeout of a virtual cluster. */
+export const ELECTION_MS = 1000;
+/** Checkpoints are taken when a test asks for them. */
+export const ON_DEMAND = { checkpoint: { bytes: 1e9, ms: 1e9 } } as const;
+/** A disk fails. */
+export const EIO: Fault = { type: 'error', kind: 'io' };
+
+/** The leader and two followers. */
+export function roles(cluster: VirtualCluster): [VirtualMember, VirtualMember, VirtualMember] {
+  const leader = cluster.elect();
+  const [one, two] = others(cluster, leader.id).map((id) => cluster.member(id));
+  return [leader, one!, two!];
+}
+
+/** A gauge or counter; `name` is without `quorlite_`. */
+export function metric({ service }: VirtualMember, name: string): number {
+  return service.metrics().find((each) => each.name === `quorlite_${name}`)!.value;
+}
+
+/** Adds `count` rows to `t`, one entry each. */
+export function insert(cluster: VirtualCluster, count: number, bytes: number = 10): void {
+  const { id } = cluster.elect();
+  for (let i = 0; i < count; i++) {
+    cluster.execute(id, 'INSERT INTO t (v) VALUES (?)', ['x'.repeat(bytes)]);
+  }
+}
+
+/** How many rows of `t` a node has, without asking anybody. */
+export function rowsAt(cluster: VirtualCluster, id: number): number {
+  return cluster.rows(id, 'SELECT count(*) FROM t', 'stale')[0]![0] as number;
+}
+
+/** Takes a checkpoint; returns its index, or null when that failed or the process died of it. */
+export function checkpoint(
+  cluster: VirtualCluster,
+  { service, process }: VirtualMember,
+): number | null {
+  let index: number | null | undefined;
+  process.platform.timers.soon(() => {
+    service.checkpoint((_, taken) => {
+      index = taken?.index ?? null;
+    });
+  });
+  cluster.until(() => index !== undefined || !process.alive, 5000, 'no checkpoint');
+  return index ?? null;
+}
+
+/** Lets `write` go on without a member, which is killed, until the leader has forgotten the log that it lacks. */
+export function leaveBehind(cluster: VirtualCluster, late: VirtualMember, write: () => void): void {
+  late.process.kill();
+  for (let round = 0; round < 3; round++) {
+    write();
+    checkpoint(cluster, cluster.elect());
+    cluster.world.run(3000);
+  }
+}
+
+/** A linearizable read under way. */
+export interface Reading {
+  answer: QueryResult | QuorliteError | null;
+}
+
+/** Asks a member for the number of rows in `t`, as soon as its process runs. */
+export function startRead({ service, process }: VirtualMember): Reading {
+  const reading: Reading = { answer: null };
+  const request = { sql: 'SELECT count(*) FROM t', consistency: 'linearizable' } as const;
+  process.platform.timers.soon(() => {
+    service.query({ ...request, timeoutMs: 5000 }, (error, result) => {
+      reading.answer = error ?? result;
+    });
+  });
+  return reading;
+}
+
+/**
+ * Runs `attempt` with a fault at its first operation on a disk, then at the second, and so on until one meets no fault.
+ * `attempt` asks `isDue` about each operation that counts: it is true from the chosen one on. Returns the operations that
+ * were chosen, as `rename manifest-N.tmp`.
+ */
+export function atEveryOperation(
+  attempt: (isDue: (operation: FileOperation) => boolean) => void,
+): string[] {
+  const met: string[] = [];
+  for (let chosen = 0; chosen === met.length; chosen++) {
+    let seen = 0;
+    attempt(({ kind, file }) => {
+      if (seen === chosen) met.push(`${kind} ${file.replace(/\d+/g, 'N')}`);
+      return seen++ >= chosen;
+    });
+  }
+  return met;
+}
+
+/** What a node sends in the place of a frame; null loses it. */
+export type Tamper = (
+  frame: { readonly from: number; readonly to: number; readonly lane: Lane },
+  parts: readonly Uint8Array[],
+) => readonly Uint8Array[] | null;
+
+/** The option `transport` of a cluster whose frames pass `tamper`. Connections stay up whatever it does. */
+export function tampering(tamper: Tamper): (real: Transport, from: number) => Transport {
+  return (real, from) => {
+    const send = real.send.bind(real);
+    real.send = (replica, lane, parts, all) => {
+      const to = real.peers().find(({ hello }) => hello.replica === replica)?.hello.node ?? 0;
+      const sent = tamper({ from, to, lane }, parts);
+      return sent === null || send(replica, lane, sent, all);
+    };
+    return real;
+  };
+}
