@@ -1,11 +1,13 @@
 /** Bare cores on a network, under the eyes of the rules: how they boot, what arrives at them, and what they are asked. */
 import type { Random } from '../../runtime/virtual/random.ts';
 import { Trace } from '../../runtime/virtual/trace.ts';
-import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
+import { EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import type { Checkpoint } from './disk.ts';
 import { CoreNetwork, type Packet } from './network.ts';
 import { foundOn, type ReplicaEvents, VirtualReplica } from './replica.ts';
 import { demand } from './rules/demand.ts';
+import { Duties } from './rules/duties.ts';
+import { MemberRules } from './rules/members.ts';
 import { SafetyRules } from './rules/safety.ts';
 import { StepRules } from './rules/steps.ts';
 import type { CoreSwarm } from './swarm.ts';
@@ -14,6 +16,14 @@ import type { CoreSwarm } from './swarm.ts';
 export interface OpenRead {
   readonly replica: VirtualReplica;
   readonly boot: number;
+  readonly floor: LogIndex;
+}
+
+/** What watches one boot of a replica. */
+interface Boot {
+  readonly duties: Duties;
+  readonly members: MemberRules;
+  /** What was committed when it began. */
   readonly floor: LogIndex;
 }
 
@@ -35,8 +45,7 @@ export class CoreCluster {
   readonly #events: ReplicaEvents = this.#makeEvents();
   /** What senders are yet to hear of the streams of checkpoints that ended; followers answer sooner or later than that. */
   readonly #reports: (() => void)[] = [];
-  /** What was committed when a replica began the boot in which it recovers. */
-  readonly #floors: Map<ReplicaId, LogIndex> = new Map();
+  readonly #boots: Map<ReplicaId, Boot> = new Map();
   #contexts = 0;
 
   constructor(random: Random, swarm: CoreSwarm) {
@@ -52,6 +61,9 @@ export class CoreCluster {
       message: (message, bytes) => {
         this.trace.add(this.step, 'message', message.from, '', '', bytes);
         this.safety.observeSend(message);
+        const { duties, members } = this.bootOf(message.from);
+        duties.sent(message);
+        members.sent(message);
         this.network.send(message);
       },
       snapshot: (replica, to, index) => {
@@ -62,26 +74,47 @@ export class CoreCluster {
       },
       read: (replica, grant) => {
         const { floor } = this.openReads.get(grant.context)!;
-        demand(replica.applied >= floor, () => `read at ${replica.id} misses entry ${floor}`);
+        demand(grant.index >= floor, () => `read at ${replica.id} misses entry ${floor}`);
         this.openReads.delete(grant.context);
         this.readsServed++;
       },
       readDropped: (_replica, context) => this.openReads.delete(context),
       arriving: (replica, message) => this.rules.arriving(replica, message),
-      arrived: (replica, message) => this.rules.arrived(replica, message),
-      ticked: (replica) => this.rules.ticked(replica),
-      recovered: (replica) => this.safety.observeRecovered(replica, this.#floors.get(replica.id)!),
+      arrived: (replica, message) => {
+        this.rules.arrived(replica, message);
+        const { duties, members } = this.bootOf(replica.id);
+        duties.arrived(message);
+        members.arrived(message);
+      },
+      ticked: (replica) => {
+        this.rules.ticked(replica);
+        this.bootOf(replica.id).duties.ticked();
+      },
+      installed: ({ id }) => this.bootOf(id).duties.installed(),
+      proposed: ({ id }, answer) => this.bootOf(id).duties.proposed(answer),
+      recovered: (replica) => this.safety.observeRecovered(replica, this.bootOf(replica.id).floor),
       applied: (replica, entry) => {
         this.trace.add(this.step, 'io', replica.id, '', '', entry.bytes);
         this.safety.observeApply(replica, entry.index);
+        if (entry.kind === EntryKind.membership) this.bootOf(replica.id).members.changed();
       },
-      stepped: (replica) => this.safety.observe(replica),
+      stepped: (replica) => {
+        this.safety.observe(replica);
+        const { duties, members } = this.bootOf(replica.id);
+        duties.stepped();
+        members.stepped();
+      },
       effects: (replica, effects) => {
         for (const write of effects.writes) this.safety.observeWrite(replica, write.entries);
         for (const { context } of effects.reads) this.rules.granted(replica, context);
       },
       removed: (replica) => this.gone.add(replica.id),
     };
+  }
+
+  /** The newest boot of a replica. */
+  bootOf(id: ReplicaId): Boot {
+    return this.#boots.get(id)!;
   }
 
   get up(): VirtualReplica[] {
@@ -113,7 +146,12 @@ export class CoreCluster {
 
   /** Starts `replica`. Its peers hear of that when it lost its boot, and otherwise perhaps. */
   boot(replica: VirtualReplica): void {
-    this.#floors.set(replica.id, this.safety.lastCommitted);
+    const floor = this.safety.lastCommitted;
+    this.#boots.set(replica.id, {
+      duties: new Duties(replica),
+      members: new MemberRules(replica),
+      floor,
+    });
     replica.start(this.#random.u32());
     for (const peer of this.up) {
       if (peer === replica) continue;

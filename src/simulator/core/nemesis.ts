@@ -3,11 +3,9 @@
  * hanging disks, deposed leaders, changes of the membership, transfers, checkpoints.
  */
 import type { Random } from '../../runtime/virtual/random.ts';
-import { EntryKind } from '../../wire/entry.ts';
 import type { MemberChange, Membership } from '../../wire/membership.ts';
 import type { CoreCluster } from './cluster.ts';
 import { memberOf, type VirtualReplica } from './replica.ts';
-import { demand } from './rules/demand.ts';
 
 const MAX_MEMBERS = 7;
 
@@ -81,30 +79,44 @@ export class CoreNemesis {
   }
 
   /**
-   * A leader that is cut off goes on writing; another is elected, begins its term and perhaps dies; then the first one is
-   * back, with a log that is longer and older (rule E2).
+   * A leader that is cut off goes on writing; another is elected, begins its term, and perhaps compacts its log or dies;
+   * then the first one is back, with a log that is longer and older (rules E2, S3).
    */
   #depose(): void {
     const cluster = this.#cluster;
     const [old] = cluster.leaders;
     if (old === undefined) return;
     cluster.network.isolate(old.id, cluster.replicas.keys());
-    for (let i = 0; i < 5; i++) old.propose(new Uint8Array(i));
+    for (let i = this.#random.pick([5, 30]); i > 0; i--) old.propose(new Uint8Array(i));
     old.sync();
     const elected = (): VirtualReplica | undefined => cluster.leaders.find((each) => each !== old);
     for (let rounds = 0; rounds < 40 && !elected(); rounds++) {
       for (const each of cluster.up) if (each !== old) each.tick();
-      for (let hops = 0; hops < 4; hops++) {
-        cluster.deliverAll();
-        for (const each of cluster.up) if (!each.stalled) each.sync();
-      }
+      this.#exchange();
     }
-    if (this.#random.chance(0.7)) elected()?.kill();
+    if (this.#random.chance(0.2)) old.tick(4 * cluster.swarm.limits.electionTicks);
+    if (this.#random.chance(0.6)) elected()?.kill();
+    else {
+      this.#exchange();
+      elected()?.apply();
+      elected()?.checkpoint(0);
+    }
     cluster.network.mend();
   }
 
+  /** Lets questions and their answers pass twice. */
+  #exchange(): void {
+    for (let hops = 0; hops < 4; hops++) {
+      this.#cluster.deliverAll();
+      for (const each of this.#cluster.up) if (!each.stalled) each.sync();
+    }
+  }
+
   #transfer(replica: VirtualReplica): void {
-    replica.raft.transferLeadership(this.#random.pick([...this.#cluster.replicas.keys()]));
+    const to = this.#random.pick([...this.#cluster.replicas.keys()]);
+    replica.drain();
+    const begun = replica.raft.transferLeadership(to) === null && to !== replica.id;
+    if (begun) this.#cluster.bootOf(replica.id).duties.transferring(to);
     replica.drain();
   }
 
@@ -124,11 +136,8 @@ export class CoreNemesis {
     const [leader] = this.#cluster.leaders;
     if (leader === undefined) return;
     const changes = this.#drawChanges(leader.membership);
-    const pending = leader.raft
-      .entries(leader.applied + 1, leader.raft.lastIndex, Number.POSITIVE_INFINITY)
-      .some(({ kind }) => kind === EntryKind.membership);
-    const proposed = leader.raft.proposeMembership({ type: 'change', changes });
-    demand(!pending || typeof proposed === 'string', 'two membership changes at once (rule M1)');
+    const answer = leader.raft.proposeMembership({ type: 'change', changes });
+    if (typeof answer !== 'string') this.#cluster.bootOf(leader.id).members.accepted(changes);
     leader.drain();
   }
 

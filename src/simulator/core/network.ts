@@ -1,7 +1,7 @@
-/** What lies between bare cores: packets that are lost, doubled and overtaken, and links that are cut one way or both. */
+/** What lies between bare cores: packets that are lost, doubled, overtaken or very late, and links that are cut one way or both. */
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { Message } from '../../wire/message.ts';
+import { type Message, MessageType } from '../../wire/message.ts';
 import type { Checkpoint } from './disk.ts';
 import type { CoreSwarm } from './swarm.ts';
 
@@ -10,12 +10,23 @@ export type Packet =
   | Message
   | { readonly from: ReplicaId; readonly to: ReplicaId; readonly checkpoint: Checkpoint };
 
+/** What a question is answered with. */
+const ANSWERS: ReadonlyMap<MessageType, MessageType> = new Map([
+  [MessageType.preVote, MessageType.preVoteReply],
+  [MessageType.vote, MessageType.voteReply],
+  [MessageType.append, MessageType.appendReply],
+  [MessageType.heartbeat, MessageType.heartbeatReply],
+  [MessageType.readIndex, MessageType.readIndexReply],
+]);
+
 /** One queue for all packets; links are whole at first. */
 export class CoreNetwork {
   readonly #random: Random;
   readonly #swarm: CoreSwarm;
   readonly #cut: Set<string> = new Set();
   readonly #packets: Packet[] = [];
+  /** All messages so far, by link and type. */
+  readonly #past: Map<string, Message[]> = new Map();
   /** Nothing is lost or doubled any more. */
   reliable: boolean = false;
 
@@ -26,10 +37,30 @@ export class CoreNetwork {
 
   /** A stream is never lost without its sender hearing of it. */
   send(packet: Packet): void {
-    const faulty = !this.reliable && !('checkpoint' in packet);
-    if (faulty && this.#random.chance(this.#swarm.loss)) return;
+    if (this.reliable || 'checkpoint' in packet) {
+      this.#packets.push(packet);
+      return;
+    }
+    const { echo, loss, duplicate } = this.#swarm;
+    this.#pastOf(packet.from, packet.to, packet.type).push(packet);
+    if (this.#random.chance(echo)) this.#echo(packet);
+    if (this.#random.chance(loss)) return;
     this.#packets.push(packet);
-    if (faulty && this.#random.chance(this.#swarm.duplicate)) this.#packets.push(packet);
+    if (this.#random.chance(duplicate)) this.#packets.push(packet);
+  }
+
+  /** An old answer comes just when it is most easily taken for a new one. */
+  #echo({ from, to, type }: Message): void {
+    const answer = ANSWERS.get(type);
+    const earlier = answer === undefined ? [] : this.#pastOf(to, from, answer);
+    if (earlier.length > 0) this.#packets.push(this.#random.pick(earlier));
+  }
+
+  #pastOf(from: ReplicaId, to: ReplicaId, type: MessageType): Message[] {
+    const key = `${from}>${to}/${type}`;
+    const past = this.#past.get(key) ?? [];
+    this.#past.set(key, past);
+    return past;
   }
 
   /** One of the oldest packets. */

@@ -32,6 +32,8 @@ export interface ReplicaEvents {
   arriving?(replica: VirtualReplica, message: Message): void;
   arrived?(replica: VirtualReplica, message: Message): void;
   ticked?(replica: VirtualReplica): void;
+  installed?(replica: VirtualReplica): void;
+  proposed?(replica: VirtualReplica, answer: ReturnType<Raft['propose']>): void;
   /** After every input, before and after its effects. */
   stepped?(replica: VirtualReplica): void;
   effects?(replica: VirtualReplica, effects: Effects): void;
@@ -244,6 +246,7 @@ export class VirtualReplica {
       this.applied = checkpoint.index;
     }
     raft.installed(checkpoint);
+    this.#events.installed?.(this);
     this.drain();
     this.#serveReads();
   }
@@ -285,7 +288,9 @@ export class VirtualReplica {
   propose(payload: Uint8Array): ReturnType<Raft['propose']> {
     const record = new Uint8Array(ENTRY_HEADER_BYTES + payload.length);
     record.set(payload, ENTRY_HEADER_BYTES);
-    return this.raft.propose(record, EntryKind.commands);
+    const answer = this.raft.propose(record, EntryKind.commands);
+    this.#events.proposed?.(this, answer);
+    return answer;
   }
 
   get membership(): Membership {

@@ -9,6 +9,8 @@ export interface CoreSwarm {
   readonly relaxed: boolean;
   readonly loss: number;
   readonly duplicate: number;
+  /** Questions that are met by a late copy of the answer to an earlier one. */
+  readonly echo: number;
   /** How far behind the front of the queue a packet may be picked. */
   readonly reorder: number;
   /** Messages that a replica takes in without acting on them before the next input, as a busy node does. */
@@ -34,6 +36,7 @@ export function drawCoreSwarm(random: Random): CoreSwarm {
     relaxed,
     loss: upTo(200),
     duplicate: upTo(100),
+    echo: upTo(500),
     reorder: random.pick([1, 1, 4, 30]),
     batch: upTo(600),
     crash: upTo(10),

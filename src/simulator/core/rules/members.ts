@@ -1,0 +1,71 @@
+/** Which changes of the membership a leader may accept, and who must hear of those that are made (rules M1, M9, M10, M13). */
+import { EntryKind, type ReplicaId } from '../../../wire/entry.ts';
+import type { MemberChange, Membership } from '../../../wire/membership.ts';
+import { type Message, MessageType } from '../../../wire/message.ts';
+import type { VirtualReplica } from '../replica.ts';
+import { demand } from './demand.ts';
+
+/** Watches one boot of one replica; throws at the first broken rule. */
+export class MemberRules {
+  readonly #replica: VirtualReplica;
+  /** The one in force after the last step. */
+  #membership: Membership | null = null;
+  /** Those whose removal it has applied. */
+  readonly #removed: Set<ReplicaId> = new Set();
+  /** Those of them that have asked for something since they were last told. */
+  readonly #untold: Set<ReplicaId> = new Set();
+
+  constructor(replica: VirtualReplica) {
+    this.#replica = replica;
+  }
+
+  /** The leader has appended `changes` as its last entry. */
+  accepted(changes: readonly MemberChange[]): void {
+    const { raft, applied } = this.#replica;
+    const before = raft.entries(applied + 1, raft.lastIndex - 1, Number.POSITIVE_INFINITY);
+    const pending = before.some(({ kind }) => kind === EntryKind.membership);
+    demand(!pending, 'two membership changes at once (rule M1)');
+    for (const change of changes) {
+      if (change.type === 'voter') this.#checkCaughtUp(change.member.replica);
+    }
+  }
+
+  #checkCaughtUp(learner: ReplicaId): void {
+    const { raft, options } = this.#replica;
+    const { match, active } = raft.progress().find(({ replica }) => replica === learner)!;
+    const missing = raft.entries(match + 1, raft.lastIndex - 1, Number.POSITIVE_INFINITY);
+    const bytes = missing.reduce((sum, entry) => sum + entry.bytes.length, 0);
+    const isNear = match + 1 >= raft.firstIndex && bytes <= options.limits.maxInflightBytes;
+    demand(active && isNear, () => `${learner} is promoted, and has not caught up (rule M10)`);
+  }
+
+  /** It has applied a membership entry. */
+  changed(): void {
+    const { members } = this.#replica.membership;
+    for (const { replica } of this.#membership?.members ?? []) this.#removed.add(replica);
+    for (const { replica } of members) this.#removed.delete(replica);
+  }
+
+  arrived({ type, from, commit, hintTerm }: Message): void {
+    const { id, raft } = this.#replica;
+    const asks =
+      type === MessageType.preVote || type === MessageType.vote || type === MessageType.readIndex;
+    if (asks && this.#removed.has(from)) this.#untold.add(from);
+    if (type !== MessageType.preVoteReply && type !== MessageType.voteReply) return;
+    const ignored =
+      raft.role !== 'leader' && raft.commit < commit && raft.termAt(commit) === hintTerm;
+    demand(!ignored, () => `${id} does not learn from ${from} what is committed (rule M13)`);
+  }
+
+  sent({ type, to }: Message): void {
+    if (type === MessageType.removed) this.#untold.delete(to);
+  }
+
+  /** After each step; without effects left, everything that was due has been sent. */
+  stepped(): void {
+    const { id, raft } = this.#replica;
+    this.#membership = raft.membership;
+    const isTold = this.#untold.size === 0 || raft.hasEffects();
+    demand(isTold, () => `${id} does not tell ${[...this.#untold]} that it is out (rule M9)`);
+  }
+}
