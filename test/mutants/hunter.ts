@@ -1,0 +1,77 @@
+/** Runs a mutant through the simulator, seed after seed, until a run fails that passes without the mutant. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { buildSimulator } from './build.ts';
+import type { Mutant, Runs } from './mutant.ts';
+import { type Failure, SimulatorThread } from './simulator-thread.ts';
+
+/** A mutant that passes so many seeds has survived. */
+const MOST_SEEDS = { core: 5000, node: 300 } as const;
+/** A run takes a second or less; after so long it hangs, however busy the machine is. */
+const HANG_MS = 180_000;
+
+/** What became of a mutant. */
+export interface Verdict {
+  readonly mutant: Mutant;
+  /** How many were run, the one that killed it included. */
+  readonly seeds: number;
+  /** Null: it survived. */
+  readonly death: (Failure & { readonly seed: number }) | null;
+  /** Seeds that fail without the mutant too: no kill, but a finding. */
+  readonly unsound: readonly (Failure & { readonly seed: number })[];
+}
+
+/** Hunts one mutant at a time, with a build without mutants to compare with. */
+export class Hunter {
+  readonly #root: string;
+  readonly #folder: string = mkdtempSync(join(tmpdir(), 'quorlite-proof-'));
+  #control: SimulatorThread | null = null;
+  /** Runs that are known to pass without a mutant. */
+  readonly #sound: Set<string> = new Set();
+
+  /** `root` is that of the repository. */
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  /** Tries `firstSeed` and those that follow it. */
+  async hunt(mutant: Mutant, firstSeed: number = 1): Promise<Verdict> {
+    const { runs } = mutant;
+    const unsound: Verdict['unsound'][number][] = [];
+    const mutated = await this.#open(mutant, 'mutated.mjs');
+    try {
+      for (let seeds = 1; seeds <= MOST_SEEDS[runs.kind]; seeds++) {
+        const seed = firstSeed + seeds - 1;
+        const failure = await mutated.run(seed, runs);
+        if (failure === null) continue;
+        const without = await this.#runWithout(seed, runs);
+        if (without === null) return { mutant, seeds, death: { ...failure, seed }, unsound };
+        unsound.push({ ...without, seed });
+      }
+      return { mutant, seeds: MOST_SEEDS[runs.kind], death: null, unsound };
+    } finally {
+      await mutated.close();
+    }
+  }
+
+  async #runWithout(seed: number, runs: Runs): Promise<Failure | null> {
+    const key = JSON.stringify([seed, runs]);
+    if (this.#sound.has(key)) return null;
+    this.#control ??= await this.#open(null, 'control.mjs');
+    const failure = await this.#control.run(seed, runs);
+    if (failure === null) this.#sound.add(key);
+    return failure;
+  }
+
+  async #open(mutant: Mutant | null, name: string): Promise<SimulatorThread> {
+    const bundle = join(this.#folder, name);
+    await buildSimulator(this.#root, mutant, bundle);
+    return new SimulatorThread(bundle, HANG_MS);
+  }
+
+  async close(): Promise<void> {
+    await this.#control?.close();
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}

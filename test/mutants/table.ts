@@ -1,0 +1,29 @@
+/** All mutants, by the field that they are in. */
+import { CORE } from './fields/core.ts';
+import { LOG } from './fields/log.ts';
+import { MEMBERSHIP } from './fields/membership.ts';
+import { MODULES } from './fields/modules.ts';
+import { READS } from './fields/reads.ts';
+import { SESSIONS } from './fields/sessions.ts';
+import { SNAPSHOTS } from './fields/snapshots.ts';
+import { TRANSACTIONS } from './fields/transactions.ts';
+import { UPGRADES } from './fields/upgrades.ts';
+import type { Mutant } from './mutant.ts';
+
+/** Mutants by field. */
+export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
+  core: CORE,
+  log: LOG,
+  snapshots: SNAPSHOTS,
+  sessions: SESSIONS,
+  reads: READS,
+  membership: MEMBERSHIP,
+  modules: MODULES,
+  transactions: TRANSACTIONS,
+  upgrades: UPGRADES,
+};
+
+/** All of them, each with its field before its name. */
+export const MUTANTS: readonly Mutant[] = Object.entries(FIELDS).flatMap(([field, mutants]) =>
+  mutants.map((mutant) => ({ ...mutant, name: `${field}: ${mutant.name}` })),
+);
