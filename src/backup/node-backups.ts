@@ -4,6 +4,7 @@
  */
 import type { BackupPart, BackupRequest, BackupStatus } from '../node/backup-contract.ts';
 import type { NodeParts } from '../node/parts.ts';
+import type { TimerHandle, Timers } from '../platform/contract.ts';
 import { must } from '../wire/assert.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
@@ -42,7 +43,8 @@ export class NodeBackups implements BackupPart {
   readonly #lag = new BackupLag();
   readonly #downloads = new Downloads();
   readonly #restores: NodeRestores;
-  readonly #timer: ReturnType<typeof setInterval>;
+  readonly #timers: Timers;
+  #timer: TimerHandle;
   #codec: Codec | null = null;
   #leading: { term: number; shipper: Shipper; stop: AbortController } | null = null;
   /** What the leader said last. */
@@ -56,13 +58,14 @@ export class NodeBackups implements BackupPart {
     const { raft, stateMachine } = node.replica;
     this.#node = node;
     this.#setup = setup;
+    this.#timers = node.options.platform.timers;
     this.#store = setup.openStore({ signal: this.#stop.signal, patienceMs: PATIENCE_MS });
     this.#spool = new Spool(setup.config.spoolBytes, raft, stateMachine.applied.index);
-    this.#standby = new Standby(this.#store);
+    this.#standby = new Standby(this.#store, node.options.platform.clock);
     const ask = this.ask.bind(this);
     const writing = this.#writing.bind(this);
     this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, ask, writing });
-    this.#timer = setInterval(() => this.#step(), Math.min(STEP_MS, setup.config.interval));
+    this.#timer = this.#stepLater();
     node.watchers.watch(() => (node.replica.stopped ? this.#end() : this.#record()));
     setup.codec.then(
       (codec) => (this.#codec = codec),
@@ -83,6 +86,13 @@ export class NodeBackups implements BackupPart {
       const entry = raft.entries(index, index, Number.POSITIVE_INFINITY)[0]!;
       spool.add({ entry, wall: stateMachine.wall, hash: stateMachine.databaseHash() });
     } else spool.skipTo(index);
+  }
+
+  #stepLater(): TimerHandle {
+    return this.#timers.after(Math.min(STEP_MS, this.#setup.config.interval), () => {
+      this.#timer = this.#stepLater();
+      this.#step();
+    });
   }
 
   #step(): void {
@@ -229,7 +239,12 @@ export class NodeBackups implements BackupPart {
       });
     try {
       checkRequest(request);
-      return await within(timeoutMs, this.#route(request, timeoutMs, isForwarded), late);
+      return await within(
+        this.#timers,
+        timeoutMs,
+        this.#route(request, timeoutMs, isForwarded),
+        late,
+      );
     } catch (error) {
       throw asQuorliteError(error);
     }
@@ -284,7 +299,7 @@ export class NodeBackups implements BackupPart {
       done();
       return;
     }
-    within(LAST_MS, shipper.flush(), () => new Error(`not finished in ${LAST_MS} ms`))
+    within(this.#timers, LAST_MS, shipper.flush(), () => new Error(`not finished in ${LAST_MS} ms`))
       .catch(({ message }: Error) => {
         const fields = { behind: this.#safe, error: message };
         this.#node.options.logger.warn('the last entries are in no backup yet', fields);
@@ -294,7 +309,7 @@ export class NodeBackups implements BackupPart {
 
   #end(): void {
     const reason = new QuorliteError('SHUTTING_DOWN', 'this node has stopped');
-    clearInterval(this.#timer);
+    this.#timers.cancel(this.#timer);
     this.#stop.abort(reason);
     this.#leading?.stop.abort(reason);
   }

@@ -1,5 +1,13 @@
 /** How backups wait: pauses that end with a signal, a few things at a time, and reading ahead. */
 
+import type { Timers } from '../platform/contract.ts';
+
+/** For what belongs to no node. */
+const SYSTEM: Pick<Timers, 'after' | 'cancel'> = {
+  after: (ms, callback) => setTimeout(callback, ms) as unknown as number,
+  cancel: (timer) => clearTimeout(timer as number),
+};
+
 const listeners = new WeakMap<AbortSignal, Set<() => void>>();
 
 /** Calls `run` when the signal fires, and throws if it has; returns how to withdraw. Node warns of more than ten listeners, so they share one. */
@@ -17,16 +25,20 @@ export function whenAborted(signal: AbortSignal | undefined, run: () => void): (
 }
 
 /** Resolves after `ms`; rejects with the signal's reason. */
-export function pause(ms: number, signal?: AbortSignal): Promise<void> {
+export function pause(
+  ms: number,
+  signal?: AbortSignal,
+  timers: typeof SYSTEM = SYSTEM,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const withdraw = whenAborted(signal, () => {
-      clearTimeout(timer);
+      timers.cancel(timer);
       reject(signal?.reason);
     });
-    const timer = setTimeout(() => {
+    const timer = timers.after(ms, () => {
       withdraw();
       resolve();
-    }, ms);
+    });
   });
 }
 
@@ -69,9 +81,14 @@ export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 /** What `work` gives, unless it takes longer than `ms`: then it goes on, and `late` is thrown. */
-export function within<T>(ms: number, work: Promise<T>, late: () => Error): Promise<T> {
+export function within<T>(
+  timers: Timers,
+  ms: number,
+  work: Promise<T>,
+  late: () => Error,
+): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(late()), ms);
-    work.then(resolve, reject).finally(() => clearTimeout(timer));
+    const timer = timers.after(ms, () => reject(late()));
+    work.then(resolve, reject).finally(() => timers.cancel(timer));
   });
 }

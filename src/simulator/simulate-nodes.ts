@@ -4,6 +4,8 @@
  */
 import type { Engine } from '../../wasm/engine.ts';
 import { createRandom } from '../runtime/virtual/random.ts';
+import { Bucket } from './backups/bucket.ts';
+import { RestoreDrill } from './backups/drill.ts';
 import { Cluster } from './cluster/cluster.ts';
 import { type Release, thisRelease } from './cluster/machine.ts';
 import { makeWhole } from './cluster/operator.ts';
@@ -69,16 +71,19 @@ class Story {
   readonly #cast: Cast;
   readonly #cluster: Cluster;
   readonly #load: Load;
+  readonly #invariants: Invariants;
+  readonly #bucket: Bucket | null;
 
   constructor(run: Run, swarm: Swarm, cast: Cast) {
     this.#run = run;
     this.#cast = cast;
+    this.#bucket = swarm.backups ? new Bucket(run) : null;
     this.#cluster = new Cluster(run, swarm, {
       engine: cast.engine,
       release: swarm.upgrade ? (cast.earlierRelease ?? heldBack) : thisRelease,
-      openBackups: undefined,
+      openBackups: this.#bucket?.openBackups,
     });
-    new Invariants(this.#cluster);
+    this.#invariants = new Invariants(this.#cluster);
     this.#load = new Load(this.#cluster, {
       soleVoter: swarm.voters === 1 || cast.faults.includes(churn),
       clockJumps: cast.faults.includes(clockJump),
@@ -104,6 +109,7 @@ class Story {
     await this.#suffer('faults', swarm.faultsMs / (swarm.upgrade ? 2 : 1));
     await this.#run.within(PATIENCE_MS, load.stop(), () => this.#lack(`${load.acting} hang`));
     await this.#demand('the checks do not end', load.check());
+    if (swarm.backups) await this.#restore();
     await this.#demand('not every node serves', this.#serve());
     await this.#compare();
   }
@@ -113,7 +119,9 @@ class Story {
     const cluster = this.#cluster;
     const random = this.#run.world.random.split(act);
     const nemesis = new Nemesis(cluster, random, this.#cast.faults);
+    const bucket = this.#bucket;
     if (work) nemesis.alongside(work);
+    if (bucket && this.#cast.faults.length > 0) nemesis.alongside((scene) => bucket.trouble(scene));
     await this.#run.sleep(ms);
     await this.#demand('the healed cluster does not become whole', nemesis.heal());
     recallFounders(cluster);
@@ -121,6 +129,18 @@ class Story {
     await this.#reach('not every node is ready', () =>
       cluster.members.every(({ node }) => node?.service.readiness().ok),
     );
+  }
+
+  /** What was shipped under faults is verified, and restored under more of them. */
+  async #restore(): Promise<void> {
+    const random = this.#run.world.random.split('backups');
+    const client = this.#load.connect(random);
+    const drill = new RestoreDrill(this.#cluster, this.#invariants, client, random);
+    await this.#demand('the backups are not verified', drill.verify());
+    await this.#suffer('restore', 3 * this.#cluster.swarm.electionMs, () => drill.restore());
+    await this.#reach('a restore does not end', () => drill.hasEnded);
+    drill.judge();
+    await client.close();
   }
 
   /** The feature level that all members have. */

@@ -1,4 +1,5 @@
 /** What is deleted and what never is; what damage to a backup looks like. */
+
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { listChains } from '../../src/backup/format/catalog.ts';
@@ -7,6 +8,7 @@ import { encodeObject, getObject } from '../../src/backup/format/object.ts';
 import { prune } from '../../src/backup/shipping/retention.ts';
 import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { collect } from '../../src/backup/waiting.ts';
+import { createSystemEntropy } from '../../src/runtime/entropy.ts';
 import { openServerStore } from '../../src/runtime/servers/backup-store.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { INSERT, nodeWith, replayed, scratch } from './kit.ts';
@@ -83,10 +85,14 @@ test.each([true, false])(
 
 test('what dead writers left goes; a copy that is under way and files of others stay', async () => {
   const { store, name, clusterId } = await history();
-  const left = [partKey(name, newBaseName(1), 0), `${newChainName(clusterId, 0)}/log/0/1`];
+  const entropy = createSystemEntropy();
+  const left = [
+    partKey(name, newBaseName(1, entropy), 0),
+    `${newChainName(clusterId, 0, entropy)}/log/0/1`,
+  ];
   const kept = [
-    partKey(name, newBaseName(1e6), 0),
-    `${newChainName(clusterId, Date.now())}/log/0/1`,
+    partKey(name, newBaseName(1e6, entropy), 0),
+    `${newChainName(clusterId, Date.now(), entropy)}/log/0/1`,
     'photos/1',
   ];
   for (const key of [...left, ...kept]) await store.put(key, Uint8Array.of(1));

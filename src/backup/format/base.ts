@@ -8,7 +8,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { BackupStore, Bytes } from '../stores/contract.ts';
 import { readAhead } from '../waiting.ts';
 import type { Codec } from './codec.ts';
-import { baseKey, newBaseName, partKey } from './names.ts';
+import { baseKey, partKey } from './names.ts';
 import { type BaseHeader, damaged, getObject, putObject, type StoredObject } from './object.ts';
 
 const PART_BYTES = 8 * 1024 * 1024;
@@ -51,11 +51,11 @@ export interface OpenBase {
 
 /** Stores a base under `name`, one part at a time. The caller closes the snapshot. */
 export async function writeBase(
-  store: Pick<BackupStore, 'put'>,
+  store: Pick<BackupStore, 'put' | 'sha256'>,
   codec: Codec,
   chain: string,
   source: BaseSource,
-  name: string = newBaseName(source.snapshot.meta.index),
+  name: string,
 ): Promise<Base> {
   const { meta, files, manifest } = source.snapshot;
   const { partBytes = PART_BYTES } = source;

@@ -65,7 +65,7 @@ export async function writePiece(
   { header, bytes }: Piece,
 ): Promise<boolean> {
   const key = pieceKey(chain, header.first);
-  return store.create(key, await encodeObject(key, header, await codec.seal(bytes)));
+  return store.create(key, await encodeObject(key, header, await codec.seal(bytes), store.sha256));
 }
 
 /**

@@ -8,6 +8,7 @@
  *     CHAIN/log/SHARD/FIRST           a piece of the log; the next one is named by its last index + 1
  *     proofs/CLUSTER                  when a backup of that cluster was last restored and compared
  */
+import type { Entropy } from '../../platform/contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { hexOf } from '../../wire/hex.ts';
 
@@ -17,8 +18,8 @@ export const NEWEST = 'newest';
 const CHAIN = /^([0-9a-f]{14})-(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\dZ)-[0-9a-f]{6}$/;
 
 /** A name that nobody has: `CLUSTER-20270102T030405Z-RANDOM`. */
-export function newChainName(cluster: string, wallMs: number): string {
-  return `${cluster}-${new Date(wallMs).toISOString().replace(/[:-]|\.\d+/g, '')}-${random()}`;
+export function newChainName(cluster: string, wallMs: number, entropy: Entropy): string {
+  return `${cluster}-${new Date(wallMs).toISOString().replace(/[:-]|\.\d+/g, '')}-${random(entropy)}`;
 }
 
 /** What the name of a chain tells; null when it is none. */
@@ -28,8 +29,8 @@ export function parseChainName(name: string): { cluster: string; begunAt: number
 }
 
 /** Two nodes have different files for one index, so each attempt has a name of its own. */
-export function newBaseName(index: LogIndex): string {
-  return `${padded(index)}-${random()}`;
+export function newBaseName(index: LogIndex, entropy: Entropy): string {
+  return `${padded(index)}-${random(entropy)}`;
 }
 
 /** Whether `name` is what `newBaseName` gives. */
@@ -61,6 +62,8 @@ function padded(index: LogIndex): string {
   return String(index).padStart(16, '0');
 }
 
-function random(): string {
-  return hexOf(crypto.getRandomValues(new Uint8Array(3)));
+function random(entropy: Entropy): string {
+  const bytes = new Uint8Array(3);
+  entropy.fill(bytes);
+  return hexOf(bytes);
 }

@@ -65,20 +65,21 @@ export async function encodeObject(
   key: string,
   header: object,
   body: Bytes = new Uint8Array(0),
+  hash: typeof sha256 = sha256,
 ): Promise<Bytes> {
-  const json = JSON.stringify({ key, sha256: await sha256(body), ...header });
+  const json = JSON.stringify({ key, sha256: await hash(body), ...header });
   const line = `quorlite-backup ${BACKUP_FORMAT} ${checksum(json)} ${json}\n`;
   return join([new TextEncoder().encode(line), body]);
 }
 
 /** Writes an object, over whatever has its key. */
 export async function putObject(
-  store: Pick<BackupStore, 'put'>,
+  store: Pick<BackupStore, 'put' | 'sha256'>,
   key: string,
   header: object,
   body?: Bytes,
 ): Promise<void> {
-  await store.put(key, await encodeObject(key, header, body));
+  await store.put(key, await encodeObject(key, header, body, store.sha256));
 }
 
 /** Null when there is none. Throws `CORRUPT`, `NOT_SUPPORTED`. */
@@ -90,7 +91,7 @@ export async function getObject<H>(
   if (bytes === null) return null;
   const { header, hash } = decodeLine<H>(key, bytes);
   const body = bytes.subarray(bytes.indexOf(10) + 1);
-  if ((await sha256(body)) !== hash) throw damaged(key, 'fails its checksum');
+  if ((await (store.sha256 ?? sha256)(body)) !== hash) throw damaged(key, 'fails its checksum');
   return { key, header, body, bytes };
 }
 

@@ -148,15 +148,15 @@ export class NodeRestores {
     const stop = new AbortController();
     const { signal } = stop;
     const late = new QuorliteError('TIMEOUT', `${prefix} was given up after ${timeoutMs} ms`);
-    const timer =
-      timeoutMs === undefined ? undefined : setTimeout(() => stop.abort(late), timeoutMs);
+    const { timers } = node.options.platform;
+    const timer = timeoutMs === undefined ? null : timers.after(timeoutMs, () => stop.abort(late));
     this.#running.set(prefix, stop);
     try {
       const codec = await (key === undefined ? setup.codec : this.#codecWith(key));
       const [store, folder] = [setup.openStore({ signal }), must(node.options.storage.folder)];
       return await run({ ...node.options, store, codec, folder, prefix, signal, sharesDisk: true });
     } finally {
-      clearTimeout(timer);
+      if (timer !== null) timers.cancel(timer);
       this.#running.delete(prefix);
     }
   }

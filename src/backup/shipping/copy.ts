@@ -70,6 +70,7 @@ export async function writeCopy(
   source: BaseSource,
   stalled: (error: QuorliteError | null) => void,
 ): Promise<Base> {
+  const { timers, entropy } = node.options.platform;
   const put: BackupStore['put'] = async (key, bytes) => {
     for (let attempt = 1; ; attempt++) {
       try {
@@ -81,14 +82,14 @@ export async function writeCopy(
           throw error;
         const message = `${error.message}; the copy goes on trying`;
         stalled(amendError(error, { message, outcome: 'unknown' }));
-        await pause(AGAIN_MS, signal);
+        await pause(AGAIN_MS, signal, timers);
       }
     }
   };
-  const name = newBaseName(source.snapshot.meta.index);
+  const name = newBaseName(source.snapshot.meta.index, entropy);
   try {
     return await writeBase(
-      { put },
+      { put, sha256: store.sha256 },
       codec,
       chain,
       { ...source, partBytes, rest: resting(node, signal) },
@@ -102,14 +103,15 @@ export async function writeCopy(
 }
 
 function resting(node: NodeParts, signal: AbortSignal): () => Promise<void> {
+  const { timers } = node.options.platform;
   let seen = node.replica.raft.commit;
   let busyUntil = 0;
   return async () => {
     const { commit } = node.replica.raft;
     if (commit !== seen) busyUntil = node.now() + BUSY_MS;
     seen = commit;
-    if (node.now() < busyUntil) await pause(REST_MS, signal);
-    else await new Promise<void>((resolve) => node.options.platform.timers.soon(resolve));
+    if (node.now() < busyUntil) await pause(REST_MS, signal, timers);
+    else await new Promise<void>((resolve) => timers.soon(resolve));
     signal.throwIfAborted();
   };
 }

@@ -1,4 +1,5 @@
 /** How work on backups is repeated after a failure: one run at a time, with pauses that double up to a limit. */
+import type { Clock } from '../../platform/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 
 const FIRST_PAUSE_MS = 250;
@@ -9,6 +10,7 @@ export class Job {
   failure: QuorliteError | null = null;
   /** The run that is under way. */
   running: Promise<void> | null = null;
+  readonly #clock: Clock;
   readonly #work: () => Promise<void>;
   readonly #lastPauseMs: number;
   readonly #failed: (error: QuorliteError, isFirst: boolean) => void;
@@ -18,10 +20,12 @@ export class Job {
   #notBefore = 0;
 
   constructor(
+    clock: Clock,
     work: () => Promise<void>,
     lastPauseMs: number,
     failed: (error: QuorliteError, isFirst: boolean) => void,
   ) {
+    this.#clock = clock;
     this.#work = work;
     this.#lastPauseMs = lastPauseMs;
     this.#failed = failed;
@@ -29,7 +33,7 @@ export class Job {
 
   /** Begins a run, unless one is under way or has failed a moment ago. */
   nudge(): void {
-    if (this.running === null && performance.now() >= this.#notBefore) void this.#begin();
+    if (this.running === null && this.#clock.monotonicMs() >= this.#notBefore) void this.#begin();
   }
 
   /** Waits for a run that begins from now on, which those who ask meanwhile share; rejects at the next failure. */
@@ -74,7 +78,7 @@ export class Job {
       return;
     }
     const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** this.#failures++, this.#lastPauseMs);
-    this.#notBefore = performance.now() + pauseMs;
+    this.#notBefore = this.#clock.monotonicMs() + pauseMs;
     this.report(error);
   }
 }

@@ -54,8 +54,9 @@ export class Shipper {
 
   constructor(tools: ShipperTools) {
     this.#tools = tools;
+    const { clock } = tools.node.options.platform;
     const job = (name: string, pauseMs: number, work: () => Promise<void>): Job =>
-      new Job(work, pauseMs, (error, isFirst) => tools.failed(name, error, isFirst));
+      new Job(clock, work, pauseMs, (error, isFirst) => tools.failed(name, error, isFirst));
     this.log = job('log', LOG_PAUSE_MS, () => this.#exclusively(() => this.#ship()));
     this.copy = job('copy', COPY_PAUSE_MS, () => this.#copy());
     this.#pruning = job('prune', PRUNE_MS, () => this.#prune());
@@ -183,7 +184,11 @@ export class Shipper {
       const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
       node.options.logger.warn('a backup ends, and a new one begins', fields);
     }
-    const name = newChainName(idText(node.identity.cluster), takenAt);
+    const name = newChainName(
+      idText(node.identity.cluster),
+      takenAt,
+      node.options.platform.entropy,
+    );
     this.#before = this.newest;
     this.#chain = new ChainWriter(this.#tools, {
       name,

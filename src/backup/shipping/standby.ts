@@ -3,6 +3,7 @@
  * folder on each machine, every folder looks like a good backup and all but one are outdated.
  */
 import type { BackupStatus } from '../../node/backup-contract.ts';
+import type { Clock } from '../../platform/contract.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import { headKey } from '../format/names.ts';
 import type { BackupStore } from '../stores/contract.ts';
@@ -13,11 +14,13 @@ const AGAIN_MS = 5000;
 /** See the file's comment. */
 export class Standby {
   readonly #store: BackupStore;
+  readonly #clock: Clock;
   #found: string | null = null;
   #lookAt = 0;
   #problem = '';
 
-  constructor(store: BackupStore) {
+  constructor(store: BackupStore, clock: Clock) {
+    this.#clock = clock;
     this.#store = store;
   }
 
@@ -26,7 +29,7 @@ export class Standby {
     if (name === null) return '';
     if (keys.join() !== ownKeys.join())
       return `node ${node} leads with another backup.publicKey: give every voter the same`;
-    if (name !== this.#found && performance.now() >= this.#lookAt) void this.#look(name);
+    if (name !== this.#found && this.#clock.monotonicMs() >= this.#lookAt) void this.#look(name);
     return name === this.#found ? '' : this.#problem;
   }
 
@@ -37,7 +40,7 @@ export class Standby {
       (error) => asQuorliteError(error).message,
     );
     if (this.#problem === '') this.#found = name;
-    this.#lookAt = performance.now() + AGAIN_MS;
+    this.#lookAt = this.#clock.monotonicMs() + AGAIN_MS;
   }
 }
 

@@ -7,6 +7,8 @@ export type Bytes = Uint8Array<ArrayBuffer>;
 export interface BackupStore {
   /** Where it is, for messages; holds no secret. */
   readonly label: string;
+  /** SHA-256 of a body in hexadecimal digits, where WebCrypto's will not do: that takes real time. */
+  readonly sha256?: ((bytes: Bytes) => Promise<string>) | undefined;
   /** Writes an object as a whole or not at all, durably. */
   put(key: string, bytes: Bytes): Promise<void>;
   /** The same unless the key is taken: false then, perhaps by an earlier attempt of this call. */

@@ -1,0 +1,125 @@
+/** Where the nodes of a run keep their backups: objects in memory, behind requests that take time, fail, and may outlive who sent them. */
+import { sha256 } from '@noble/hashes/sha2.js';
+import { join } from '../../backup/bytes.ts';
+import type { Codec } from '../../backup/format/codec.ts';
+import { NodeBackups } from '../../backup/node-backups.ts';
+import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
+import { collect } from '../../backup/waiting.ts';
+import type { ResolvedBackup } from '../../config/backup-config.ts';
+import type { OpenBackups } from '../../node/node-options.ts';
+import type { Timers } from '../../platform/contract.ts';
+import type { Random } from '../../runtime/virtual/random.ts';
+import { QuorliteError } from '../../wire/error.ts';
+import { hexOf } from '../../wire/hex.ts';
+import type { Scene } from '../faults/contract.ts';
+import type { Run } from '../run.ts';
+
+/** The longest that a request takes while the bucket is well, and while it is slow; milliseconds. */
+const QUICK_MS = 20;
+const SLOW_MS = 2000;
+
+const CONFIG: ResolvedBackup = {
+  to: 'the bucket',
+  continuous: true,
+  interval: 500,
+  cron: 'by the schedule of the run',
+  keep: 30 * 86_400_000,
+  spoolBytes: 1024 * 1024,
+  publicKey: [],
+  verifyEvery: 0,
+  restoreIfEmpty: false,
+};
+
+/** gzip and age work in real time, and differ between runtimes. */
+const PLAIN: Codec = {
+  sealsFor: [],
+  opensFor: [],
+  async seal(content) {
+    if (content instanceof Uint8Array) return content.slice();
+    return join(await collect({ [Symbol.asyncIterator]: () => content }));
+  },
+  open: async (_, body) => body,
+};
+
+/** See the file's comment. */
+export class Bucket {
+  readonly #run: Run;
+  readonly #random: Random;
+  readonly #objects = new Map<string, Bytes>();
+  readonly #copyMs: number;
+  #longestMs = QUICK_MS;
+  #failing = 0;
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.#random = run.world.random.split('bucket');
+    this.#copyMs = this.#random.pick([5000, 3_600_000]);
+  }
+
+  /** The real backups of a node, with this bucket as their store. */
+  readonly openBackups: OpenBackups = (node) =>
+    new NodeBackups(node, {
+      config: CONFIG,
+      schedule: (wallMs) => wallMs + this.#copyMs,
+      codec: Promise.resolve(PLAIN),
+      createCodec: async () => PLAIN,
+      partBytes: 16 * 1024,
+      openStore: ({ signal }) => this.#store(node.options.platform.timers, signal),
+    });
+
+  /** A strand of faults: from time to time the bucket is slow, or requests fail. */
+  async trouble(scene: Scene): Promise<void> {
+    const { random } = scene;
+    while (!scene.isOver) {
+      this.#longestMs = random.pick([QUICK_MS, QUICK_MS, SLOW_MS]);
+      this.#failing = random.pick([0, 0, 0, 0.3, 1]);
+      scene.say(`the bucket takes up to ${this.#longestMs} ms, and fails ${this.#failing}`);
+      await scene.linger();
+    }
+    this.#longestMs = QUICK_MS;
+    this.#failing = 0;
+  }
+
+  #store(timers: Timers, signal: AbortSignal | undefined): BackupStore {
+    const objects = this.#objects;
+    const request = <T>(serve: () => T): Promise<T> => this.#request(timers, signal, serve);
+    const keys = (): string[] => [...objects.keys()].sort();
+    return {
+      label: CONFIG.to,
+      sha256: async (bytes) => hexOf(sha256(bytes)),
+      put: (key, bytes) => request(() => void objects.set(key, bytes.slice())),
+      create: (key, bytes) =>
+        request(() => !objects.has(key) && objects.set(key, bytes.slice()).has(key)),
+      get: (key, maxBytes) => request(() => objects.get(key)?.slice(0, maxBytes) ?? null),
+      async *list(folder, after = '') {
+        yield* await request(() =>
+          keys().filter((key) => key.startsWith(`${folder}/`) && key > after),
+        );
+      },
+      folders: () => request(() => [...new Set(keys().map((key) => key.split('/')[0]!))].sort()),
+      delete: (key) => request(() => void objects.delete(key)),
+    };
+  }
+
+  /** It is served in the world's time, and answered in that of the process. One that fails may have been served. */
+  #request<T>(timers: Timers, signal: AbortSignal | undefined, serve: () => T): Promise<T> {
+    const random = this.#random;
+    const fails = random.chance(this.#failing);
+    const isServed = !fails || random.chance(0.5);
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      this.#run.world.after(random.between(1, this.#longestMs), () => {
+        const answer = isServed ? serve() : undefined;
+        timers.after(1, () => {
+          if (signal?.aborted) reject(signal.reason);
+          else if (fails) reject(away());
+          else resolve(answer as T);
+        });
+      });
+    });
+  }
+}
+
+function away(): QuorliteError {
+  return new QuorliteError('STORAGE_FAILED', 'the bucket does not answer', { retryable: true });
+}

@@ -1,0 +1,93 @@
+/**
+ * What backups must be good for behind a run: any moment that they list is the state that the cluster had then, and a restore
+ * into the running cluster is all or nothing, as its caller was told.
+ */
+import type { Client } from '../../client/contract.ts';
+import { restore } from '../../modules/restore/state.ts';
+import type { Random } from '../../runtime/virtual/random.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { type Outcome, QuorliteError } from '../../wire/error.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { Violation } from '../contract.ts';
+import type { Invariants } from '../invariants/running.ts';
+
+/** The hash of a state begins with that of its pages. */
+const PAGE_HASH_DIGITS = 16;
+const TIMEOUT_MS = 20_000;
+
+/** See the file's comment. */
+export class RestoreDrill {
+  readonly #cluster: Cluster;
+  readonly #invariants: Invariants;
+  readonly #client: Client;
+  readonly #random: Random;
+  /** The moment that is restored, and the last one before that. */
+  #target: LogIndex = 0;
+  #before: LogIndex = 0;
+  #told: Outcome = 'unknown';
+
+  constructor(cluster: Cluster, invariants: Invariants, client: Client, random: Random) {
+    this.#cluster = cluster;
+    this.#invariants = invariants;
+    this.#client = client;
+    this.#random = random;
+  }
+
+  /** Replays the newest moment, and one that is drawn. */
+  async verify(): Promise<void> {
+    const { backups } = this.#client;
+    const { index: written } = await this.#client.execute('CREATE TABLE backed_up (a)');
+    const { index: newest } = await backups.flush({ timeoutMs: TIMEOUT_MS });
+    if (newest < written) throw new Violation(`a flush behind ${written} reaches ${newest} only`);
+    const { from, to } = this.#random.pick(await backups.list());
+    this.#target = this.#random.between(from.index, to.index);
+    this.#before = written;
+    for (const index of [newest, this.#target]) {
+      const { hash } = await backups.verify({ index });
+      const had = this.#invariants.hashAt(index);
+      if (hash !== had) throw new Violation(`the backup of index ${index} is ${hash}, not ${had}`);
+      this.#cluster.run.count('backups verified');
+    }
+  }
+
+  /** Asks for the moment that was drawn. */
+  async restore(): Promise<void> {
+    await this.#cluster.run.sleep(this.#random.below(this.#cluster.swarm.electionMs));
+    try {
+      await this.#client.backups.restore({ index: this.#target, timeoutMs: TIMEOUT_MS });
+      this.#told = 'applied';
+    } catch (error) {
+      if (!(error instanceof QuorliteError)) throw error;
+      this.#told = error.outcome;
+    }
+    this.#cluster.run.count(`backups restored, told ${this.#told}`);
+  }
+
+  /** Nobody works on it any more, writes are not paused, and all that may be committed is applied. */
+  get hasEnded(): boolean {
+    const last = this.#cluster.leader?.node?.inside.replica.raft.lastIndex;
+    return this.#cluster.members.every(({ node }) => {
+      const machine = node?.inside.replica.stateMachine;
+      return (
+        !node?.service.backups?.isReplaying && machine?.applied.index === last && !isPaused(machine)
+      );
+    });
+  }
+
+  judge(): void {
+    const pagesAt = (index: LogIndex) => this.#invariants.hashAt(index)?.slice(0, PAGE_HASH_DIGITS);
+    const pages = pagesAt(this.#cluster.leader!.node!.inside.replica.raft.lastIndex);
+    const isRestored = pages === pagesAt(this.#target) && this.#told !== 'not-applied';
+    const isUntouched = pages === pagesAt(this.#before) && this.#told !== 'applied';
+    if (isRestored || isUntouched) return;
+    const known = `${pagesAt(this.#target)} at index ${this.#target}, ${pagesAt(this.#before)} before`;
+    throw new Violation(
+      `a restore that was told ${this.#told} leaves the pages ${pages}: ${known}`,
+    );
+  }
+}
+
+function isPaused(machine: StateMachine | undefined): boolean {
+  return machine?.acting?.recordsIfAny(restore)?.get('') !== undefined;
+}
