@@ -1,10 +1,40 @@
 /** The workloads that a run draws from. */
 import type { Workload } from '../contract.ts';
+import { bank } from './bank.ts';
+import { cache } from './cache.ts';
+import { consistency } from './consistency.ts';
+import { counters } from './counters.ts';
+import { feed } from './feed.ts';
 import { guards } from './guards.ts';
+import { ids } from './ids.ts';
 import { interactive } from './interactive.ts';
 import { listAppend } from './list-append.ts';
+import { live } from './live.ts';
+import { locks } from './locks.ts';
+import { migrations } from './migrations.ts';
+import { randomSql } from './random-sql.ts';
 import { register } from './register.ts';
 import { sets } from './sets.ts';
+import { topics } from './topics.ts';
+import { volatile } from './volatile.ts';
 
 /** In the order of their names; a seed picks by position. */
-export const WORKLOADS: readonly Workload[] = [guards, interactive, listAppend, register, sets];
+export const WORKLOADS: readonly Workload[] = [
+  bank,
+  cache,
+  consistency,
+  counters,
+  feed,
+  guards,
+  ids,
+  interactive,
+  listAppend,
+  live,
+  locks,
+  migrations,
+  randomSql,
+  register,
+  sets,
+  topics,
+  volatile,
+];

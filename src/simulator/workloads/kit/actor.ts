@@ -19,11 +19,12 @@ export class Actor {
   readonly random: Random;
   readonly #context: WorkloadContext;
 
-  constructor(context: WorkloadContext, name: string) {
+  /** Without `db` it connects in a way of its own. */
+  constructor(context: WorkloadContext, name: string, db?: Client) {
     const random = context.random.split(name);
     const nodes = random.chance(0.4) ? [random.pick(context.nodes)] : undefined;
     const followLeader = nodes === undefined && random.chance(0.6);
-    this.db = context.connect({ nodes, followLeader, timeoutMs: random.pick(TIMEOUTS_MS) });
+    this.db = db ?? context.connect({ nodes, followLeader, timeoutMs: random.pick(TIMEOUTS_MS) });
     this.random = random;
     this.#context = context;
   }
@@ -52,6 +53,11 @@ export class Actor {
     if (result.ending === 'ok') open.ok(result.value);
     else if (result.ending === 'fail') open.fail();
     return result;
+  }
+
+  /** Waits for a loop that ends by a signal. */
+  async follow(loop: Promise<void>): Promise<void> {
+    await attempt(this.#context, loop, ['ABORTED']);
   }
 
   /** Any level of consistency. */

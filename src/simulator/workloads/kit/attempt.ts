@@ -70,3 +70,18 @@ export function keepsTime({ conditions, nodes }: WorkloadContext): boolean {
 export function slackMs({ conditions }: WorkloadContext, ms: number): number {
   return 3 + (2 * ms * conditions.driftPpm) / 1_000_000;
 }
+
+/** The first column of a last, linearizable read. */
+export function columnOf<T = number>(context: WorkloadContext, sql: string): Promise<T[]> {
+  const db = context.connect();
+  return eventually(context, 'a last read', () => db.queryColumn<T>(sql));
+}
+
+/** For a read that may be stale: a node that is behind the workload's setup has no tables, and counts as not ready. */
+export function unlessTooOld<T>(read: Promise<T>): Promise<T> {
+  return read.catch((error: Error) => {
+    throw /no such table/.test(error.message)
+      ? new QuorliteError('NOT_READY', error.message)
+      : error;
+  });
+}

@@ -1,0 +1,55 @@
+/**
+ * Whether swaps and reads of one key of a volatile cache are linearizable, but that each epoch begins empty. Versions say in which
+ * order calls took effect: that has to agree with real time, and with what each call saw.
+ */
+import { RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
+import { type Call, describeCall, GOOD, type Verdict } from './history.ts';
+
+/** What a call found: the value, 0 for none; and the version that it wrote or read, 0 for none. */
+export interface Found {
+  readonly saw: number;
+  readonly version: number;
+}
+
+/** Its input is the value that a swap writes, which no other one does; null for a read. */
+export type EpochCall = Call<number | null, Found>;
+
+type Answered = EpochCall & Found;
+
+/** The epoch that gave out a version. */
+export function epochOf(version: number): number {
+  return Math.ceil(version / RESERVED_VERSIONS);
+}
+
+/** Judges a history, which has to end with a swap. */
+export function checkEpochs(calls: readonly EpochCall[]): Verdict {
+  const refused = new Set(calls.flatMap(({ input, ending }) => (ending === 'fail' ? [input] : [])));
+  const answered = calls.flatMap((call) => (call.output ? [{ ...call, ...call.output }] : []));
+  for (const call of answered) {
+    const why = refused.has(call.saw) ? 'saw what was refused' : anomalyOf(call, answered);
+    if (why !== undefined) return { status: 'bad', why: `${why}: ${describeCall(call)}` };
+  }
+  return GOOD;
+}
+
+function anomalyOf(call: Answered, all: readonly Answered[]): string | undefined {
+  const { input, saw, version } = call;
+  const floor = all.reduce(
+    (most, one) => (one.endedAt < call.begunAt ? Math.max(most, one.version) : most),
+    0,
+  );
+  if (version === 0) {
+    const later = all.filter((one) => one.begunAt > call.endedAt && one.version > 0);
+    const isSameEpoch = later.some((one) => epochOf(one.version) <= epochOf(floor));
+    return isSameEpoch ? 'lost within an epoch' : undefined;
+  }
+  if (input === null ? version < floor : version <= floor) return 'stale';
+  const swaps = all.filter(
+    (one) => one !== call && one.input !== null && epochOf(one.version) === epochOf(version),
+  );
+  const seen = saw === 0 ? 0 : (swaps.find((one) => one.input === saw)?.version ?? version);
+  if (seen > version) return 'from the future';
+  if (swaps.some((one) => one.version > seen && one.version <= version)) return 'missed a write';
+  const isTwice = input !== null && (saw === input || swaps.some((one) => one.saw === saw));
+  return isTwice ? 'took effect twice' : undefined;
+}

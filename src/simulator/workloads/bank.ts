@@ -1,0 +1,82 @@
+/**
+ * Transfers between accounts, each with a line in a journal; overdrafts fail halfway. Oracle: at every level of consistency, and in
+ * streams that take their time, the balances add up; in the end they follow from the journal, which has each transfer once.
+ */
+import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { type Actor, actors } from './kit/actor.ts';
+import { columnOf, eventually, unlessTooOld } from './kit/attempt.ts';
+import { demand, demandEqual, Ledger } from './kit/oracles.ts';
+
+const ACCOUNTS = [0, 1, 2, 3, 4, 5];
+const OPENING = 100;
+/** Each account has pages of its own, and a stream of them takes several frames. */
+const BALLAST_BYTES = 6000;
+const MOVE = 'UPDATE accounts SET balance = balance + ? WHERE id = ?';
+const UNEXPLAINED = `SELECT id, balance FROM accounts WHERE balance <> ${OPENING} +
+  (SELECT total(amount * ((payee = accounts.id) - (payer = accounts.id))) FROM transfers)`;
+
+/** See the file's comment. */
+export const bank: Workload = { name: 'bank', level: 1, create };
+
+function create(context: WorkloadContext): WorkloadRun {
+  const ledger = new Ledger();
+
+  async function transfer(actor: Actor): Promise<void> {
+    const { db, random } = actor;
+    const id = ledger.next();
+    const [payer, payee] = random.shuffle(ACCOUNTS) as [number, number];
+    const amount = random.between(1, OPENING);
+    const unchecked = { sql: MOVE, params: [-amount, payer] };
+    const checked = {
+      sql: `${MOVE} AND balance >= ?`,
+      params: [-amount, payer, amount],
+      expect: { rowsAffected: 1 },
+    };
+    const call = db.txn([
+      { sql: 'INSERT INTO transfers VALUES (?, ?, ?, ?)', params: [id, payer, payee, amount] },
+      { sql: MOVE, params: [amount, payee] },
+      random.pick([unchecked, checked]),
+    ]);
+    ledger.note(
+      id,
+      await actor.attempt('transfers', call, ['SQL_CONSTRAINT', 'EXPECTATION_FAILED']),
+    );
+  }
+
+  async function audit(actor: Actor): Promise<void> {
+    const options = { consistency: actor.anyConsistency() };
+    demandEqual('balances against the journal', await actor.db.query(UNEXPLAINED, [], options), []);
+  }
+
+  async function sum(actor: Actor): Promise<void> {
+    const options = { consistency: actor.anyConsistency() };
+    const balances: number[] = [];
+    for await (const row of actor.db.stream('SELECT * FROM accounts', [], options)) {
+      balances.push(Number(row['balance']));
+      await context.sleep(actor.random.below(20));
+    }
+    const total = balances.reduce((a, b) => a + b, 0);
+    demand(total === OPENING * ACCOUNTS.length, () => `balances of ${balances} make ${total}`);
+  }
+
+  return {
+    async setup() {
+      await context.connect().batch(`
+        CREATE TABLE accounts (id INTEGER PRIMARY KEY, ballast, balance CHECK (balance >= 0));
+        CREATE TABLE transfers (id, payer REFERENCES accounts, payee REFERENCES accounts, amount);
+        INSERT INTO accounts VALUES ${ACCOUNTS.map((id) => `(${id}, zeroblob(${BALLAST_BYTES}), ${OPENING})`)}`);
+    },
+    actors: [
+      ...actors(context, 'teller', 4, transfer),
+      ...actors(context, 'auditor', 2, (actor) =>
+        actor.attempt('audits', unlessTooOld(actor.random.pick([audit, sum])(actor))),
+      ),
+    ],
+    async check() {
+      const db = context.connect();
+      const unexplained = await eventually(context, 'an audit', () => db.query(UNEXPLAINED));
+      demandEqual('balances against the journal', unexplained, []);
+      ledger.check(await columnOf(context, 'SELECT id FROM transfers'));
+    },
+  };
+}

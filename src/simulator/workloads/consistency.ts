@@ -1,0 +1,110 @@
+/**
+ * A number that only grows is read at every level of consistency, also through the query cache. Oracle: each answer is the state at
+ * the index that it names, and as fresh as its level promises: `linearizable` misses nothing that was known, `session` has its
+ * `minIndex` and the client's own writes, `maxLagMs` and the `lagMs` of any answer miss nothing that was known so long ago.
+ */
+import type { Consistency } from '../../node/contract.ts';
+import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { type Actor, actors } from './kit/actor.ts';
+import { slackMs, unlessTooOld } from './kit/attempt.ts';
+import { demand } from './kit/oracles.ts';
+
+const LEVELS: readonly Consistency[] = [
+  'linearizable',
+  'session',
+  'session',
+  'stale',
+  { maxLagMs: 50 },
+  { maxLagMs: 400 },
+  { maxLagMs: 1500 },
+];
+
+/** What a client has learnt: the number at an index, or the one that a write there made. */
+interface Fact {
+  readonly by: Actor;
+  readonly wrote: boolean;
+  readonly number: number;
+  readonly index: number;
+  readonly atMs: number;
+}
+
+/** See the file's comment. */
+export const consistency: Workload = { name: 'consistency', level: 1, create };
+
+function show({ wrote, number, index, atMs }: Fact): string {
+  return `${wrote ? 'a write' : 'a read'} of ${number} at index ${index}, answered at ${atMs} ms`;
+}
+
+function create(context: WorkloadContext): WorkloadRun {
+  const facts: Fact[] = [];
+  /** Writes that may have taken effect. */
+  let possible = 0;
+
+  async function write(actor: Actor): Promise<void> {
+    possible++;
+    const call = actor.db.execute<{ n: number }>('UPDATE growing SET n = n + 1 RETURNING n');
+    const result = await actor.attempt('writes', call);
+    if (result.ending === 'fail') possible--;
+    if (result.ending !== 'ok') return;
+    const { rows, index } = result.value;
+    learn({ by: actor, wrote: true, number: rows[0]!.n, index, atMs: context.nowMs() });
+  }
+
+  async function read(actor: Actor): Promise<void> {
+    const { db, random } = actor;
+    const consistency = random.pick(LEVELS);
+    const level = typeof consistency === 'string' ? consistency : 'maxLagMs';
+    const minIndex = level === 'session' && random.chance(0.7) ? facts.at(-1)?.index : undefined;
+    const options = { consistency, minIndex, cache: random.chance(0.3) };
+    const [known, begunMs] = [[...facts], context.nowMs()];
+    const call = db.queryRaw('SELECT n FROM growing', [], options);
+    const isFresh = level === 'linearizable' || minIndex !== undefined;
+    const result = await actor.attempt(level, isFresh ? call : unlessTooOld(call));
+    if (result.ending !== 'ok') return;
+    const { rows, index, lagMs } = result.value;
+    const number = Number(rows[0]![0]);
+    const fact = { by: actor, wrote: false, number, index, atMs: context.nowMs() };
+    const said = `${show(fact)} with lagMs ${lagMs}, asked at ${begunMs} ms for ${JSON.stringify(options)},`;
+    const lag = Math.min(
+      lagMs ?? Infinity,
+      typeof consistency === 'object' ? consistency.maxLagMs : Infinity,
+    );
+    const isOwed = ({ by, wrote, atMs }: Fact): boolean =>
+      level === 'linearizable' ||
+      (level === 'session' && wrote && by === actor) ||
+      (lag < Infinity && atMs < begunMs - lag - slackMs(context, lag));
+    const missed = known.find((other) => other.number > number && isOwed(other));
+    demand(missed === undefined, () => `${said} misses ${show(missed!)}`);
+    demand(index >= (minIndex ?? 0), () => `${said} is too old`);
+    if (known.some((other) => other.number > number)) context.count('behind');
+    learn(fact);
+  }
+
+  function learn(fact: Fact): void {
+    demand(fact.number <= possible, () => `${show(fact)}, after only ${possible} writes`);
+    const other = facts.find((any) => contradicts(any, fact) || contradicts(fact, any));
+    demand(other === undefined, () => `${show(fact)} contradicts ${show(other!)}`);
+    facts.push(fact);
+  }
+
+  return {
+    async setup() {
+      await context.connect().batch('CREATE TABLE growing (n); INSERT INTO growing VALUES (0)');
+    },
+    actors: [
+      ...actors(context, 'writer', 2, async (actor) => {
+        await write(actor);
+        if (actor.random.chance(0.3)) await read(actor);
+      }),
+      ...actors(context, 'reader', 4, read),
+    ],
+    async check() {},
+  };
+}
+
+/** A read sees its whole entry; a write makes a number that nothing before it had. */
+function contradicts(earlier: Fact, later: Fact): boolean {
+  if (!later.wrote) return earlier.index <= later.index && earlier.number > later.number;
+  if (earlier.wrote && earlier.number === later.number) return true;
+  return earlier.index < later.index && earlier.number >= later.number;
+}

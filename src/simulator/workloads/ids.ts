@@ -1,0 +1,77 @@
+/**
+ * Rows get their ids, random tokens and times from the database; the newest are deleted at times. Oracle: no id is given out twice
+ * or after a greater one, `ref` passes on the same one, each node has what was answered, and time does not go back.
+ */
+import { ref } from '../../client/ref.ts';
+import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
+import { eventually } from './kit/attempt.ts';
+import { Ascending, demand, demandEqual, Ledger } from './kit/oracles.ts';
+
+interface Issue {
+  readonly id: number;
+  readonly write: number;
+  readonly token: string;
+  readonly at: number;
+}
+
+/** See the file's comment. */
+export const ids: Workload = { name: 'ids', level: 1, create };
+
+function create(context: WorkloadContext): WorkloadRun {
+  const ledger = new Ledger();
+  const ascending = new Ascending('id');
+  const answered = new Map<number, unknown>();
+
+  async function issue(actor: Actor): Promise<void> {
+    const write = ledger.next();
+    const given = ascending.ask();
+    const call = actor.db.txn([
+      { sql: 'INSERT INTO tickets DEFAULT VALUES RETURNING id' },
+      {
+        sql: 'INSERT INTO issues (id, write) VALUES (?, ?) RETURNING *',
+        params: [ref(0, 'id'), write],
+      },
+    ]);
+    const result = await actor.attempt('ids', call);
+    ledger.note(write, result);
+    if (result.ending !== 'ok') return;
+    const [ticket, issued] = result.value;
+    demandEqual('the id of a ticket', issued!.rows[0]!['id'], ticket!.lastInsertRowid);
+    given(Number(ticket!.lastInsertRowid));
+    answered.set(write, issued!.rows[0]);
+  }
+
+  function forget(actor: Actor): Promise<unknown> {
+    return actor.attempt('deletions', actor.db.execute('DELETE FROM tickets'));
+  }
+
+  function checkIssues(issues: readonly Issue[]): void {
+    ledger.check(issues.map(({ write }) => write));
+    const tokens = new Set(issues.map(({ token }) => token));
+    demand(tokens.size === issues.length, () => 'two writes drew the same 128 random bits');
+    for (const [at, one] of issues.entries()) {
+      demandEqual('the id of an issue', one.id, at + 1);
+      demandEqual('a row against its answer', one, answered.get(one.write) ?? one);
+      demand(at === 0 || one.at >= issues[at - 1]!.at, () => `time went back before id ${one.id}`);
+    }
+  }
+
+  return {
+    async setup() {
+      await context.connect().batch(`
+        CREATE TABLE tickets (id INTEGER PRIMARY KEY AUTOINCREMENT);
+        CREATE TABLE issues (
+          id, write, token DEFAULT (hex(randomblob(16))), at DEFAULT (unixepoch('subsec')))`);
+    },
+    actors: actors(context, 'issuer', 5, (actor) =>
+      actor.random.chance(0.1) ? forget(actor) : issue(actor),
+    ),
+    async check() {
+      for (const db of clientsAtEachNode(context))
+        checkIssues(
+          await eventually(context, 'a read', () => db.query<Issue>('SELECT * FROM issues')),
+        );
+    },
+  };
+}

@@ -1,0 +1,144 @@
+/**
+ * Entries of a cache, durable or volatile, as registers: no entry is 0, and the end of a life is a swap to 0 that may happen at any
+ * time once it is due. So one checker judges conditions, `take`, and that nothing ends early or comes back.
+ */
+import type { Cache, CacheResult, CacheSetOptions } from '../../../modules/cache/client.ts';
+import { History } from '../../checkers/history.ts';
+import {
+  checkRegisters,
+  type RegisterInput,
+  type RegisterOutput,
+} from '../../checkers/register.ts';
+import type { WorkloadContext } from '../../contract.ts';
+import type { Actor } from './actor.ts';
+import { eventually, keepsTime, slackMs } from './attempt.ts';
+import { Ascending, demandEqual, demandGood } from './oracles.ts';
+
+/** Calls go on to other keys after so many, and leave entries behind that nobody overwrites. */
+const CALLS_PER_PAIR = 80;
+
+/** The entries of one cache, and all that was done to them. */
+export class CacheRegisters {
+  readonly #context: WorkloadContext;
+  readonly #volatile: boolean;
+  readonly #history = new History<RegisterInput, RegisterOutput>();
+  readonly #versions = new Ascending('version');
+  /** What was written last, by key. */
+  readonly #latest = new Map<number, { readonly value: number; readonly version: number }>();
+  readonly #versionOf = new Map<number, number>();
+  /** Values with a life. */
+  readonly #mortal = new Set<number>();
+  /** Ends of lives that are not in the history yet. */
+  readonly #ends = new Set<{ readonly atMs: number; readonly input: RegisterInput }>();
+  #values = 0;
+
+  constructor(context: WorkloadContext, volatile: boolean) {
+    this.#context = context;
+    this.#volatile = volatile;
+  }
+
+  /** One call of any kind. */
+  step(actor: Actor): Promise<unknown> {
+    const { random } = actor;
+    const key = 2 * Math.floor(this.#history.calls.length / CALLS_PER_PAIR) + random.below(2);
+    const cache = this.#cacheOf(actor.db);
+    const kind = random.pick(['get', 'get', 'get', 'swap', 'swap', 'absent', 'version', 'take']);
+    if (kind === 'get')
+      return this.#record(actor, 'gets', { kind: 'read', key }, () => this.#get(cache, key));
+    if (kind === 'take') {
+      const take = async (): Promise<number> => (await cache.take(`${key}`)) ?? 0;
+      return this.#record(actor, 'takes', { kind: 'write', key, value: 0 }, take);
+    }
+    const value = ++this.#values;
+    const ttlMs = random.chance(0.5) ? random.pick([50, 400, 2500]) : undefined;
+    if (ttlMs !== undefined) this.#foreseeEnd(key, value, ttlMs);
+    const latest = kind === 'version' ? this.#latest.get(key) : undefined;
+    const onlyIf = kind === 'swap' ? undefined : latest ? { version: latest.version } : 'absent';
+    const input: RegisterInput = onlyIf
+      ? { kind: 'swap', key, from: latest?.value ?? 0, value }
+      : { kind: 'write', key, value };
+    return this.#record(actor, 'swaps', input, () =>
+      this.#swap(cache, key, value, { ttlMs, onlyIf }),
+    );
+  }
+
+  /** Reads every key until what has a life has ended. */
+  async readAll(): Promise<void> {
+    const cache = this.#cacheOf(this.#context.connect());
+    for (const key of new Set(this.#history.calls.map(({ input }) => input.key))) {
+      const call = this.#history.begin({ kind: 'read', key });
+      const isLasting = (value: number): boolean => !this.#mortal.has(value);
+      const value = await eventually(
+        this.#context,
+        'the end of a life',
+        () => this.#get(cache, key),
+        isLasting,
+      );
+      this.#admitEnds();
+      call.ok(value);
+    }
+  }
+
+  check(): void {
+    demandGood(checkRegisters(this.#history.calls));
+  }
+
+  #cacheOf(db: Actor['db']): Cache<number> {
+    return db.cache<number>('registers', { volatile: this.#volatile });
+  }
+
+  #record(
+    actor: Actor,
+    what: string,
+    input: RegisterInput,
+    call: () => Promise<number>,
+  ): Promise<unknown> {
+    return actor.record(what, this.#history, input, () => call().finally(() => this.#admitEnds()));
+  }
+
+  async #get(cache: Cache<number>, key: number): Promise<number> {
+    const entry = await cache.getEntry(`${key}`);
+    if (entry === undefined) return 0;
+    // A volatile write that is unanswered at a loss may take effect again, with another version.
+    if (!this.#volatile) this.#noteVersion(entry.value, entry);
+    return entry.value;
+  }
+
+  async #swap(
+    cache: Cache<number>,
+    key: number,
+    value: number,
+    options: CacheSetOptions,
+  ): Promise<number> {
+    const given = this.#versions.ask();
+    const result = await cache.swap(`${key}`, value, options);
+    if (result.changed) {
+      given(result.version);
+      this.#noteVersion(value, result);
+      this.#latest.set(key, { value, version: result.version });
+    }
+    return result.previous ?? 0;
+  }
+
+  #noteVersion(value: number, { version }: Pick<CacheResult, 'version'>): void {
+    demandEqual(`the version of value ${value}`, version, this.#versionOf.get(value) ?? version);
+    this.#versionOf.set(value, version);
+  }
+
+  #foreseeEnd(key: number, value: number, ttlMs: number): void {
+    const context = this.#context;
+    const lifeMs = keepsTime(context) ? ttlMs - slackMs(context, ttlMs) : 0;
+    const input = { kind: 'swap', key, from: value, value: 0 } as const;
+    this.#mortal.add(value);
+    this.#ends.add({ atMs: context.nowMs() + lifeMs, input });
+  }
+
+  /** To be called before any call ends. */
+  #admitEnds(): void {
+    for (const end of this.#ends) {
+      if (end.atMs > this.#context.nowMs()) continue;
+      this.#ends.delete(end);
+      this.#history.begin(end.input);
+    }
+  }
+}

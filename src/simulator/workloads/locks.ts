@@ -1,0 +1,111 @@
+/**
+ * A lock and a semaphore, whose holders write under their tokens; some stop renewing, and write on. Oracles: never more holders than
+ * permits, by what each holder was told; no lease is cut short; tokens grow; an earlier holder never writes after a later one.
+ */
+import type { Lock } from '../../modules/locks/client.ts';
+import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { type Actor, actors } from './kit/actor.ts';
+import { columnOf, eventually, keepsTime, slackMs } from './kit/attempt.ts';
+import { Ascending, demand, Ledger } from './kit/oracles.ts';
+
+const PERMITS = { mutex: 1, semaphore: 2 };
+
+/** The time in which a holder could rely on its lock, milliseconds. */
+interface Tenure {
+  readonly key: keyof typeof PERMITS;
+  readonly token: number;
+  readonly from: number;
+  until: number;
+  /** When a write under it was first refused. */
+  refusedAt: number;
+}
+
+/** See the file's comment. */
+export const locks: Workload = { name: 'locks', level: 2, create };
+
+function create(context: WorkloadContext): WorkloadRun {
+  const ledger = new Ledger();
+  const tokens = new Ascending('token');
+  const tenures: Tenure[] = [];
+
+  async function hold(actor: Actor): Promise<void> {
+    const { db, random } = actor;
+    const key = random.pick(['mutex', 'mutex', 'semaphore'] as const);
+    const ttlMs = random.pick([300, 1000, 2500]);
+    const hangs = random.chance(0.15);
+    const options = { ttlMs, waitMs: random.pick([0, 2000]), maxHoldMs: hangs ? 1 : undefined };
+    const given = tokens.ask();
+    const call = db.semaphore(key, PERMITS[key], options);
+    const result = await actor.attempt('locks', call, ['LOCK_HELD', 'LOCK_LOST']);
+    if (result.ending !== 'ok') return;
+    const lock = result.value;
+    given(lock.token);
+    const tenure = follow(key, lock, ttlMs);
+    for (let left = random.between(1, 2); left > 0; left--) {
+      await context.sleep(random.below(hangs || random.chance(0.15) ? 1.5 * ttlMs : 20));
+      await write(actor, lock, tenure);
+    }
+    await lock.release();
+    if (!random.chance(0.3)) return;
+    await context.sleep(random.below(100));
+    await write(actor, lock, tenure);
+  }
+
+  function follow(key: Tenure['key'], { token, signal }: Lock, ttlMs: number): Tenure {
+    const tenure = { key, token, from: context.nowMs(), until: Infinity, refusedAt: Infinity };
+    signal.addEventListener('abort', () => {
+      tenure.until = context.nowMs() - slackMs(context, ttlMs);
+    });
+    tenures.push(tenure);
+    return tenure;
+  }
+
+  async function write(actor: Actor, lock: Lock, tenure: Tenure): Promise<void> {
+    const id = ledger.next();
+    const sql = 'INSERT INTO fenced VALUES (?, ?, ?)';
+    const call = actor.db.txn([{ sql, params: [id, lock.key, lock.token] }], { lock });
+    const result = await actor.attempt('writes', call, ['LOCK_LOST']);
+    ledger.note(id, result);
+    if (result.ending === 'ok')
+      demand(tenure.refusedAt === Infinity, () => `token ${lock.token} was lost, and wrote again`);
+    else if (result.error.code === 'LOCK_LOST') {
+      tenure.refusedAt = Math.min(tenure.refusedAt, context.nowMs());
+      context.count('fenced off');
+    }
+  }
+
+  function checkTenures(): void {
+    for (const one of tenures) {
+      const { key, from, until, refusedAt } = one;
+      demand(refusedAt >= until, () => `a lease was cut short: ${JSON.stringify(one)}`);
+      const holders = tenures.filter(
+        (any) => any.key === key && any.from <= from && from < any.until,
+      );
+      demand(holders.length <= PERMITS[key], () => `too many holders: ${JSON.stringify(holders)}`);
+    }
+  }
+
+  return {
+    async setup() {
+      await context.connect().execute('CREATE TABLE fenced (write, key, token)');
+    },
+    actors: actors(context, 'holder', 5, hold),
+    async check() {
+      const db = context.connect();
+      await eventually(
+        context,
+        'free locks',
+        () => db.locks(),
+        (held) => !held.some(({ key }) => key in PERMITS),
+      );
+      if (keepsTime(context)) checkTenures();
+      const writers = await columnOf(context, "SELECT token FROM fenced WHERE key = 'mutex'");
+      for (const [at, token] of writers.entries())
+        demand(
+          token >= (writers[at - 1] ?? 0),
+          () => `token ${token} wrote after ${writers[at - 1]}`,
+        );
+      ledger.check(await columnOf(context, 'SELECT write FROM fenced'));
+    },
+  };
+}
