@@ -14,6 +14,7 @@ import { locks } from './locks.ts';
 import { migrations } from './migrations.ts';
 import { randomSql } from './random-sql.ts';
 import { register } from './register.ts';
+import { retries } from './retries.ts';
 import { sets } from './sets.ts';
 import { topics } from './topics.ts';
 import { volatile } from './volatile.ts';
@@ -34,6 +35,7 @@ export const WORKLOADS: readonly Workload[] = [
   migrations,
   randomSql,
   register,
+  retries,
   sets,
   topics,
   volatile,

@@ -62,8 +62,8 @@ export async function eventually<T>(
 }
 
 /** Whether nothing ends early in this run. The only voter of a cluster counts its calendar across a restart. */
-export function keepsTime({ conditions, nodes }: WorkloadContext): boolean {
-  return !(conditions.clockJumps && nodes.length === 1);
+export function keepsTime({ conditions }: WorkloadContext): boolean {
+  return !(conditions.clockJumps && conditions.soleVoter);
 }
 
 /** By how much two clocks may disagree about a span of `ms`, their rounding included. */
