@@ -1,6 +1,9 @@
 /** Many long reads sent at once over one connection: they run a few at a time, and others are served meanwhile. */
-import { connect as connectSocket } from 'node:net';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { type AddressInfo, connect as connectSocket } from 'node:net';
+import { getRequestListener } from '@hono/node-server';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
@@ -77,8 +80,8 @@ test('over the client protocol', async () => {
   expectFair(beside);
 }, 60_000);
 
-test('pipelined over HTTP', async () => {
-  const { hostname, port } = new URL(node.url);
+async function pipelineTo(url: string): Promise<void> {
+  const { hostname, port } = new URL(url);
   const body = JSON.stringify({ sql: LONG, consistency: 'stale', timeoutMs: 60_000 });
   const head = `POST /v1/query HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n`;
   const socket = connectSocket(Number(port), hostname);
@@ -92,4 +95,35 @@ test('pipelined over HTTP', async () => {
   socket.destroy();
   expect(new Set(statuses())).toEqual(new Set(['HTTP/1.1 200']));
   expectFair(beside);
+}
+
+test('pipelined over HTTP', () => pipelineTo(node.url), 60_000);
+
+test('pipelined to a server that mounts the node', async () => {
+  const server = createServer(getRequestListener(node.fetch, { overrideGlobalObjects: false }));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  await pipelineTo(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
 }, 60_000);
+
+test.each<[string, (port: number) => unknown]>([
+  ['Deno', (port) => ({ remoteAddr: { hostname: '127.0.0.1', port } })],
+  ['Bun', (port) => ({ requestIP: () => ({ address: '127.0.0.1', port }) })],
+])(
+  'as %s tells connections, one has no more than its share',
+  async (_, besideOf) => {
+    const body = JSON.stringify({ sql: LONG, consistency: 'stale', timeoutMs: 60_000 });
+    const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
+    let done = false;
+    const asked = Array.from({ length: READS }, (_, i) =>
+      node.fetch(new Request(`${node.url}/v1/query`, init), besideOf(i === 0 ? 1 : 2)),
+    );
+    const all = Promise.all(asked).finally(() => {
+      done = true;
+    });
+    const { running } = await readBeside(() => done);
+    expect((await all).every(({ ok }) => ok)).toBe(true);
+    expect(running).toBeLessThanOrEqual(DEFAULT_LIMITS.maxClientReads + 1);
+  },
+  60_000,
+);

@@ -6,6 +6,7 @@ import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { environmentOf } from '../servers/connection-of.ts';
 import {
   boundServer,
   closeWithin,
@@ -54,7 +55,7 @@ function bind(options: ListenOptions, mount: BunMount): BunServer {
     if (app === undefined) return nothingHere();
     // An answer may take as long as its own deadline says: only a connection without a request is idle.
     server.timeout(request, 0);
-    return app.fetch(request, {});
+    return app.fetch(request, environmentOf(request, server));
   }
 
   try {

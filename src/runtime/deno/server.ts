@@ -6,6 +6,7 @@ import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { environmentOf } from '../servers/connection-of.ts';
 import {
   boundServer,
   closeWithin,
@@ -49,7 +50,7 @@ export async function listenDeno(options: ListenOptions): Promise<NodeServer> {
     const upgraded = mount.upgrade(request, info);
     if (upgraded !== null) return upgraded;
     if (offersWebSocket(request.headers.get('upgrade'))) return noSocketHere();
-    return app ? app.fetch(request, {}) : nothingHere();
+    return app ? app.fetch(request, environmentOf(request, info)) : nothingHere();
   }
 
   const server = bind(options, handle, cut.signal);

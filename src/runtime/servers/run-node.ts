@@ -28,6 +28,7 @@ import { lifeOf } from '../ending.ts';
 import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
 import { resolveNodeConfig } from './config.ts';
+import { environmentOf } from './connection-of.ts';
 import type { Mount, ServerDriver } from './driver.ts';
 import { loadEngine } from './engine.ts';
 import { Entrance } from './entrance.ts';
@@ -310,7 +311,8 @@ function runningNode(parts: {
     },
     onApplied: onAppliedOf(service),
     observing,
-    fetch: (request, server) => mount.upgrade?.(request, server) ?? entrance.fetch(request),
+    fetch: (request, server) =>
+      mount.upgrade?.(request, server) ?? entrance.fetch(request, environmentOf(request, server)),
     websocket: mount.websocket!,
     handleUpgrade(request, socket, head) {
       if (mount.handle !== undefined) return mount.handle(request, socket, head);
