@@ -17,3 +17,8 @@ export function sourceOf(definition: string): string | null {
   if (!/\busing\W+fts5vocab\b/i.test(definition)) return contentTableOf(definition);
   return VOCABULARY.exec(definition)?.[1] ?? '';
 }
+
+/** The virtual table that would keep a table of this lower-case name for itself; any other name as it is. */
+export function ownerOfShadow(name: string): string {
+  return name.replace(/_(node|rowid|parent|data|idx|content|docsize|config)$/, '');
+}

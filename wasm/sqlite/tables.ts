@@ -20,11 +20,6 @@ export function isShadowTable(name: string): boolean {
   return SHADOW_TABLE.test(name);
 }
 
-/** The virtual table that would keep a table of this name; any other name as it is. */
-export function ownerOfShadow(name: string): string {
-  return name.replace(SHADOW_TABLE, '');
-}
-
 /** Gathers names, lower-case, each once, in the order of their first appearance. */
 export class TableCollector {
   /** The statement is compiled to be run, and must not be refused for what nobody is asked about. */

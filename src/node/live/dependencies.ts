@@ -7,6 +7,7 @@ import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts'
 import { selectAllOf } from '../../state-machine/database/names.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
+import { ownerOfShadow } from '../../wire/full-text.ts';
 import type { Rows } from '../../wire/live.ts';
 import type { QueryRequest } from '../contract.ts';
 
@@ -32,7 +33,6 @@ const VOLATILE =
   /^(random|current_|date|time|julianday|unixepoch|strftime|changes|total_changes|last_insert)/;
 /** The table that an FTS5 table takes its text from, where it is another one. */
 const CONTENT = /\bcontent\s*=\s*(?:['"`[]?(\w*)['"`\]]?\s*[,)])?/gi;
-const SHADOW = /_(node|rowid|parent|data|idx|content|docsize|config)$/;
 const SCHEMA =
   "SELECT rootpage, tbl_name, iif(rootpage, '', sql) FROM sqlite_schema WHERE type IN ('table', 'index')";
 
@@ -115,7 +115,7 @@ export class Dependencies {
     const isHidden =
       name === undefined ||
       /^(sqlite|quorlite)_/.test(name) ||
-      this.#virtual.has(name.replace(SHADOW, ''));
+      this.#virtual.has(ownerOfShadow(name));
     tables.add(isHidden ? null : name);
   }
 

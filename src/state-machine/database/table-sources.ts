@@ -4,8 +4,7 @@
  */
 import { type Connection, SqlError, type SqlValue } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
-import { ownerOfShadow } from '../../../wasm/sqlite/tables.ts';
-import { sourceOf } from '../../wire/full-text.ts';
+import { ownerOfShadow, sourceOf } from '../../wire/full-text.ts';
 import { selectAllOf } from './names.ts';
 
 const SCHEMA =
