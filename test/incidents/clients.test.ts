@@ -1,9 +1,12 @@
 /** Incidents 57 to 60: what clients are told, and SQL that could make replicas differ. */
 import { expect, onTestFinished, test } from 'vitest';
 import '../../src/client/interactive/begin.ts';
+import { DEFAULT_SETTINGS } from '../../src/state-machine/settings.ts';
+import { engineLimits } from '../../src/state-machine/settings-module.ts';
 import { Lane } from '../../src/transport/contract.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import type { Engine, EngineHost } from '../../wasm/engine.ts';
+import { memoryMargin } from '../../wasm/limits.ts';
 import { expectCode } from '../conformance/client-support.ts';
 import { founded, others, startWrite } from '../kit/founded.ts';
 import { drive, keepDriving, ServedCluster } from '../kit/virtual-clients.ts';
@@ -123,7 +126,15 @@ const SCHEMA = `CREATE TABLE a (id INTEGER PRIMARY KEY, v UNIQUE, r DEFAULT (ran
   CREATE TRIGGER noted AFTER INSERT ON a BEGIN
     INSERT INTO t (v) VALUES (hex(randomblob(8)) || strftime('%f', 'now') || last_insert_rowid());
   END`;
-const LITTLE_MEMORY = { softMemoryBytes: 4 * 1024 * 1024, cachePages: 64 };
+const SOFT_BYTES = 4 * 1024 * 1024;
+/** Settings under which memory ends before steps do. */
+const LITTLE_MEMORY = {
+  softSteps: 100_000,
+  hardSteps: 200_000,
+  cachePages: 64,
+  softMemoryBytes: SOFT_BYTES,
+  hardMemoryBytes: SOFT_BYTES + memoryMargin({ ...engineLimits(DEFAULT_SETTINGS), cachePages: 64 }),
+};
 const NUMBERS = 'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 400)';
 const VALUES = [-0, new Uint8Array([0, 255]), 2n ** 63n - 1n, -(2n ** 63n), 2 ** 63];
 
