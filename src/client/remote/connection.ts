@@ -47,17 +47,32 @@ export interface ConnectionEvents {
   closed(connection: ClientConnection, error: QuorliteError): void;
 }
 
+/** A connection that wants to log in. */
+export interface Dialler {
+  readonly url: string;
+  dial(): void;
+}
+
+/** Says when it may, where the clients of a process take turns. */
+export interface Logins {
+  enter(dialler: Dialler): void;
+  /** It is open, or over. May be called again. */
+  leave(dialler: Dialler): void;
+}
+
 /** What a connection is made with. */
 export interface ConnectionOptions {
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
   readonly credentials: Credentials | null;
+  /** Absent: it dials at once. */
+  readonly logins?: Logins | undefined;
   readonly agent: string;
   readonly events: ConnectionEvents;
 }
 
 /** A connection: dialled, then greeted, then open. */
-export class ClientConnection implements ClientLinkEvents, FrameVisitor {
+export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor {
   readonly url: string;
   /** Calls that wait for an answer from here. */
   readonly calls: Set<Call> = new Set();
@@ -90,8 +105,14 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
     this.#heardAt = options.runtime.monotonicMs();
   }
 
-  /** Dials; the events may come before this returns. */
+  /** Dials, when it is its turn; the events may come before this returns. */
   start(): void {
+    const { logins } = this.#options;
+    if (logins) logins.enter(this);
+    else this.dial();
+  }
+
+  dial(): void {
     this.#awaitAnswer();
     const link = this.#options.runtime.dial(streamUrl(this.url), this);
     if (this.#state === 'closed') link.close();
@@ -207,8 +228,7 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
 
   #welcome(welcome: StreamWelcome): void {
     if (this.#state !== 'connecting') return;
-    this.#unwatch();
-    this.#state = 'open';
+    this.#become('open');
     this.traces = welcome.traces === true;
     this.maxRequests = welcome.maxRequests;
     this.maxCallBytes = welcome.maxMessageBytes;
@@ -286,9 +306,14 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
   close(reason: string): void {
     if (this.#state === 'closed') return;
     this.#flush();
-    this.#state = 'closed';
-    this.#unwatch();
+    this.#become('closed');
     this.#link.close(reason);
+  }
+
+  #become(state: 'open' | 'closed'): void {
+    this.#state = state;
+    this.#unwatch();
+    this.#options.logins?.leave(this);
   }
 
   #fail(error: QuorliteError): void {
@@ -300,8 +325,7 @@ export class ClientConnection implements ClientLinkEvents, FrameVisitor {
 
   #end(error: QuorliteError): void {
     if (this.#state === 'closed') return;
-    this.#state = 'closed';
-    this.#unwatch();
+    this.#become('closed');
     this.#options.events.closed(this, error);
   }
 }

@@ -28,10 +28,10 @@ export function connect(urls: string | readonly string[], options: ConnectOption
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
   const client = remoteClient(urls, given, (reached) => {
     return new LateDispatcher(async () => {
-      const { openDispatcher } = await import('../../client/remote/open-dispatcher.ts');
-      if (trust === null) return openDispatcher(reached);
+      const { openAmongOthers } = await import('./logins.ts');
+      if (trust === null) return openAmongOthers(reached);
       const runtime = await (await import('../tls/client.ts')).secureRuntime(trust, options);
-      return openDispatcher({ ...reached, options: { ...reached.options, runtime } });
+      return openAmongOthers(reached, runtime);
     });
   });
   return withMigrationFolders(client);

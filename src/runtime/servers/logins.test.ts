@@ -1,0 +1,59 @@
+/** Many clients of one process that connect at the same moment. */
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { Client } from '../../client/contract.ts';
+import { startNode } from '../node/start-node.ts';
+import { connect } from './connect.ts';
+import { LOGINS_AT_ONCE } from './logins.ts';
+
+const CLIENTS = LOGINS_AT_ONCE + 50;
+
+function closedLater(client: Client): Client {
+  onTestFinished(() => client.close());
+  return client;
+}
+
+test('only so many log in to one address at a time, and the next when one gives up', async () => {
+  const dialled: string[] = [];
+  class Silent {
+    constructor(url: string) {
+      dialled.push(new URL(url).port);
+    }
+    close(): void {}
+  }
+  // No wait ends: nobody dials twice, or tries a plain request.
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  function open(port: number): Client {
+    const client = closedLater(connect(`http://127.0.0.1:${port}`, { webSocket: Silent }));
+    client.query('SELECT 1').catch(() => {});
+    return client;
+  }
+  async function until(isSo: () => boolean): Promise<void> {
+    while (!isSo()) await new Promise(setImmediate);
+  }
+  const first = open(1);
+  await until(() => dialled.length === 1);
+  for (let i = 1; i < CLIENTS; i++) open(1);
+  await until(() => dialled.length >= LOGINS_AT_ONCE);
+  open(2);
+  await until(() => dialled.includes('2'));
+  expect(dialled).toHaveLength(LOGINS_AT_ONCE + 1);
+  await first.close();
+  await until(() => dialled.length > LOGINS_AT_ONCE + 1);
+  expect(dialled.slice(LOGINS_AT_ONCE + 1)).toEqual(['1']);
+}, 60_000);
+
+test('all are served, and the keys of their token are derived once', async () => {
+  const token = 'a secret of more than thirty-two characters';
+  const config = { listen: '127.0.0.1:0', storage: 'memory', log: 'silent' } as const;
+  const node = await startNode({ ...config, secretApi: token });
+  onTestFinished(() => node.shutdown());
+  const ask = (): Promise<unknown> =>
+    closedLater(connect(node.url, { token, timeoutMs: 100_000 })).query('SELECT 1 AS one');
+  await ask();
+  const derive = vi.spyOn(crypto.subtle, 'deriveBits');
+  onTestFinished(() => derive.mockRestore());
+  const answers = await Promise.all(Array.from({ length: CLIENTS }, ask));
+  expect(answers).toEqual(answers.map(() => [{ one: 1 }]));
+  expect(derive).not.toHaveBeenCalled();
+}, 120_000);
