@@ -5,7 +5,11 @@ import { mkdirSync } from 'node:fs';
 /** A file system that lives until it is closed; only what runs `through` these words sees it. */
 export interface SmallDisk {
   readonly through: readonly string[];
+  /** Where this process finds its files. */
+  readonly outside: string;
   resize(megabytes: number): void;
+  /** Nobody may have a file open for writing when it becomes read-only. */
+  setReadOnly(isReadOnly: boolean): void;
   close(): void;
 }
 
@@ -27,21 +31,23 @@ export function canMount(): boolean {
 /** Makes one at `folder`. */
 export async function mountSmallDisk(folder: string, megabytes: number): Promise<SmallDisk> {
   mkdirSync(folder, { recursive: true });
-  const script = `mount -t tmpfs -o size=${megabytes}m tmpfs "$0" && echo mounted && exec sleep 600`;
+  const script = `mount -t tmpfs -o size=${megabytes}m tmpfs "$0" && echo mounted && exec cat`;
   const holder = spawn('unshare', ['-Urm', 'sh', '-c', script, folder], {
-    stdio: ['ignore', 'pipe', 'ignore'],
+    stdio: ['pipe', 'pipe', 'ignore'],
   });
   await new Promise<void>((resolve, reject) => {
     holder.stdout.once('data', () => resolve());
     holder.once('exit', () => reject(new Error('no namespace could be made')));
   });
   const inside = ['-t', String(holder.pid), '-U', '-m', '--preserve-credentials'];
+  const remount = (option: string): void => {
+    execFileSync('nsenter', [...inside, 'mount', '-o', `remount,${option}`, folder]);
+  };
   return {
     through: ['nsenter', ...inside],
-    resize(size) {
-      const remount = ['mount', '-o', `remount,size=${size}m`, folder];
-      execFileSync('nsenter', [...inside, ...remount]);
-    },
+    outside: `/proc/${holder.pid}/root${folder}`,
+    resize: (size) => remount(`size=${size}m`),
+    setReadOnly: (isReadOnly) => remount(isReadOnly ? 'ro' : 'rw'),
     close: () => void holder.kill('SIGKILL'),
   };
 }

@@ -1,0 +1,54 @@
+/**
+ * Runs real nodes on Node, Deno and Bun under load and faults (`test/soak`), round after round, until a round fails or the
+ * time is over. The folder of a round that fails is kept, and named.
+ *
+ *     --minutes N        no round begins after so long (default 60; with --seed one round)
+ *     --seed N           of the first round (default: any); it decides all but the timing
+ *     --nodes N          size of the clusters, 3 to 7 (default: 3 or 5)
+ *     --faults a,b       only these
+ *     --workloads a,b    only these, beside the steady writes
+ */
+import { spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+
+const ROOT = join(import.meta.dirname, '..');
+const VITEST = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
+const WEEK_MINUTES = 7 * 24 * 60;
+
+const flags = readFlags();
+const plan = {
+  seed: number('seed', 0, Number.MAX_SAFE_INTEGER) ?? randomInt(2 ** 32),
+  minutes: number('minutes', 0, WEEK_MINUTES) ?? (flags.seed === undefined ? 60 : 0),
+  sizes: flags.nodes === undefined ? [3, 3, 5] : [number('nodes', 3, 7)],
+  faults: flags.faults?.split(','),
+  workloads: flags.workloads?.split(','),
+};
+const env = { ...process.env, SOAK: JSON.stringify(plan) };
+const args = [VITEST, 'run', 'test/soak/soak.test.ts', '--reporter=verbose'];
+spawn(process.execPath, args, { cwd: ROOT, env, stdio: 'inherit' }).once('exit', (code) => {
+  process.exitCode = code ?? 1;
+});
+
+function readFlags() {
+  const names = ['minutes', 'seed', 'nodes', 'faults', 'workloads'];
+  const options = Object.fromEntries(names.map((name) => [name, { type: 'string' }]));
+  try {
+    return parseArgs({ options }).values;
+  } catch (error) {
+    return refuse(`${error.message}; there are --${names.join(', --')}`);
+  }
+}
+
+function number(name, min, max) {
+  const text = flags[name];
+  if (text === undefined) return undefined;
+  if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+  return refuse(`--${name} is a whole number from ${min} to ${max}, not ${text}`);
+}
+
+function refuse(message) {
+  process.stderr.write(`${message}\n`);
+  process.exit(2);
+}
