@@ -10,6 +10,7 @@ import type {
   CheckpointMeta,
   SectionDelta,
 } from '../storage/contract.ts';
+import { AssertionError } from '../wire/assert.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { FrozenState } from './contract.ts';
@@ -218,17 +219,29 @@ export function restoreModules(
 ): void {
   const sections = new Set(content.sections());
   for (const module of [...modules]) {
-    if (sections.delete(module.section)) module.restore(content.entries(module.section));
+    if (sections.delete(module.section)) restoreSection(module, content);
   }
   for (const section of sections) {
     const module = join(section);
     if (module !== undefined) {
-      module.restore(content.entries(section));
+      restoreSection(module, content);
       continue;
     }
     throw new QuorliteError('NOT_SUPPORTED', `the checkpoint has the unknown section ${section}`, {
       outcome: 'unknown',
       hint: 'a newer release wrote it: run that one on this node',
     });
+  }
+}
+
+/** What makes no sense in a section is damage, and nobody's bad request. */
+function restoreSection(module: StateModule, content: CheckpointContent): void {
+  try {
+    module.restore(content.entries(module.section));
+  } catch (cause) {
+    const { code, message } = cause as QuorliteError;
+    if (code !== 'BAD_REQUEST' && !(cause instanceof AssertionError)) throw cause;
+    const what = `the section ${module.section} of the checkpoint cannot be read: ${message}`;
+    throw new QuorliteError('CORRUPT', what, { outcome: 'unknown', cause });
   }
 }

@@ -29,6 +29,15 @@ export function rowBytes(row: readonly SqlValue[]): number {
   return bytes;
 }
 
+/** The same for the rows of a result with its columns, of which one without any row may have thousands. */
+export function tableBytes({ columns, rows }: Partial<StatementResult>): number {
+  let bytes = 0;
+  if (columns)
+    for (const { name, decltype } of columns) bytes += 8 + name.length + (decltype?.length ?? 0);
+  if (rows) for (const row of rows) bytes += rowBytes(row);
+  return bytes;
+}
+
 /** What `outcome` counts while it is kept; depends on its content alone. */
 export function outcomeBytes(outcome: CommandOutcome): number {
   if (!outcome.ok) return errorBytes(outcome.error);
@@ -55,11 +64,7 @@ export function outcomeBytes(outcome: CommandOutcome): number {
 function statementBytes(result: StatementResult | StatementFailure): number {
   if ('error' in result) return errorBytes(result.error);
   if (result.columns === undefined) return BASE_BYTES;
-  let bytes = BASE_BYTES;
-  for (const { name, decltype } of result.columns)
-    bytes += 8 + name.length + (decltype?.length ?? 0);
-  if (result.rows !== undefined) for (const row of result.rows) bytes += rowBytes(row);
-  return bytes;
+  return BASE_BYTES + tableBytes(result);
 }
 
 function errorBytes(error: QuorliteError): number {

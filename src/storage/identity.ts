@@ -5,8 +5,9 @@
  */
 import { FileError, type FileFolder } from '../platform/files.ts';
 import { assert } from '../wire/assert.ts';
-import { ByteReader, ByteWriter } from '../wire/bytes.ts';
+import { ByteReader, ByteWriter, readCounted } from '../wire/bytes.ts';
 import { crc32c } from '../wire/crc32c.ts';
+import { QuorliteError } from '../wire/error.ts';
 import type { Identity, IdentityStore } from './contract.ts';
 import { corruptFile, readWhole, replaceFile, storageFailed } from './file-io.ts';
 import { IDENTITY_BYTES_MAX } from './limits.ts';
@@ -91,15 +92,24 @@ function decodeIdentity(bytes: Uint8Array): Identity | null {
   if (input.u32() !== MAGIC || input.u32() !== VERSION) return null;
   if (input.u32() !== bytes.length - HEADER_BYTES) return null;
   if (input.u32() !== crc32c(bytes, HEADER_BYTES)) return null;
+  try {
+    return readIdentity(input);
+  } catch (error) {
+    if (error instanceof QuorliteError) return null;
+    throw error;
+  }
+}
+
+function readIdentity(input: ByteReader): Identity {
   const identity: Identity = {
     replica: input.u53(),
     cluster: input.u53(),
     boot: input.u53(),
-    lineage: Array.from({ length: input.uint() }, () => input.u53()),
+    lineage: readCounted(input, () => input.u53()),
     osBootId: input.text(),
     relaxed: input.u8() === 1,
     promise: input.text(),
-    peers: Array.from({ length: input.uint() }, () => {
+    peers: readCounted(input, () => {
       return {
         replica: input.u53(),
         boot: input.u53(),

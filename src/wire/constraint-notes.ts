@@ -5,7 +5,7 @@
  *
  *     list of { uint 0 the outcome's own error, else 1 + position of the statement that failed; text constraint as JSON }
  */
-import type { ByteReader, ByteWriter } from './bytes.ts';
+import { type ByteReader, type ByteWriter, readJsonText } from './bytes.ts';
 import type { Constraint } from './constraint.ts';
 import { amendError, type QuorliteError } from './error.ts';
 import type { CommandOutcome } from './result.ts';
@@ -51,7 +51,7 @@ export function readConstraintNotes(
   if (input.at >= end) return outcome;
   const notes = new Map<number, Constraint>();
   for (let left = input.uint(); left > 0; left--) {
-    notes.set(input.uint(), JSON.parse(input.text()) as Constraint);
+    notes.set(input.uint(), readJsonText(input));
   }
   return mapErrors(outcome, (error, place) => {
     const constraint = notes.get(place);

@@ -8,6 +8,7 @@ import {
   type KnownColumns,
   readOutcome,
   readPart,
+  readRowCount,
   type StatementFailure,
   type StatementResult,
   writeOutcome,
@@ -136,7 +137,7 @@ export function* readLongOutcome(input: ByteReader): Steps<CommandOutcome> {
 
 function* readLongRows(input: ByteReader, width: number, rows: SqlValue[][]): Steps<void> {
   const measure = new Measure(input.at);
-  for (let left = input.uint(); left > 0; left--) {
+  for (let left = readRowCount(input, width); left > 0; left--) {
     const row: SqlValue[] = [];
     rows.push(row);
     for (let column = 0; column < width; column++) {

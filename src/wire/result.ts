@@ -1,6 +1,6 @@
 /** What the result of a write or a read consists of, and its bytes. */
 
-import { ByteReader, ByteWriter, malformed, readCounted } from './bytes.ts';
+import { ByteReader, ByteWriter, malformed, readCounted, repeated } from './bytes.ts';
 import { ERROR_CODES, type ErrorCode, type Outcome, QuorliteError } from './error.ts';
 import { list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { readValue, type SqlValue, writeValue } from './value.ts';
@@ -132,9 +132,16 @@ export function writeRows(out: ByteWriter, rows: readonly (readonly SqlValue[])[
   for (const row of rows) for (let i = 0; i < row.length; i++) writeCell(out, row, i);
 }
 
+/** How many rows follow. Each has bytes of its own, so that a count alone makes none. */
+export function readRowCount(input: ByteReader, width: number): number {
+  const count = input.uint();
+  if (count > (width && input.remaining)) throw malformed('count');
+  return count;
+}
+
 /** The opposite of `writeRows`. */
 export function readRows(input: ByteReader, width: number): SqlValue[][] {
-  return readCounted(input, () => {
+  return repeated(readRowCount(input, width), () => {
     const row: SqlValue[] = [];
     for (let i = 0; i < width; i++) readCell(input, row, i);
     return row;

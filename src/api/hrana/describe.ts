@@ -21,6 +21,7 @@ export async function describe(work: Work, stream: Stream, sql: string): Promise
     : columns !== null;
   const cols = columnsJson(columns ?? (await columnsOfWrite(work, stream, sql)));
   const params = JSON.stringify(parametersOf(sql).names.map((name) => ({ name })));
+  work.bytes += params.length + cols.length;
   return `{"params":${params},${cols},"is_explain":${explains},"is_readonly":${readonly}}`;
 }
 

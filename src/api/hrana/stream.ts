@@ -180,6 +180,7 @@ export class Stream {
   }
 
   async #run(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> {
+    this.requireOpen();
     const transaction = this.#transaction!;
     const run = async (one: Bound) => (await transaction.run(one, work.limits()))[0]!;
     try {

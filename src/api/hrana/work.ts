@@ -1,7 +1,7 @@
 /** How one request of Hrana reaches the node, and how many bytes of rows all its statements may return (`maxReadBytes`). */
 import type { CallLimits } from '../../client/driver.ts';
 import type { Consistency, QueryRequest, QueryStream } from '../../node/contract.ts';
-import { rowBytes } from '../../state-machine/kept.ts';
+import { tableBytes } from '../../state-machine/kept.ts';
 import { refuseLongStatement } from '../../state-machine/long-statement.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
@@ -22,7 +22,7 @@ const SHORT_CHARS = 256;
 export class Work {
   readonly call: Call<unknown>;
   readonly slice: Slice;
-  /** Of the rows that wait to be sent. */
+  /** Of the columns, rows and descriptions that wait to be sent. */
   bytes = 0;
   /** A transaction that it begins will change the schema, which may take long. */
   changesSchema = false;
@@ -50,9 +50,9 @@ export class Work {
   /** What goes into the answer of a result. */
   keep(result: StatementResult, wantRows: boolean): StatementResult {
     if (result.rows === undefined) return result;
-    if (!wantRows) return { ...result, rows: undefined };
-    for (const row of result.rows) this.bytes += rowBytes(row);
-    return result;
+    const kept = wantRows ? result : { ...result, rows: undefined };
+    this.bytes += tableBytes(kept);
+    return kept;
   }
 
   async read(bound: Bound): Promise<StatementResult> {

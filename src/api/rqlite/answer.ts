@@ -68,7 +68,7 @@ export function redirection({ api, request }: Call, { given }: Options): Respons
   if (role === 'observer') return null;
   if (leaderUrl === null) throw noLeader();
   const { pathname, search } = new URL(request.url);
-  const [path] = /\/remove$|\/db\/\w+$/.exec(decodeURIComponent(pathname))!;
+  const [path] = /\/(remove|boot|db\/\w+)$/.exec(decodeURIComponent(pathname))!;
   const headers = { location: leaderUrl + path + search, 'cache-control': 'no-store' };
   return new Response(null, { status: 301, headers });
 }

@@ -1,7 +1,7 @@
 /** Which consistency each of rqlite's levels gets, and how much the queries of one request may return together. */
 import { handleOver } from '../../client/interactive/handle.ts';
 import type { Consistency } from '../../node/contract.ts';
-import { rowBytes } from '../../state-machine/kept.ts';
+import { tableBytes } from '../../state-machine/kept.ts';
 import { refuseLongStatement } from '../../state-machine/long-statement.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
@@ -104,7 +104,7 @@ async function readEach(call: Call, parts: readonly Part[], read: Read): Promise
     if (bytes > maxReadBytes) throw tooMuch(maxReadBytes);
     try {
       const result = await readRequoting(call, part, read);
-      if (slice) for (const row of result.rows ?? []) bytes += rowBytes(row);
+      if (slice) bytes += tableBytes(result);
       results[part.item] = result;
     } catch (error) {
       if (!(error instanceof QuorliteError && isOfStatement(error))) throw error;

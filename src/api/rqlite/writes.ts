@@ -3,7 +3,7 @@
  * transaction. When one fails that should stand alone, nothing was applied: those before it are sent again, then those behind it.
  */
 import { effectOf } from '../../state-machine/database/effect.ts';
-import { rowBytes } from '../../state-machine/kept.ts';
+import { tableBytes } from '../../state-machine/kept.ts';
 import { refuseLongStatement } from '../../state-machine/long-statement.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { mayRead } from '../../wire/may-read.ts';
@@ -92,7 +92,7 @@ export class Writes {
       // A transaction that took effect has no failures among its results.
       const one = result.type === 'statement' ? result.result : (result.results[i] as Result);
       this.#results[parts[i]!.item] = one;
-      if (one.rows) for (const row of one.rows) this.#resultBytes += rowBytes(row);
+      this.#resultBytes += tableBytes(one);
     }
     this.#pass(groups.length, Math.min(2 * groups.length, MAX_GROUPS));
   }

@@ -94,16 +94,23 @@ async function* readPart(
 export async function openBase(store: BackupStore, codec: Codec, base: Base): Promise<OpenBase> {
   requireKey(codec, base);
   const { key, body } = await required(store, baseKey(base.chain, base.name));
-  const input = new ByteReader(await codec.open(key, body));
   return {
-    hash: input.text(),
-    manifest: input.blob(),
+    ...readManifest(key, await codec.open(key, body)),
     parts: () =>
       readAhead(partKeys(base), PARTS_AHEAD, async (name) => {
         const part = await required<PartHeader>(store, name);
         return { ...part.header, bytes: await codec.open(name, part.body) };
       }),
   };
+}
+
+function readManifest(key: string, bytes: Bytes): Pick<OpenBase, 'hash' | 'manifest'> {
+  const input = new ByteReader(bytes);
+  try {
+    return { hash: input.text(), manifest: input.blob() };
+  } catch (error) {
+    throw damaged(key, `cannot be read: ${(error as Error).message}`);
+  }
 }
 
 /** The parts and then the manifest as they are stored, which needs no key. Throws `CORRUPT`. */

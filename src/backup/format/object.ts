@@ -15,6 +15,14 @@ import type { BackupStore, Bytes } from '../stores/contract.ts';
 export const BACKUP_FORMAT = 1;
 const MAX_LINE_BYTES = 2048;
 
+/** The numbers of a line that readers count and go on with, by the place of its object (`names.ts`). */
+const COUNTS: readonly (readonly [RegExp, readonly string[]])[] = [
+  [/\/base\//, ['index', 'piece', 'parts']],
+  [/\/parts\//, ['file', 'offset']],
+  [/\/log\//, ['first', 'index']],
+  [/\/head$/, ['piece']],
+];
+
 /** A place in the log. */
 export interface Position {
   readonly index: LogIndex;
@@ -110,9 +118,22 @@ function decodeLine<H>(key: string, bytes: Bytes): { header: H; hash: string } {
       hint: 'a newer release wrote it: use that one',
     });
   }
-  const { key: own, sha256: hash, ...header } = JSON.parse(json);
+  const { key: own, sha256: hash, ...header } = fieldsOf(key, json);
   if (own !== key) throw damaged(key, 'was written under another name');
-  return { header, hash };
+  const counts = COUNTS.find(([place]) => place.test(key))?.[1] ?? [];
+  const wrong = counts.find((name) => !Number.isSafeInteger(header[name]));
+  if (wrong !== undefined) throw damaged(key, `has no ${wrong} in its first line`);
+  if (counts.includes('parts') && !Array.isArray(header['keys']))
+    throw damaged(key, 'has no keys in its first line');
+  return { header: header as H, hash: hash as string };
+}
+
+function fieldsOf(key: string, json: string): { readonly [name: string]: unknown } {
+  try {
+    return JSON.parse(json);
+  } catch {
+    throw damaged(key, 'has no valid first line');
+  }
 }
 
 function checksum(json: string): string {

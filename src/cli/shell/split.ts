@@ -30,14 +30,14 @@ export const NEXT_STATE: readonly (readonly number[])[] = [
   [1, 7, 5, 5, 5, 5, 5, 5],
 ];
 
-const WORDS: { readonly [word: string]: number } = {
-  explain: Token.explain,
-  create: Token.create,
-  temp: Token.temp,
-  temporary: Token.temp,
-  trigger: Token.trigger,
-  end: Token.end,
-};
+const WORDS: ReadonlyMap<string, number> = new Map([
+  ['explain', Token.explain],
+  ['create', Token.create],
+  ['temp', Token.temp],
+  ['temporary', Token.temp],
+  ['trigger', Token.trigger],
+  ['end', Token.end],
+]);
 
 /** SQLite's white space; a byte-order mark stands where files were put together. */
 const SPACE = ' \t\n\f\r\ufeff';
@@ -92,7 +92,7 @@ export function kindOfToken(text: string, at: number, end: number): number {
     return Token.space;
   }
   // Longer words are none of these.
-  return end - at > 9 ? Token.other : (WORDS[text.slice(at, end).toLowerCase()] ?? Token.other);
+  return end - at > 9 ? Token.other : (WORDS.get(text.slice(at, end).toLowerCase()) ?? Token.other);
 }
 
 /** The end of the token at `at`, which is not before `search`; -1 when it may go on behind the text. */

@@ -1,6 +1,6 @@
 /** Calls of a remote client: what is sent, what an answer means, what is known when none comes. */
 
-import { type ByteReader, malformed } from '../../wire/bytes.ts';
+import { type ByteReader, malformed, readJsonText } from '../../wire/bytes.ts';
 import { readConstraintNotes } from '../../wire/constraint-notes.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
 import { isStep } from '../../wire/operation.ts';
@@ -259,7 +259,7 @@ export class JsonCall extends Call {
 
   answer(type: number, input: ByteReader): Answered {
     if (type !== StreamFrame.reply) throw malformed(`a frame of type ${type} answers a call`);
-    this.#done(null, JSON.parse(input.text()));
+    this.#done(null, readJsonText(input));
     return DONE;
   }
 

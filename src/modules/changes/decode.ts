@@ -1,6 +1,6 @@
 /** Makes the events that a listener sees out of blocks: leaves out other tables, names the columns, finds the keys. */
 import type { IntegerMode, Row } from '../../client/contract.ts';
-import { ByteReader } from '../../wire/bytes.ts';
+import { ByteReader, malformed, readCounted, readJsonText } from '../../wire/bytes.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { readValue, type SqlValue, TAG_REAL, TAG_TEXT } from '../../wire/value.ts';
 import type { Change, ChangeEvent } from './client.ts';
@@ -37,7 +37,7 @@ export function decodePage(
 
 function eventsOf([, index, first, had, time, more, body]: BlockRow, asked: Asked): ChangeEvent[] {
   const input = new ByteReader(body);
-  const layouts = Array.from({ length: input.uint() }, (): TableLayout => JSON.parse(input.text()));
+  const layouts = readLayouts(input);
   const wanted = layouts.map(([name]) => asked.wants(name));
   const events: ChangeEvent[] = [];
   for (let part = first; input.remaining > 0; part++) {
@@ -45,7 +45,7 @@ function eventsOf([, index, first, had, time, more, body]: BlockRow, asked: Aske
     for (let kind = 0; kind < LAST_ITEM && input.remaining > 0; ) {
       kind = input.u8();
       const layout = input.u8();
-      const change = readChange(input, kind % LAST_ITEM, layouts[layout]!, asked);
+      const change = readChange(input, kind % LAST_ITEM, layouts[layout], asked);
       if (wanted[layout]) changes ??= [];
       if (wanted[layout] && change !== null) changes?.push(change);
     }
@@ -61,13 +61,25 @@ function eventsOf([, index, first, had, time, more, body]: BlockRow, asked: Aske
   return events;
 }
 
+/** Reads what a block begins with. */
+export function readLayouts(input: ByteReader): TableLayout[] {
+  return readCounted(input, () => {
+    const layout = readJsonText<TableLayout>(input);
+    const [name, columns = [], key = []] = Array.isArray(layout) ? layout : [];
+    const hasLists = Array.isArray(columns) && Array.isArray(key);
+    if (typeof name === 'string' && hasLists && key.every((at) => at in columns)) return layout;
+    throw malformed('layout of a table');
+  });
+}
+
 /** Reads an item behind its kind and layout. */
 export function readChange(
   input: ByteReader,
   kind: number,
-  layout: TableLayout,
+  layout: TableLayout | undefined,
   asked: Asked,
 ): Change | null {
+  if (layout === undefined) throw malformed('a change of no table');
   const [table] = layout;
   switch (kind) {
     case Item.create:

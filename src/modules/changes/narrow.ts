@@ -1,8 +1,8 @@
 /** Cuts other tables out of a page of the change feed, for a token that may not see them: a block holds all tables of its entry. */
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { Rows } from '../../wire/live.ts';
-import { readChange } from './decode.ts';
-import { LAST_ITEM, type TableLayout } from './format.ts';
+import { readChange, readLayouts } from './decode.ts';
+import { LAST_ITEM } from './format.ts';
 import type { BlockRow } from './operations.ts';
 
 type IsOpen = (table: string) => boolean;
@@ -17,7 +17,7 @@ export function narrowPage(rows: Rows, isOpen: IsOpen): Rows {
 function narrowBlock(block: BlockRow, isOpen: IsOpen): BlockRow[] {
   const [, index, first, had, time, more, body] = block;
   const input = new ByteReader(body);
-  const layouts = Array.from({ length: input.uint() }, (): TableLayout => JSON.parse(input.text()));
+  const layouts = readLayouts(input);
   const open = layouts.filter(([name]) => isOpen(name));
   if (open.length === layouts.length) return [block];
   const rows: BlockRow[] = [];

@@ -1,6 +1,8 @@
 /** How many tokens there may be, what their names look like, and what is kept of each: nothing that opens a node. */
+
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
+import { readJsonText } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { type Grant, readGrant } from '../../wire/grant.ts';
 import { tablesPart } from '../../wire/scope.ts';
@@ -132,7 +134,7 @@ export const tokens: ActingModule<StoredToken> = {
     if (version !== TOKEN_VERSION) {
       throw new QuorliteError('CORRUPT', `a token has the unknown format version ${version}`);
     }
-    const rest = JSON.parse(input.text());
+    const rest = readJsonText<StoredToken>(input);
     return { ...rest, endsAt: input.f64(), verifier: new Uint8Array(input.raw(VERIFIER_BYTES)) };
   },
   endsAt: ({ endsAt }) => endsAt,

@@ -1,5 +1,7 @@
 /** How many webhooks there may be, what their URLs and secrets look like, what admins see of them, and how far each has come. */
+
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import { readJsonText } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { textIn } from '../arguments.ts';
 import { feedIsOff, tablesIn } from '../changes/state.ts';
@@ -108,7 +110,7 @@ export const webhooks: ActingModule<Webhook> = {
   },
   read(input) {
     const version = input.u8();
-    if (version === WEBHOOK_VERSION) return JSON.parse(input.text());
+    if (version === WEBHOOK_VERSION) return readJsonText(input);
     throw new QuorliteError('CORRUPT', `a webhook has the unknown format version ${version}`);
   },
   endsAt: () => Infinity,

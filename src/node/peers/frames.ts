@@ -2,7 +2,7 @@
  * What nodes say to each other above the transport: consensus messages, forwarded writes and requests, founding and
  * joining, snapshot chunks. One byte of kind, then the body.
  */
-import { ByteReader, ByteWriter, malformed, repeated } from '../../wire/bytes.ts';
+import { ByteReader, ByteWriter, malformed, readCounted, readJsonText } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
 import type { LevelRange } from '../../wire/feature-level.ts';
@@ -52,6 +52,12 @@ export interface PeerError {
   readonly outcome: Outcome;
 }
 
+/** What a reply says, as JSON. */
+interface Reply {
+  readonly error: PeerError | null;
+  readonly result: unknown;
+}
+
 /** A decoded frame. */
 export type NodeFrame =
   | {
@@ -70,12 +76,7 @@ export type NodeFrame =
   | { readonly kind: 'writes'; readonly writes: { id: number; command: Uint8Array }[] }
   | { readonly kind: 'outcomes'; readonly outcomes: { id: number; outcome: CommandOutcome }[] }
   | { readonly kind: 'request'; readonly id: number; readonly request: PeerRequest }
-  | {
-      readonly kind: 'reply';
-      readonly id: number;
-      readonly error: PeerError | null;
-      readonly result: unknown;
-    }
+  | ({ readonly kind: 'reply'; readonly id: number } & Reply)
   | {
       readonly kind: 'snapshotBegin';
       readonly cluster: number;
@@ -295,17 +296,17 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
     case Kind.writes:
       return {
         kind: 'writes',
-        writes: readMany(input, () => ({ id: input.uint(), command: input.blob() })),
+        writes: readCounted(input, () => ({ id: input.uint(), command: input.blob() })),
       };
     case Kind.outcomes:
       return {
         kind: 'outcomes',
-        outcomes: readMany(input, () => ({ id: input.uint(), outcome: readOutcome(input) })),
+        outcomes: readCounted(input, () => ({ id: input.uint(), outcome: readOutcome(input) })),
       };
     case Kind.request:
-      return { kind: 'request', id: input.uint(), request: JSON.parse(input.text()) };
+      return { kind: 'request', id: input.uint(), request: readJsonText(input) };
     case Kind.reply:
-      return { kind: 'reply', id: input.uint(), ...JSON.parse(input.text()) };
+      return { id: input.uint(), ...readJsonText<Reply>(input), kind: 'reply' };
     case Kind.snapshotBegin:
       return {
         kind: 'snapshotBegin',
@@ -328,10 +329,4 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
     default:
       throw malformed(`node frame ${kind}`);
   }
-}
-
-function readMany<T>(input: ByteReader, read: () => T): T[] {
-  const count = input.uint();
-  if (count > input.remaining) throw malformed('count');
-  return repeated(count, read);
 }

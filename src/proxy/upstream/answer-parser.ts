@@ -12,6 +12,7 @@ export interface AnswerHead {
 /** Longest head, or line between chunks. */
 const MAX_TEXT_BYTES = 64 * 1024;
 const STATUS_LINE = /^HTTP\/1\.[01] ([2-5]\d\d)( |$)/;
+const HEADER_LINE = /^[\w!#$%&'*+.^`|~-]+:[\t -~\x80-\xff]*$/;
 
 type State = 'head' | 'body' | 'until close' | 'size' | 'chunk' | 'chunk end' | 'trailers' | 'done';
 
@@ -90,8 +91,8 @@ function parseHead(text: string): AnswerHead {
   if (status === undefined) throw malformed('no status');
   const headers: HeaderFields = {};
   for (const line of lines) {
+    if (!HEADER_LINE.test(line)) throw malformed('a line that is no header');
     const colon = line.indexOf(':');
-    if (colon < 1) throw malformed('a header without a name');
     const name = line.slice(0, colon).toLowerCase();
     const value = line.slice(colon + 1).trim();
     const before = headers[name];

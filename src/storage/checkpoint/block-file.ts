@@ -133,6 +133,8 @@ export class BlockCursor {
     for (let scale = 1; ; scale *= 128) {
       const byte = this.#byte();
       value += (byte & 127) * scale;
+      if (!Number.isSafeInteger(value))
+        throw corruptFile('a checkpoint', this.#at, 'a section has a length that is none');
       if (byte < 128) return value;
     }
   }

@@ -118,6 +118,8 @@ function liveSegments(
   newest: ScannedSegment,
 ): ScannedSegment[] {
   const { oldestGeneration, generation } = newest.records.at(-1)!.header;
+  if (oldestGeneration > generation)
+    throw corruptFile(labelOf(folder, newest), newest.end, 'the log begins behind its end');
   const live: ScannedSegment[] = [];
   for (let g = oldestGeneration; g <= generation; g++) {
     const segment = byGeneration.get(g);

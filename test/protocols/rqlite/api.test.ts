@@ -378,6 +378,8 @@ describe('callers', () => {
     const path = '/db/query?redirect&q=SELECT+1';
     const response = await ask(url + path);
     expect([response.status, response.headers.get('location')]).toEqual([301, leader!.url + path]);
+    const boot = await ask(`${url}/boot?redirect`, 'DROP TABLE none');
+    expect(boot.headers.get('location')).toBe(`${leader!.url}/boot?redirect`);
     expect(await text(`${path}&level=none`)).toContain('[[1]]');
     expect(JSON.parse(await text('/leader'))).toMatchObject({
       api_addr: leader!.url,

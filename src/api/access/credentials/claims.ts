@@ -11,7 +11,9 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   const { sub, exp, scope, scp, [config.claim]: given } = claims;
   if (typeof sub !== 'string' || sub.length > 255)
     throw badRequest('sub is a text of up to 255 characters');
-  const scopes = String(scope ?? scp).split(/[ ,]/);
+  const scopes = [scope ?? scp]
+    .flat()
+    .flatMap((one) => (typeof one === 'string' ? one.split(/[ ,]/) : []));
   const rights = RIGHTS.filter((right) => scopes.includes(`quorlite:${right}`));
   if (given === undefined && rights.length === 0) {
     throw badRequest(
