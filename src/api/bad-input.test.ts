@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { type AskedApi, createAskedApi } from '../../test/support/asked-api.ts';
 import { createRecorder, post, type Recorder } from '../../test/support/recorder-service.ts';
@@ -175,53 +174,5 @@ describe('media types', () => {
   test('JSON with a charset is JSON', async () => {
     const headers = { 'content-type': 'Application/JSON; charset="UTF-8"' };
     expect((await app.request('/v1/execute', post({ sql: 'x' }, headers))).status).toBe(200);
-  });
-});
-
-describe('fuzz', () => {
-  const paths = ROUTES.filter(({ body }) => body !== undefined).map(({ method, path }) => ({
-    method,
-    path: path.replace(':id', '1'),
-  }));
-  const names = ['sql', 'params', 'statements', 'many', 'expect', 'guard', 'index', 'tables'];
-  const tags = ['$int', '$blob', '$real', '$ref', 'statement', 'column', 'migrations', 'id', 'url'];
-  const key = fc.oneof(fc.constantFrom(...names, ...tags, 'consistency', '__proto__'), fc.string());
-  const { json } = fc.letrec((tie) => ({
-    json: fc.oneof(
-      { maxDepth: 5, withCrossShrink: true },
-      fc.oneof(fc.string(), fc.double(), fc.integer(), fc.boolean(), fc.constant(null)),
-      fc.array(tie('json'), { maxLength: 4 }),
-      fc.dictionary(key, tie('json'), { maxKeys: 4 }),
-    ),
-  }));
-
-  test('no JSON is an internal error', async () => {
-    // What a lock answers to a body without fields.
-    const result = { rowsAffected: 1, lastInsertRowid: 7, columns: [], rows: [[1, 1, 1]] };
-    const outcome = { ok: true, index: 42, result: { type: 'statement', result } } as const;
-    service.write = (request, done) => {
-      createRecorder().write(request, () => done(outcome));
-      return () => {};
-    };
-    await fc.assert(
-      fc.asyncProperty(fc.constantFrom(...paths), json, async ({ method, path }, body) => {
-        const response = await app.request(path, { ...post(body), method });
-        // The recorder answers every write like an execute: that is the one thing that may look broken.
-        const { code, detail = '' } = (await response.json()) as { code?: string; detail?: string };
-        if (!detail.startsWith('the node answered')) expect(code).not.toBe('CORRUPT');
-        expect(response.status === 200 || code !== undefined).toBe(true);
-      }),
-      { numRuns: 1000 },
-    );
-  });
-
-  test('no bytes are an internal error', async () => {
-    await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), async (bytes) => {
-        const body = new Uint8Array(bytes);
-        const response = await app.request('/v1/execute', { ...post(''), body });
-        expect(response.status).toBe(400);
-      }),
-    );
   });
 });

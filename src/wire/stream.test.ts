@@ -96,25 +96,6 @@ describe('frames', () => {
     });
   });
 
-  test('garbage is BAD_REQUEST, and nothing is read beyond the message', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
-        try {
-          readFrames(garbage, {
-            frame(_type, _request, input, end) {
-              expect(end).toBeLessThanOrEqual(garbage.length);
-              readQuery(input, end);
-            },
-          });
-        } catch (error) {
-          expect(error).toBeInstanceOf(QuorliteError);
-          expect((error as QuorliteError).code).toBe('BAD_REQUEST');
-        }
-      }),
-      { numRuns: 2000 },
-    );
-  });
-
   test('a body that is shorter or longer than what it holds is refused', () => {
     const input = new ByteReader(new Uint8Array(8));
     input.at = 4;

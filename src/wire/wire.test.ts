@@ -154,20 +154,6 @@ describe('bytes', () => {
     );
   });
 
-  test('garbage is BAD_REQUEST, never an out-of-range read', () => {
-    fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
-        for (const read of [decodeOperation, decodeCommand, decodeMembership, decodeOutcome]) {
-          try {
-            read(bytes);
-          } catch (error) {
-            expect((error as QuorliteError).code).toBe('BAD_REQUEST');
-          }
-        }
-      }),
-    );
-  });
-
   test('a varint beyond 2^53 - 1 is refused', () => {
     expect(() => new ByteReader(new Uint8Array(9).fill(255)).uint()).toThrow('2^53');
   });

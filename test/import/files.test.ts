@@ -1,8 +1,6 @@
 /** SQLite files as they are found, made by `sqlite3`. */
 import { appendFileSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
-import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { openSqlite } from '../../src/import/sqlite/source.ts';
 import { AWKWARD, NO_SQLITE, nodeWith, numbers, scratch, sqlite3 } from '../export/kit.ts';
 import { bytesWith, expectEqual, exported, fileWith, names, refusal, values } from './kit.ts';
 
@@ -138,32 +136,5 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
       );
       expect(await refusal(db.import(file))).toMatch(/^BAD_REQUEST .* schema/);
     }
-  });
-
-  test('with any bytes changed is read or refused, and nothing else', async () => {
-    const whole =
-      bytesWith(`PRAGMA page_size = 512; CREATE TABLE t (a, b); CREATE TABLE k (a PRIMARY KEY, b) WITHOUT ROWID;
-      ${numbers(60)} INSERT INTO t SELECT i * 1.5, zeroblob(iif(i % 30, 3, 900)) FROM n; INSERT INTO k SELECT * FROM t;`);
-    const place = fc.tuple(
-      fc.nat(whole.length / 512 - 1),
-      fc.oneof(fc.nat(120), fc.nat(511)),
-      fc.nat(255),
-    );
-    await fc.assert(
-      fc.asyncProperty(fc.array(place, { minLength: 1, maxLength: 3 }), async (changes) => {
-        const copy = new Uint8Array(whole);
-        for (const [page, at, byte] of changes) copy[page * 512 + at] = byte;
-        const file = {
-          name: 'f',
-          size: copy.length,
-          read: async (at: number, n: number) => copy.subarray(at, at + n),
-        };
-        const reading = openSqlite(file, undefined).then(async (source) => {
-          for await (const _ of source.parts());
-        });
-        expect(await refusal(reading)).toMatch(/^(no failure|BAD_REQUEST|ENTRY_TOO_LARGE)/);
-      }),
-      { seed: 1, numRuns: 1500 },
-    );
   });
 });

@@ -1,0 +1,156 @@
+/** Inputs that decoders must refuse or bear, each as small as it can be. */
+import { describe, expect, test } from 'vitest';
+import { holderOfClaims } from '../../src/api/access/credentials/claims.ts';
+import { encodeObject, getHeader } from '../../src/backup/format/object.ts';
+import type { BackupStore } from '../../src/backup/stores/contract.ts';
+import { splitStatements } from '../../src/cli/shell/split.ts';
+import type { ResolvedJwt } from '../../src/config/jwt-config.ts';
+import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
+import { decodePage } from '../../src/modules/changes/decode.ts';
+import { readFrame, replyFrame } from '../../src/node/peers/frames.ts';
+import { createRandom } from '../../src/runtime/virtual/random.ts';
+import { atOnce } from '../../src/state-machine/pace.ts';
+import { BlockCursor, type BlockReader } from '../../src/storage/checkpoint/block-file.ts';
+import { replaceFile } from '../../src/storage/file-io.ts';
+import { readHeader, writeHeader } from '../../src/storage/file-log/record.ts';
+import { assembleLog, scanSegment } from '../../src/storage/file-log/recover.ts';
+import { createIdentityStore } from '../../src/storage/identity.ts';
+import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
+import { ByteReader } from '../../src/wire/bytes.ts';
+import { readConstraintNotes } from '../../src/wire/constraint-notes.ts';
+import { crc32c } from '../../src/wire/crc32c.ts';
+import { readLongOutcome } from '../../src/wire/long-result.ts';
+import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
+import { decodeOutcome, encodeOutcome } from '../../src/wire/result.ts';
+import { MemoryCheckpoint, openTestMachine } from '../kit/entries.ts';
+import { concat, utf8 } from './harness/mutate.ts';
+import { written } from './harness/oracles.ts';
+import { ServedNode } from './inputs/served-node.ts';
+
+const BAD_REQUEST = expect.objectContaining({ code: 'BAD_REQUEST' });
+const CORRUPT = expect.objectContaining({ code: 'CORRUPT' });
+
+describe('an integer of so many empty groups that its scale is infinite', () => {
+  const bytes = Uint8Array.of(...Array(160).fill(0x80), 0);
+
+  test('is refused in a message: as a length it would let the reader run on for ever', () => {
+    expect(() => new ByteReader(bytes).uint()).toThrow(BAD_REQUEST);
+  });
+
+  test('is refused in a checkpoint', () => {
+    const blocks = { block: () => bytes } as unknown as BlockReader;
+    expect(() => new BlockCursor(blocks, 0, bytes.length).uint()).toThrow(CORRUPT);
+  });
+});
+
+test('rows without columns, which take no bytes, are refused', () => {
+  const result = { rowsAffected: 0, lastInsertRowid: 0, columns: [], rows: [[], []] };
+  const bytes = concat([
+    encodeOutcome({ ok: true, index: 1, result: { type: 'statement', result } }),
+    new Uint8Array(2),
+  ]);
+  expect(() => decodeOutcome(bytes)).toThrow(BAD_REQUEST);
+  expect(() => atOnce(readLongOutcome(new ByteReader(bytes)))).toThrow(BAD_REQUEST);
+});
+
+test('JSON within bytes that is none is malformed', () => {
+  const counted = written((out) => {
+    out.uint(1);
+    out.text('{');
+  });
+  const notes = concat([Uint8Array.of(1), counted]);
+  const done = { ok: true, index: 1, result: { type: 'done' } } as const;
+  expect(() => readFrame(replyFrame(1, null, 1).with(-1, 0))).toThrow(BAD_REQUEST);
+  expect(() => readConstraintNotes(new ByteReader(notes), notes.length, done)).toThrow(BAD_REQUEST);
+  expect(() => decodePage([[null, 1, 1, 0, 1, 0, counted], ['1']], null)).toThrow(BAD_REQUEST);
+});
+
+test('a name that every object has is a word of SQL like any other', () => {
+  expect(splitStatements('SELECT __proto__ FROM t; x')).toEqual({
+    statements: ['SELECT __proto__ FROM t;'],
+    rest: 'x',
+  });
+});
+
+test('a scope that is no text grants nothing', () => {
+  const claims = { sub: 'me', exp: 1, scope: { toString: 0 } };
+  expect(() => holderOfClaims(claims, { claim: 'quorlite' } as ResolvedJwt)).toThrow(BAD_REQUEST);
+});
+
+describe('what makes no sense behind a good checksum is damage', () => {
+  test('in an identity', () => {
+    const folder = createMemoryFolder();
+    const payload = new Uint8Array(9);
+    replaceFile(
+      folder,
+      'identity',
+      written((out) => {
+        for (const word of [0x44494c51, 4, payload.length, crc32c(payload)]) out.u32(word);
+        out.raw(payload);
+      }),
+    );
+    expect(() => createIdentityStore(folder).load()).toThrow(CORRUPT);
+  });
+
+  test('in the log', () => {
+    const { cluster } = new ServedNode(createRandom(1));
+    const data = cluster.member(1).process.folder('data');
+    const name = data.list().find((one) => one.startsWith('log'))!;
+    const first = new Uint8Array(120);
+    data.open(name, { create: false }).read(first, 0);
+    writeHeader(first, 0, { ...readHeader(first, 0)!, oldestGeneration: 2 });
+    const folder = createMemoryFolder();
+    replaceFile(folder, name, first);
+    const segment = scanSegment({
+      name,
+      handle: folder.open(name, { create: false }),
+      bytes: first.length,
+    });
+    expect(() => assembleLog(folder, [segment])).toThrow('the log begins behind its end');
+  });
+
+  test('in a section of a checkpoint', () => {
+    const machine = openTestMachine();
+    const content = new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP)).content();
+    machine.close();
+    const entries = () => [[Uint8Array.of(1), Uint8Array.of(1)] as const];
+    expect(() => openTestMachine({ checkpoint: { ...content, entries } })).toThrow(CORRUPT);
+  });
+
+  test.each([
+    ['chain/log/0/5', { first: 5, index: '6' }],
+    ['chain/base/4', { index: 4, piece: 5, parts: 1 }],
+    ['chain/head', { base: '4' }],
+  ])('in %s of a backup', async (key, header) => {
+    const bytes = await encodeObject(key, header);
+    await expect(
+      getHeader({ get: async () => bytes } as unknown as BackupStore, key),
+    ).rejects.toEqual(CORRUPT);
+  });
+});
+
+describe('the protocols of others', () => {
+  const limits = { ...DEFAULT_LIMITS, maxReadBytes: 100_000 };
+  const sql = `SELECT 1 AS ${'n'.repeat(60_000)} WHERE 0`;
+
+  test.each([
+    [
+      'descriptions',
+      '/v3/pipeline',
+      { requests: Array(3).fill({ type: 'describe', sql: 'SELECT ?5000' }) },
+    ],
+    [
+      'columns',
+      '/v3/pipeline',
+      { requests: Array(3).fill({ type: 'execute', stmt: { sql, want_rows: false } }) },
+    ],
+    ['columns', '/db/query', Array(3).fill(sql)],
+  ])('%s count towards the size of an answer at %s', async (_, path, body) => {
+    const { text } = await new ServedNode(createRandom(1), limits).ask(
+      'POST',
+      path,
+      utf8(JSON.stringify(body)),
+    );
+    expect(text.slice(-400)).toContain('raise limits.maxReadBytes');
+  });
+});

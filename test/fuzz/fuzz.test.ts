@@ -1,0 +1,14 @@
+/** One seed of each target. `npm run fuzz` goes on from here. */
+import { afterAll, expect, test } from 'vitest';
+import { describeFinding, openSupervisor } from '../../scripts/fuzz-supervisor.mjs';
+
+const SEED = 1;
+
+const supervisor = await openSupervisor();
+afterAll(() => supervisor.close());
+
+test.each(supervisor.targets)('%s', { timeout: 300_000 }, async (name) => {
+  const { intact, finding } = await supervisor.run(name, SEED);
+  expect(finding && describeFinding(name, SEED, finding)).toBeNull();
+  expect(intact).toBeGreaterThan(0);
+});

@@ -1,0 +1,53 @@
+/** Inputs as an import takes them, and what it has made of them. */
+import type { Part, RowBlock } from '../../../src/import/blocks.ts';
+import type { ImportFile } from '../../../src/import/contract.ts';
+import type { Source } from '../../../src/import/source.ts';
+import { ByteReader, repeated } from '../../../src/wire/bytes.ts';
+import { readValue, TAG_REAL, TAG_TEXT } from '../../../src/wire/value.ts';
+import type { JudgedValue } from './sql.ts';
+
+/** Bytes as a file. */
+export function fileOf(bytes: Uint8Array, name: string = 't.csv'): ImportFile {
+  return { name, size: bytes.length, read: async (at, length) => bytes.subarray(at, at + length) };
+}
+
+/** All that a source gives. */
+export async function partsOf<P = Part>(source: Source<P>): Promise<P[]> {
+  const parts: P[] = [];
+  for await (const part of source.parts()) parts.push(part);
+  return parts;
+}
+
+/** The rows of a block, in the judge's types. */
+export function rowsOf({ bytes, count, width }: RowBlock): JudgedValue[][] {
+  const input = new ByteReader(bytes);
+  const rows = repeated(count, () => {
+    input.uint();
+    return repeated(width, () => cellOf(input));
+  });
+  input.finish();
+  return rows;
+}
+
+function cellOf(input: ByteReader): JudgedValue {
+  const tag = input.bytes[input.at];
+  if (tag === TAG_TEXT) {
+    input.skip(1);
+    return textOf(input.blob());
+  }
+  const value = readValue(input);
+  if (typeof value !== 'number') return value;
+  // SQLite takes a REAL that is no number for NULL.
+  if (Number.isNaN(value)) return null;
+  return tag === TAG_REAL || !Number.isSafeInteger(value) ? value : BigInt(value);
+}
+
+/** A text by its bytes, which need be no UTF-8. */
+export function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('hex').toUpperCase();
+}
+
+/** What makes the judge give a text in the same way. */
+export function judgedColumn(name: string): string {
+  return `iif(typeof(${name}) = 'text', hex(${name}), ${name})`;
+}

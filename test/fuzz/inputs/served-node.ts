@@ -1,0 +1,95 @@
+/** A node in virtual time with all its doors, for targets whose parsers lead on into a node. It has no socket. */
+import { NodeGate } from '../../../src/api/access/gate.ts';
+import { createApi } from '../../../src/api/app.ts';
+import type { HranaDoor } from '../../../src/api/hrana/door.ts';
+import * as hrana from '../../../src/api/hrana/routes.ts';
+import { HRANA, provideProtocol, RQLITE } from '../../../src/api/protocols.ts';
+import * as rqlite from '../../../src/api/rqlite/routes.ts';
+import { DEFAULT_LIMITS, type NodeLimits } from '../../../src/config/limits.ts';
+import type { Random } from '../../../src/runtime/virtual/random.ts';
+import { silentLogger } from '../../../src/telemetry/logger.ts';
+import { ServedCluster } from '../../kit/virtual-clients.ts';
+import { CREATE_TABLE } from './sql.ts';
+
+/** Virtual time stops after twice what a request can ask for; what does not end then is a hang, which the supervisor finds. */
+const PATIENCE_MS = 2 * DEFAULT_LIMITS.maxRequestTimeoutMs;
+
+/** An answer, read to its end. */
+export interface Answered {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** See the file's comment. */
+export class ServedNode {
+  readonly cluster: ServedCluster;
+  readonly #api: ReturnType<typeof createApi>;
+  readonly #failures: string[] = [];
+
+  constructor(random: Random, limits: NodeLimits = DEFAULT_LIMITS) {
+    provideProtocol(RQLITE, async () => rqlite);
+    provideProtocol(HRANA, async () => hrana);
+    this.cluster = new ServedCluster(random.u32(), { size: 1 });
+    const { service, process } = this.cluster.elect();
+    const { platform } = process;
+    this.cluster.world.run(1000);
+    this.cluster.execute(1, CREATE_TABLE);
+    this.#api = createApi({
+      service,
+      limits,
+      about: { version: '0.0.0' },
+      gate: new NodeGate({ service, platform, limits, secret: null }),
+      logger: {
+        ...silentLogger,
+        error: (event, fields) => void this.#failures.push(`${event}: ${fields?.['stack']}`),
+      },
+      monotonicMs: () => platform.clock.monotonicMs(),
+    });
+  }
+
+  get hrana(): HranaDoor {
+    return this.#api.hrana;
+  }
+
+  /** Asks the API; `target` is path and query. */
+  async ask(method: string, target: string, body?: Uint8Array): Promise<Answered> {
+    const init = {
+      method,
+      headers: { 'content-type': 'application/json' },
+      body: body?.slice() ?? null,
+    };
+    const response = await this.settle(
+      this.#api.fetch(new Request(`http://localhost${target}`, init)),
+    );
+    const text = await this.settle(response.text());
+    this.check(text);
+    return { status: response.status, text };
+  }
+
+  /** Throws for what the node has said or logged of a failure of its own. */
+  check(said: string): void {
+    if (this.#failures.length > 0 || said.includes('internal error'))
+      throw new Error(this.#failures[0] ?? said);
+  }
+
+  /** Lets time pass, in growing steps, until the promise is settled. */
+  async settle<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const settled = (): void => void (isSettled = true);
+    promise.then(settled, settled);
+    await this.until(() => isSettled);
+    return promise;
+  }
+
+  /** The same until something holds. */
+  async until(holds: () => boolean): Promise<void> {
+    for (let waitedMs = 0; ; ) {
+      await new Promise(setImmediate);
+      if (holds()) return;
+      if (waitedMs > PATIENCE_MS) continue;
+      const stepMs = 1 + (waitedMs >> 3);
+      this.cluster.world.run(stepMs);
+      waitedMs += stepMs;
+    }
+  }
+}

@@ -1,0 +1,147 @@
+/** What cuts SQL into statements and tokens: in the state machine, the shell, the protocols of others, imports and logs. */
+import assert from 'node:assert/strict';
+import { parametersOf } from '../../../src/api/hrana/sql/arguments.ts';
+import { kindOf } from '../../../src/api/hrana/sql/kind.ts';
+import { requoteValues } from '../../../src/api/rqlite/double-quotes.ts';
+import { JoiningSplitter } from '../../../src/cli/shell/joining-splitter.ts';
+import { type ScriptPart, ScriptSplitter } from '../../../src/cli/shell/script-splitter.ts';
+import { splitStatements } from '../../../src/cli/shell/split.ts';
+import { splitWords } from '../../../src/cli/shell/words.ts';
+import { meaningOf, namesIn, patternBytes } from '../../../src/import/sql/statements.ts';
+import { atOnce } from '../../../src/state-machine/pace.ts';
+import { pragmaAt } from '../../../src/state-machine/pragmas.ts';
+import {
+  endOfStatement,
+  findEndOfStatement,
+  skipBlank,
+  withoutRollback,
+} from '../../../src/state-machine/sql-text.ts';
+import { shapeOf, unboundStatements } from '../../../src/telemetry/sql-shape.ts';
+import { chunksOf } from '../harness/mutate.ts';
+import { REFUSED, type Target } from '../harness/target.ts';
+import {
+  anyScript,
+  CREATE_TABLE,
+  type Judge,
+  openJudge,
+  SQL_WORDS,
+  spaced,
+} from '../inputs/sql.ts';
+
+/** Where SQLite's parser sees other ends than its own `sqlite3_complete`: behind a NUL, and in Tcl's `$name(…)`. */
+const AMBIGUOUS = /\0|[$@:#][^\s(]*\(/;
+
+/** The statements that SQLite compiles before it meets one that it refuses. */
+function compiled(judge: Judge, script: string): { texts: string[]; isWhole: boolean } {
+  const texts: string[] = [];
+  try {
+    for (const statement of judge.iterateStatements(script)) texts.push(statement.getSQL());
+    return { texts, isWhole: true };
+  } catch {
+    return { texts, isWhole: false };
+  }
+}
+
+function withoutBlanks(sql: string): string {
+  return sql.slice(skipBlank(sql, 0, true)).trim();
+}
+
+/** The state machine and the shell end each statement where SQLite does. */
+const splitter: Target = {
+  name: 'sql/splitter',
+  trials: 1500,
+  refusals: [],
+  async open() {
+    const judge = await openJudge();
+    judge.exec(CREATE_TABLE);
+    return (trial) => {
+      const script = trial.text(anyScript(trial.random), SQL_WORDS);
+      const ours: string[] = [];
+      for (let from = skipBlank(script, 0, true); from < script.length; ) {
+        const end = endOfStatement(script, from);
+        assert.equal(atOnce(findEndOfStatement(script, from, trial.random.between(1, 30))), end);
+        ours.push(script.slice(from, end).trim());
+        from = skipBlank(script, end, true);
+      }
+      const { statements, rest } = splitStatements(script);
+      if (AMBIGUOUS.test(script)) return REFUSED;
+      const { texts, isWhole } = compiled(judge, script);
+      for (const found of [ours, [...statements, rest]])
+        assert.deepEqual(found.slice(0, texts.length).map(withoutBlanks), texts.map(withoutBlanks));
+      return isWhole || REFUSED;
+    };
+  },
+};
+
+function partsOf(splitter: ScriptSplitter, chunks: readonly string[]): ScriptPart[] {
+  const parts: ScriptPart[] = [];
+  for (const [at, chunk] of [...chunks, ''].entries()) {
+    splitter.push(chunk);
+    const isLast = at === chunks.length;
+    for (let part = splitter.next(isLast); part !== null; part = splitter.next(isLast))
+      parts.push(part);
+  }
+  return parts;
+}
+
+const SCRIPT_LINES = [
+  '\n.mode csv\n',
+  'BEGIN;',
+  'COMMIT;',
+  'PRAGMA foreign_keys = OFF;',
+  'SAVEPOINT a;',
+  'ROLLBACK;',
+];
+
+/** However a script comes, its parts and their lines are the same. */
+const script: Target = {
+  name: 'sql/shell-script',
+  trials: 800,
+  refusals: [],
+  takes: 'all',
+  open: () => (trial) => {
+    const { random } = trial;
+    const valid = random
+      .shuffle([anyScript(random), ...random.shuffle(SCRIPT_LINES).slice(2)])
+      .join('');
+    const text = trial.text(valid, SQL_WORDS);
+    const Splitter = random.pick([ScriptSplitter, JoiningSplitter]);
+    assert.deepEqual(
+      partsOf(new Splitter(), chunksOf(text, random)),
+      partsOf(new Splitter(), [text]),
+    );
+  },
+};
+
+const STATEMENTS = [
+  'INSERT OR ROLLBACK INTO main . "t" ( id , name ) VALUES ( ?1 , "x" ) , ( :a , @b ) RETURNING *',
+  "WITH c ( n ) AS ( SELECT ? ) DELETE FROM t WHERE name LIKE 'a%'",
+  'CREATE UNIQUE INDEX IF NOT EXISTS i ON t ( name )',
+  'CREATE VIRTUAL TABLE v USING fts5 ( a )',
+  'ALTER TABLE t ALTER COLUMN name TO name TEXT',
+  'PRAGMA main . foreign_keys = OFF',
+  'ROLLBACK TRANSACTION TO SAVEPOINT [a]',
+];
+
+/** Those that look at the words of any text. */
+const READERS: readonly ((sql: string) => unknown)[] = [
+  ...[kindOf, parametersOf, meaningOf, namesIn, patternBytes, pragmaAt, withoutRollback],
+  ...[shapeOf, unboundStatements, splitWords, (sql: string) => atOnce(requoteValues(sql))],
+];
+
+const tokens: Target = {
+  name: 'sql/tokens',
+  trials: 1000,
+  refusals: [],
+  takes: 'all',
+  open: () => (trial) => {
+    const sql = trial.text(
+      spaced(trial.random, ...trial.random.pick(STATEMENTS).split(' ')).trim(),
+      SQL_WORDS,
+    );
+    for (const read of READERS) read(sql);
+  },
+};
+
+/** All of them. */
+export const SQL_TEXT: readonly Target[] = [splitter, script, tokens];

@@ -1,0 +1,195 @@
+/** What a state machine reads: the operations in an entry, the sections of a checkpoint; and what a client reads of its change feed. */
+import assert from 'node:assert/strict';
+import { decodePage } from '../../../src/modules/changes/decode.ts';
+import { narrowPage } from '../../../src/modules/changes/narrow.ts';
+import { moduleOperation } from '../../../src/modules/operations.ts';
+import type { Random } from '../../../src/runtime/virtual/random.ts';
+import type { StateMachine } from '../../../src/state-machine/contract.ts';
+import { encodeTranscript } from '../../../src/state-machine/interactive/transcript.ts';
+import type { SectionPair } from '../../../src/state-machine/state-module.ts';
+import { ENTRY_HEADER_BYTES, type Entry, EntryKind, stampEntry } from '../../../src/wire/entry.ts';
+import { executedEntry } from '../../../src/wire/executed-entry.ts';
+import { EMPTY_MEMBERSHIP } from '../../../src/wire/membership.ts';
+import type { Operation } from '../../../src/wire/operation.ts';
+import { encodeStatement } from '../../../src/wire/transaction-steps.ts';
+import type { SqlValue } from '../../../src/wire/value.ts';
+import {
+  applyEntry,
+  applyNext,
+  entryOf,
+  execute,
+  MemoryCheckpoint,
+  openTestMachine,
+  operationBytes,
+  raiseLevel,
+  resultOf,
+} from '../../kit/entries.ts';
+import { concat } from '../harness/mutate.ts';
+import { outcomeOf } from '../harness/oracles.ts';
+import { REFUSED, type Target, type Trial } from '../harness/target.ts';
+import { CREATE_TABLE } from '../inputs/sql.ts';
+import * as any from '../inputs/values.ts';
+
+/** Behind the times and the seed, which the leader writes. */
+const COMMANDS_AT = ENTRY_HEADER_BYTES + 48;
+const INSERT = 'INSERT INTO t (name) VALUES (?) RETURNING id';
+const SESSION = 7;
+
+/** Operations of modules with their arguments; the webhook is stored and never called. */
+const CALLS: readonly (readonly [name: string, ...params: SqlValue[]])[] = [
+  ['counters.add', 'visits', 2, 60_000, null, null],
+  ['counters.set', 'stock', 2n ** 62n, null],
+  ['cache.set', 'users', 'a', '{"id":1}', 60_000, null, 0, 1],
+  ['cache.set', 'files', 'b', Uint8Array.of(1, 2), null, null, 0, 0],
+  ['locks.acquire', 'job', 10_000, 1, 'me', 1],
+  ['topics.publish', 'orders', '{"id":7}'],
+  ['topics.take', 'orders', 'billing', 10_000, 5, null],
+  ['webhooks.set', 'audit', 'https://receiver.example/', `whsec_${'a'.repeat(32)}`, null, null],
+  ['tokens.create', 'app', '0123456789ab', new Uint8Array(64), '{"rights":["read"]}', null],
+  ['volatile.found', 0, 1, 77],
+];
+
+function callOf([name, ...params]: (typeof CALLS)[number]): Operation {
+  return { op: 'call', code: moduleOperation(name)!.code, params };
+}
+
+/** A machine with something in each of its sections. */
+function filledMachine(): StateMachine {
+  const machine = openTestMachine();
+  raiseLevel(machine);
+  const key = { scope: 'api', key: 'once', hash: new Uint8Array(16) };
+  for (const command of [
+    { op: 'settings', patch: { changeMs: 600_000 } } as const,
+    execute(CREATE_TABLE),
+    { op: 'openSession', session: SESSION } as const,
+    { operation: execute(INSERT, ['a']), session: SESSION, sequence: 1, acknowledged: 1 },
+    { operation: execute("UPDATE t SET name = x'01'"), key },
+    ...CALLS.map(callOf),
+  ])
+    resultOf(applyNext(machine, command)[0]);
+  return machine;
+}
+
+function anyOperation(random: Random): Uint8Array {
+  const [call, value] = [random.pick(CALLS), any.value(random)];
+  const recorded = {
+    position: 0,
+    flags: 0,
+    wall: 1,
+    digest: 5,
+    bytes: encodeStatement(INSERT, [value]),
+  };
+  if (random.chance(0.1)) return encodeTranscript(new Uint8Array(32), [recorded], false);
+  return operationBytes(
+    random.pick<Operation>([
+      execute(INSERT, [value]),
+      execute('SELECT :a, $b', { a: value, b: 1 }),
+      { op: 'batch', sql: 'DELETE FROM t WHERE id > 9; SELECT 1', atomic: random.chance(0.5) },
+      { op: 'migrate', migrations: [{ id: 1, name: 'one', sql: 'SELECT 1' }] },
+      { op: 'openSession', session: 9 },
+      callOf(call),
+      callOf(call),
+      {
+        op: 'txn',
+        guard: { index: 2 ** 40, tables: ['t'] },
+        statements: [
+          { sql: INSERT, many: [[value], [2]], expect: { rowsAffected: 2 } },
+          { sql: 'SELECT ?', params: [{ $ref: { statement: 0, column: 'id' } }] },
+          { call: true, sql: call[0], params: call.slice(1) },
+        ],
+      },
+    ]),
+  );
+}
+
+/** Two commands, mutated within an operation or anywhere. */
+function anyEntry(trial: Trial, machine: StateMachine): Entry {
+  const stamp = { index: machine.applied.index + 1 };
+  const [operation, behind] = [anyOperation(trial.random), execute(INSERT, [1])];
+  if (trial.random.chance(0.7)) {
+    const mutated = trial.input(operation);
+    outcomeOf(() => machine.validate(mutated));
+    return entryOf(stamp, [{ operation: mutated }, behind]);
+  }
+  const { bytes } = entryOf(stamp, [{ operation }, behind, behind]);
+  const record = concat([bytes.subarray(0, COMMANDS_AT), trial.input(bytes.slice(COMMANDS_AT))]);
+  return stampEntry(record, 1, stamp.index, EntryKind.commands);
+}
+
+/** No entry stops a replica, and two of them make the same of it. */
+const entries: Target = {
+  name: 'machine/entries',
+  trials: 800,
+  refusals: [],
+  open() {
+    const [machine, twin] = [filledMachine(), filledMachine()];
+    return (trial) => {
+      const entry = anyEntry(trial, machine);
+      const outcomes = applyEntry(machine, entry);
+      assert.deepEqual(applyEntry(twin, entry), outcomes);
+      assert.equal(twin.databaseHash(), machine.databaseHash());
+      executedEntry(entry, () => false);
+      for (const one of outcomes) if (!one.ok && one.error.code === 'CORRUPT') throw one.error;
+      const [first] = outcomes;
+      return first === undefined || (!first.ok && /malformed/.test(first.error.message))
+        ? REFUSED
+        : null;
+    };
+  },
+};
+
+/** What is restored can go into the next checkpoint. */
+const sections: Target = {
+  name: 'machine/sections',
+  trials: 600,
+  refusals: ['CORRUPT', 'NOT_SUPPORTED'],
+  memoryBytes: 256 * 1024 * 1024,
+  open() {
+    const machine = filledMachine();
+    const content = new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP)).content();
+    const hash = machine.databaseHash();
+    machine.close();
+    return (trial) => {
+      const section = trial.random.pick([...content.sections()]);
+      const pairs = [...content.entries(section)];
+      const at = trial.random.below(pairs.length);
+      const [key, value] = pairs[at]!;
+      const pair: SectionPair = trial.random.chance(0.15)
+        ? [trial.input(key), value]
+        : [key, trial.input(value)];
+      const entries = (name: string) =>
+        name === section ? pairs.with(at, pair) : content.entries(name);
+      const restored = openTestMachine({ checkpoint: { ...content, entries } });
+      new MemoryCheckpoint().add(restored.cut(0, EMPTY_MEMBERSHIP));
+      if (trial.isIntact) assert.equal(restored.databaseHash(), hash);
+      restored.close();
+    };
+  },
+};
+
+const changeBlocks: Target = {
+  name: 'machine/change-blocks',
+  trials: 1000,
+  refusals: ['BAD_REQUEST'],
+  open() {
+    const machine = filledMachine();
+    const { rows } = machine.readModule('changes.read', ['2', null, 0]);
+    machine.close();
+    return (trial) => {
+      const block = trial.random.pick(rows.slice(0, -1));
+      const page = [block.with(-1, trial.input(block.at(-1) as Uint8Array)), rows.at(-1)!];
+      const { events } = decodePage(page, null);
+      if (trial.isIntact) assert.equal(events.length, 1);
+      assert.deepEqual(
+        decodePage(
+          narrowPage(page, () => false),
+          null,
+        ).events,
+        [],
+      );
+    };
+  },
+};
+
+/** All of them. */
+export const STATE_MACHINE: readonly Target[] = [entries, sections, changeBlocks];
