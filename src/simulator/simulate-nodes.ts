@@ -42,12 +42,17 @@ export interface NodeRunOptions {
   readonly log?: ((line: string) => void) | undefined;
 }
 
+/** The options that `seed` is run with. */
+export function swarmOf(seed: number, options: Omit<NodeRunOptions, 'engine'>): Swarm {
+  const { workloads = WORKLOADS, faults = FAULTS } = options;
+  return { ...drawSwarm(createRandom(seed).split('swarm'), workloads, faults), ...options.swarm };
+}
+
 /** Runs `seed`. */
 export async function simulateNodes(seed: number, options: NodeRunOptions): Promise<RunResult> {
   provideLateCode();
   const { workloads = WORKLOADS, faults = FAULTS } = options;
-  const drawn = drawSwarm(createRandom(seed).split('swarm'), workloads, faults);
-  const swarm = { ...drawn, ...options.swarm };
+  const swarm = swarmOf(seed, options);
   const { latencyMs, syncMs, driftPpm } = swarm;
   const run = new Run(seed, { path: { latencyMs }, disk: { syncMs }, driftPpm }, options.log);
   const story = new Story(run, swarm, {

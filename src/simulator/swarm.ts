@@ -67,7 +67,7 @@ export function drawSwarm(
   const limits = Object.entries(TIGHT).flatMap(([name, values]) =>
     random.chance(1 / 3) ? [[name, random.pick(values)]] : [],
   );
-  const electionMs = random.pick([300, 600, 1000]);
+  const electionMs = random.pick([300, 300, 300, 600, 1000]);
   return {
     voters: random.pick([1, 2, 3, 3, 3, 3, 3, 3, 4, 5]),
     learners: random.pick([0, 0, 0, 1]),
@@ -75,7 +75,7 @@ export function drawSwarm(
     faults: some('faults', faults, [1, 2, 3, 4, 6, 8, 12, faults.length]),
     strands: random.between(1, 3),
     restMs: electionMs * random.pick([1, 2, 4]),
-    faultsMs: random.between(12, 24) * 1000,
+    faultsMs: 2000 + random.between(12, 20) * electionMs,
     roughFounding: random.chance(0.2),
     upgrade: random.chance(0.15),
     backups: random.chance(0.15),

@@ -14,7 +14,7 @@ import { QuorliteError } from '../../src/wire/error.ts';
 import { startApp } from '../kit/app-process.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 import { MAIN, type NodeProcess, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { History } from '../sim/chaos-history.ts';
+import { History } from './counter-history.ts';
 
 const CLIENTS = 4;
 const KILLS = 2;

@@ -1,8 +1,9 @@
 /**
- * Interactive transactions amid the faults of `chaos.test.ts`: transfers of a bank, and lists that are read and appended to. Each step
+ * Interactive transactions amid the simulator's faults: transfers of a bank, and lists that are read and appended to. Each step
  * goes to any node, some twice; commits are sent again until their fate is known. `CHAOS_SEEDS` and `CHAOS_FROM` choose the seeds.
  */
 import { expect, test } from 'vitest';
+import { connect } from '../../src/client/remote/connect.ts';
 import { operationBytes } from '../../src/node/writes/encode-command.ts';
 import { createRandom, type Random } from '../../src/runtime/virtual/random.ts';
 import {
@@ -10,6 +11,17 @@ import {
   type ListStep,
   type ListTransaction,
 } from '../../src/simulator/checkers/list-append.ts';
+import { Cluster } from '../../src/simulator/cluster/cluster.ts';
+import { thisRelease } from '../../src/simulator/cluster/machine.ts';
+import { makeWhole } from '../../src/simulator/cluster/operator.ts';
+import { post } from '../../src/simulator/cluster/post.ts';
+import { clientRuntime } from '../../src/simulator/cluster/virtual-clients.ts';
+import { urlOf } from '../../src/simulator/cluster/virtual-node.ts';
+import { FAULTS } from '../../src/simulator/faults/list.ts';
+import { Nemesis } from '../../src/simulator/faults/nemesis.ts';
+import { Invariants } from '../../src/simulator/invariants/running.ts';
+import { Run } from '../../src/simulator/run.ts';
+import { swarmOf } from '../../src/simulator/simulate-nodes.ts';
 import { COMMIT_CODE, STEP_CODE } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import {
@@ -19,9 +31,7 @@ import {
   stepAnswer,
   writeStep,
 } from '../../src/wire/transaction-steps.ts';
-import { startWrite } from '../kit/founded.ts';
-import { VirtualCluster } from '../kit/virtual-cluster.ts';
-import { ChaosFaults, WITH_FOURTH } from './chaos-faults.ts';
+import { engineUnderTest } from '../kit/engine.ts';
 
 const SEEDS = Number(process.env['CHAOS_SEEDS'] ?? 4);
 const FROM = Number(process.env['CHAOS_FROM'] ?? 1);
@@ -30,20 +40,20 @@ const TOTAL = 100 * KEYS;
 const WAIT_MS = 3000;
 const FAILED = Symbol('failed');
 
-/** Promises would not keep to virtual time. Null: the node has not answered. */
+/** Null: the node has not answered. */
 type Dialogue<T> = Generator<Step, T, CommandOutcome | null>;
-type Run = (sql: string, ...params: (number | string)[]) => Dialogue<unknown>;
+type Execute = (sql: string, ...params: (number | string)[]) => Dialogue<unknown>;
 
 class Clients {
   readonly history: ListTransaction[] = [];
   readonly totals = new Set<unknown>();
   running = 0;
   isStopped = false;
-  readonly #cluster: VirtualCluster;
+  readonly #cluster: Cluster;
   readonly #random: Random;
   #count = 0;
 
-  constructor(cluster: VirtualCluster, random: Random) {
+  constructor(cluster: Cluster, random: Random) {
     this.#cluster = cluster;
     this.#random = random;
   }
@@ -57,14 +67,14 @@ class Clients {
       if (!step.done) this.#send(step.value, next);
       else {
         this.running--;
-        this.#cluster.world.after(this.#random.between(1, 300), () => this.start());
+        this.#cluster.run.world.after(this.#random.between(1, 300), () => this.start());
       }
     };
     next(null);
   }
 
   #send(step: Step, done: (outcome: CommandOutcome | null) => void): void {
-    const { world } = this.#cluster;
+    const { world } = this.#cluster.run;
     const isCommit = step.action === 'commit';
     const operation = operationBytes((out) =>
       writeStep(out, isCommit ? COMMIT_CODE : STEP_CODE, step),
@@ -76,15 +86,13 @@ class Clients {
       isAnswered = true;
     };
     const send = (): void => {
-      const awake = this.#cluster.alive.filter(({ process }) => !process.paused);
-      const service = awake[this.#random.below(awake.length || 1)]?.service;
-      service?.write({ operation, key, timeoutMs: WAIT_MS }, answer);
-      if (service && this.#random.below(40) === 0)
-        startWrite(
-          this.#cluster,
-          service,
-          'UPDATE t SET balance = balance + 1 - 2 * id WHERE id < 2',
-        );
+      const awake = this.#cluster.machines.filter(({ node, process }) => node && !process.paused);
+      const machine = awake[this.#random.below(awake.length || 1)];
+      if (machine === undefined) return;
+      machine.node!.service.write({ operation, key, timeoutMs: WAIT_MS }, answer);
+      if (this.#random.below(40) > 0) return;
+      const sql = 'UPDATE t SET balance = balance + 1 - 2 * id WHERE id < 2';
+      void post(this.#cluster.run, machine, { sql, params: [], timeoutMs: WAIT_MS });
     };
     send();
     if (this.#random.below(10) === 0) world.after(this.#random.between(0, 500), send);
@@ -92,7 +100,7 @@ class Clients {
   }
 
   *#transaction(): Dialogue<void> {
-    const { world } = this.#cluster;
+    const { world } = this.#cluster.run;
     const begunAt = world.nowMs;
     const mode = MODES[this.#random.below(3)]!;
     const head = { id: String(++this.#count), ticket: 0, number: 0, flags: 0 };
@@ -105,7 +113,7 @@ class Clients {
       expect(['CONFLICT', 'TRANSACTION_ENDED']).toContain(results.code);
       throw FAILED;
     }
-    const run: Run = (sql, ...params) => ask('statement', encodeStatement(sql, params));
+    const run: Execute = (sql, ...params) => ask('statement', encodeStatement(sql, params));
     try {
       yield* ask(mode);
       const mayWrite = mode !== 'readonly';
@@ -132,7 +140,7 @@ class Clients {
   }
 
   /** The client computes what is written, so that an update can be lost. */
-  *#bank(run: Run, mayWrite: boolean): Dialogue<ListStep[]> {
+  *#bank(run: Execute, mayWrite: boolean): Dialogue<ListStep[]> {
     const read = 'SELECT balance FROM t WHERE id = ?';
     for (const amount of mayWrite ? [7, -7] : []) {
       const id = this.#random.below(KEYS);
@@ -144,7 +152,7 @@ class Clients {
     return [];
   }
 
-  *#lists(run: Run, mayWrite: boolean): Dialogue<ListStep[]> {
+  *#lists(run: Execute, mayWrite: boolean): Dialogue<ListStep[]> {
     const operations: ListStep[] = [];
     for (let left = 2 + this.#random.below(3); left > 0; left--) {
       const key = this.#random.below(KEYS);
@@ -165,40 +173,56 @@ function listOf(text: unknown): number[] {
 
 const seeds = Array.from({ length: SEEDS }, (_, i) => FROM + i);
 
+async function story(cluster: Cluster, random: Random): Promise<void> {
+  const { run } = cluster;
+  const runtime = clientRuntime(run.world.createProcess('client'));
+  const connected = () =>
+    connect(
+      cluster.members.map(({ id }) => urlOf(id)),
+      { runtime },
+    );
+  await makeWhole(cluster, random);
+  const many = Array.from({ length: KEYS }, (_, key) => [key]);
+  await connected().txn([
+    { sql: 'CREATE TABLE t (id INTEGER PRIMARY KEY, balance, list TEXT)' },
+    { sql: "INSERT INTO t VALUES (?, 100, '')", many },
+  ]);
+  const clients = new Clients(cluster, random);
+  const nemesis = new Nemesis(cluster, random, FAULTS);
+  for (let i = 0; i < 8; i++) clients.start();
+  await run.sleep(30_000);
+  await nemesis.heal();
+  clients.isStopped = true;
+  expect(await run.until(() => clients.running === 0, 60_000), 'transactions end').toBe(true);
+  const rows = await connected().query<{ balance: number; list: string }>('SELECT * FROM t');
+  const input = rows.map(({ list }, key) => ({ key, list: listOf(list) }));
+  const now = run.world.nowMs + 1;
+  clients.history.push({ begunAt: now, endedAt: now, ending: 'ok', input });
+  expect(checkListAppend(clients.history)).toEqual({ status: 'good' });
+  expect([...clients.totals]).toEqual([TOTAL]);
+  expect(rows.reduce((sum, { balance }) => sum + balance, 0)).toBe(TOTAL);
+  expect(input.flatMap(({ list }) => list).length).toBeGreaterThan(0);
+}
+
 test.each(seeds)(
   'strictly serializable, each commit once: seed %s',
   { timeout: 180_000 },
-  (seed) => {
-    const random = createRandom(`transactions ${seed}`);
-    const cluster = new VirtualCluster(seed, {
-      world: { path: { latencyMs: [0.1, random.between(1, 20)] }, disk: { syncMs: [0.05, 30] } },
-      checkpoint: { bytes: 40_000, ms: 2000 },
+  async (seed) => {
+    const fixed = {
+      voters: 3,
+      electionMs: 1000,
+      restMs: 3000,
       limits: { transactionIdleMs: 1000 },
-      configured: WITH_FOURTH,
+    };
+    const swarm = swarmOf(seed, { swarm: fixed });
+    const run = new Run(seed, {
+      path: { latencyMs: swarm.latencyMs },
+      disk: { syncMs: swarm.syncMs },
     });
-    const { id } = cluster.elect(30_000);
-    cluster.execute(id, 'CREATE TABLE t (id INTEGER PRIMARY KEY, balance, list TEXT)');
-    for (let key = 0; key < KEYS; key++)
-      cluster.execute(id, "INSERT INTO t VALUES (?, 100, '')", [key]);
-    const clients = new Clients(cluster, random);
-    const faults = new ChaosFaults(cluster, random, false, () => {});
-    for (let i = 0; i < 8; i++) clients.start();
-    for (let i = 0; i < 10; i++) {
-      cluster.world.run(500);
-      faults.next();
-    }
-    faults.heal();
-    clients.isStopped = true;
-    cluster.elect(60_000);
-    cluster.until(() => clients.running === 0, 60_000, 'transactions hang');
-    cluster.converge(60_000);
-    const lists = cluster.rows(1, 'SELECT list FROM t').map(([list]) => listOf(list));
-    const now = cluster.world.nowMs + 1;
-    const input = lists.map((list, key) => ({ key, list }));
-    clients.history.push({ begunAt: now, endedAt: now, ending: 'ok', input });
-    expect(checkListAppend(clients.history)).toEqual({ status: 'good' });
-    expect([...clients.totals]).toEqual([TOTAL]);
-    expect(cluster.rows(1, 'SELECT sum(balance) FROM t')).toEqual([[TOTAL]]);
-    expect(lists.flat().length).toBeGreaterThan(0);
+    const parts = { engine: engineUnderTest(), release: thisRelease, openBackups: undefined };
+    const cluster = new Cluster(run, swarm, parts);
+    new Invariants(cluster);
+    const told = () => story(cluster, createRandom(`transactions ${seed}`));
+    expect(await run.play(() => run.within(300_000, told(), () => cluster.describe()))).toBeNull();
   },
 );

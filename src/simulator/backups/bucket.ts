@@ -104,12 +104,11 @@ export class Bucket {
   /** It is served in the world's time, and answered in that of the process. One that fails may have been served. */
   #request<T>(timers: Timers, signal: AbortSignal | undefined, serve: () => T): Promise<T> {
     const random = this.#random;
-    const fails = random.chance(this.#failing);
-    const isServed = !fails || random.chance(0.5);
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       this.#run.world.after(random.between(1, this.#longestMs), () => {
-        const answer = isServed ? serve() : undefined;
+        const fails = random.chance(this.#failing);
+        const answer = !fails || random.chance(0.5) ? serve() : undefined;
         timers.after(1, () => {
           if (signal?.aborted) reject(signal.reason);
           else if (fails) reject(away());

@@ -20,6 +20,9 @@ import { createLinkTransport } from '../../transport/link-transport.ts';
 /** The folder of a node on its disk. */
 export const DATA_FOLDER = 'data';
 
+/** What virtual nodes prove to each other. */
+export const SECRET = 'a secret that all nodes share';
+
 /** How a virtual node is opened; what is left out is as in a node that is not configured. */
 export interface VirtualNodeOptions {
   readonly node: number;
@@ -50,7 +53,7 @@ export function openVirtualTransport(
   runtime: VirtualRuntime,
   node: number,
   logger: Logger,
-  secret = 'a secret that all nodes share',
+  secret: string = SECRET,
 ): Transport {
   const { dialer, platform } = runtime;
   const limits = transportLimits(DEFAULT_LIMITS);

@@ -1,8 +1,7 @@
-/** What clients of a chaotic cluster asked and heard, and what must be true of it in the end. */
+/** What clients of a counter asked and heard, and what must be true of it in the end. */
 import { expect } from 'vitest';
-import type { CommandOutcome } from '../../src/wire/result.ts';
 
-/** What was asked of the counter and what came back, in virtual time. */
+/** What was asked of the counter and what came back. */
 export interface CounterCall {
   readonly kind: 'add' | 'read';
   readonly from: number;
@@ -11,58 +10,14 @@ export interface CounterCall {
   outcome: 'ok' | 'not-applied' | 'unknown' | 'open';
 }
 
-/** Calls on the counter, and the fate of the rows that clients wrote. */
+/** Calls on the counter. */
 export class History {
   readonly calls: CounterCall[] = [];
-  readonly acknowledged: Set<string> = new Set();
-  readonly refused: Set<string> = new Set();
 
   begin(kind: CounterCall['kind'], now: number): CounterCall {
     const call: CounterCall = { kind, from: now, to: 0, value: null, outcome: 'open' };
     this.calls.push(call);
     return call;
-  }
-
-  /** An add was answered. */
-  added(call: CounterCall, outcome: CommandOutcome, now: number): void {
-    call.to = now;
-    if (!outcome.ok) {
-      call.outcome = outcome.error.outcome === 'not-applied' ? 'not-applied' : 'unknown';
-    } else if (outcome.result.type === 'statement') {
-      call.outcome = 'ok';
-      call.value = outcome.result.result.rows![0]![0] as number;
-    }
-  }
-
-  /** A row was answered. */
-  wrote(key: string, outcome: CommandOutcome): void {
-    if (outcome.ok) this.acknowledged.add(key);
-    else if (outcome.error.outcome === 'not-applied') this.refused.add(key);
-  }
-
-  /** Whoever waited at a node that died hears nothing more. */
-  interrupted(now: number): void {
-    for (const call of this.calls) {
-      if (call.outcome !== 'open') continue;
-      call.to = now;
-      call.outcome = 'unknown';
-    }
-  }
-
-  checkRows(rows: readonly (readonly [client: number, sequence: number])[]): void {
-    const present = new Set<string>();
-    const doubled = rows
-      .map(([client, sequence]) => `${client}/${sequence}`)
-      .filter((key) => present.size === present.add(key).size);
-    expect(doubled, 'there twice').toEqual([]);
-    expect(
-      [...this.acknowledged].filter((key) => !present.has(key)),
-      'lost',
-    ).toEqual([]);
-    expect(
-      [...this.refused].filter((key) => present.has(key)),
-      'refused, and there',
-    ).toEqual([]);
   }
 
   /**

@@ -1,0 +1,73 @@
+/** `quorlite sim`: what it prints, how it is narrowed, and its exit codes. */
+import { afterEach, expect, test, vi } from 'vitest';
+import { Violation } from '../../src/simulator/contract.ts';
+import { Standstill } from '../../src/simulator/result.ts';
+import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
+import { runHere } from '../support/cli.ts';
+
+const LONG = { timeout: 300_000 };
+const workload = WORKLOADS[0]!;
+const NARROW = ['--workloads', workload.name, '--faults', 'none'];
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+/** Lets the first workload fail as soon as it is made. */
+function failWith(error: Error): void {
+  vi.spyOn(workload, 'create').mockImplementation(() => {
+    throw error;
+  });
+}
+
+test(
+  'one seed: its options, its counts and its trace hash, for people and as JSON',
+  LONG,
+  async () => {
+    const { code, stdout } = await runHere(['sim', '--seed', '2']);
+    const { traceHash, ...rest } = JSON.parse(
+      (await runHere(['sim', '--seed', '2', '--json'])).stdout,
+    );
+    expect(code).toBe(0);
+    expect(rest).toMatchObject({ kind: 'core', failure: null, repeat: 'quorlite sim --seed 2' });
+    expect(stdout).toMatch(/^seed 2: bare consensus cores\n/);
+    expect(stdout).toContain(`trace hash ${traceHash}\npassed`);
+  },
+);
+
+test('a campaign sums up', LONG, async () => {
+  const { code, stdout } = await runHere(['sim', '--kind', 'core', '--from', '5', '--seeds', '3']);
+  expect(code).toBe(0);
+  expect(stdout).toMatch(
+    /^3 runs of bare consensus cores\n.*committed \d+.*seeds 5 to 7 .*all passed/s,
+  );
+});
+
+test.each([
+  [5, 'crash', new TypeError('odd')],
+  [6, 'safety', new Violation('odd')],
+  [7, 'liveness', new Standstill('odd')],
+])('exit code %i is for %s, with the command that repeats it', LONG, async (exit, kind, error) => {
+  failWith(error);
+  const { code, stdout } = await runHere(['sim', '--from', '4', '--seeds', '1', ...NARROW]);
+  expect(code).toBe(exit);
+  expect(stdout).toMatch(new RegExp(`^seed 4 failed \\(${kind}\\) at [\\d.]+ ms: .*odd`));
+  const repeat = /^repeat it: quorlite (.*)$/m.exec(stdout)![1]!;
+  const again = await runHere([...repeat.split(' '), '--log']);
+  expect(again.code).toBe(exit);
+  expect(again.stdout).toContain(stdout.split('\n')[0]);
+  expect(again.stderr).toMatch(/n1 node starts/);
+});
+
+test.each([
+  [['--seed', '1', '--seeds', '2'], /--seed runs one seed/],
+  [['--log'], /name it with --seed/],
+  [['--seeds', '0'], /at least one seed/],
+  [['--faults', 'kill,meteor'], /--faults does not know "meteor".*there are lossy/s],
+  [['--workloads', ''], /--workloads/],
+  [['--kind', 'core', '--faults', 'kill'], /not for --kind core/],
+])('%j is wrong use', async (args, words) => {
+  const { code, stderr } = await runHere(['sim', ...args]);
+  expect(code).toBe(2);
+  expect(stderr).toMatch(words);
+});

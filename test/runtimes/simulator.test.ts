@@ -1,0 +1,95 @@
+/**
+ * One seed gives one trace hash on every runtime: `quorlite sim` on the servers, the same code in a Worker and in a page.
+ * `HASH_SEEDS` names other seeds, with commas.
+ */
+import { execFile } from 'node:child_process';
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { build } from 'esbuild';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { FAULTS } from '../../src/simulator/faults/list.ts';
+import type { RunResult } from '../../src/simulator/result.ts';
+import { simulate } from '../../src/simulator/simulate.ts';
+import { swarmOf } from '../../src/simulator/simulate-nodes.ts';
+import type { Swarm } from '../../src/simulator/swarm.ts';
+import { loadSqliteEngine, sqlitePath, trampolinesPath } from '../../wasm/load/node.ts';
+import { quorliteOn, SERVER_RUNTIMES } from '../kit/runtimes.ts';
+import { ensureBuilt } from '../support/build.ts';
+import { launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
+import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
+
+const TIMEOUT_MS = 900_000;
+
+/** The first seed of whole nodes that has much in it. */
+function richSeed(): number {
+  const isRich = ({ backups, upgrade, voters, workloads, faults, faultsMs }: Swarm): boolean =>
+    backups &&
+    upgrade &&
+    voters === 3 &&
+    workloads.length === 3 &&
+    faults.length === FAULTS.length &&
+    faultsMs < 10_000;
+  let seed = 1;
+  while (!isRich(swarmOf(seed, {}))) seed += 2;
+  return seed;
+}
+
+const SEEDS = process.env['HASH_SEEDS']?.split(',').map(Number) ?? [2, richSeed()];
+const expected: RunResult[] = [];
+
+beforeAll(async () => {
+  for (const seed of SEEDS) expected.push(await simulate(seed, { engine: loadSqliteEngine() }));
+  expect(expected.map(({ failure }) => failure)).toEqual(SEEDS.map(() => null));
+}, TIMEOUT_MS);
+
+async function expectSame(run: (seed: number) => Promise<string>): Promise<void> {
+  for (const { seed, traceHash, counts, failure } of expected) {
+    expect(JSON.parse(await run(seed))).toMatchObject({ seed, traceHash, counts, failure });
+  }
+}
+
+for (const runtime of SERVER_RUNTIMES) {
+  const { column, missing } = runtime;
+  test.skipIf(missing !== '')(`${column} ${missing}`, { timeout: TIMEOUT_MS }, async () => {
+    ensureBuilt();
+    const [command, ...words] = quorliteOn(runtime);
+    await expectSame(async (seed) => {
+      const all = [...words, 'sim', '--seed', `${seed}`, '--json'];
+      return (await promisify(execFile)(command!, all)).stdout;
+    });
+  });
+}
+
+test.skipIf(MISSING_WORKERD !== '')(
+  `workerd ${MISSING_WORKERD}`,
+  { timeout: TIMEOUT_MS },
+  async () => {
+    const worker = await WorkerdProcess.create({ entry: 'test/runtimes/simulator-worker.ts' });
+    onTestFinished(() => worker.destroy());
+    await worker.start();
+    await expectSame(async (seed) => (await worker.get(`/${seed}`)).text());
+  },
+);
+
+test.skipIf(NO_CHROMIUM !== null)(
+  `Chromium ${NO_CHROMIUM ?? ''}`,
+  { timeout: TIMEOUT_MS },
+  async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'quorlite-simulator-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const entryPoints = [join(import.meta.dirname, 'simulator-page.ts')];
+    await build({ entryPoints, bundle: true, format: 'esm', outfile: join(folder, 'page.js') });
+    copyFileSync(sqlitePath(), join(folder, 'sqlite3.wasm'));
+    copyFileSync(trampolinesPath(), join(folder, 'trampolines.wasm'));
+    writeFileSync(join(folder, 'index.html'), '<!doctype html><title>simulator</title>');
+    const server = await serveFiles(folder);
+    onTestFinished(() => server.close());
+    const browser = await launchChromium();
+    onTestFinished(() => browser.close());
+    const page = await (await browser.newContext()).newPage();
+    await page.goto(`${server.url}/index.html`);
+    await expectSame((seed) => page.evaluate(`import('/page.js').then(({ run }) => run(${seed}))`));
+  },
+);

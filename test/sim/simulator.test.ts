@@ -1,0 +1,123 @@
+/** A sample of the simulator's seeds, and the simulator itself: that it repeats, gets somewhere, and tells failures apart. */
+import { describe, expect, test } from 'vitest';
+import { runCampaign } from '../../src/simulator/campaign.ts';
+import { type Release, thisRelease } from '../../src/simulator/cluster/machine.ts';
+import { Violation, type Workload, type WorkloadContext } from '../../src/simulator/contract.ts';
+import { FAULTS } from '../../src/simulator/faults/list.ts';
+import { type SimulateOptions, simulate } from '../../src/simulator/simulate.ts';
+import { engineUnderTest } from '../kit/engine.ts';
+
+const SAMPLE = 24;
+const LONG = { timeout: 900_000 };
+const engine = engineUnderTest();
+
+/** Writes a row from time to time; then does `last`. */
+function trickle(last: (context: WorkloadContext) => Promise<void> = async () => {}): Workload {
+  return {
+    name: 'trickle',
+    level: 1,
+    create(context) {
+      const db = context.connect();
+      async function write(): Promise<void> {
+        while (context.running) {
+          await db.execute('INSERT INTO t VALUES (1)').catch(() => {});
+          await context.sleep(100);
+        }
+        await last(context);
+      }
+      const setup = async () => void (await db.execute('CREATE TABLE t (a)'));
+      return { setup, actors: [write], check: async () => {} };
+    },
+  };
+}
+
+/** Three nodes for a short time. */
+function small(options: Partial<SimulateOptions> = {}): SimulateOptions {
+  const swarm = {
+    voters: 3,
+    learners: 0,
+    electionMs: 300,
+    faultsMs: 1000,
+    upgrade: false,
+    backups: false,
+  };
+  const calm = { engine, kind: 'node', faults: [], workloads: [trickle()] } as const;
+  return { ...calm, ...options, swarm: { ...swarm, ...options.swarm } };
+}
+
+test(`the first ${SAMPLE} seeds pass`, LONG, async () => {
+  const plan = { from: 1, goesOn: ({ seeds }: { seeds: number }) => seeds < SAMPLE };
+  const { failures, tallies } = await runCampaign(plan, { engine });
+  expect(failures).toEqual([]);
+  expect([tallies.node.runs, tallies.core.runs]).toEqual([SAMPLE / 2, SAMPLE / 2]);
+  expect(tallies.node.counts['cluster entries']).toBeGreaterThan(SAMPLE * 20);
+  expect(tallies.node.counts['cluster pages compared']).toBeGreaterThan(SAMPLE);
+});
+
+test.each(FAULTS)('$name strikes, and is survived', LONG, async (fault) => {
+  const checkpoint = { bytes: 1000, ms: 300 };
+  const swarm = { faultsMs: 3000, restMs: 300, driftPpm: 200, checkpoint };
+  let struck = 0;
+  for (let seed = 1; seed <= 5 && struck === 0; seed++) {
+    const { failure, counts } = await simulate(seed, small({ faults: [fault], swarm }));
+    expect(failure).toBeNull();
+    struck += counts[`fault ${fault.name}`] ?? 0;
+  }
+  expect(struck).toBeGreaterThan(0);
+});
+
+test(
+  'a seed repeats, also with its story told, an upgrade and backups; another differs',
+  LONG,
+  async () => {
+    const swarm = { upgrade: true, backups: true, faultsMs: 3000 };
+    const options = { ...small({ swarm }), faults: undefined, workloads: undefined };
+    const lines: string[] = [];
+    const first = await simulate(1, options);
+    expect(first).toMatchObject({ failure: null, counts: { 'backups verified': 2 } });
+    expect(await simulate(1, { ...options, log: (line) => lines.push(line) })).toEqual(first);
+    expect(lines.join('\n')).toMatch(/FAULT upgrade n3/);
+    expect((await simulate(3, options)).traceHash).not.toBe(first.traceHash);
+  },
+);
+
+describe('failures are told apart', () => {
+  const failureOf = async (options: Partial<SimulateOptions>) =>
+    (await simulate(1, small(options))).failure;
+
+  test.each([
+    ['safety', /lost/, () => Promise.reject(new Violation('lost'))],
+    ['crash', /TypeError: odd/, () => Promise.reject(new TypeError('odd'))],
+    ['liveness', /actor 0 of trickle hang/, () => new Promise<void>(() => {})],
+  ] as const)('%s of a workload', LONG, async (kind, words, last) => {
+    const failure = await failureOf({ workloads: [trickle(last)] });
+    expect(failure).toEqual({ kind, message: expect.stringMatching(words) });
+  });
+
+  /** Node 2 of a run begins with a release to which `flaw` happens. */
+  function flawed(flaw: (node: ReturnType<Release>) => void): Partial<SimulateOptions> {
+    const earlierRelease: Release = (runtime, given) => {
+      const node = thisRelease(runtime, given);
+      if (given.node === 2) runtime.platform.timers.after(1, () => flaw(node));
+      return node;
+    };
+    return { earlierRelease, swarm: { upgrade: true, roughFounding: false } };
+  }
+
+  test('a node that stops without a cause', LONG, async () => {
+    const failure = await failureOf(flawed(({ inside }) => inside.replica.fail(new Error('why'))));
+    expect(failure).toEqual({
+      kind: 'crash',
+      message: expect.stringMatching(/node 2 stops.*why/s),
+    });
+  });
+
+  test('a replica with another state', LONG, async () => {
+    const failure = await failureOf(
+      flawed(({ inside }) =>
+        Object.assign(inside.replica.stateMachine, { databaseHash: () => 'odd' }),
+      ),
+    );
+    expect(failure).toEqual({ kind: 'safety', message: expect.stringMatching(/"hash":"odd"/) });
+  });
+});

@@ -1,0 +1,36 @@
+/**
+ * Rolling upgrades under faults in the simulator, from the real code of each release. `UPGRADE_SEEDS` sets how many seeds,
+ * `UPGRADE_FROM` the first of them.
+ */
+import { beforeAll, describe, expect, test } from 'vitest';
+import type { Release } from '../../src/simulator/cluster/machine.ts';
+import { simulate } from '../../src/simulator/simulate.ts';
+import { loadSqliteEngine } from '../../wasm/load/node.ts';
+import { RELEASES } from '../kit/released.ts';
+import { releasedNode } from '../kit/released-node.ts';
+
+const FROM = Number(process.env['UPGRADE_FROM'] ?? 1);
+const SEEDS = Array.from({ length: Number(process.env['UPGRADE_SEEDS'] ?? 6) }, (_, i) => FROM + i);
+
+describe.each(RELEASES)('from %s', (commit) => {
+  let earlierRelease: Release;
+  beforeAll(async () => {
+    earlierRelease = await releasedNode(commit);
+  }, 600_000);
+
+  test.each(SEEDS)('seed %i', { timeout: 300_000 }, async (seed) => {
+    let starts = 0;
+    const { failure, counts } = await simulate(seed, {
+      engine: loadSqliteEngine(),
+      kind: 'node',
+      swarm: { upgrade: true },
+      earlierRelease(...given) {
+        starts++;
+        return earlierRelease(...given);
+      },
+    });
+    expect(failure).toBeNull();
+    expect(starts).toBeGreaterThan(0);
+    expect(counts['cluster nodes upgraded']).toBeGreaterThan(0);
+  });
+});
