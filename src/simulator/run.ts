@@ -77,12 +77,12 @@ export class Run {
 
   /** Lets the world run until `story` has ended or something has failed. */
   async play(story: () => Promise<void>): Promise<Failure | null> {
+    const turns = await openTurns();
     let ended = false;
     story().then(
       () => (ended = true),
       (error) => this.fail(error),
     );
-    const turns = openTurns();
     let [moment, events] = [0, 0];
     await turns.next();
     while (!ended && this.#failure === null) {
@@ -91,7 +91,7 @@ export class Run {
       this.#step();
       await turns.next();
     }
-    turns.close();
+    turns.close?.();
     return this.#failure;
   }
 
