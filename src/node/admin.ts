@@ -1,6 +1,6 @@
 /**
  * How requests of operators (add, remove or promote a member, move leadership) reach the leader, and how soon they are
- * tried again.
+ * tried again. Deadlines are moments of a node's monotonic clock; what is not proposed by then never is.
  */
 import type { Raft } from '../raft/contract.ts';
 import { bestSuccessor } from '../raft/successor.ts';
@@ -47,8 +47,9 @@ export class Admin {
     return () => timers.cancel(timer);
   }
 
-  /** Runs a request wherever the leader is. Answers once, and by then: what it started may go on at the leader. */
-  run(request: AdminRequest, timeoutMs: number, done: Callback<ClusterStatus>): void {
+  /** Runs a request wherever the leader is. Answers once, and by `deadline`. */
+  run(request: AdminRequest, deadline: number, done: Callback<ClusterStatus>): void {
+    const timeoutMs = Math.max(0, deadline - this.#node.now());
     let open = true;
     const finish: Done = (error) => {
       if (!open) return;
@@ -65,7 +66,8 @@ export class Admin {
       else this.#after(LOOK_MS, () => inForce(looks - 1));
     };
     const cancel = this.#after(timeoutMs, () => {
-      const what = 'the change did not finish in time';
+      const what =
+        'the change did not finish in time; what the leader has proposed of it may still take effect';
       finish(new QuorliteError('TIMEOUT', what, { outcome: 'unknown' }));
     });
     if (this.#stopped) {
@@ -73,8 +75,8 @@ export class Admin {
       return;
     }
     this.#open.add(finish);
-    const workMs = timeoutMs - Math.min(LAST_WORD_MS, timeoutMs / LAST_WORD_PART);
-    this.#attempt(request, this.#node.now() + workMs, (error) => {
+    const lastWordMs = Math.min(LAST_WORD_MS, timeoutMs / LAST_WORD_PART);
+    this.#attempt(request, deadline - lastWordMs, (error) => {
       if (error) finish(error);
       else inForce(LOOKS);
     });
@@ -98,41 +100,60 @@ export class Admin {
       return;
     }
     const { role, leader } = this.#raft;
-    if (role === 'leader') this.lead(request, left, retry);
-    else if (leader === 0) retry(new QuorliteError('NOT_LEADER', 'no leader is known'));
+    const peer = this.#node.peers.connected(leader);
+    if (role === 'leader') this.lead(request, deadline, retry);
+    else if (!peer?.heardAt) retry(new QuorliteError('NOT_LEADER', 'no leader is known'));
     else {
-      const forwarded = { op: 'admin', request, timeoutMs: left } as const;
+      // The leader's clock showed `theirSentAt` no later than this one showed `heardAt`.
+      const until = peer.theirSentAt + (deadline - peer.heardAt);
+      const forwarded = { op: 'admin', request, timeoutMs: left, until } as const;
       this.#node.requests.ask(leader, forwarded, left + LAST_WORD_MS, (error) => retry(error));
     }
   }
 
   /** Runs a request as the leader. */
-  lead(request: AdminRequest, timeoutMs: number, done: Done): void {
+  lead(request: AdminRequest, deadline: number, done: Done): void {
+    const { membership, invitations } = this.#node;
+    // A tick would come too late for whoever has little time to hear why.
+    const cancel = this.#after(Math.max(0, deadline - this.#node.now()) + 1, () => {
+      invitations.expire();
+      membership.step();
+    });
+    const finish: Done = (error) => {
+      cancel();
+      done(error);
+    };
     try {
-      this.#lead(request, timeoutMs, done);
+      this.#lead(request, deadline, finish);
     } catch (error) {
-      done(asQuorliteError(error));
+      finish(asQuorliteError(error));
     }
   }
 
-  #lead(request: AdminRequest, timeoutMs: number, done: Done): void {
+  #lead(request: AdminRequest, deadline: number, done: Done): void {
     const { membership } = this.#node;
+    if (deadline <= this.#node.now()) {
+      throw new QuorliteError(
+        'TIMEOUT',
+        'the request reached the leader after its deadline; nothing was changed',
+      );
+    }
     switch (request.op) {
       case 'addMember':
-        this.#add(request, timeoutMs, done);
+        this.#add(request, deadline, done);
         return;
       case 'removeMember':
-        membership.remove(request.id, timeoutMs, done);
+        membership.remove(request.id, deadline, done);
         return;
       case 'promote':
-        this.#promote(request.id, timeoutMs, done);
+        this.#promote(request.id, deadline, done);
         return;
       case 'transfer':
-        this.#transfer(request.to, timeoutMs, done);
+        this.#transfer(request.to, deadline, done);
     }
   }
 
-  #add(request: AdminRequest & { op: 'addMember' }, timeoutMs: number, done: Done): void {
+  #add(request: AdminRequest & { op: 'addMember' }, deadline: number, done: Done): void {
     const { id, url, voter } = request;
     const refusal = this.#node.membership.refuseAddress(id, url);
     const self = this.#raft;
@@ -144,24 +165,22 @@ export class Admin {
       done(refusal);
       return;
     }
-    const deadline = this.#node.now() + timeoutMs;
-    this.#invite(id, url, timeoutMs, (error, replica) => {
-      const left = deadline - this.#node.now();
+    this.#invite(id, url, deadline, (error, replica) => {
       if (error || replica === null) done(error);
-      else this.#node.membership.join({ replica, node: id, url }, voter, left, done);
+      else this.#node.membership.join({ replica, node: id, url }, voter, deadline, done);
     });
   }
 
   /** Dials a node that is not a member yet and calls back with its replica id. */
-  #invite(id: number, url: string, timeoutMs: number, invited: Callback<ReplicaId>): void {
+  #invite(id: number, url: string, deadline: number, invited: Callback<ReplicaId>): void {
     const known = this.#node.peers.byNode(id);
     if (known) invited(null, known.hello.replica);
-    else this.#node.invitations.invite(id, url, timeoutMs, invited);
+    else this.#node.invitations.invite(id, url, deadline - this.#node.now(), invited);
   }
 
-  #promote(node: number, timeoutMs: number, done: Done): void {
+  #promote(node: number, deadline: number, done: Done): void {
     const member = this.#member(node);
-    this.#node.membership.join(member, true, timeoutMs, done);
+    this.#node.membership.join(member, true, deadline, done);
   }
 
   #member(node: number): { replica: ReplicaId; node: number; url: string } {
@@ -170,7 +189,7 @@ export class Admin {
     return member;
   }
 
-  #transfer(to: number | undefined, timeoutMs: number, done: Done): void {
+  #transfer(to: number | undefined, deadline: number, done: Done): void {
     const raft = this.#raft;
     if (to === undefined && raft.membership.voters.length === 1) {
       throw new QuorliteError(
@@ -183,14 +202,14 @@ export class Admin {
       done(null);
       return;
     }
+    const leftMs = deadline - this.#node.now();
     const refused = target === null ? 'not-caught-up' : raft.transferLeadership(target);
     this.#node.replica.wake();
-    if (refused === 'not-caught-up' && timeoutMs > 2 * RETRY_MS) {
+    if (refused === 'not-caught-up' && leftMs > 2 * RETRY_MS) {
       // It may only not have been heard of since a moment ago.
       this.#after(RETRY_MS, () => {
-        const left = timeoutMs - RETRY_MS;
         if (this.#stopped) done(this.#stopped);
-        else if (this.#raft.role === 'leader') this.lead({ op: 'transfer', to }, left, done);
+        else if (this.#raft.role === 'leader') this.lead({ op: 'transfer', to }, deadline, done);
         else done(new QuorliteError('NOT_LEADER', 'this node does not lead (any more)'));
       });
       return;
@@ -216,11 +235,17 @@ export class Admin {
         leader === target ? null : new QuorliteError('LEADER_CHANGED', 'another node leads now'),
       );
     });
-    const cancel = this.#after(timeoutMs, () => {
-      finish(
-        new QuorliteError('TIMEOUT', 'the transfer did not finish in time', { outcome: 'unknown' }),
-      );
-    });
+    const cancel = this.#after(leftMs, () => finish(this.#lateTransfer(target!)));
+  }
+
+  /** Withdraws a transfer whose time is over, where that is still possible and nobody else waits for it. */
+  #lateTransfer(target: ReplicaId): QuorliteError {
+    const isWithdrawn =
+      this.#transfers.size === 1 &&
+      this.#node.replica.withRaft((raft) => raft.withdrawTransfer(target));
+    return isWithdrawn
+      ? new QuorliteError('TIMEOUT', 'the successor did not catch up in time; the leader stays')
+      : new QuorliteError('TIMEOUT', 'the transfer did not finish in time', { outcome: 'unknown' });
   }
 
   /** Answers everything: the node stops. */

@@ -76,19 +76,16 @@ export class Operators {
 
   /** See `Admin.run`. */
   run(request: AdminRequest, timeoutMs: number, done: Callback<ClusterStatus>): void {
+    const deadline = this.#node.now() + timeoutMs;
     this.#administer(
-      (admin) => admin.run(request, timeoutMs, done),
+      (admin) => admin.run(request, deadline, done),
       (error) => done(error, null),
     );
   }
 
   /** See `Admin.lead`. */
-  lead(
-    request: AdminRequest,
-    timeoutMs: number,
-    done: (error: QuorliteError | null) => void,
-  ): void {
-    this.#administer((admin) => admin.lead(request, timeoutMs, done), done);
+  lead(request: AdminRequest, deadline: number, done: (error: QuorliteError | null) => void): void {
+    this.#administer((admin) => admin.lead(request, deadline, done), done);
   }
 
   /** See `ProposalsHost.openGate`. */

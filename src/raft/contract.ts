@@ -161,6 +161,8 @@ export interface Raft {
   /** Asks for a linearizable read point; answered by `reads` or `readsDropped` with the same context. */
   readIndex(context: number): void;
   transferLeadership(to: ReplicaId): ProposeRefusal | null;
+  /** True when a transfer to `to` was under way and will not happen now: its target had not been asked yet. */
+  withdrawTransfer(to: ReplicaId): boolean;
   campaign(): void;
   /**
    * The connection to the leader closed: a pre-vote may start after a short jitter unless a message comes first (rule P8).

@@ -16,7 +16,7 @@ import { restartPeer } from './recovery.ts';
 import { markUnreachable, reportSnapshot, tickLeader } from './replication.ts';
 import { becomeFollower } from './roles.ts';
 import { step } from './step.ts';
-import { beginTransfer } from './transfer.ts';
+import { beginTransfer, withdrawTransfer } from './transfer.ts';
 
 /**
  * Starts a core from what its storage recovered.
@@ -134,6 +134,10 @@ class RaftCore implements Raft {
 
   transferLeadership(to: ReplicaId): ProposeRefusal | null {
     return beginTransfer(this.#input(), to);
+  }
+
+  withdrawTransfer(to: ReplicaId): boolean {
+    return withdrawTransfer(this.#input(), to);
   }
 
   campaign(): void {

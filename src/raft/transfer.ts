@@ -44,6 +44,13 @@ export function tickTransfer(core: Core): void {
   }
 }
 
+/** Gives a transfer to `to` up if its target has not been asked to campaign; false when it is too late for that. */
+export function withdrawTransfer(core: Core, to: ReplicaId): boolean {
+  if (core.transfer?.to !== to || core.transfer.asked) return false;
+  abortTransfer(core);
+  return true;
+}
+
 /** Gives up; what had to wait for the transfer goes on. */
 export function abortTransfer(core: Core): void {
   core.transfer = null;

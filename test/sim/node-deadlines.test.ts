@@ -118,6 +118,60 @@ test('a removal whose first attempt is in doubt never says that nothing was done
   expect(asked.answers[0]!.error).toMatchObject({ outcome: 'unknown' });
 });
 
+describe('after the deadline', () => {
+  function three(seed: string): [VirtualCluster, VirtualMember, VirtualMember, VirtualMember] {
+    const cluster = founded(seed, { configured: { 4: [4] }, expectExisting: { 4: true } });
+    cluster.world.run(500);
+    const leader = cluster.leader()!;
+    const [asking, third] = others(cluster, leader.id).map((id) => cluster.member(id));
+    return [cluster, leader, asking!, third!];
+  }
+
+  test('a request that was on its way to the leader all the time changes nothing', () => {
+    const [cluster, leader, asking, third] = three('on its way');
+    const { network } = cluster.world;
+    network.setPath(asking.process.name, leader.process.name, { latencyMs: [600, 600] });
+    const asked = ask(cluster, asking, { op: 'removeMember', id: third.id }, 400);
+    cluster.world.run(5000);
+    expectInTime(asked);
+    expect(cluster.status(leader.id).members).toHaveLength(3);
+  });
+
+  test('who waited behind another change hears that nothing was done, and who waits longer is served', () => {
+    const [cluster, leader, asking, third] = three('behind');
+    cluster.start(4);
+    ask(cluster, leader, { op: 'addMember', id: 4, url: urlOf(4), voter: false }, 5000);
+    cluster.world.run(3000);
+    for (const { process } of [asking, third]) process.disk.hang(HANG_MS / 2);
+    const first = ask(cluster, leader, { op: 'removeMember', id: third.id }, 300);
+    const [short, long] = [300, 5000].map((ms) =>
+      ask(cluster, leader, { op: 'removeMember', id: 4 }, ms),
+    );
+    cluster.world.run(6000);
+    expect(first.answers[0]!.error).toMatchObject({ code: 'TIMEOUT', outcome: 'unknown' });
+    expect(short!.answers[0]!.error).toMatchObject({ code: 'TIMEOUT', outcome: 'not-applied' });
+    expect(long!.answers[0]!.error).toBeNull();
+  });
+
+  test('a successor that had not caught up does not take over', () => {
+    const [cluster, leader, , third] = three('successor');
+    third.process.disk.hang(400);
+    cluster.execute(leader.id, 'CREATE TABLE behind (n)');
+    const asked = ask(cluster, leader, { op: 'transfer', to: third.id }, 200);
+    cluster.world.run(3000);
+    expect(cluster.leader()!.id).toBe(leader.id);
+    expect(asked.answers[0]!.error).toMatchObject({ code: 'TIMEOUT', outcome: 'not-applied' });
+  });
+
+  test('a change that was proposed by a leader that is cut off is in doubt', () => {
+    const [cluster, leader, , third] = three('cut off');
+    cluster.world.network.isolate(leader.process.name);
+    const asked = ask(cluster, leader, { op: 'removeMember', id: third.id }, 6000);
+    cluster.world.run(7000);
+    expect(asked.answers[0]!.error).toMatchObject({ outcome: 'unknown' });
+  });
+});
+
 describe('checkpoints', () => {
   function withHangingDisk(seed: string): { cluster: VirtualCluster; member: VirtualMember } {
     const cluster = founded(seed, { checkpoint: { bytes: 1e9, ms: 1e9 } });

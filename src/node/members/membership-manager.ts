@@ -13,24 +13,33 @@ import type { ConnectedNode } from '../snapshots/exchange.ts';
 
 /** A learner this close to the commit index may be promoted. */
 const PROMOTION_GAP = 64;
+/** Why nothing could be proposed. */
+const BUSY = 'another change of the cluster did not end in time';
 
 type Done = (error: QuorliteError | null) => void;
 
+/** Somebody who waits for a change. */
+interface Asker {
+  /** Of a join: the member is to vote. */
+  readonly voter?: boolean;
+  /** By this node's monotonic clock: from then on nothing is proposed for it. */
+  readonly deadline: number;
+  readonly done: Done;
+}
+
+/** What is wanted of one replica, for as long as somebody waits for it. */
 interface Task {
   readonly member: MemberInfo;
-  voter: boolean;
-  readonly deadline: number;
-  readonly callbacks: Done[];
+  askers: Asker[];
+  /** The newest change that was proposed for it. */
+  proposed?: MemberChange['type'];
 }
 
 /** Joins and removals in progress on the leader. */
 export class MembershipManager {
   readonly #node: ConnectedNode;
   readonly #joining = new Map<ReplicaId, Task>();
-  readonly #removing = new Map<
-    ReplicaId,
-    { readonly deadline: number; readonly callbacks: Done[] }
-  >();
+  readonly #removing = new Map<ReplicaId, Task>();
 
   constructor(node: ConnectedNode) {
     this.#node = node;
@@ -41,11 +50,11 @@ export class MembershipManager {
   }
 
   /** Makes somebody who asks for it a voter or a learner, unless its number was taken out; `done` when it is one. */
-  letIn(member: MemberInfo, voter: boolean, timeoutMs: number, done: Done): void {
+  letIn(member: MemberInfo, voter: boolean, deadline: number, done: Done): void {
     const { membership } = this.#raft;
-    const isMember = membership.members.some(({ replica }) => replica === member.replica);
-    if (isMember || !membership.barred?.includes(member.node)) {
-      this.join(member, voter, timeoutMs, done);
+    const isIn = membership.members.some(({ replica }) => replica === member.replica);
+    if (isIn || !membership.barred?.includes(member.node)) {
+      this.join(member, voter, deadline, done);
       return;
     }
     const { node, url } = member;
@@ -55,7 +64,7 @@ export class MembershipManager {
   }
 
   /** Makes `member` a voter or a learner; `done` when it is one. */
-  join(member: MemberInfo, voter: boolean, timeoutMs: number, done: Done): void {
+  join(member: MemberInfo, voter: boolean, deadline: number, done: Done): void {
     const refusal = this.#removing.has(member.replica)
       ? beingRemoved(member)
       : this.#refuseJoin(member);
@@ -63,14 +72,7 @@ export class MembershipManager {
       done(refusal);
       return;
     }
-    const task = this.#joining.get(member.replica);
-    if (task) {
-      task.voter ||= voter;
-      task.callbacks.push(done);
-    } else {
-      const deadline = this.#node.now() + timeoutMs;
-      this.#joining.set(member.replica, { member, voter, deadline, callbacks: [done] });
-    }
+    addAsker(this.#joining, member, { voter, deadline, done });
     this.step();
   }
 
@@ -107,7 +109,7 @@ export class MembershipManager {
   }
 
   /** Removes a member; the leader itself is removed by its successor (rule M8). */
-  remove(node: number, timeoutMs: number, done: Done): void {
+  remove(node: number, deadline: number, done: Done): void {
     // The replica that a newcomer is about to replace goes first.
     const holders = this.#holders(node);
     const holder = holders.find((one) => !this.#lives(one)) ?? holders[0];
@@ -124,14 +126,10 @@ export class MembershipManager {
       this.#handOver(done);
       return;
     }
-    const task = this.#removing.get(holder.replica);
-    if (task) task.callbacks.push(done);
-    else {
-      const deadline = this.#node.now() + timeoutMs;
-      this.#removing.set(holder.replica, { deadline, callbacks: [done] });
-      // Else it would be let in again as soon as it is out.
-      this.#finish(this.#joining, holder.replica, beingRemoved(holder));
-    }
+    addAsker(this.#removing, holder, { deadline, done });
+    // Else it would be let in again as soon as it is out.
+    const joining = this.#joining.get(holder.replica);
+    if (joining) end(this.#joining, joining, beingRemoved(holder));
     this.step();
   }
 
@@ -154,53 +152,57 @@ export class MembershipManager {
       return;
     }
     const now = this.#node.now();
-    for (const [replica, task] of this.#joining) {
-      if (this.#isMember(task)) this.#finish(this.#joining, replica, null);
-      else if (task.deadline <= now)
-        this.#finish(this.#joining, replica, this.#notJoined(task.member));
+    for (const task of this.#joining.values()) {
+      answer(this.#joining, task, ({ voter, deadline }) => {
+        if (isMember(raft, task.member.replica, voter)) return null;
+        return deadline <= now ? this.#notJoined(task) : undefined;
+      });
     }
-    for (const [replica, { deadline }] of this.#removing) {
-      if (!known(raft, replica)) this.#finish(this.#removing, replica, null);
-      else if (deadline <= now) this.#finish(this.#removing, replica, timedOut('the change'));
+    for (const task of this.#removing.values()) {
+      answer(this.#removing, task, ({ deadline }) => {
+        if (!known(raft, task.member.replica)) return null;
+        return deadline <= now ? timedOut(task, BUSY) : undefined;
+      });
     }
-    const changes = this.#nextChanges(raft);
-    if (changes)
-      this.#node.replica.withRaft((core) => core.proposeMembership({ type: 'change', changes }));
+    if (raft.membership.outgoing.length === 0) this.#proposeNext(raft);
   }
 
-  #notJoined({ node, replica }: MemberInfo): QuorliteError {
+  #notJoined(task: Task): QuorliteError {
+    const { node, replica } = task.member;
     const refused = this.#node.company?.sender.problemOf(replica);
-    return timedOut(`node ${node}`, refused && `it ${cannotTake(refused)}`);
+    const isLearner = known(this.#raft, replica);
+    const slow = isLearner ? `node ${node} did not catch up in time` : BUSY;
+    const why = refused ? `${slow}; it ${cannotTake(refused)}` : slow;
+    if (task.proposed !== 'learner' || !isLearner) return timedOut(task, why);
+    const what = `${why}; it was added as a learner, and gets no vote unless that is asked again`;
+    return new QuorliteError('TIMEOUT', what, { outcome: 'unknown' });
   }
 
-  #isMember({ member: { replica }, voter }: Task): boolean {
-    const { voters, outgoing, learners } = this.#raft.membership;
-    if (outgoing.length > 0) return false;
-    return voters.includes(replica) || (!voter && learners.includes(replica));
-  }
-
-  #finish(
-    tasks: Map<ReplicaId, { readonly callbacks: Done[] }>,
-    replica: ReplicaId,
-    error: QuorliteError | null,
-  ): void {
-    const callbacks = tasks.get(replica)?.callbacks ?? [];
-    tasks.delete(replica);
-    for (const done of callbacks) done(error);
-  }
-
-  #nextChanges(raft: Raft): MemberChange[] | null {
-    if (raft.membership.outgoing.length > 0) return null;
-    for (const [replica] of this.#removing) {
+  #proposeNext(raft: Raft): void {
+    for (const task of this.#removing.values()) {
       // Whether all members can apply that a number is barred.
       const bars = this.#node.replica.stateMachine.level >= BARS_FROM_LEVEL;
-      return [{ type: 'remove', replica, ...(bars && { bars }) }];
+      this.#propose(
+        [{ type: 'remove', replica: task.member.replica, ...(bars && { bars }) }],
+        task,
+      );
+      return;
     }
     for (const task of this.#joining.values()) {
       const changes = this.#changesFor(raft, task);
-      if (changes) return changes;
+      if (changes === null) continue;
+      this.#propose(changes, task);
+      return;
     }
-    return this.#movedMember(raft);
+    const moved = this.#movedMember(raft);
+    if (moved) this.#propose(moved);
+  }
+
+  #propose(changes: MemberChange[], task?: Task): void {
+    const entry = this.#node.replica.withRaft((core) =>
+      core.proposeMembership({ type: 'change', changes }),
+    );
+    if (task && typeof entry !== 'string') task.proposed = changes[0]!.type;
   }
 
   /** A member that advertises another address than the one that is known: data about it, not its identity (rule M12). */
@@ -220,7 +222,8 @@ export class MembershipManager {
     return replica === self ? options.url : (peers.connected(replica)?.peer.hello.url ?? '');
   }
 
-  #changesFor(raft: Raft, { member, voter }: Task): MemberChange[] | null {
+  #changesFor(raft: Raft, { member, askers }: Task): MemberChange[] | null {
+    const voter = askers.some((asker) => asker.voter);
     const lost = this.#holders(member.node).filter((one) => one.replica !== member.replica);
     const removals = lost.map(({ replica }) => ({ type: 'remove', replica }) as const);
     const { voters } = raft.membership;
@@ -237,9 +240,41 @@ export class MembershipManager {
 
   /** Ends all tasks; whoever asked asks the next leader. */
   stop(error: QuorliteError): void {
-    for (const replica of [...this.#joining.keys()]) this.#finish(this.#joining, replica, error);
-    for (const replica of [...this.#removing.keys()]) this.#finish(this.#removing, replica, error);
+    for (const tasks of [this.#joining, this.#removing]) {
+      for (const task of [...tasks.values()]) end(tasks, task, error);
+    }
   }
+}
+
+function addAsker(tasks: Map<ReplicaId, Task>, member: MemberInfo, asker: Asker): void {
+  const task = tasks.get(member.replica) ?? { member, askers: [] };
+  task.askers.push(asker);
+  tasks.set(member.replica, task);
+}
+
+/** Answers those who wait for `task` and have a `verdict`; the task ends with the last of them. */
+function answer(
+  tasks: Map<ReplicaId, Task>,
+  task: Task,
+  verdict: (asker: Asker) => QuorliteError | null | undefined,
+): void {
+  const judged = task.askers.map((asker) => [asker, verdict(asker)] as const);
+  task.askers = judged.filter(([, error]) => error === undefined).map(([asker]) => asker);
+  if (task.askers.length === 0) tasks.delete(task.member.replica);
+  for (const [{ done }, error] of judged) if (error !== undefined) done(error);
+}
+
+/** Answers all with `error`; what was proposed may take effect all the same. */
+function end(tasks: Map<ReplicaId, Task>, task: Task, error: QuorliteError): void {
+  const { code, message } = error;
+  const told = task.proposed ? new QuorliteError(code, message, { outcome: 'unknown' }) : error;
+  answer(tasks, task, () => told);
+}
+
+function isMember(raft: Raft, replica: ReplicaId, mustVote = false): boolean {
+  const { voters, outgoing, learners } = raft.membership;
+  if (outgoing.length > 0) return false;
+  return voters.includes(replica) || (!mustVote && learners.includes(replica));
 }
 
 function known(raft: Raft, replica: ReplicaId): boolean {
@@ -256,7 +291,9 @@ function beingRemoved({ node }: MemberInfo): QuorliteError {
   return new QuorliteError('NOT_READY', `node ${node} is being removed from the cluster`);
 }
 
-function timedOut(who: string, why = ''): QuorliteError {
-  const what = `${who} did not catch up in time; ${why || 'it goes on when asked again'}`;
+/** `why` nothing was proposed, if that is so. */
+function timedOut({ proposed }: Task, why: string): QuorliteError {
+  if (!proposed) return new QuorliteError('TIMEOUT', `${why}; nothing was changed: ask again`);
+  const what = 'the change was proposed and not committed in time; it may still take effect';
   return new QuorliteError('TIMEOUT', what, { outcome: 'unknown' });
 }

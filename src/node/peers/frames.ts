@@ -41,7 +41,13 @@ export type PeerRequest =
       /** Feature levels that it can apply; absent: the first one. */
       readonly levels?: LevelRange | undefined;
     }
-  | { readonly op: 'admin'; readonly request: unknown; readonly timeoutMs: number }
+  | {
+      readonly op: 'admin';
+      readonly request: unknown;
+      readonly timeoutMs: number;
+      /** The deadline by the receiver's clock, however long this is on its way. Release 0.1 does not say. */
+      readonly until?: number | undefined;
+    }
   | { readonly op: 'backup'; readonly request: BackupRequest; readonly timeoutMs: number }
   | { readonly op: 'status' };
 

@@ -11,6 +11,8 @@ export interface ConnectedPeer {
   readonly peer: Peer;
   /** Its newest `sentAt`, echoed back to it. */
   theirSentAt: number;
+  /** When that came, by this node's clock; 0 before one came over this connection. */
+  heardAt: number;
 }
 
 /** What is remembered of a replica. */
@@ -52,7 +54,7 @@ export class PeerDirectory {
     const known = this.#memory.get(replica);
     const theirSentAt = this.#connected.get(replica)?.theirSentAt ?? 0;
     const newBoot = known === undefined || boot > known.boot;
-    this.#connected.set(replica, { peer, theirSentAt: newBoot ? 0 : theirSentAt });
+    this.#connected.set(replica, { peer, theirSentAt: newBoot ? 0 : theirSentAt, heardAt: 0 });
     this.#memory.set(replica, { boot, mark: lineage[0] ?? 0, index: known?.index ?? 0 });
     return newBoot;
   }

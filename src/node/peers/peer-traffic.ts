@@ -137,7 +137,10 @@ export class PeerTraffic {
     const { message, cluster } = frame;
     if (message.from !== from || message.to !== node.self || !this.#accepts(cluster)) return;
     const peer = node.peers.connected(from);
-    if (peer) peer.theirSentAt = frame.sentAt;
+    if (peer) {
+      peer.theirSentAt = frame.sentAt;
+      peer.heardAt = node.now();
+    }
     this.#notePeer(from, frame);
     node.replica.step(message, bytes);
   }
@@ -242,7 +245,11 @@ export class PeerTraffic {
         return;
       case 'admin':
         if (raft.role === 'leader') {
-          this.#node.operators.lead(request.request as AdminRequest, request.timeoutMs, reply);
+          const deadline = Math.min(
+            this.#node.now() + request.timeoutMs,
+            request.until ?? Infinity,
+          );
+          this.#node.operators.lead(request.request as AdminRequest, deadline, reply);
         } else {
           reply(new QuorliteError('NOT_LEADER', 'this node does not lead (any more)'));
         }
@@ -274,7 +281,7 @@ export class PeerTraffic {
       // Whoever let it in may not have heard of the newest level yet.
       const refusal = levelRefusal(features.coming, member.node, request.levels);
       if (refusal) reply(new QuorliteError('NOT_SUPPORTED', refusal));
-      else membership.letIn(member, voter, JOIN_MS, reply);
+      else membership.letIn(member, voter, this.#node.now() + JOIN_MS, reply);
     } else if (leader === 0 || leader === member.replica) {
       reply(new QuorliteError('NOT_LEADER', 'no leader is known'));
     } else {
