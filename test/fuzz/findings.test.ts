@@ -4,6 +4,7 @@ import { holderOfClaims } from '../../src/api/access/credentials/claims.ts';
 import { encodeObject, getHeader } from '../../src/backup/format/object.ts';
 import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { splitStatements } from '../../src/cli/shell/split.ts';
+import { parseAnswer } from '../../src/client/rqlite/json.ts';
 import type { ResolvedJwt } from '../../src/config/jwt-config.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import { decodePage } from '../../src/modules/changes/decode.ts';
@@ -77,6 +78,13 @@ test('a scope that is no text grants nothing', () => {
   expect(() => holderOfClaims(claims, { claim: 'quorlite' } as ResolvedJwt)).toThrow(BAD_REQUEST);
 });
 
+test.each(['{"error":1}', '{"columns":["a"],"types":[1]}', '{"values":[1]}', '{"values":[[{}]]}'])(
+  '%s is no result of rqlite',
+  (result) => {
+    expect(parseAnswer(`{"results":[${result}]}`)).toBeNull();
+  },
+);
+
 describe('what makes no sense behind a good checksum is damage', () => {
   test('in an identity', () => {
     const folder = createMemoryFolder();
@@ -118,8 +126,8 @@ describe('what makes no sense behind a good checksum is damage', () => {
   });
 
   test.each([
-    ['chain/log/0/5', { first: 5, index: '6' }],
-    ['chain/base/4', { index: 4, piece: 5, parts: 1 }],
+    ['chain/log/0/5', { first: 5, index: 6, wall: {} }],
+    ['chain/base/4', { index: 4, piece: 5, parts: 1, wall: 1, takenAt: 1 }],
     ['chain/head', { base: '4' }],
   ])('in %s of a backup', async (key, header) => {
     const bytes = await encodeObject(key, header);
@@ -152,5 +160,29 @@ describe('the protocols of others', () => {
       utf8(JSON.stringify(body)),
     );
     expect(text.slice(-400)).toContain('raise limits.maxReadBytes');
+  });
+
+  test('a WebSocket may close at any moment of a SAVEPOINT that begins a transaction', async () => {
+    const node = new ServedNode(createRandom(1));
+    const requests = [{ type: 'open_stream' }, { type: 'execute', stmt: { sql: 'SAVEPOINT a' } }];
+    const messages = requests.map((one) => ({
+      type: 'request',
+      request_id: 1,
+      request: { stream_id: 1, ...one },
+    }));
+    for (let moments = 0; moments < 80; moments++) {
+      const link = { bufferedBytes: 0, send() {}, close() {} };
+      const events = node.hrana.accept(link, {
+        basePath: '',
+        database: 'main',
+        protocol: 'hrana3',
+      });
+      for (const message of [{ type: 'hello' }, ...messages])
+        events.message(utf8(JSON.stringify(message)));
+      for (let moment = 0; moment < moments; moment++) await null;
+      events.closed('gone');
+      await node.until(() => true);
+    }
+    expect(() => node.check('')).not.toThrow();
   });
 });

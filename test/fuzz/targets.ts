@@ -10,9 +10,11 @@ import { PEERS } from './targets/peers.ts';
 import { PROTOCOLS } from './targets/protocols.ts';
 import { PROXY } from './targets/proxy.ts';
 import { SQL_TEXT } from './targets/sql-text.ts';
+import { STAGING } from './targets/staging.ts';
 import { STATE_MACHINE } from './targets/state-machine.ts';
 import { STORAGE } from './targets/storage.ts';
 import { STREAM } from './targets/stream.ts';
+import { VOLATILE } from './targets/volatile.ts';
 import { WIRE } from './targets/wire.ts';
 
 serve([
@@ -22,6 +24,8 @@ serve([
   ...CONNECTIONS,
   ...STORAGE,
   ...STATE_MACHINE,
+  ...STAGING,
+  ...VOLATILE,
   ...HTTP,
   ...PROTOCOLS,
   ...PROXY,

@@ -15,12 +15,29 @@ import type { BackupStore, Bytes } from '../stores/contract.ts';
 export const BACKUP_FORMAT = 1;
 const MAX_LINE_BYTES = 2048;
 
-/** The numbers of a line that readers count and go on with, by the place of its object (`names.ts`). */
-const COUNTS: readonly (readonly [RegExp, readonly string[]])[] = [
-  [/\/base\//, ['index', 'piece', 'parts']],
-  [/\/parts\//, ['file', 'offset']],
-  [/\/log\//, ['first', 'index']],
-  [/\/head$/, ['piece']],
+type Fields = { readonly [name: string]: (value: unknown) => boolean };
+const isCount = Number.isSafeInteger;
+const isTime = Number.isFinite;
+const isText = (value: unknown): boolean => typeof value === 'string';
+const areTexts = (value: unknown): boolean => Array.isArray(value) && value.every(isText);
+
+/** What readers go on with of a line, by the place of its object (`names.ts`). */
+const FIELDS: readonly (readonly [RegExp, Fields])[] = [
+  [
+    /\/base\//,
+    {
+      index: isCount,
+      piece: isCount,
+      parts: isCount,
+      wall: isTime,
+      takenAt: isTime,
+      keys: areTexts,
+    },
+  ],
+  [/\/parts\//, { file: isCount, offset: isCount }],
+  [/\/log\//, { first: isCount, index: isCount, wall: isTime }],
+  [/\/head$/, { base: isText, piece: isCount }],
+  [/^newest$/, { chain: isText }],
 ];
 
 /** A place in the log. */
@@ -120,11 +137,9 @@ function decodeLine<H>(key: string, bytes: Bytes): { header: H; hash: string } {
   }
   const { key: own, sha256: hash, ...header } = fieldsOf(key, json);
   if (own !== key) throw damaged(key, 'was written under another name');
-  const counts = COUNTS.find(([place]) => place.test(key))?.[1] ?? [];
-  const wrong = counts.find((name) => !Number.isSafeInteger(header[name]));
-  if (wrong !== undefined) throw damaged(key, `has no ${wrong} in its first line`);
-  if (counts.includes('parts') && !Array.isArray(header['keys']))
-    throw damaged(key, 'has no keys in its first line');
+  const fields = FIELDS.find(([place]) => place.test(key))?.[1] ?? {};
+  for (const [name, isRight] of Object.entries(fields))
+    if (!isRight(header[name])) throw damaged(key, `has no ${name} in its first line`);
   return { header: header as H, hash: hash as string };
 }
 

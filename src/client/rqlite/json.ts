@@ -81,10 +81,29 @@ export function parseAnswer(text: string): Answer | null {
   try {
     const answer = JSON.parse(/\d{16}/.test(text) ? withDigits(text) : text);
     if (typeof answer.error === 'string') return { results: [], error: answer.error };
-    return answer.results.every((one: unknown) => typeof one === 'object' && one) ? answer : null;
+    return answer.results.every(isResult) ? answer : null;
   } catch {
     return null;
   }
+}
+
+/** May throw for what is none, too. */
+function isResult(result: Result): boolean {
+  const { error = '', columns, types = [], values = [], last_insert_id: id = 0 } = result;
+  return (
+    typeof result === 'object' &&
+    [[error], columns ?? [], types].every((texts) =>
+      texts.every((one) => typeof one === 'string'),
+    ) &&
+    Number.isInteger(result.rows_affected ?? 0) &&
+    isCell(id) &&
+    values.every((row) => row.every(isCell))
+  );
+}
+
+function isCell(cell: Cell): boolean {
+  if (Array.isArray(cell)) return cell.every(Number.isInteger);
+  return typeof cell !== 'object' || cell === null || /^-?\d+$/.test(cell.digits);
 }
 
 function withDigits(json: string): string {

@@ -141,7 +141,7 @@ export function writeSender(out: ByteWriter, { name, hash, used, answers }: Send
 
 function bytesOf(outcome: CommandOutcome): number {
   if (!outcome.ok || outcome.result.type !== 'statement') return 0;
-  return (outcome.result.result.rows![0]![0] as string | Uint8Array | null)?.length ?? 0;
+  return (outcome.result.result.rows?.[0]?.[0] as string | Uint8Array | null)?.length ?? 0;
 }
 
 function notKept(index: number, outcome: 'applied' | 'unknown'): CommandOutcome {

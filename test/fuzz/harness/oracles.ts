@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { ByteWriter } from '../../../src/wire/bytes.ts';
 import { QuorliteError } from '../../../src/wire/error.ts';
+import type { CommandOutcome } from '../../../src/wire/result.ts';
 import type { Mutator, Target } from './target.ts';
 
 /** A format with its encoder and its decoder. */
@@ -62,4 +63,9 @@ export function agreed<T>(first: () => T, second: () => T): T {
   if ('refused' in one && 'refused' in other) return first();
   assert.deepEqual(other, one);
   return (one as { value: T }).value;
+}
+
+/** A crash that became the outcome of a command is one all the same. */
+export function refuseCrashes(outcomes: readonly CommandOutcome[]): void {
+  for (const one of outcomes) if (!one.ok && one.error.code === 'CORRUPT') throw one.error;
 }

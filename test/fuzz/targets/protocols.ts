@@ -1,5 +1,7 @@
-/** The protocols of others, at a node: Hrana over HTTP and over a WebSocket, and rqlite's API. */
+/** The protocols of others, at a node: Hrana over HTTP and over a WebSocket, and rqlite's API; and that API's answers at our client. */
 import assert from 'node:assert/strict';
+import { statementError } from '../../../src/client/rqlite/errors.ts';
+import { parseAnswer, resultOf } from '../../../src/client/rqlite/json.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { asJson, utf8 } from '../harness/mutate.ts';
 import { REFUSED, type Target } from '../harness/target.ts';
@@ -200,5 +202,38 @@ const rqlite: Target = {
   },
 };
 
+const RESULTS = [
+  { last_insert_id: 2 ** 60, rows_affected: 1 },
+  {
+    columns: ['a', 'b'],
+    types: ['integer', 'blob'],
+    values: [
+      [2 ** 60, [1, 2]],
+      [true, null],
+    ],
+  },
+  { error: 'UNIQUE constraint failed: t.id', error_v2: { sqlite: { extended_code: 1555 } } },
+];
+
+/** What is taken for an answer becomes results and errors. */
+const rqliteAnswer: Target = {
+  name: 'rqlite/answer',
+  trials: 1000,
+  refusals: [],
+  open: () => (trial) => {
+    const valid = {
+      results: any.some(trial.random, 2, () => trial.random.pick(RESULTS), 1),
+      raft_index: 5,
+    };
+    const answer = parseAnswer(
+      new TextDecoder().decode(trial.input(utf8(JSON.stringify(valid)), MUTATOR)),
+    );
+    if (answer === null) return REFUSED;
+    return answer.results.map((result) =>
+      result.error === undefined ? resultOf(result, INSERT) : statementError(result),
+    );
+  },
+};
+
 /** All of them. */
-export const PROTOCOLS: readonly Target[] = [hranaHttp, hranaSocket, rqlite];
+export const PROTOCOLS: readonly Target[] = [hranaHttp, hranaSocket, rqlite, rqliteAnswer];

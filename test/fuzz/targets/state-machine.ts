@@ -25,7 +25,7 @@ import {
   resultOf,
 } from '../../kit/entries.ts';
 import { concat } from '../harness/mutate.ts';
-import { outcomeOf } from '../harness/oracles.ts';
+import { outcomeOf, refuseCrashes } from '../harness/oracles.ts';
 import { REFUSED, type Target, type Trial } from '../harness/target.ts';
 import { CREATE_TABLE } from '../inputs/sql.ts';
 import * as any from '../inputs/values.ts';
@@ -129,7 +129,7 @@ const entries: Target = {
       assert.deepEqual(applyEntry(twin, entry), outcomes);
       assert.equal(twin.databaseHash(), machine.databaseHash());
       executedEntry(entry, () => false);
-      for (const one of outcomes) if (!one.ok && one.error.code === 'CORRUPT') throw one.error;
+      refuseCrashes(outcomes);
       const [first] = outcomes;
       return first === undefined || (!first.ok && /malformed/.test(first.error.message))
         ? REFUSED

@@ -1,5 +1,6 @@
 /** What a node keeps in files: its identity, the segments of its log, the manifest and the data files of a checkpoint. */
 import assert from 'node:assert/strict';
+import { OpfsIndex } from '../../../src/runtime/browser/storage/opfs-index.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import { createVirtualWorld } from '../../../src/runtime/virtual/world.ts';
 import { atOnce } from '../../../src/state-machine/pace.ts';
@@ -255,5 +256,30 @@ const log: Target = {
   },
 };
 
+/** A browser's list of its files: damage leaves the newest names, or those before. */
+const fileIndex: Target = {
+  name: 'storage/browser-index',
+  trials: 300,
+  refusals: [],
+  open: () => (trial) => {
+    const folder = folderWith([]);
+    const file = folder.open('index', { create: true });
+    const access = {
+      read: (out: Uint8Array, { at }: { at: number }) => file.read(out, at),
+      write: (bytes: Uint8Array, { at }: { at: number }) => file.write(bytes, at),
+      flush: () => file.sync(),
+    } as unknown as FileSystemSyncAccessHandle;
+    const saved = [1, 2].map((number) => new Map([[any.text(trial.random), number]]));
+    const index = new OpfsIndex(access, 'pool');
+    for (const names of saved) index.save(names);
+    // The second copy stands at the beginning of the file.
+    file.write(trial.input(folder.contentOf('index').slice(0, 100)).subarray(0, 100), 0);
+    const loaded = new OpfsIndex(access, 'pool').load();
+    const number = [...loaded.values()][0]!;
+    assert.deepEqual(loaded, saved[number - 1]);
+    return number === saved.length || REFUSED;
+  },
+};
+
 /** All of them. */
-export const STORAGE: readonly Target[] = [identity, manifest, generation, log];
+export const STORAGE: readonly Target[] = [identity, manifest, generation, log, fileIndex];

@@ -1,0 +1,61 @@
+/** The requests of an import at a state machine: its schema, slices of rows, and what is put off until it is published. */
+import assert from 'node:assert/strict';
+import { blocksOf } from '../../../src/import/blocks.ts';
+import type { Random } from '../../../src/runtime/virtual/random.ts';
+import {
+  encodeImportRequest,
+  type ImportRequest,
+  STEP,
+  type Step,
+} from '../../../src/wire/import-steps.ts';
+import type { CommandOutcome } from '../../../src/wire/result.ts';
+import { applyNext, openTestMachine, raiseLevel, rowsOf, run } from '../../kit/entries.ts';
+import { refuseCrashes, written } from '../harness/oracles.ts';
+import { REFUSED, type Target } from '../harness/target.ts';
+import * as any from '../inputs/values.ts';
+
+/** Of one import, whose table takes the place of one that is there. */
+function requestsOf(random: Random): ImportRequest[] {
+  const id = 'one';
+  const rows = any.some(random, 3, () => [any.value(random), any.value(random)], 1);
+  const [block] = blocksOf({ kind: 'rows', table: 't', columns: null, rows, lines: [] });
+  const bytesOf = (step: Step): Uint8Array => written((out) => STEP.write(out, step));
+  const staged = bytesOf({ ...block!, type: 'rows', columns: [], unused: [] });
+  const deferred = bytesOf({ type: 'statement', sql: 'UPDATE t SET a = 1', line: 2 });
+  const schema = [{ type: 'statement', sql: 'CREATE TABLE t (a, b)', line: 1 }] as const;
+  return [
+    { type: 'begin', id, name: 'dump', checksum: 1, schema, emptied: [] },
+    { type: 'load', id, slice: 1, checksum: 2, staged, deferred },
+    { type: 'publish', id, slices: 1, replaced: [' t'], withheld: [], untouched: [] },
+  ];
+}
+
+/** No request stops a replica or leaves a database that is not sound. */
+const requests: Target = {
+  name: 'machine/imports',
+  trials: 200,
+  refusals: [],
+  memoryBytes: 256 * 1024 * 1024,
+  open: () => (trial) => {
+    const machine = openTestMachine();
+    raiseLevel(machine);
+    run(machine, 'CREATE TABLE t (old)');
+    const send = (bytes: Uint8Array): CommandOutcome =>
+      applyNext(machine, {
+        op: 'txn',
+        statements: [{ sql: 'import', params: [bytes] }],
+        calls: true,
+        imports: true,
+      })[0]!;
+    const all = requestsOf(trial.random).map((request) => encodeImportRequest(request).slice());
+    const at = trial.random.pick([0, 1, 1, 2]);
+    const outcomes = all.with(at, trial.input(all[at]!)).map(send);
+    refuseCrashes([...outcomes, send(encodeImportRequest({ type: 'sweep', id: 'one' }))]);
+    assert.deepEqual(rowsOf(machine, 'PRAGMA integrity_check'), [['ok']]);
+    machine.close();
+    return outcomes.every(({ ok }) => ok) || REFUSED;
+  },
+};
+
+/** All of them. */
+export const STAGING: readonly Target[] = [requests];

@@ -1,0 +1,83 @@
+/** The log of volatile caches: the writes in its entries, and its snapshots. */
+import assert from 'node:assert/strict';
+import { cacheCall } from '../../../src/modules/cache/operations.ts';
+import { VolatileMachine, writeBounds } from '../../../src/node/volatile/machine.ts';
+import type { Random } from '../../../src/runtime/virtual/random.ts';
+import { ByteReader } from '../../../src/wire/bytes.ts';
+import type { CommandOutcome } from '../../../src/wire/result.ts';
+import { entryOf, operationBytes } from '../../kit/entries.ts';
+import { refuseCrashes, written } from '../harness/oracles.ts';
+import { REFUSED, type Target } from '../harness/target.ts';
+import * as any from '../inputs/values.ts';
+
+const BOUNDS = written((out) =>
+  writeBounds(out, { cacheEntries: 50, cacheBytes: 1e6, valueBytes: 1e5, ceiling: 1e9 }),
+);
+
+function anyWrite(random: Random): Uint8Array {
+  const what = random.pick([
+    { set: any.text(random), ttlMs: 900 },
+    { set: any.bytes(random) },
+    { delete: true },
+  ]);
+  const change = {
+    cache: random.pick(['a', 'b']),
+    key: `k${random.below(9)}`,
+    volatile: true,
+    ...what,
+  };
+  const { operation, params } = cacheCall(change, random.chance(0.5));
+  return operationBytes({ op: 'call', code: operation.code, params });
+}
+
+function apply(machine: VolatileMachine, index: number, operation: Uint8Array): CommandOutcome {
+  const outcomes: CommandOutcome[] = [];
+  const command = { operation, session: 7, sequence: index, acknowledged: Math.max(index - 3, 0) };
+  machine.apply(entryOf({ index, seed: BOUNDS }, [command]), (_, outcome) =>
+    outcomes.push(outcome),
+  );
+  refuseCrashes(outcomes);
+  return outcomes[0]!;
+}
+
+function snapshotOf(machine: VolatileMachine): Uint8Array {
+  return written((out) => machine.freeze().write(out, Infinity));
+}
+
+/** Whatever was written comes back from a snapshot. */
+const writes: Target = {
+  name: 'machine/volatile-writes',
+  trials: 800,
+  refusals: [],
+  open() {
+    const machine = new VolatileMachine(1);
+    let index = 0;
+    return (trial) => {
+      const operation = trial.input(anyWrite(trial.random));
+      // Its first byte is what leads a write to this log.
+      if (operation.length === 0) return REFUSED;
+      const { ok } = apply(machine, ++index, operation);
+      const [snapshot, restored] = [snapshotOf(machine), new VolatileMachine(1)];
+      assert(restored.restore(new ByteReader(snapshot)));
+      assert.equal(restored.store.version, machine.store.version);
+      return ok || REFUSED;
+    };
+  },
+};
+
+/** What is taken in can be sent on. */
+const snapshots: Target = {
+  name: 'machine/volatile-snapshot',
+  trials: 800,
+  refusals: ['BAD_REQUEST'],
+  open: () => (trial) => {
+    const [machine, restored] = [new VolatileMachine(1), new VolatileMachine(1)];
+    for (let index = 1; index < 5; index++) apply(machine, index, anyWrite(trial.random));
+    const valid = snapshotOf(machine);
+    if (!restored.restore(new ByteReader(trial.input(valid)))) return REFUSED;
+    return snapshotOf(restored);
+  },
+};
+
+/** All of them. */
+export const VOLATILE: readonly Target[] = [writes, snapshots];
