@@ -311,8 +311,7 @@ export class ByteReader {
     for (let scale = TWO_28; ; scale *= 128) {
       const byte = this.u8();
       value += (byte & 127) * scale;
-      // Behind 146 empty groups the scale is infinite, and the value no number.
-      if (!(value <= Number.MAX_SAFE_INTEGER)) throw malformed('an integer exceeds 2^53 - 1');
+      if (!Number.isSafeInteger(value)) throw malformed('an integer exceeds 2^53 - 1');
       if (byte < 128) return value;
     }
   }
@@ -397,14 +396,4 @@ export function readCounted<T>(input: ByteReader, read: () => T): T[] {
   const count = input.uint();
   if (count > input.remaining) throw malformed('count');
   return repeated(count, read);
-}
-
-/** Reads a text of JSON. */
-export function readJsonText<T>(input: ByteReader): T {
-  const text = input.text();
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw malformed('JSON');
-  }
 }

@@ -5,9 +5,10 @@
  *
  *     list of { uint 0 the outcome's own error, else 1 + position of the statement that failed; text constraint as JSON }
  */
-import { type ByteReader, type ByteWriter, readJsonText } from './bytes.ts';
+import type { ByteReader, ByteWriter } from './bytes.ts';
 import type { Constraint } from './constraint.ts';
 import { amendError, type QuorliteError } from './error.ts';
+import { readJsonText } from './json-text.ts';
 import type { CommandOutcome } from './result.ts';
 
 /** Calls `map` for each error of an outcome; 0 is its own, 1 that of the first statement. */

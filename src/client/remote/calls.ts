@@ -1,8 +1,9 @@
 /** Calls of a remote client: what is sent, what an answer means, what is known when none comes. */
 
-import { type ByteReader, malformed, readJsonText } from '../../wire/bytes.ts';
+import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import { readConstraintNotes } from '../../wire/constraint-notes.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
+import { readJsonText } from '../../wire/json-text.ts';
 import { isStep } from '../../wire/operation.ts';
 import { type CommandOutcome, readOutcome } from '../../wire/result.ts';
 import type { FrameType, FrameWriter } from '../../wire/stream.ts';

@@ -1,7 +1,8 @@
 /** Makes the events that a listener sees out of blocks: leaves out other tables, names the columns, finds the keys. */
 import type { IntegerMode, Row } from '../../client/contract.ts';
-import { ByteReader, malformed, readCounted, readJsonText } from '../../wire/bytes.ts';
+import { ByteReader, malformed, readCounted } from '../../wire/bytes.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
+import { readJsonText } from '../../wire/json-text.ts';
 import { readValue, type SqlValue, TAG_REAL, TAG_TEXT } from '../../wire/value.ts';
 import type { Change, ChangeEvent } from './client.ts';
 import { foldedName, Item, LAST_ITEM, type TableLayout } from './format.ts';

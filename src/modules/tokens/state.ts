@@ -2,9 +2,9 @@
 
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
-import { readJsonText } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { type Grant, readGrant } from '../../wire/grant.ts';
+import { readJsonText } from '../../wire/json-text.ts';
 import { tablesPart } from '../../wire/scope.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import { listIn, wholeIn } from '../arguments.ts';

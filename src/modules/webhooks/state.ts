@@ -1,8 +1,8 @@
 /** How many webhooks there may be, what their URLs and secrets look like, what admins see of them, and how far each has come. */
 
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
-import { readJsonText } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { readJsonText } from '../../wire/json-text.ts';
 import { textIn } from '../arguments.ts';
 import { feedIsOff, tablesIn } from '../changes/state.ts';
 import { positionIn } from '../topics/pages.ts';

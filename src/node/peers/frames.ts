@@ -2,10 +2,11 @@
  * What nodes say to each other above the transport: consensus messages, forwarded writes and requests, founding and
  * joining, snapshot chunks. One byte of kind, then the body.
  */
-import { ByteReader, ByteWriter, malformed, readCounted, readJsonText } from '../../wire/bytes.ts';
+import { ByteReader, ByteWriter, malformed, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
 import type { LevelRange } from '../../wire/feature-level.ts';
+import { readJsonText } from '../../wire/json-text.ts';
 import { readLongOutcome, type Steps, writeLongOutcome } from '../../wire/long-result.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
