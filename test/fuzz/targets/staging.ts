@@ -47,7 +47,9 @@ const requests: Target = {
         calls: true,
         imports: true,
       })[0]!;
-    const all = requestsOf(trial.random).map((request) => encodeImportRequest(request).slice());
+    const all: Uint8Array[] = requestsOf(trial.random).map((request) =>
+      encodeImportRequest(request).slice(),
+    );
     const at = trial.random.pick([0, 1, 1, 2]);
     const outcomes = all.with(at, trial.input(all[at]!)).map(send);
     refuseCrashes([...outcomes, send(encodeImportRequest({ type: 'sweep', id: 'one' }))]);
