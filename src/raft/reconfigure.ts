@@ -59,6 +59,8 @@ export function applyChange(core: Core, entry: Entry): Membership {
   for (const replica of gone) rememberRemoved(core, replica, entry.index);
   for (const replica of core.peers) core.removed.delete(replica);
   if (gone.includes(core.id)) core.removedAt = entry.index;
+  // Taken in again before the effects have told of its removal.
+  else if (replicasOf(core.membership).includes(core.id)) core.removedAt = null;
   retrack(core);
   return core.membership;
 }

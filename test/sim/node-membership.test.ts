@@ -110,6 +110,35 @@ describe('removed nodes', () => {
     expect(votersSeenBy(cluster, gone)).toEqual([1, 2, 3]);
   });
 
+  test('one that hears at once that it was removed and added again serves again', () => {
+    const roles: { [node: number]: 'learner' } = {};
+    const cluster = founded(7, { roles });
+    const { id } = cluster.leader()!;
+    const [gone] = others(cluster, id) as [number];
+    cluster.member(gone).process.kill();
+    roles[gone] = 'learner';
+    expect(administer(cluster, id, { op: 'removeMember', id: gone })).toBeNull();
+    cluster.member(gone).process.restart();
+    const again = { op: 'addMember', id: gone, url: urlOf(gone), voter: false } as const;
+    expect(administer(cluster, id, again)).toBeNull();
+    cluster.converge();
+    cluster.world.run(1000);
+    expect(cluster.status(gone).waiting).toBe('');
+    cluster.execute(gone, 'INSERT INTO t (id) VALUES (1)');
+  });
+
+  test('the last voter needs the removed one no more, also when it loses power right behind its answer (M15)', () => {
+    const cluster = founded(8, { size: 2, world: { disk: { syncMs: [5, 5] } } });
+    const { id, process } = cluster.leader()!;
+    const [gone] = others(cluster, id) as [number];
+    expect(administer(cluster, id, { op: 'removeMember', id: gone })).toBeNull();
+    cluster.member(gone).process.kill();
+    process.crash({ survives: () => false });
+    process.restart();
+    expect(cluster.elect().id).toBe(id);
+    expect(votersSeenBy(cluster, id)).toEqual([id]);
+  });
+
   test('who is removed while it joins stays out', () => {
     const cluster = founded(13, { configured: { 4: [1, 2, 3, 4] } });
     const leader = cluster.leader()!.id;

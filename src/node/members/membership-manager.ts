@@ -5,9 +5,14 @@
  */
 import type { Raft } from '../../raft/contract.ts';
 import { bestSuccessor } from '../../raft/successor.ts';
-import type { ReplicaId } from '../../wire/entry.ts';
+import { ENTRY_HEADER_BYTES, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { BARS_FROM_LEVEL, type MemberChange, type MemberInfo } from '../../wire/membership.ts';
+import {
+  BARS_FROM_LEVEL,
+  type MemberChange,
+  type MemberInfo,
+  onlyVoter,
+} from '../../wire/membership.ts';
 import { cannotTake } from '../snapshots/cannot-take.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
 
@@ -40,6 +45,8 @@ export class MembershipManager {
   readonly #node: ConnectedNode;
   readonly #joining = new Map<ReplicaId, Task>();
   readonly #removing = new Map<ReplicaId, Task>();
+  /** The entry that must be applied before a removal is answered; Infinity until it is known whether one is needed. */
+  #sealedAt: LogIndex = 0;
 
   constructor(node: ConnectedNode) {
     this.#node = node;
@@ -158,13 +165,32 @@ export class MembershipManager {
         return deadline <= now ? this.#notJoined(task) : undefined;
       });
     }
+    const isSealed = this.#seal(raft);
     for (const task of this.#removing.values()) {
       answer(this.#removing, task, ({ deadline }) => {
-        if (!known(raft, task.member.replica)) return null;
+        if (isSealed && !known(raft, task.member.replica)) return null;
         return deadline <= now ? timedOut(task, BUSY) : undefined;
       });
     }
     if (raft.membership.outgoing.length === 0) this.#proposeNext(raft);
+  }
+
+  /**
+   * Whether a removed node may be switched off. That a joint membership was left is synced only with the next entry (rule D8), and
+   * the one voter of two that lost it would wait for the other's vote for ever: so it appends one (rule M15).
+   */
+  #seal(raft: Raft): boolean {
+    const { replica, self } = this.#node;
+    if (raft.membership.outgoing.length > 0) this.#sealedAt = Infinity;
+    else if (onlyVoter(raft.membership) !== self) this.#sealedAt = 0;
+    else if (this.#sealedAt === Infinity) {
+      const empty = new Uint8Array(ENTRY_HEADER_BYTES);
+      const entry = replica.withRaft((core) => core.propose(empty, EntryKind.empty));
+      if (typeof entry === 'string') return false;
+      this.#sealedAt = entry.index;
+      replica.applyWaiters.wait(entry.index, () => this.step());
+    }
+    return replica.stateMachine.applied.index >= this.#sealedAt;
   }
 
   #notJoined(task: Task): QuorliteError {
