@@ -43,13 +43,13 @@ export class Machine {
   readonly id: number;
   readonly process: VirtualProcess;
   release: Release;
-  /** What the operator wants its node to be; a machine that is `out` is started by nobody. */
+  /** What the operator wants its node to be. */
   wanted: 'voter' | 'learner' | 'out';
   /** Its disk has refused something to this life. */
   diskFailed = false;
   /** Its disk holds other bytes than were written. */
   damaged = false;
-  /** Somebody works on its disk: nobody else starts it. */
+  /** Nobody starts it: somebody works on its disk, or its removal is complete. */
   held = false;
   readonly #host: MachineHost;
   #node: VirtualNode | null = null;
@@ -74,7 +74,7 @@ export class Machine {
 
   /** Starts it unless it runs, or shall not. */
   start(): void {
-    if (!this.process.alive && !this.held && this.wanted !== 'out') this.process.restart();
+    if (!this.process.alive && !this.held) this.process.restart();
   }
 
   /** Kills it and gives it an empty disk. */

@@ -3,6 +3,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { ask, makeWhole } from '../cluster/operator.ts';
 import type { Fault, Scene } from './contract.ts';
+import { blackout, comeBack, cutAll } from './processes.ts';
 
 const MAX_VOTERS = 5;
 const MAX_MACHINES = 6;
@@ -22,14 +23,27 @@ export const churn: Fault = {
       const staying = cluster.voters.filter((voter) => !chosen.includes(voter));
       if (staying.length === 0) return false;
       for (const machine of chosen) change(scene, machine);
-      await makeWhole(cluster, random);
+      do await makeWhole(cluster, random);
+      while (!(await cluster.run.until(() => isAnswered(cluster), cluster.swarm.electionMs)));
       // Who was removed may go on running, and ask for votes.
       for (const machine of chosen) {
-        if (machine?.wanted === 'out' && random.chance(0.7)) machine.wipe();
+        if (machine?.wanted !== 'out') continue;
+        machine.held = true;
+        if (random.chance(0.7)) machine.wipe();
+      }
+      if (cluster.swarm.faults.includes(blackout.name) && random.chance(0.5)) {
+        cutAll(scene);
+        await comeBack(scene, cluster.machines);
       }
       return true;
     }),
 };
+
+/** A removal is answered when the leader has applied what it logs behind it (rule M15). */
+function isAnswered({ leader }: Cluster): boolean {
+  const replica = leader?.node?.inside.replica;
+  return replica !== undefined && replica.stateMachine.applied.index === replica.raft.lastIndex;
+}
 
 /** `machine` is null for a new one. */
 function change(scene: Scene, machine: Machine | null): void {
@@ -46,6 +60,7 @@ function change(scene: Scene, machine: Machine | null): void {
 /** With the data that it had when it was removed, if it has any. */
 function takeIn(machine: Machine, role: 'voter' | 'learner'): void {
   machine.wanted = role;
+  machine.held = false;
   machine.process.kill();
   machine.start();
 }

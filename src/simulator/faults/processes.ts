@@ -62,21 +62,23 @@ const powerCut: Fault = {
   },
 };
 
-/** All machines at once, at an effect of one. Where syncs are relaxed that may lose writes, so only the processes die. */
-const blackout: Fault = {
+/** All machines at once, at an effect of one. */
+export const blackout: Fault = {
   name: 'blackout',
   restarts: true,
   async strike(scene) {
-    const { machines, swarm } = scene.cluster;
-    const struck = await atEffect(scene, await scene.victim(), () => {
-      for (const machine of machines) {
-        if (swarm.sync.mode === 'durable') cutPower(scene, machine);
-        else machine.process.kill();
-      }
-    });
-    return struck && comeBack(scene, machines);
+    const struck = await atEffect(scene, await scene.victim(), () => cutAll(scene));
+    return struck && comeBack(scene, scene.cluster.machines);
   },
 };
+
+/** Takes the power of all machines. Where syncs are relaxed that may lose writes, so only the processes die. */
+export function cutAll(scene: Scene): void {
+  for (const machine of scene.cluster.machines) {
+    if (scene.cluster.swarm.sync.mode === 'durable') cutPower(scene, machine);
+    else machine.process.kill();
+  }
+}
 
 /** Then again while it starts and recovers, up to three times. */
 const crash: Fault = {
@@ -161,7 +163,8 @@ async function atDiskOperation(
   return left <= 0;
 }
 
-async function comeBack(scene: Scene, machines: readonly Machine[]): Promise<boolean> {
+/** Starts each of them after a time of its own. */
+export async function comeBack(scene: Scene, machines: readonly Machine[]): Promise<boolean> {
   await Promise.all(
     machines.map(async (machine) => {
       await scene.linger();
