@@ -1,6 +1,8 @@
 /** Our checkers on histories whose verdict is known: written down, made by a correct store, or found by trying every order. */
 import { describe, expect, test } from 'vitest';
+import { RESERVED_VERSIONS } from '../../src/modules/volatile/operations.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
+import { checkEpochs, type EpochCall } from '../../src/simulator/checkers/epochs.ts';
 import { type Call, History, type Verdict } from '../../src/simulator/checkers/history.ts';
 import {
   checkListAppend,
@@ -180,5 +182,28 @@ describe('list-append', () => {
   test('passes a long history', () => {
     const shape = { calls: 20_000, overlap: 10, unknown: 0.05 };
     expect(whyOf(checkListAppend(listHistory(createRandom(1), shape, 200)))).toBe('good');
+  });
+});
+
+describe('epochs', () => {
+  const NEXT = RESERVED_VERSIONS;
+  function call(begunAt: number, input: number | null, saw: number, version: number): EpochCall {
+    return { input, begunAt, endedAt: begunAt + 1, ending: 'ok', output: { saw, version } };
+  }
+  const first = call(0, 1, 0, 1);
+  const refused: EpochCall = { input: 1, begunAt: 0, endedAt: 1, ending: 'fail' };
+
+  test.each<[string, RegExp, EpochCall[]]>([
+    ['swaps in a row', /^good/, [first, call(2, null, 1, 1), call(4, 2, 1, 2)]],
+    ['a loss with a new epoch', /^good/, [first, call(2, null, 0, 0), call(4, 2, 0, NEXT + 1)]],
+    ['a loss without one', /lost within/, [first, call(2, null, 0, 0), call(4, 2, 1, 2)]],
+    ['a swap that finds nothing', /missed a write/, [first, call(2, 2, 0, 2)]],
+    ['an old version', /stale/, [first, call(2, 2, 1, 2), call(4, null, 1, 1)]],
+    ['an epoch that comes back', /stale/, [call(0, 1, 0, NEXT + 1), call(2, 2, 0, 2)]],
+    ['a later value', /future/, [call(0, 1, 2, 1), call(0, 2, 0, 2)]],
+    ['a swap that finds itself', /twice/, [call(0, 1, 1, 2)]],
+    ['a refused value', /refused/, [refused, call(2, 2, 1, 2)]],
+  ])('%s: %s', (_, why, calls) => {
+    expect(whyOf(checkEpochs(calls))).toMatch(why);
   });
 });

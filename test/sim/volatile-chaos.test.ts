@@ -5,7 +5,8 @@
  *     VOLATILE_SEEDS=500 npx vitest run test/sim/volatile-chaos.test.ts
  */
 import { expect, test } from 'vitest';
-import { RESERVED_VERSIONS } from '../../src/modules/volatile/operations.ts';
+import { checkEpochs, type Found } from '../../src/simulator/checkers/epochs.ts';
+import { History } from '../../src/simulator/checkers/history.ts';
 import { founded } from '../kit/founded.ts';
 import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
 import {
@@ -23,20 +24,9 @@ const FAULTS = 25;
 const CALL_EVERY_MS = 25;
 const KEYS = Array.from({ length: 30 }, (_, i) => `${i}`);
 
-/** A call that was answered: a swap saw the value before its own, and has the version of its own. */
-interface Call {
-  readonly from: number;
-  readonly to: number;
-  readonly wrote: string | null;
-  readonly saw: string | null;
-  readonly version: number;
-}
-
 class Run {
   readonly cluster: VirtualCluster;
-  readonly calls: Call[] = [];
-  /** Values of which it was said that they were not applied. */
-  readonly refused = new Set<string | null>();
+  readonly history = new History<number | null, Found>();
   #count = 0;
 
   constructor(seed: number) {
@@ -62,21 +52,20 @@ class Run {
   }
 
   #call(): void {
-    const { alive, world } = this.cluster;
+    const { alive } = this.cluster;
     if (alive.length === 0) return;
     const { service } = alive[this.#below(alive.length)]!;
-    const from = world.nowMs;
-    const note = (wrote: string | null, [saw, version]: Row): void =>
-      void this.calls.push({ from, to: world.nowMs, wrote, saw, version });
     const set = ++this.#count;
     if (set % 3 === 0) {
+      const call = this.history.begin(null);
       service.query(getRequest(['x'], { timeoutMs: 3000 }), (_, result) => {
-        if (result) note(null, result.rows[0] as unknown as Row);
+        if (result) call.ok(found(result.rows[0] as unknown as Row));
       });
     } else if (set % 3 === 1) {
+      const call = this.history.begin(set);
       service.write(changeRequest({ key: 'x', set }, 3000), (outcome) => {
-        if (outcome.ok) note(`${set}`, rowOf(outcome));
-        else if (outcome.error.outcome === 'not-applied') this.refused.add(`${set}`);
+        if (outcome.ok) call.ok(found(rowOf(outcome)));
+        else if (outcome.error.outcome === 'not-applied') call.fail();
       });
     } else {
       // Ballast, so that the log is cut and newcomers need snapshots.
@@ -122,34 +111,8 @@ class Run {
   }
 }
 
-function epochOf({ version }: Call): number {
-  return Math.ceil(version / RESERVED_VERSIONS);
-}
-
-/** Versions say in which order calls took effect: it has to agree with real time, and with what each one saw. */
-function violations({ calls, refused }: Run, lastEpoch: number): string[] {
-  const found: string[] = [];
-  const swaps = calls.filter(({ wrote }) => wrote !== null);
-  for (const call of calls) {
-    const { wrote, saw, version } = call;
-    const fail = (what: string): number => found.push(`${what}: ${JSON.stringify(call)}`);
-    const before = calls.filter(({ to }) => to < call.from);
-    if (refused.has(saw)) fail('saw what was refused');
-    if (version === 0) {
-      const reached = Math.max(0, ...before.map(epochOf));
-      const later = calls.filter((one) => one.from > call.to && one.version > 0);
-      if (Math.min(lastEpoch, ...later.map(epochOf)) <= reached) fail('lost within an epoch');
-      continue;
-    }
-    if (before.some((one) => one.version > version - Number(wrote !== null))) fail('stale');
-    const others = swaps.filter((one) => one !== call && epochOf(one) === epochOf(call));
-    const seen = saw === null ? 0 : others.find((one) => one.wrote === saw)?.version;
-    if (seen !== undefined && seen > version) fail('from the future');
-    if (others.some((one) => one.version > (seen ?? version) && one.version <= version))
-      fail('missed a write');
-    if (wrote !== null && (saw === wrote || others.some((one) => one.saw === saw))) fail('twice');
-  }
-  return found;
+function found([saw, version]: Row): Found {
+  return { saw: Number(saw), version };
 }
 
 test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
@@ -168,12 +131,13 @@ test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
       cluster.world.run(5000);
     }
     const ids = cluster.members.map(({ id }) => id);
-    for (const id of ids) change(cluster, id, { key: 'x', set: 'end' });
+    for (const id of ids)
+      run.history.begin(-id).ok(found(change(cluster, id, { key: 'x', set: -id })));
     cluster.world.run(3000);
     expect(gauges(cluster, 'is_voter')).toEqual(ids.map(() => 1));
     expect(new Set(ids.map((id) => valuesAt(cluster, id, KEYS).join())).size).toBe(1);
     expect(new Set(gauges(cluster, 'bytes')).size).toBe(1);
-    expect(run.calls.length).toBeGreaterThan(50);
-    expect(violations(run, gauges(cluster, 'epoch')[0]!)).toEqual([]);
+    expect(run.history.calls.filter(({ ending }) => ending === 'ok').length).toBeGreaterThan(50);
+    expect(checkEpochs(run.history.calls)).toEqual({ status: 'good' });
   },
 );

@@ -1,0 +1,267 @@
+/** Each workload achieves what it is for on a cluster without faults, and its oracle notices a client that breaks a promise. */
+import { describe, expect, test } from 'vitest';
+import type { Client, Transaction } from '../../src/client/contract.ts';
+import type { Cache } from '../../src/modules/cache/client.ts';
+import type { Workload } from '../../src/simulator/contract.ts';
+import type { RunResult } from '../../src/simulator/result.ts';
+import { simulate } from '../../src/simulator/simulate.ts';
+import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
+import { QuorliteError } from '../../src/wire/error.ts';
+import type { Statement } from '../../src/wire/operation.ts';
+import { loadSqliteEngine } from '../../wasm/load/node.ts';
+
+const engine = loadSqliteEngine();
+const SLOW = { timeout: 300_000 };
+const CALM = { voters: 3, learners: 0, upgrade: false, backups: false, faultsMs: 8000, limits: {} };
+/** With this seed the cache has room, and with the next one it evicts. */
+const SEED = 2;
+
+/** What a run of each workload has to count. */
+const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
+  bank: ['transfers', 'audits', 'failed'],
+  cache: ['gets', 'swaps', 'takes'],
+  consistency: ['writes', 'linearizable', 'session', 'maxLagMs', 'stale'],
+  counters: ['gets', 'adds', 'sets', 'deletes', 'numbers', 'limiters', 'failed'],
+  feed: ['writes', 'readings', 'heard', 'failed'],
+  guards: ['commits', 'reruns', 'txns'],
+  ids: ['ids', 'deletions'],
+  interactive: ['deferred', 'immediate', 'readonly', 'savepoints', 'txns', 'failed'],
+  'list-append': ['txns', 'reads', 'failed'],
+  live: ['writes', 'results'],
+  locks: ['locks', 'writes', 'fenced off'],
+  migrations: ['writes', 'deployments', 'applied', 'failed'],
+  'random-sql': ['batches', 'statements', 'failed'],
+  register: ['reads', 'writes', 'swaps'],
+  retries: ['in sessions', 'posted', 'keyed', 'failed'],
+  sets: ['adds', 'removals', 'reads'],
+  topics: ['published', 'heard', 'rows found', 'handled'],
+  volatile: ['gets', 'swaps', 'takes', 'ballast', 'runs without a loss'],
+};
+
+/** The calls of a client that break a promise. */
+type Lie = (db: Client) => object;
+type Call = (...given: never[]) => Promise<unknown>;
+
+/** Runs a workload whose clients tell `lie`. */
+function run(name: string, lie: Lie = () => ({}), seed = SEED): Promise<RunResult> {
+  const honest = WORKLOADS.find((workload) => workload.name === name)!;
+  const workload: Workload = {
+    ...honest,
+    create: (context) =>
+      honest.create({
+        ...context,
+        get running() {
+          return context.running;
+        },
+        connect(options) {
+          const db = context.connect(options);
+          return { ...db, ...lie(db) };
+        },
+      }),
+  };
+  return simulate(seed, { engine, kind: 'node', workloads: [workload], faults: [], swarm: CALM });
+}
+
+/** Every fifth call goes wrong. */
+function atTimes(call: Call, wrong: Call): Call {
+  let calls = 0;
+  return (...given) => (++calls % 5 === 0 ? wrong : call)(...given);
+}
+
+function twice(call: Call): Call {
+  return atTimes(call, (...given) => call(...given).then(() => call(...given)));
+}
+
+function denied(call: Call): Call {
+  return atTimes(call, async (...given) => {
+    await call(...given);
+    throw new QuorliteError('NO_QUORUM', 'a lie', { outcome: 'not-applied' });
+  });
+}
+
+/** Gives the answer that the same question had before. */
+function remembered(call: Call): Call {
+  const answers = new Map<string, unknown>();
+  return async (...given) => {
+    const [question, answer] = [JSON.stringify(given), await call(...given)];
+    const before = answers.get(question) ?? answer;
+    answers.set(question, answer);
+    return before;
+  };
+}
+
+async function* withoutFifth<T>(events: AsyncIterable<T>): AsyncGenerator<T> {
+  let count = 0;
+  for await (const event of events) if (++count !== 5) yield event;
+}
+
+function ofCaches(lie: (cache: Cache) => object): Lie {
+  return (db) => ({
+    cache: (...given: Parameters<Client['cache']>) => {
+      const cache = db.cache(...given);
+      return { ...cache, ...lie(cache) };
+    },
+  });
+}
+
+const shortLives = ofCaches(
+  (cache): Partial<Cache> => ({
+    swap: (key, value, options) =>
+      cache.swap(key, value, { ...options, ttlMs: options?.ttlMs && 1 }),
+  }),
+);
+
+const endlessLives = ofCaches(
+  (cache): Partial<Cache> => ({
+    swap: (key, value, options) => cache.swap(key, value, { onlyIf: options?.onlyIf }),
+  }),
+);
+
+function unguarded(db: Client): Partial<Client> {
+  return {
+    async transaction(body) {
+      const writes: Statement[] = [{ sql: 'SELECT 1' }];
+      const execute: Transaction['execute'] = (sql) => void writes.push({ sql: String(sql) });
+      const value = await body({ ...db, execute });
+      await db.txn(writes);
+      return value;
+    },
+  };
+}
+
+function withoutRollbackTo(db: Client): Partial<Client> {
+  return {
+    begin: async (options) => Object.assign(await db.begin(options), { async rollbackTo() {} }),
+  };
+}
+
+function withoutOptions(db: Client): object {
+  return { txn: (statements: Statement[]) => db.txn(statements) };
+}
+
+function withoutFirstPart(db: Client, isMeant: (first: object) => boolean): object {
+  return { txn: (parts: Statement[]) => db.txn(isMeant(parts[0]!) ? parts.slice(1) : parts) };
+}
+
+function onePermitMore(db: Client): Partial<Client> {
+  return {
+    semaphore: (key, permits, options) =>
+      db.semaphore(key, key === 'mutex' ? 1 : permits + 1, options),
+  };
+}
+
+function aheadOfItsRows(db: Client): object {
+  return {
+    live(...given: Parameters<Client['live']>) {
+      const query = db.live(...given);
+      const next = query.next.bind(query);
+      query.next = async () => {
+        const result = await next();
+        if (!result.done) Object.assign(result.value, { index: result.value.index + 1 });
+        return result;
+      };
+      return query;
+    },
+  };
+}
+
+function neverAtomic(db: Client): Partial<Client> {
+  return {
+    batch: (async (sql: string, options?: { atomic?: boolean }) => {
+      const result = await db.batch(sql, { atomic: false, format: 'arrays' });
+      for (const one of result.results) if (options?.atomic && 'error' in one) throw one.error;
+      return result;
+    }) as Client['batch'],
+  };
+}
+
+const LIES: readonly [workload: string, what: string, Lie, found: RegExp, seed?: number][] = [
+  ['bank', 'a torn transaction', (db) => withoutFirstPart(db, () => true), /against the journal/],
+  ['cache', 'lives that end early', shortLives, /not linearizable/],
+  ['cache', 'lives that never end', endlessLives, /the end of a life/],
+  [
+    'cache',
+    'evicted news',
+    ofCaches((c) => ({ getMany: remembered(c.getMany) })),
+    /is gone/,
+    SEED + 1,
+  ],
+  ['consistency', 'old answers', (db) => ({ queryRaw: remembered(db.queryRaw) }), /misses/],
+  ['counters', 'a denied write', (db) => ({ txn: denied(db.txn) }), /was not-applied/],
+  [
+    'counters',
+    'another counter',
+    (db) => ({ counter: (name: string) => ({ ...db.counter(name), get: db.counter('none').get }) }),
+    /not linearizable/,
+  ],
+  [
+    'feed',
+    'a gap',
+    (db) => ({ changes: (options: object) => withoutFifth(db.changes(options)) }),
+    /event|replay/,
+  ],
+  ['guards', 'no guard', unguarded, /cycle/],
+  ['ids', 'a doubled write', (db) => ({ txn: twice(db.txn) }), /took effect twice/],
+  ['interactive', 'a savepoint that undoes nothing', withoutRollbackTo, /list \d/],
+  ['list-append', 'old answers', (db) => ({ queryRaw: remembered(db.queryRaw) }), /cycle/],
+  ['live', 'a wrong index', aheadOfItsRows, /at index/],
+  ['locks', 'no fence', withoutOptions, /wrote after/],
+  ['locks', 'a permit too many', onePermitMore, /too many holders/],
+  [
+    'migrations',
+    'an old answer',
+    (db) => ({ migrate: remembered(db.migrate) }),
+    /second time|asked for/,
+  ],
+  ['random-sql', 'half a batch', neverAtomic, /was not-applied/],
+  [
+    'register',
+    'old answers',
+    (db) => ({ queryValue: remembered(db.queryValue) }),
+    /not linearizable/,
+  ],
+  ['retries', 'a doubled write', (db) => ({ execute: twice(db.execute) }), /twice|not-applied/],
+  ['sets', 'old answers', (db) => ({ queryColumn: remembered(db.queryColumn) }), /element \d+ was/],
+  [
+    'topics',
+    'a gap',
+    (db) => ({
+      listen: (topic: string, options: object) => withoutFifth(db.listen(topic, options)),
+    }),
+    /event number|lost/,
+  ],
+  [
+    'topics',
+    'a row without its event',
+    (db) => withoutFirstPart(db, (first) => 'notify' in first),
+    /is lost/,
+  ],
+  ['volatile', 'lives that end early', shortLives, /not linearizable/],
+];
+
+describe('without faults', () => {
+  test.each(WORKLOADS.map(({ name }) => name))('%s does its work', SLOW, async (name) => {
+    const { failure, counts } = await run(name);
+    expect(failure).toBeNull();
+    expect(ACHIEVED[name]!.filter((what) => !counts[`${name} ${what}`])).toEqual([]);
+  });
+
+  test('cache fills its room where that is small', SLOW, async () => {
+    const { failure, counts } = await run('cache', undefined, SEED + 1);
+    expect(failure).toBeNull();
+    expect(counts['cache full looks']).toBeGreaterThan(0);
+  });
+});
+
+describe('with a client that lies', () => {
+  test('each workload is lied to', () => {
+    expect([...new Set(LIES.map(([name]) => name))]).toEqual(WORKLOADS.map(({ name }) => name));
+  });
+
+  for (const [name, what, lie, found, seed] of LIES) {
+    test(`${name} notices ${what}`, SLOW, async () => {
+      const { failure } = await run(name, lie, seed);
+      expect(failure).toMatchObject({ kind: 'safety', message: expect.stringMatching(found) });
+    });
+  }
+});
