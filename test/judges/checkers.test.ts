@@ -197,7 +197,7 @@ describe('epochs', () => {
     ['swaps in a row', /^good/, [first, call(2, null, 1, 1), call(4, 2, 1, 2)]],
     ['a loss with a new epoch', /^good/, [first, call(2, null, 0, 0), call(4, 2, 0, NEXT + 1)]],
     ['a loss without one', /lost within/, [first, call(2, null, 0, 0), call(4, 2, 1, 2)]],
-    ['a swap that finds nothing', /missed a write/, [first, call(2, 2, 0, 2)]],
+    ['a swap that finds nothing', /missed a write/, [call(0, 1, 7, 2), call(2, 2, 0, 3)]],
     ['an old version', /stale/, [first, call(2, 2, 1, 2), call(4, null, 1, 1)]],
     ['an epoch that comes back', /stale/, [call(0, 1, 0, NEXT + 1), call(2, 2, 0, 2)]],
     ['a later value', /future/, [call(0, 1, 2, 1), call(0, 2, 0, 2)]],

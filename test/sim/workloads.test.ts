@@ -5,7 +5,11 @@ import type { Cache } from '../../src/modules/cache/client.ts';
 import type { Workload } from '../../src/simulator/contract.ts';
 import type { RunResult } from '../../src/simulator/result.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
+import { cache } from '../../src/simulator/workloads/cache.ts';
+import { eviction } from '../../src/simulator/workloads/eviction.ts';
 import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
+import { retention } from '../../src/simulator/workloads/retention.ts';
+import { topics } from '../../src/simulator/workloads/topics.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
 import type { Statement } from '../../src/wire/operation.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
@@ -13,8 +17,10 @@ import { loadSqliteEngine } from '../../wasm/load/node.ts';
 const engine = loadSqliteEngine();
 const SLOW = { timeout: 300_000 };
 const CALM = { voters: 3, learners: 0, upgrade: false, backups: false, faultsMs: 8000, limits: {} };
-/** With this seed the cache has room, and with the next one it evicts. */
-const SEED = 2;
+/** Those that share a name in the simulator's list stand apart here. */
+const APART = [cache, eviction, retention, topics];
+const ALL = [...WORKLOADS.filter(({ name }) => !APART.some((one) => one.name === name)), ...APART];
+const NAMES = ALL.map(({ name }) => name).sort();
 
 /** What a run of each workload has to count. */
 const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
@@ -22,16 +28,18 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   cache: ['gets', 'swaps', 'takes'],
   consistency: ['writes', 'linearizable', 'session', 'maxLagMs', 'stale'],
   counters: ['gets', 'adds', 'sets', 'deletes', 'numbers', 'limiters', 'failed'],
+  eviction: ['sets', 'full looks'],
   feed: ['writes', 'readings', 'heard', 'failed'],
   guards: ['commits', 'reruns', 'txns'],
-  ids: ['ids', 'deletions'],
+  ids: ['ids', 'ids in steps', 'deletions'],
   interactive: ['deferred', 'immediate', 'readonly', 'savepoints', 'txns', 'failed'],
   'list-append': ['txns', 'reads', 'failed'],
   live: ['writes', 'results'],
-  locks: ['locks', 'writes', 'fenced off'],
+  locks: ['locks', 'leads', 'writes', 'fenced off'],
   migrations: ['writes', 'deployments', 'applied', 'failed'],
-  'random-sql': ['batches', 'statements', 'failed'],
+  'random-sql': ['batches', 'transactions', 'statements', 'failed'],
   register: ['reads', 'writes', 'swaps'],
+  retention: ['published', 'heard', 'gaps'],
   retries: ['in sessions', 'posted', 'keyed', 'failed'],
   sets: ['adds', 'removals', 'reads'],
   topics: ['published', 'heard', 'rows found', 'handled'],
@@ -43,8 +51,8 @@ type Lie = (db: Client) => object;
 type Call = (...given: never[]) => Promise<unknown>;
 
 /** Runs a workload whose clients tell `lie`. */
-function run(name: string, lie: Lie = () => ({}), seed = SEED): Promise<RunResult> {
-  const honest = WORKLOADS.find((workload) => workload.name === name)!;
+function run(name: string, lie: Lie = () => ({})): Promise<RunResult> {
+  const honest = ALL.find((workload) => workload.name === name)!;
   const workload: Workload = {
     ...honest,
     create: (context) =>
@@ -59,7 +67,7 @@ function run(name: string, lie: Lie = () => ({}), seed = SEED): Promise<RunResul
         },
       }),
   };
-  return simulate(seed, { engine, kind: 'node', workloads: [workload], faults: [], swarm: CALM });
+  return simulate(2, { engine, kind: 'node', workloads: [workload], faults: [], swarm: CALM });
 }
 
 /** Every fifth call goes wrong. */
@@ -95,6 +103,10 @@ async function* withoutFifth<T>(events: AsyncIterable<T>): AsyncGenerator<T> {
   for await (const event of events) if (++count !== 5) yield event;
 }
 
+function withGap(db: Client): object {
+  return { listen: (topic: string, options: object) => withoutFifth(db.listen(topic, options)) };
+}
+
 function ofCaches(lie: (cache: Cache) => object): Lie {
   return (db) => ({
     cache: (...given: Parameters<Client['cache']>) => {
@@ -114,6 +126,12 @@ const shortLives = ofCaches(
 const endlessLives = ofCaches(
   (cache): Partial<Cache> => ({
     swap: (key, value, options) => cache.swap(key, value, { onlyIf: options?.onlyIf }),
+  }),
+);
+
+const withoutFirstKey = ofCaches(
+  (cache): Partial<Cache> => ({
+    getMany: async (keys) => (await cache.getMany(keys)).with(0, undefined),
   }),
 );
 
@@ -143,11 +161,8 @@ function withoutFirstPart(db: Client, isMeant: (first: object) => boolean): obje
   return { txn: (parts: Statement[]) => db.txn(isMeant(parts[0]!) ? parts.slice(1) : parts) };
 }
 
-function onePermitMore(db: Client): Partial<Client> {
-  return {
-    semaphore: (key, permits, options) =>
-      db.semaphore(key, key === 'mutex' ? 1 : permits + 1, options),
-  };
+function morePermits(db: Client): Partial<Client> {
+  return { lock: (key, options) => db.lock(key, { ...options, permits: 3 }) };
 }
 
 function aheadOfItsRows(db: Client): object {
@@ -157,8 +172,10 @@ function aheadOfItsRows(db: Client): object {
       const next = query.next.bind(query);
       query.next = async () => {
         const result = await next();
-        if (!result.done) Object.assign(result.value, { index: result.value.index + 1 });
-        return result;
+        if (result.done) return result;
+        const { index, columns, added, changed, removed } = result.value;
+        const properties = { index: index + 1, columns, added, changed, removed };
+        return { value: Object.assign([...result.value], properties) };
       };
       return query;
     },
@@ -175,17 +192,10 @@ function neverAtomic(db: Client): Partial<Client> {
   };
 }
 
-const LIES: readonly [workload: string, what: string, Lie, found: RegExp, seed?: number][] = [
+const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
   ['bank', 'a torn transaction', (db) => withoutFirstPart(db, () => true), /against the journal/],
   ['cache', 'lives that end early', shortLives, /not linearizable/],
   ['cache', 'lives that never end', endlessLives, /the end of a life/],
-  [
-    'cache',
-    'evicted news',
-    ofCaches((c) => ({ getMany: remembered(c.getMany) })),
-    /is gone/,
-    SEED + 1,
-  ],
   ['consistency', 'old answers', (db) => ({ queryRaw: remembered(db.queryRaw) }), /misses/],
   ['counters', 'a denied write', (db) => ({ txn: denied(db.txn) }), /was not-applied/],
   [
@@ -194,6 +204,7 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp, seed?:
     (db) => ({ counter: (name: string) => ({ ...db.counter(name), get: db.counter('none').get }) }),
     /not linearizable/,
   ],
+  ['eviction', 'a key that goes out of turn', withoutFirstKey, /is gone/],
   [
     'feed',
     'a gap',
@@ -206,7 +217,7 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp, seed?:
   ['list-append', 'old answers', (db) => ({ queryRaw: remembered(db.queryRaw) }), /cycle/],
   ['live', 'a wrong index', aheadOfItsRows, /at index/],
   ['locks', 'no fence', withoutOptions, /wrote after/],
-  ['locks', 'a permit too many', onePermitMore, /too many holders/],
+  ['locks', 'too many permits', morePermits, /too many holders/],
   [
     'migrations',
     'an old answer',
@@ -220,16 +231,10 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp, seed?:
     (db) => ({ queryValue: remembered(db.queryValue) }),
     /not linearizable/,
   ],
+  ['retention', 'a silent gap', withGap, /the event after/],
   ['retries', 'a doubled write', (db) => ({ execute: twice(db.execute) }), /twice|not-applied/],
   ['sets', 'old answers', (db) => ({ queryColumn: remembered(db.queryColumn) }), /element \d+ was/],
-  [
-    'topics',
-    'a gap',
-    (db) => ({
-      listen: (topic: string, options: object) => withoutFifth(db.listen(topic, options)),
-    }),
-    /event number|lost/,
-  ],
+  ['topics', 'a gap', withGap, /event number|lost/],
   [
     'topics',
     'a row without its event',
@@ -240,27 +245,21 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp, seed?:
 ];
 
 describe('without faults', () => {
-  test.each(WORKLOADS.map(({ name }) => name))('%s does its work', SLOW, async (name) => {
+  test.each(NAMES)('%s does its work', SLOW, async (name) => {
     const { failure, counts } = await run(name);
     expect(failure).toBeNull();
     expect(ACHIEVED[name]!.filter((what) => !counts[`${name} ${what}`])).toEqual([]);
-  });
-
-  test('cache fills its room where that is small', SLOW, async () => {
-    const { failure, counts } = await run('cache', undefined, SEED + 1);
-    expect(failure).toBeNull();
-    expect(counts['cache full looks']).toBeGreaterThan(0);
   });
 });
 
 describe('with a client that lies', () => {
   test('each workload is lied to', () => {
-    expect([...new Set(LIES.map(([name]) => name))]).toEqual(WORKLOADS.map(({ name }) => name));
+    expect([...new Set(LIES.map(([name]) => name))].sort()).toEqual(NAMES);
   });
 
-  for (const [name, what, lie, found, seed] of LIES) {
+  for (const [name, what, lie, found] of LIES) {
     test(`${name} notices ${what}`, SLOW, async () => {
-      const { failure } = await run(name, lie, seed);
+      const { failure } = await run(name, lie);
       expect(failure).toMatchObject({ kind: 'safety', message: expect.stringMatching(found) });
     });
   }

@@ -1,20 +1,12 @@
-/**
- * A durable cache: conditions, versions and lives, or in a share of the runs eviction. The two exclude each other, since the room
- * for entries is a setting of the whole cluster.
- */
+/** A durable cache: conditions, `take`, versions and lives. Oracles: linearizability; versions grow; a life ends, and not early. */
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { actors } from './kit/actor.ts';
 import { CacheRegisters } from './kit/cache-registers.ts';
-import { evicting } from './kit/eviction.ts';
 
 /** See the file's comment. */
-export const cache: Workload = {
-  name: 'cache',
-  level: 2,
-  create: (context) => (context.random.chance(0.3) ? evicting(context) : spacious(context)),
-};
+export const cache: Workload = { name: 'cache', level: 2, create };
 
-function spacious(context: WorkloadContext): WorkloadRun {
+function create(context: WorkloadContext): WorkloadRun {
   const registers = new CacheRegisters(context, false);
   return {
     async setup() {},

@@ -2,11 +2,15 @@
  * Rows get their ids, random tokens and times from the database; the newest are deleted at times. Oracle: no id is given out twice
  * or after a greater one, `ref` passes on the same one, each node has what was answered, and time does not go back.
  */
+import type { Client, ExecuteResult } from '../../client/contract.ts';
 import { ref } from '../../client/ref.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
-import { eventually } from './kit/attempt.ts';
+import { endsOfTransactions, eventually } from './kit/attempt.ts';
 import { Ascending, demand, demandEqual, Ledger } from './kit/oracles.ts';
+
+const TICKET = 'INSERT INTO tickets DEFAULT VALUES RETURNING id';
+const ISSUE = 'INSERT INTO issues (id, write) VALUES (?, ?) RETURNING *';
 
 interface Issue {
   readonly id: number;
@@ -18,6 +22,23 @@ interface Issue {
 /** See the file's comment. */
 export const ids: Workload = { name: 'ids', level: 1, create };
 
+function atOnce(db: Client, write: number): Promise<ExecuteResult[]> {
+  return db.txn([{ sql: TICKET }, { sql: ISSUE, params: [ref(0, 'id'), write] }]);
+}
+
+/** The leader answers before the entry is made, and every replica has to come to the same. */
+async function inSteps(db: Client, write: number): Promise<ExecuteResult[]> {
+  const tx = await db.begin();
+  try {
+    const ticket = await tx.execute(TICKET);
+    const issued = await tx.execute(ISSUE, [ticket.lastInsertRowid, write]);
+    await tx.commit();
+    return [ticket, issued];
+  } finally {
+    await tx.rollback();
+  }
+}
+
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
   const ascending = new Ascending('id');
@@ -26,14 +47,9 @@ function create(context: WorkloadContext): WorkloadRun {
   async function issue(actor: Actor): Promise<void> {
     const write = ledger.next();
     const given = ascending.ask();
-    const call = actor.db.txn([
-      { sql: 'INSERT INTO tickets DEFAULT VALUES RETURNING id' },
-      {
-        sql: 'INSERT INTO issues (id, write) VALUES (?, ?) RETURNING *',
-        params: [ref(0, 'id'), write],
-      },
-    ]);
-    const result = await actor.attempt('ids', call);
+    const result = actor.random.chance(0.2)
+      ? await actor.attempt('ids in steps', inSteps(actor.db, write), endsOfTransactions(context))
+      : await actor.attempt('ids', atOnce(actor.db, write));
     ledger.note(write, result);
     if (result.ending !== 'ok') return;
     const [ticket, issued] = result.value;

@@ -4,6 +4,7 @@ import { bank } from './bank.ts';
 import { cache } from './cache.ts';
 import { consistency } from './consistency.ts';
 import { counters } from './counters.ts';
+import { eviction } from './eviction.ts';
 import { feed } from './feed.ts';
 import { guards } from './guards.ts';
 import { ids } from './ids.ts';
@@ -14,6 +15,7 @@ import { locks } from './locks.ts';
 import { migrations } from './migrations.ts';
 import { randomSql } from './random-sql.ts';
 import { register } from './register.ts';
+import { retention } from './retention.ts';
 import { retries } from './retries.ts';
 import { sets } from './sets.ts';
 import { topics } from './topics.ts';
@@ -22,7 +24,7 @@ import { volatile } from './volatile.ts';
 /** In the order of their names; a seed picks by position. */
 export const WORKLOADS: readonly Workload[] = [
   bank,
-  cache,
+  either(cache, eviction),
   consistency,
   counters,
   feed,
@@ -37,6 +39,14 @@ export const WORKLOADS: readonly Workload[] = [
   register,
   retries,
   sets,
-  topics,
+  either(topics, retention),
   volatile,
 ];
+
+/** Two workloads that need different settings of the cluster, under the name of the first: a run takes one of them. */
+function either(usual: Workload, cramped: Workload): Workload {
+  return {
+    ...usual,
+    create: (context) => (context.random.chance(0.3) ? cramped : usual).create(context),
+  };
+}

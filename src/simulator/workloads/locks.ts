@@ -1,5 +1,5 @@
 /**
- * A lock and a semaphore, whose holders write under their tokens; some stop renewing, and write on. Oracles: never more holders than
+ * A lock and a semaphore, whose holders and elected leaders write under their tokens; some stop renewing, and write on. Oracles: never more holders than
  * permits, by what each holder was told; no lease is cut short; tokens grow; an earlier holder never writes after a later one.
  */
 import type { Lock } from '../../modules/locks/client.ts';
@@ -30,25 +30,33 @@ function create(context: WorkloadContext): WorkloadRun {
 
   async function hold(actor: Actor): Promise<void> {
     const { db, random } = actor;
-    const key = random.pick(['mutex', 'mutex', 'semaphore'] as const);
+    const key = random.pick(['mutex', 'semaphore'] as const);
     const ttlMs = random.pick([300, 1000, 2500]);
     const hangs = random.chance(0.15);
-    const options = { ttlMs, waitMs: random.pick([0, 2000]), maxHoldMs: hangs ? 1 : undefined };
+    const options = { ttlMs, permits: PERMITS[key], maxHoldMs: hangs ? 1 : undefined };
     const given = tokens.ask();
-    const call = db.semaphore(key, PERMITS[key], options);
+    async function work(lock: Lock): Promise<Tenure> {
+      given(lock.token);
+      const tenure = follow(key, lock, ttlMs);
+      for (let left = random.between(1, 2); left > 0; left--) {
+        await context.sleep(random.below(hangs || random.chance(0.15) ? 1.5 * ttlMs : 20));
+        await write(actor, lock, tenure);
+      }
+      return tenure;
+    }
+    if (random.chance(0.15)) {
+      const call = db.lead(key, work, { ...options, signal: actor.signalAfter(3000) });
+      await actor.attempt('leads', call, ['ABORTED']);
+      return;
+    }
+    const call = db.lock(key, { ...options, waitMs: random.pick([0, 2000]) });
     const result = await actor.attempt('locks', call, ['LOCK_HELD', 'LOCK_LOST']);
     if (result.ending !== 'ok') return;
-    const lock = result.value;
-    given(lock.token);
-    const tenure = follow(key, lock, ttlMs);
-    for (let left = random.between(1, 2); left > 0; left--) {
-      await context.sleep(random.below(hangs || random.chance(0.15) ? 1.5 * ttlMs : 20));
-      await write(actor, lock, tenure);
-    }
-    await lock.release();
+    const tenure = await work(result.value);
+    await result.value.release();
     if (!random.chance(0.3)) return;
     await context.sleep(random.below(100));
-    await write(actor, lock, tenure);
+    await write(actor, result.value, tenure);
   }
 
   function follow(key: Tenure['key'], { token, signal }: Lock, ttlMs: number): Tenure {
@@ -89,7 +97,7 @@ function create(context: WorkloadContext): WorkloadRun {
     async setup() {
       await context.connect().execute('CREATE TABLE fenced (write, key, token)');
     },
-    actors: actors(context, 'holder', 5, hold),
+    actors: actors(context, 'holder', 6, hold),
     async check() {
       const db = context.connect();
       await eventually(

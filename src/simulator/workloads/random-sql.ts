@@ -1,12 +1,12 @@
 /**
- * Random SQL, alone and in batches whose statements may fail. Oracle: a batch leaves both of its marks or none, as it was answered;
- * all nodes have the same rows, and SQLite finds each one's database whole. The simulator compares their pages besides.
+ * Random SQL, alone, in batches and in interactive transactions. Oracle: each of the latter leaves both of its marks or none, as it
+ * was answered; all nodes have the same rows, and SQLite finds each one's database whole.
  */
 import type { Client } from '../../client/contract.ts';
 import type { ErrorCode } from '../../wire/error.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
-import { columnOf, eventually } from './kit/attempt.ts';
+import { attempt, columnOf, endsOfTransactions, eventually } from './kit/attempt.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
 import { RANDOM_TABLES, randomStatement, randomTable } from './kit/random-statements.ts';
 
@@ -21,6 +21,7 @@ export const randomSql: Workload = { name: 'random-sql', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
+  const ends = [...REFUSALS, ...endsOfTransactions(context)];
 
   async function batch(actor: Actor): Promise<void> {
     const { db, random } = actor;
@@ -34,6 +35,29 @@ function create(context: WorkloadContext): WorkloadRun {
     const atomic = random.chance(0.6);
     const call = db.batch(script.join(';\n'), { atomic, format: 'arrays' });
     ledger.note(id, await actor.attempt('batches', call, atomic ? REFUSALS : []));
+  }
+
+  /** It goes on behind statements that fail, unless they end it; one in the middle is rolled back to a savepoint. */
+  async function converse({ db, random }: Actor, id: number): Promise<void> {
+    const tx = await db.begin({ mode: 'immediate' });
+    try {
+      await tx.execute(`INSERT INTO marks VALUES (${id}, 'first')`);
+      for (const undoes of [false, true, false]) {
+        if (undoes) await tx.savepoint('before');
+        const result = await attempt(context, tx.batch(randomStatement(random)), ends);
+        if (result.ending !== 'ok' && !tx.isOpen) throw result.error;
+        if (undoes) await tx.rollbackTo('before');
+      }
+      await tx.execute(`INSERT INTO marks VALUES (${id}, 'last')`);
+      await tx.commit();
+    } finally {
+      await tx.rollback();
+    }
+  }
+
+  async function transact(actor: Actor): Promise<void> {
+    const id = ledger.next();
+    ledger.note(id, await actor.attempt('transactions', converse(actor, id), ends));
   }
 
   function single(actor: Actor): Promise<unknown> {
@@ -57,7 +81,9 @@ function create(context: WorkloadContext): WorkloadRun {
         CREATE VIRTUAL TABLE random_texts USING fts5 (text);
         ${RANDOM_TABLES.map((table) => randomTable(context.random, table)).join(';')}`);
     },
-    actors: actors(context, 'writer', 4, (actor) => actor.random.pick([batch, single])(actor)),
+    actors: actors(context, 'writer', 4, (actor) =>
+      actor.random.pick([batch, batch, single, single, transact])(actor),
+    ),
     async check() {
       const contents: unknown[][] = [];
       for (const db of clientsAtEachNode(context))

@@ -35,11 +35,17 @@ export async function attempt<T>(
   } catch (error) {
     if (!(error instanceof QuorliteError)) throw error;
     const { code, outcome, message } = error;
-    const mayExpire = code === 'SESSION_EXPIRED' && !keepsTime(context);
-    if (!OF_FAULTS.includes(code) && !expected.includes(code) && !mayExpire)
+    if (!expected.includes(code) && !isOfFaults(context, error))
       throw new Violation(`no fault explains ${code} (${outcome}): ${message}`, { cause: error });
     return { ending: outcome === 'not-applied' ? 'fail' : 'unknown', error };
   }
+}
+
+function isOfFaults(context: WorkloadContext, { code, message }: QuorliteError): boolean {
+  if (code === 'SESSION_EXPIRED') return !keepsTime(context);
+  // A real process may be stopped in the middle of a statement; no statement here is beyond its budget of steps.
+  if (code === 'SQL_TIMEOUT') return /timeoutMs of its request/.test(message);
+  return OF_FAULTS.includes(code);
 }
 
 /** The first answer of the healed cluster that `isFinal` takes. `call` has to be harmless when it is repeated. */
@@ -64,6 +70,13 @@ export async function eventually<T>(
 /** Whether nothing ends early in this run. The only voter of a cluster counts its calendar across a restart. */
 export function keepsTime({ conditions }: WorkloadContext): boolean {
   return !(conditions.clockJumps && conditions.soleVoter);
+}
+
+/** How an interactive transaction may end in a workload that begins before feature level 2. */
+export function endsOfTransactions({ conditions }: WorkloadContext): ErrorCode[] {
+  return conditions.firstLevel === 1
+    ? ['TRANSACTION_ENDED', 'NOT_SUPPORTED']
+    : ['TRANSACTION_ENDED'];
 }
 
 /** By how much two clocks may disagree about a span of `ms`, their rounding included. */

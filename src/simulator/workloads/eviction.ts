@@ -2,12 +2,12 @@
  * Writes to a durable cache that has room for few entries. Oracle: never more entries than there is room for, and one is thrown out
  * only when the room is full of entries that were written later.
  */
-import type { Client } from '../../../client/contract.ts';
-import type { Ending } from '../../checkers/history.ts';
-import type { WorkloadContext, WorkloadRun } from '../../contract.ts';
-import { type Actor, actors } from './actor.ts';
-import { eventually } from './attempt.ts';
-import { demand } from './oracles.ts';
+import type { Client } from '../../client/contract.ts';
+import type { Ending } from '../checkers/history.ts';
+import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { type Actor, actors } from './kit/actor.ts';
+import { eventually } from './kit/attempt.ts';
+import { demand } from './kit/oracles.ts';
 
 /** The setting also holds for volatile caches, whose workload has fewer keys than this. */
 const ROOM = 32;
@@ -30,7 +30,9 @@ interface Look {
 }
 
 /** See the file's comment. */
-export function evicting(context: WorkloadContext): WorkloadRun {
+export const eviction: Workload = { name: 'eviction', level: 2, create };
+
+function create(context: WorkloadContext): WorkloadRun {
   const writes: Write[] = [];
   const looks: Look[] = [];
 
