@@ -103,10 +103,10 @@ async function call(
     const body = (await answer.json()) as {
       readonly rows: readonly (readonly number[])[];
       readonly rowsAffected?: number;
-      readonly error?: { readonly outcome: string };
+      readonly outcome?: string;
     };
     if (answer.ok) return body.rowsAffected ?? body.rows[0]![0]!;
-    return body.error?.outcome === 'not-applied' ? 'refused' : 'unknown';
+    return body.outcome === 'not-applied' ? 'refused' : 'unknown';
   } catch {
     return 'unknown';
   }

@@ -182,13 +182,13 @@ function aheadOfItsRows(db: Client): object {
   };
 }
 
-function neverAtomic(db: Client): Partial<Client> {
+function neverAtomic(db: Client): object {
   return {
-    batch: (async (sql: string, options?: { atomic?: boolean }) => {
+    async batch(sql: string, options?: { atomic?: boolean }) {
       const result = await db.batch(sql, { atomic: false, format: 'arrays' });
       for (const one of result.results) if (options?.atomic && 'error' in one) throw one.error;
       return result;
-    }) as Client['batch'],
+    },
   };
 }
 

@@ -61,9 +61,11 @@ function create(context: WorkloadContext): WorkloadRun {
 
   function follow(key: Tenure['key'], { token, signal }: Lock, ttlMs: number): Tenure {
     const tenure = { key, token, from: context.nowMs(), until: Infinity, refusedAt: Infinity };
-    signal.addEventListener('abort', () => {
+    function end(): void {
       tenure.until = context.nowMs() - slackMs(context, ttlMs);
-    });
+    }
+    if (signal.aborted) end();
+    else signal.addEventListener('abort', end);
     tenures.push(tenure);
     return tenure;
   }

@@ -9,6 +9,8 @@ import { type Attempt, attempt } from './attempt.ts';
 
 /** Actors often wake together at multiples of this, so that their calls meet, milliseconds. */
 const BEAT_MS = 400;
+/** What a client has given up on may still be on its way for so long, milliseconds. */
+const SETTLE_MS = 2000;
 /** Shorter than an election, about as long, and longer than most faults. */
 const TIMEOUTS_MS = [250, 1000, 3000, 10_000];
 const LEVELS: readonly Consistency[] = ['linearizable', 'session', 'stale', { maxLagMs: 500 }];
@@ -93,6 +95,7 @@ export function actors(
       isLast = !context.running;
       await step(actor);
     }
+    await context.sleep(SETTLE_MS);
   });
 }
 

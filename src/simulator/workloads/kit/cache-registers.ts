@@ -16,6 +16,8 @@ import { Ascending, demandEqual, demandGood } from './oracles.ts';
 
 /** Calls go on to other keys after so many, and leave entries behind that nobody overwrites. */
 const CALLS_PER_PAIR = 80;
+/** Few enough for the room that the workload of eviction leaves. */
+const KEYS = 16;
 
 /** The entries of one cache, and all that was done to them. */
 export class CacheRegisters {
@@ -40,7 +42,8 @@ export class CacheRegisters {
   /** One call of any kind. */
   step(actor: Actor): Promise<unknown> {
     const { random } = actor;
-    const key = 2 * Math.floor(this.#history.calls.length / CALLS_PER_PAIR) + random.below(2);
+    const pair = Math.floor(this.#history.calls.length / CALLS_PER_PAIR);
+    const key = (2 * pair + random.below(2)) % KEYS;
     const cache = this.#cacheOf(actor.db);
     const kind = random.pick(['get', 'get', 'get', 'swap', 'swap', 'absent', 'version', 'take']);
     if (kind === 'get')
