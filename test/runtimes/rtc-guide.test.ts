@@ -1,12 +1,11 @@
 /** The guide's cluster over WebRTC, as it stands there: the server that repeats texts, and one page on three devices. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../docs/blocks.ts';
-import { eventually, freePorts } from '../kit/process-cluster.ts';
+import { freePorts } from '../kit/process-cluster.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ROOT } from '../tidy/source.ts';
 import { launchChromium, NO_CHROMIUM, type RunningBrowser, serveFiles } from './chromium.ts';
@@ -18,18 +17,8 @@ function blockWith(part: string, port: number): string {
   return found[0]!.code.replaceAll('8090', `${port}`);
 }
 
-/** Two attempts to connect that fail, each of which is given up after eight seconds, and a third one. */
+/** Two attempts to connect that fail, given up after 8 and 16 seconds, and a third one. */
 const FOUND_MS = 60_000;
-
-function isListening(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, 'localhost', () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once('error', () => resolve(false));
-  });
-}
 
 describe.skipIf(NO_CHROMIUM !== null)(`the guide to WebRTC ${NO_CHROMIUM ?? ''}`, () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-rtc-guide-'));
@@ -42,9 +31,6 @@ describe.skipIf(NO_CHROMIUM !== null)(`the guide to WebRTC ${NO_CHROMIUM ?? ''}`
     const [port] = await freePorts(1);
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
     writeFileSync(join(folder, 'signal.mjs'), blockWith('WebSocketServer', port!));
-    signal = spawn(process.execPath, [join(folder, 'signal.mjs')], { stdio: 'inherit' });
-    // The guide starts it before the pages, which try it once.
-    await eventually(() => isListening(port!));
     symlinkSync(BROWSER_FOLDER, join(folder, 'quorlite'));
     const script = blockWith('rtcLinks({ signal }),', port!)
       .replace("'quorlite/browser'", "'./quorlite/quorlite.js'")
@@ -61,7 +47,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`the guide to WebRTC ${NO_CHROMIUM ?? ''}`
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test('three devices are a cluster', async () => {
+  test('three devices are a cluster, also when the server comes after them', async () => {
     const pages = [];
     const said: string[] = [];
     for (const id of [1, 2, 3]) {
@@ -71,6 +57,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`the guide to WebRTC ${NO_CHROMIUM ?? ''}`
       await page.goto(`${files.url}/index.html#${id}`);
       pages.push(page);
     }
+    signal = spawn(process.execPath, [join(folder, 'signal.mjs')], { stdio: 'inherit' });
     for (const page of pages) {
       const found = page.waitForFunction('globalThis.node', undefined, { timeout: FOUND_MS });
       await found.catch(() => {

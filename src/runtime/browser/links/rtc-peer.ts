@@ -26,8 +26,13 @@ export interface PeerParts {
 
 /** A call or an offer that nobody answers is said again after so long: the other node may not be there yet. */
 const AGAIN_MS = 500;
-/** A connection that has not come about by then will not. */
+/**
+ * A connection that has not come about so long after the other side was heard is begun anew. The next one has twice the time: a slow
+ * signal or a busy device would never get through otherwise.
+ */
 const PATIENCE_MS = 8000;
+/** Up to this, which is also how long one offer is repeated. */
+const LONGEST_PATIENCE_MS = 64_000;
 /** Candidates that are kept of a connection that is not known yet. */
 const STRAY = 64;
 
@@ -38,7 +43,8 @@ const PRESENCE = 'presence';
 interface Session {
   readonly id: string;
   readonly connection: Connection;
-  readonly begun: number;
+  /** When it is given up unless it is connected. */
+  until: number;
   /** The other page, once it is known. */
   agent: string | null;
   /** Candidates that came before the description that they belong to. */
@@ -56,6 +62,7 @@ export class RtcPeer {
   #timer: ReturnType<typeof setTimeout> | null = null;
   /** The newest connection that ended. */
   #lost = '';
+  #patienceMs = PATIENCE_MS;
   /** Candidates of a connection whose offer comes later. */
   #stray: { readonly session: string; readonly candidates: unknown[] } = {
     session: '',
@@ -170,9 +177,8 @@ export class RtcPeer {
     this.#dropHopeless();
     const session = this.#session;
     // The page that called is not the one that this connection leads to, or it has lost the connection.
-    if (session !== null && session.agent !== null) {
-      if (session.agent !== agent || session.id === lost) this.#drop('the other side begins anew');
-    }
+    if (session !== null && ((session.agent ?? agent) !== agent || session.id === lost))
+      this.#drop('the other side begins anew');
     if (this.#session === null) this.#offer();
     else if (!this.#session.described) this.#ask();
   }
@@ -195,6 +201,11 @@ export class RtcPeer {
       if (before.connection.localDescription !== null) this.#sayDescription(before, 'answer');
       return;
     }
+    // Its answer may have been taken, and a second one would not be.
+    if (id === this.#lost) {
+      if (before === null) this.#ask();
+      return;
+    }
     this.#drop('the other side begins anew');
     const session = this.#begin(id, this.#parts.connect(), agent);
     this.#describe(session, description, async () => {
@@ -204,15 +215,16 @@ export class RtcPeer {
   }
 
   #begin(id: string, connection: Connection, agent: string | null): Session {
-    const begun = performance.now();
+    const until = performance.now() + LONGEST_PATIENCE_MS;
     const early = this.#stray.session === id ? this.#stray.candidates : [];
-    const session: Session = { id, connection, begun, agent, early, described: false };
+    const session: Session = { id, connection, until, agent, early, described: false };
     this.#session = session;
     connection.onicecandidate = ({ candidate }) => {
       if (candidate === null || this.#session !== session) return;
       this.#parts.say({ kind: 'candidate', session: id, candidate });
     };
     connection.onconnectionstatechange = () => {
+      if (connection.connectionState === 'connected') this.#patienceMs = PATIENCE_MS;
       if (/failed|closed/.test(connection.connectionState)) this.#failed(session);
     };
     connection.ondatachannel = ({ channel }) => {
@@ -227,6 +239,8 @@ export class RtcPeer {
   /** Takes the other side's description, then what came early; `then` does the rest. */
   #describe(session: Session, description: Description, then?: () => Promise<void>): void {
     const { connection } = session;
+    session.until = performance.now() + this.#patienceMs;
+    this.#patienceMs = Math.min(2 * this.#patienceMs, LONGEST_PATIENCE_MS);
     connection
       .setRemoteDescription(description)
       .then(async () => {
@@ -267,7 +281,7 @@ export class RtcPeer {
     if (session === null) return;
     const { connectionState } = session.connection;
     if (connectionState === 'connected') return;
-    const late = performance.now() - session.begun > PATIENCE_MS;
+    const late = performance.now() > session.until;
     if (late || connectionState === 'disconnected') this.#drop('the connection is interrupted');
   }
 
