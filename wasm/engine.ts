@@ -79,6 +79,16 @@ export interface Budget {
   readonly prepareBytes?: number | undefined;
   /** Of `steps`, how many a single statement may take. Without it all that are left. */
   readonly statementSteps?: number | undefined;
+  /** Beside `statementSteps`: ends a statement by the clock, as if its steps were used up. Only for runs that are then made again elsewhere. */
+  readonly watch?: StatementWatch | undefined;
+}
+
+/** Says when a statement has taken too long. */
+export interface StatementWatch {
+  /** A statement begins. */
+  begin(): void;
+  /** Asked at each of its steps. */
+  isOver(): boolean;
 }
 
 /** What an engine is made of, to be made again in a thread: compiled modules are passed, not compiled anew. */

@@ -3,6 +3,7 @@
  * is applied in slices, between two statements the loop serves sockets and timers. What comes of an entry does not
  * depend on where it was cut.
  */
+import type { StatementWatch } from '../../wasm/engine.ts';
 import type { Steps } from '../wire/long-result.ts';
 
 /** Work that yields where others may have their turn. */
@@ -18,11 +19,15 @@ export interface ApplyTurns {
 
 /** Applying gives way after so many milliseconds. */
 const SLICE_MS = 10;
+/** Where a thread takes over, one statement may have the loop for so many milliseconds, however few its steps are. */
+const STATEMENT_MS = 25;
 
 /** See the file's comment. Without turns all work is done at once. */
-export class Pace {
+export class Pace implements StatementWatch {
   readonly #turns: ApplyTurns | null;
   #until = Number.POSITIVE_INFINITY;
+  /** When the running statement took its first step; most end before, and cost no look at the clock. */
+  #statementAt: number | null = null;
   #busy = false;
   #stopped = false;
   /** The work waits for something else than its next turn. */
@@ -42,6 +47,15 @@ export class Pace {
   /** Whether it is time to yield. A look at the clock: worth it between statements, not between rows. */
   due(): boolean {
     return this.#turns !== null && this.#turns.now() >= this.#until;
+  }
+
+  begin(): void {
+    this.#statementAt = null;
+  }
+
+  isOver(): boolean {
+    const now = this.#turns?.now() ?? 0;
+    return now - (this.#statementAt ??= now) >= STATEMENT_MS;
   }
 
   /** Waits for what comes later. `start` is given what to call with it, once. */

@@ -94,3 +94,24 @@ describe('reads that grow warm', () => {
     expect(pool.instant() === first).toBe(true);
   });
 });
+
+test.each([
+  ['the official build', official],
+  ['our own build', engine],
+])('%s begins no match that may outlast a short step', (_, build) => {
+  const standing = { wallMs: () => 0, random() {}, monotonicMs: () => 0 };
+  const readers = build.openReaders(createMemoryPageStore(ROOM), standing, limits());
+  const reader = readers.openReader();
+  function ask(deadlineMs: number, pattern: string): unknown {
+    reader.setDeadline(deadlineMs);
+    return all(
+      reader,
+      `SELECT length(v), v LIKE '${pattern}' FROM (SELECT printf('%.2000000c', 'a') AS v)`,
+    );
+  }
+  const long = `%${'b'.repeat(250)}`;
+  expect(() => ask(20, long)).toThrow('its deadline has passed');
+  expect(ask(20, '%b%')).toEqual([[2_000_000, 0]]);
+  expect(ask(250, long)).toEqual([[2_000_000, 0]]);
+  readers.close();
+});

@@ -8,7 +8,7 @@ import {
 } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
 import { GENERATED_REFUSAL, lowerLimits } from './compile-limits.ts';
-import { NO_HEAP_LIMIT, TICKS_ONLY, WORD } from './control.ts';
+import { ASK, NO_HEAP_LIMIT, TICKS_ONLY, WORD } from './control.ts';
 import { readError, refusedError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
@@ -188,7 +188,7 @@ export abstract class Compiler implements Authorized {
     words[at + WORD.tooDeep] = 0;
     if (!unlimited) {
       words[at + WORD.remaining] = PLANNER_STEPS_MAX;
-      words[at + WORD.ask] = 0;
+      words[at + WORD.ask] = ASK.count;
       words[at + WORD.interrupted] = 0;
       words[at + WORD.heapLimit] = this.compileLimit(words[at + WORD.heapUsed]! >>> 0, heapLimit);
       this.#programs.clear();

@@ -29,6 +29,9 @@ export const WORD = {
 /** Value of `armed` while a statement is compiled: the planner's ticks count, memory does not. */
 export const TICKS_ONLY = 2;
 
+/** Values of `ask`: ticks count towards the budget, ask for the time, or do both. */
+export const ASK = { count: 0, time: 1, both: 2 } as const;
+
 /** No heap limit: the largest unsigned word. */
 export const NO_HEAP_LIMIT = -1;
 

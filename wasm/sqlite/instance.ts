@@ -37,7 +37,8 @@ export interface Callbacks {
   commit(): number;
   open(name: Pointer, file: Pointer, flags: number, out: Pointer): number;
   close(id: number): void;
-  expired(): number;
+  /** `ahead`: units of a pattern that is about to be matched. */
+  expired(ahead: number): number;
   authorize(
     connection: number,
     action: number,

@@ -5,7 +5,7 @@ import { CHARGE_BYTES, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
 import { ACTION, isAsked, refuse, type StatementRights } from './authorizer.ts';
 import { SQLITE } from './codes.ts';
-import { WORD } from './control.ts';
+import { ASK, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import { type Callbacks, type EngineModules, Instance } from './instance.ts';
 import type { ReadTimer } from './read-timer.ts';
@@ -38,8 +38,8 @@ export class LinkedInstance {
   readonly instance: Instance;
   readonly files: PageFiles;
   readonly host: EngineHost;
-  /** Of the running read, if it has a deadline. */
-  timer: ReadTimer | null = null;
+  /** Of the running statement, if it has a deadline. */
+  timer: Pick<ReadTimer, 'isOver'> | null = null;
   /** SQL functions of ours; their position is their number. */
   readonly functions: SqlFunction[] = [];
   readonly #connections = new Map<number, Authorized>();
@@ -59,7 +59,7 @@ export class LinkedInstance {
     let files: PageFiles | null = null;
     const callbacks: Callbacks = {
       ...PageFiles.callbacks(() => must(files)),
-      expired: () => (this.timer?.isOver() ? 1 : 0),
+      expired: (ahead) => (this.timer?.isOver(ahead) ? 1 : 0),
       authorize: (id, action, first, second, database, trigger) =>
         this.#authorize(id, action, first, second, database, trigger),
       call: (fn, context, argc, argv) => must(this.functions[fn])(context, argc, argv),
@@ -127,13 +127,10 @@ export class LinkedInstance {
     const steps = Math.floor(this.#chargedBytes / CHARGE_BYTES);
     if (steps === 0) return true;
     this.#chargedBytes -= steps * CHARGE_BYTES;
-    if (instance.word(WORD.ask) === 1) {
-      if (!this.timer?.isOver()) return true;
-    } else {
-      const left = instance.word(WORD.remaining) - steps;
-      instance.setWord(WORD.remaining, left);
-      if (left >= 0) return true;
-    }
+    const ask = instance.word(WORD.ask);
+    if (ask !== ASK.time) instance.setWord(WORD.remaining, instance.word(WORD.remaining) - steps);
+    const hasSteps = ask === ASK.time || instance.word(WORD.remaining) >= 0;
+    if (hasSteps && (ask === ASK.count || !this.timer?.isOver())) return true;
     instance.setWord(WORD.interrupted, 1);
     return false;
   }

@@ -9,6 +9,10 @@ import type { EngineHost } from '../engine.ts';
 const SAMPLED = 16;
 /** A longer one stands for itself, and the next one is timed, too. */
 const SHORT_MS = 0.1;
+/** What a unit of a pattern's work may take: matching cannot be interrupted, and 7,700 of them have taken more than a second. */
+const PATTERN_UNIT_MS = 0.1;
+/** With no more time than this a read is only tried on the loop: it goes on elsewhere, and begins no match that may take longer. */
+const TRIAL_MS = 50;
 
 /** See the file's comment. */
 export class ReadTimer {
@@ -28,11 +32,12 @@ export class ReadTimer {
     this.#start = --this.#untimed > 0 ? -1 : this.#host.monotonicMs();
   }
 
-  /** Whether the running step has used up what was left. */
-  isOver(): boolean {
+  /** Whether the running step has used up what was left, or may with so many units of a pattern. */
+  isOver(ahead: number = 0): boolean {
     const now = this.#host.monotonicMs();
     if (this.#start < 0) this.#start = now;
-    return now - this.#start >= this.leftMs;
+    const aheadMs = this.leftMs <= TRIAL_MS ? ahead * PATTERN_UNIT_MS : 0;
+    return now - this.#start + aheadMs >= this.leftMs;
   }
 
   /** The step ended. */

@@ -3,7 +3,7 @@ import { type EngineLimits, type Reader, type ReaderHost, SqlError } from '../en
 import { PREPARE_BYTES, READER_CACHE_PAGES } from '../limits.ts';
 import { SQLITE } from './codes.ts';
 import { Connection } from './connection.ts';
-import { NO_HEAP_LIMIT, WORD } from './control.ts';
+import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import type { LinkedInstance } from './linked.ts';
 import { ReadTimer } from './read-timer.ts';
@@ -75,7 +75,7 @@ export class ReaderConnection extends Connection implements Reader {
     const words = instance.i32;
     const at = instance.control >> 2;
     words[at + WORD.armed] = timed ? 1 : 0;
-    words[at + WORD.ask] = 1;
+    words[at + WORD.ask] = ASK.time;
     words[at + WORD.interrupted] = 0;
     words[at + WORD.heapLimit] = this.unlimited ? NO_HEAP_LIMIT : this.#heapLimit;
     words[at + WORD.heapRefused] = 0;

@@ -7,7 +7,7 @@
 ;;    0 i32 armed         1 while progress ticks and large allocations count, 2: only ticks (while compiling)
 ;;    4 i32 remaining     units of the budget that are left; below zero: interrupt
 ;;    8 i32 interrupted   1 once the handler has interrupted
-;;   12 i32 ask           1: ask host.expired on each tick (readers) instead of counting (the writer)
+;;   12 i32 ask           1: ask host.expired on each tick (readers), 0: count (the writer), 2: both
 ;;   16 i32 heap used     bytes that SQLite has allocated
 ;;   20 i32 heap limit    an allocation that would exceed it is refused
 ;;   24 i32 heap peak     largest `used` since JavaScript last set it
@@ -53,7 +53,7 @@
   (import "host" "close" (func $close (param i32)))
   (import "host" "random" (func $random (param i32 i32) (result i32)))
   (import "host" "now" (func $now (result f64)))
-  (import "host" "expired" (func $expired (result i32)))
+  (import "host" "expired" (func $expired (param i32) (result i32)))
   (import "host" "authorize" (func $authorize (param i32 i32 i32 i32 i32 i32) (result i32)))
   (import "host" "call" (func $call (param i32 i32 i32 i32)))
 
@@ -116,18 +116,22 @@
   ;; A large block is a large value that some instruction makes or reads: its bytes are charged, one unit for 16 KiB, and
   ;; at the end of the budget or the deadline it is refused, since the next tick may be a thousand of them away.
   (func $charged (param $n i32) (result i32)
-    (call $spent (i32.shr_u (local.get $n) (i32.const 14))))
+    (call $spent (i32.shr_u (local.get $n) (i32.const 14)) (i32.const 0)))
 
-  ;; Takes units from the budget, or asks for the time; 1 when it is over.
-  (func $spent (param $units i32) (result i32) (local $left i32)
+  (func $spent (param $units i32) (param $ahead i32) (result i32)
     (if (i32.ne (i32.load (global.get $C)) (i32.const 1)) (then (return (i32.const 0))))
-    (if (i32.load offset=12 (global.get $C))
-      (then (if (i32.eqz (call $expired)) (then (return (i32.const 0)))))
-      (else
-        (local.set $left
-          (i32.sub (i32.load offset=4 (global.get $C)) (local.get $units)))
-        (i32.store offset=4 (global.get $C) (local.get $left))
-        (if (i32.ge_s (local.get $left) (i32.const 0)) (then (return (i32.const 0))))))
+    (call $over (local.get $units) (local.get $ahead)))
+
+  ;; Takes units from the budget, asks for the time, or both; 1 when it is over. `ahead`: units of a pattern that is about to be matched.
+  (func $over (param $units i32) (param $ahead i32) (result i32) (local $left i32)
+    (block $end
+      (if (i32.ne (i32.load offset=12 (global.get $C)) (i32.const 1))
+        (then
+          (local.set $left (i32.sub (i32.load offset=4 (global.get $C)) (local.get $units)))
+          (i32.store offset=4 (global.get $C) (local.get $left))
+          (br_if $end (i32.lt_s (local.get $left) (i32.const 0)))))
+      (if (i32.load offset=12 (global.get $C)) (then (br_if $end (call $expired (local.get $ahead)))))
+      (return (i32.const 0)))
     (i32.store offset=8 (global.get $C) (i32.const 1))
     (i32.const 1))
 
@@ -288,16 +292,10 @@
 
   ;; ---- callbacks
 
-  (func (export "progress") (param i32) (result i32) (local $left i32)
+  ;; SQLite passes 0; the build for reads calls it before patterns, too.
+  (func (export "progress") (param $ahead i32) (result i32)
     (if (i32.eqz (i32.load (global.get $C))) (then (return (i32.const 0))))
-    (if (i32.load offset=12 (global.get $C))
-      (then (if (i32.eqz (call $expired)) (then (return (i32.const 0)))))
-      (else
-        (local.set $left (i32.sub (i32.load offset=4 (global.get $C)) (i32.const 1)))
-        (i32.store offset=4 (global.get $C) (local.get $left))
-        (if (i32.ge_s (local.get $left) (i32.const 0)) (then (return (i32.const 0))))))
-    (i32.store offset=8 (global.get $C) (i32.const 1))
-    (i32.const 1))
+    (call $over (i32.const 1) (local.get $ahead)))
 
   ;; How deep SQLite is in its own stack is the same on every machine, unlike the room that a runtime's stack has.
   (func (export "authorizer") (param $id i32) (param $op i32) (param i32 i32 i32 i32) (result i32)
@@ -333,7 +331,8 @@
     (i64.store32 offset=120 (global.get $C) (i64.and (local.get $bytes) (i64.const 0xffff)))
     (local.set $units (i64.shr_u (local.get $bytes) (i64.const 16)))
     (if (i64.ne (local.get $units) (i64.const 0))
-      (then (if (call $spent (i32.wrap_i64 (local.get $units)))
+      (then (if (call $spent (i32.wrap_i64 (local.get $units))
+          (select (i32.wrap_i64 (local.get $units)) (i32.const 0) (i32.eq (local.get $slot) (i32.const 92))))
         (then (call $result_error_code (local.get $c) (i32.const 9)) (return))))) ;; SQLITE_INTERRUPT
     (call_indirect $functions (type $call) (local.get $c) (local.get $argc) (local.get $argv)
       (i32.load (i32.add (global.get $C) (local.get $slot)))))

@@ -2,11 +2,11 @@
  * The one connection that writes: the PRAGMAs of every database, and what each command may use of steps and memory, the
  * same on every replica.
  */
-import type { Budget, EngineLimits, Writer } from '../engine.ts';
+import type { Budget, EngineLimits, StatementWatch, Writer } from '../engine.ts';
 import { PREPARE_BYTES } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
 import { Connection } from './connection.ts';
-import { NO_HEAP_LIMIT, WORD } from './control.ts';
+import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
 import { type CounterOffsets, Counters } from './counters.ts';
 import { takeOverCursors } from './cursor-numbers.ts';
 import type { Pointer } from './exports.ts';
@@ -42,6 +42,7 @@ export class WriterConnection extends Connection implements Writer {
   #heapAtBegin = 0;
   #prepareBytes = Infinity;
   #statementSteps = Infinity;
+  #watch: StatementWatch | null = null;
   /** Steps of the budget that the running statement may not take. */
   #withheld = 0;
   #cookieBefore: number | null = null;
@@ -95,6 +96,7 @@ export class WriterConnection extends Connection implements Writer {
     const left = words[at]! + this.#withheld;
     words[at] = Math.min(left, this.#statementSteps);
     this.#withheld = left - words[at]!;
+    this.#watch?.begin();
   }
 
   override beforeRun(statement: CompiledStatement): void {
@@ -174,7 +176,8 @@ export class WriterConnection extends Connection implements Writer {
     this.#stepsAtBegin = Math.max(0, Math.min(STEPS_MAX, Math.floor(budget.steps)));
     words[at + WORD.remaining] = this.#stepsAtBegin;
     words[at + WORD.interrupted] = 0;
-    words[at + WORD.ask] = 0;
+    linked.timer = this.#watch = budget.watch ?? null;
+    words[at + WORD.ask] = budget.watch ? ASK.both : ASK.count;
     words[at + WORD.chargeRest] = 0;
     words[at + WORD.heapLimit] = Math.min(HEAP_MAX, heap + Math.max(0, budget.memoryBytes));
     words[at + WORD.heapPeak] = heap;

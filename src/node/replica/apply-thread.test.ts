@@ -28,7 +28,8 @@ let threaded: StateMachine;
 let alone: StateMachine;
 let said: string[];
 
-async function open(entry?: URL): Promise<void> {
+/** `now` is the clock of the loop. */
+async function open(entry?: URL, now = (): number => clock.monotonicMs()): Promise<void> {
   threads = await testThreads(3, entry);
   said = [];
   const logger = createLogger({
@@ -38,7 +39,7 @@ async function open(entry?: URL): Promise<void> {
     write: (line) => said.push(JSON.parse(line).event),
   });
   const thread = applyThreadOver(threads)!({ engine: parts!, clock, timers, logger });
-  const turns = { now: () => clock.monotonicMs(), soon: (run: () => void) => timers.soon(run) };
+  const turns = { now, soon: (run: () => void) => timers.soon(run) };
   threaded = openTestMachine({ turns, thread });
   alone = openTestMachine();
 }
@@ -197,4 +198,19 @@ test.each<[string, Operation[], { ok: string; count: number; left: number }]>([
   const ok = outcomes.map((outcome) => (outcome.ok ? '+' : '-')).join('');
   expect({ ok, count: count(), left: left() }).toEqual(wanted);
   await apply([execute('UPDATE t SET name = name || hex(zeroblob(60))'), add]);
+});
+
+test('a statement of few steps goes to the thread when these are slow, and only then', async () => {
+  let [nowMs, stepMs] = [0, 0];
+  await open(undefined, () => (nowMs += stepMs));
+  const fill = execute(
+    'INSERT INTO slow WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 2000) SELECT x FROM c',
+  );
+  await apply([execute('CREATE TABLE slow (x)'), fill]);
+  expect(threads.running).toHaveLength(0);
+  stepMs = 4;
+  await apply([execute('INSERT INTO slow VALUES (1)')]);
+  expect(threads.running).toHaveLength(0);
+  expect(await apply([fill])).toMatchObject([{ ok: true }]);
+  expect(threads.running).toHaveLength(1);
 });

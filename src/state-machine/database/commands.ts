@@ -44,7 +44,7 @@ export class Commands {
   careful = false;
   readonly #context: CommandContext;
   readonly #transaction: EntryTransaction;
-  readonly #budget = { steps: 0, memoryBytes: 0, prepareBytes: 0, statementSteps: 0 };
+  readonly #budget: { -readonly [K in keyof Budget]: Budget[K] } = { steps: 0, memoryBytes: 0 };
   readonly #partial = new PartialFailures();
   #admission: AdmittedEntry | null = null;
 
@@ -273,7 +273,9 @@ export class Commands {
     else budget.steps = canonical ? hardSteps : softSteps;
     budget.memoryBytes = this.#transaction.memoryLeft(canonical);
     budget.prepareBytes = canonical ? PREPARE_BYTES.hard : PREPARE_BYTES.soft;
-    budget.statementSteps = canonical || !this.#context.mayLeave ? Infinity : LOOP_STEPS;
+    const mayLeave = this.#context.mayLeave && !canonical;
+    budget.statementSteps = mayLeave ? LOOP_STEPS : Infinity;
+    budget.watch = mayLeave ? this.#context.pace : undefined;
     return budget;
   }
 

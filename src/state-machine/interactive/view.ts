@@ -101,6 +101,7 @@ export class View {
       memoryBytes: settings.softMemoryBytes,
       prepareBytes: mayLeave ? PREPARE_BYTES.soft : PREPARE_BYTES.hard,
       statementSteps: mayLeave ? LOOP_STEPS : slow ? Infinity : settings.hardSteps,
+      watch: mayLeave ? this.#pace : undefined,
     });
     context.keys.begin();
     this.#open = { opening, statements: new Statements(context) };

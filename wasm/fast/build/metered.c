@@ -8,7 +8,7 @@
 
 #define UNIT_BITS 16
 
-/* The host's progress handler: whether the running read is over its deadline. */
+/* The host's progress handler: whether the running read is over its deadline, or may be after so many units of a pattern's work. */
 static int (*isOver)(void *);
 /* Bytes that do not make a unit yet. */
 static u32 rest;
@@ -19,10 +19,11 @@ INLINE u64 sizeOf(sqlite3_value *value) {
   return type == SQLITE_TEXT || type == SQLITE_BLOB ? sqlite3_value_bytes(value) : 0;
 }
 
-INLINE int mayLookAt(u64 bytes) {
+INLINE int mayLookAt(u64 bytes, int isPattern) {
   bytes += rest;
   rest = bytes & ((1 << UNIT_BITS) - 1);
-  return bytes >> UNIT_BITS == 0 || !isOver(0);
+  uptr units = bytes >> UNIT_BITS;
+  return units == 0 || !isOver((void *)(isPattern ? units : 0));
 }
 
 #define FIRST (argc > 0 ? sizeOf(argv[0]) : 0)
@@ -37,7 +38,7 @@ INLINE int mayLookAt(u64 bytes) {
 
 #define DEFINE(original, bytes)                                                             \
   static void original##Charged(sqlite3_context *context, int argc, sqlite3_value **argv) { \
-    if (mayLookAt(bytes)) original(context, argc, argv);                                    \
+    if (mayLookAt(bytes, original == likeFunc)) original(context, argc, argv);              \
     else sqlite3_result_error_code(context, SQLITE_INTERRUPT);                              \
   }
 CHARGED(DEFINE)
