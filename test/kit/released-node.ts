@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { buildSync } from 'esbuild';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { DATA_FOLDER, SECRET } from '../../src/simulator/cluster/virtual-node.ts';
+import { QuorliteError } from '../../src/wire/error.ts';
 import { releasedBuild } from './released.ts';
 
 /** What `openVirtualNode` and `serveClients` do, in the words of the first release. */
@@ -17,6 +18,8 @@ const ENTRY = `
   import { createIdentityStore } from './src/storage/identity.ts';
   import { createLinkTransport } from './src/transport/link-transport.ts';
   import { loadSqliteEngine } from './wasm/load/node.ts';
+
+  export { QuorliteError } from './src/wire/error.ts';
 
   // The virtual disk throws the class of this tree.
   Object.defineProperty(FileError, Symbol.hasInstance, { value: (error) => error?.name === 'FileError' });
@@ -64,5 +67,8 @@ export async function releasedNode(commit: string): Promise<Release> {
     platform: 'node',
     outfile,
   });
-  return (await import(/* @vite-ignore */ pathToFileURL(outfile).href)).release;
+  const bundle = await import(/* @vite-ignore */ pathToFileURL(outfile).href);
+  // Workloads that post to a node get its errors as they are.
+  Object.setPrototypeOf(bundle.QuorliteError.prototype, QuorliteError.prototype);
+  return bundle.release;
 }

@@ -26,7 +26,7 @@ export class Founding {
   readonly #configured: readonly number[];
   /** Numbers that must take part, ascending; fewer than configured with `--found-with`. */
   readonly #required: readonly number[];
-  readonly #askJoin: (peer: Peer) => void;
+  readonly #askJoin: () => void;
   readonly #begin: (cluster: number, members: readonly MemberInfo[]) => void;
   #asking = false;
   /** Replicas that promised for the current attempt. */
@@ -35,7 +35,7 @@ export class Founding {
   /** `begin` writes the first entry and starts to campaign. */
   constructor(
     node: NodeInside,
-    askJoin: (peer: Peer) => void,
+    askJoin: () => void,
     begin: (cluster: number, members: readonly MemberInfo[]) => void,
   ) {
     const { nodes, foundWith } = node.options;
@@ -86,9 +86,8 @@ export class Founding {
   /** Does the next step; called on ticks and when peers come. */
   step(): void {
     const { node, expectExisting, role } = this.#node.options;
-    const member = this.#member();
-    if (member) {
-      this.#askJoin(member);
+    if (this.#member()) {
+      this.#askJoin();
       return;
     }
     if (expectExisting || role !== 'voter' || node !== Math.min(...this.#required)) return;

@@ -31,6 +31,8 @@ export class Joining {
   #refusal = '';
   /** Questions in a row that nobody answered. */
   #unanswered = 0;
+  /** Questions that came to nothing. */
+  #inVain = 0;
   /** The first entry is on its way to the disk. */
   #writing = false;
 
@@ -38,7 +40,7 @@ export class Joining {
     this.#node = node;
     this.#founding = new Founding(
       node,
-      (peer) => this.#ask(peer),
+      () => this.#askAnyone(),
       (cluster, members) => this.#found(cluster, members),
     );
   }
@@ -132,8 +134,11 @@ export class Joining {
     return stampEntry(record, 1, index, EntryKind.commands, 0);
   }
 
+  /** The nodes of one cluster in turn: one may have been removed, or be cut off from the leader. */
   #askAnyone(): void {
-    const member = this.#node.peers.all().find(({ hello }) => !hello.pristine);
+    const known = this.#node.peers.all().filter(({ hello }) => !hello.pristine);
+    const members = known.filter(({ hello }) => hello.cluster === known[0]!.hello.cluster);
+    const member = members[this.#inVain % members.length];
     if (member) this.#ask(member);
   }
 
@@ -156,7 +161,9 @@ export class Joining {
       if (this.#refusal === '') this.#asking = false;
       else node.options.platform.timers.after(ASK_MAX_MS, () => (this.#asking = false));
       this.#unanswered = error?.code === 'TIMEOUT' ? this.#unanswered + 1 : 0;
-      if (error) logger.info('not joined yet', { code: error.code, reason: error.message });
+      if (!error) return;
+      this.#inVain++;
+      logger.info('not joined yet', { code: error.code, reason: error.message });
     });
   }
 
