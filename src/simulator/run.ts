@@ -88,18 +88,29 @@ export class Run {
     while (!ended && this.#failure === null) {
       if (this.world.nowMs >= moment + 1) [moment, events] = [this.world.nowMs, 0];
       if (++events > SPINNING) this.fail(new Standstill('events go on and time stands still'));
-      this.#step();
-      await turns.next();
+      this.#guarded(() => {
+        if (!this.world.step()) throw new Standstill('nothing happens any more');
+      });
+      do await turns.next();
+      while (this.#look());
     }
     turns.close?.();
     return this.#failure;
   }
 
-  #step(): void {
-    try {
-      if (!this.world.step()) throw new Standstill('nothing happens any more');
+  /** Checks, and wakes whose condition holds; true when somebody was woken. */
+  #look(): boolean {
+    const waiting = this.#waiters.size;
+    this.#guarded(() => {
       for (const check of this.#checks) check();
       for (const waiter of this.#waiters) if (waiter.holds()) waiter.wake();
+    });
+    return this.#failure === null && this.#waiters.size < waiting;
+  }
+
+  #guarded(work: () => void): void {
+    try {
+      work();
     } catch (error) {
       this.fail(error);
     }

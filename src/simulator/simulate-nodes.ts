@@ -136,13 +136,15 @@ class Story {
     );
   }
 
-  /** What was shipped under faults is verified, and restored under more of them. */
+  /** What was shipped under faults is verified, and restored: in calm, or under more of them. */
   async #restore(): Promise<void> {
     const random = this.#run.world.random.split('backups');
     const client = this.#load.connect(random);
     const drill = new RestoreDrill(this.#cluster, this.#invariants, client, random);
     await this.#demand('the backups are not verified', drill.verify());
-    await this.#suffer('restore', 3 * this.#cluster.swarm.electionMs, () => drill.restore());
+    if (random.chance(0.4)) await this.#demand('a restore hangs', drill.restore());
+    else
+      await this.#suffer('restore', 3 * this.#cluster.swarm.electionMs, () => drill.tryRestore());
     await this.#reach('a restore does not end', () => drill.hasEnded);
     drill.judge();
     await client.close();

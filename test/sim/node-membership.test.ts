@@ -23,23 +23,26 @@ describe('joining', () => {
     cluster.until(() => votersSeenBy(cluster, 1).length === 4, 5000, 'did not join');
   });
 
-  test.each(['removed', 'cut off'])('the node that answers first is %s: another is asked', (fate) => {
-    const cluster = founded(5, { configured: { 4: [1, 2, 3, 4] } });
-    const { network } = cluster.world;
-    const { id } = cluster.leader()!;
-    const [useless, third] = others(cluster, id) as [number, number];
-    if (fate === 'removed') {
-      expect(administer(cluster, id, { op: 'removeMember', id: useless })).toBeNull();
-      cluster.member(useless).process.restart();
-      cluster.world.run(3000);
-    }
-    for (const other of [id, third]) {
-      network.setPath('n4', `n${other}`, { latencyMs: [20, 20] });
-      if (fate === 'cut off') network.cut(`n${useless}`, `n${other}`);
-    }
-    cluster.start(4);
-    cluster.until(() => votersSeenBy(cluster, id).includes(4), 30_000, 'did not join');
-  });
+  test.each(['removed', 'cut off'])(
+    'the node that answers first is %s: another is asked',
+    (fate) => {
+      const cluster = founded(5, { configured: { 4: [1, 2, 3, 4] } });
+      const { network } = cluster.world;
+      const { id } = cluster.leader()!;
+      const [useless, third] = others(cluster, id) as [number, number];
+      if (fate === 'removed') {
+        expect(administer(cluster, id, { op: 'removeMember', id: useless })).toBeNull();
+        cluster.member(useless).process.restart();
+        cluster.world.run(3000);
+      }
+      for (const other of [id, third]) {
+        network.setPath('n4', `n${other}`, { latencyMs: [20, 20] });
+        if (fate === 'cut off') network.cut(`n${useless}`, `n${other}`);
+      }
+      cluster.start(4);
+      cluster.until(() => votersSeenBy(cluster, id).includes(4), 30_000, 'did not join');
+    },
+  );
 });
 
 describe('a node that was filled by a checkpoint from before its time', () => {

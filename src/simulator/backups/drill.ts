@@ -51,17 +51,24 @@ export class RestoreDrill {
     }
   }
 
-  /** Asks for the moment that was drawn. */
+  /** Restores the moment that was drawn. */
   async restore(): Promise<void> {
-    await this.#cluster.run.sleep(this.#random.below(this.#cluster.swarm.electionMs));
+    await this.#client.backups.restore({ index: this.#target, timeoutMs: TIMEOUT_MS });
+    this.#told = 'applied';
+    this.#cluster.run.count('backups restored');
+  }
+
+  /** The same amid faults, which may make it fail. */
+  async tryRestore(): Promise<void> {
+    const { run, swarm } = this.#cluster;
+    await run.sleep(this.#random.below(swarm.electionMs));
     try {
-      await this.#client.backups.restore({ index: this.#target, timeoutMs: TIMEOUT_MS });
-      this.#told = 'applied';
+      await this.restore();
     } catch (error) {
       if (!(error instanceof QuorliteError)) throw error;
       this.#told = error.outcome;
+      run.count('backups not restored for faults');
     }
-    this.#cluster.run.count(`backups restored, told ${this.#told}`);
   }
 
   /** Nobody works on it any more, writes are not paused, and all that may be committed is applied. */
