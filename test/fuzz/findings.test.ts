@@ -78,12 +78,15 @@ test('a scope that is no text grants nothing', () => {
   expect(() => holderOfClaims(claims, { claim: 'quorlite' } as ResolvedJwt)).toThrow(BAD_REQUEST);
 });
 
-test.each(['{"error":1}', '{"columns":["a"],"types":[1]}', '{"values":[1]}', '{"values":[[{}]]}'])(
-  '%s is no result of rqlite',
-  (result) => {
-    expect(parseAnswer(`{"results":[${result}]}`)).toBeNull();
-  },
-);
+test.each([
+  '{"error":1}',
+  '{"error":"a","error_v2":{"sqlite":{"extended_code":{}}}}',
+  '{"columns":["a"],"types":[1]}',
+  '{"values":[1]}',
+  '{"values":[[{}]]}',
+])('%s is no result of rqlite', (result) => {
+  expect(parseAnswer(`{"results":[${result}]}`)).toBeNull();
+});
 
 describe('what makes no sense behind a good checksum is damage', () => {
   test('in an identity', () => {
@@ -117,12 +120,18 @@ describe('what makes no sense behind a good checksum is damage', () => {
     expect(() => assembleLog(folder, [segment])).toThrow('the log begins behind its end');
   });
 
-  test('in a section of a checkpoint', () => {
+  test.each([
+    ['sessions', [1]],
+    ['locks', [1, 0xff, 0xff, 0xff, 0xff, 0x7f]],
+  ])('in the section %s of a checkpoint', (section, value) => {
     const machine = openTestMachine();
     const content = new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP)).content();
     machine.close();
-    const entries = () => [[Uint8Array.of(1), Uint8Array.of(1)] as const];
-    expect(() => openTestMachine({ checkpoint: { ...content, entries } })).toThrow(CORRUPT);
+    const entries = () => [[Uint8Array.of(0), Uint8Array.from(value)] as const];
+    const sections = () => [section];
+    expect(() => openTestMachine({ checkpoint: { ...content, sections, entries } })).toThrow(
+      CORRUPT,
+    );
   });
 
   test.each([

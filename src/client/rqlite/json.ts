@@ -96,6 +96,7 @@ function isResult(result: Result): boolean {
       texts.every((one) => typeof one === 'string'),
     ) &&
     Number.isInteger(result.rows_affected ?? 0) &&
+    Number.isInteger(result.error_v2?.sqlite?.extended_code ?? 0) &&
     isCell(id) &&
     values.every((row) => row.every(isCell))
   );

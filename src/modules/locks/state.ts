@@ -5,7 +5,7 @@
  * holding or waiting: so a dead one makes way, wherever it stands.
  */
 import type { ActingModule, ModuleAnswer, Moment, Operate } from '../../state-machine/module.ts';
-import type { ByteReader } from '../../wire/bytes.ts';
+import { type ByteReader, repeated } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { listIn, MAX_LEASE_MS, textIn, waitIn, wholeIn } from '../arguments.ts';
@@ -313,7 +313,7 @@ function readRecord(input: ByteReader): LockRecord {
   }
   const count = input.uint();
   if (count === 0) return input.uint();
-  return Array.from({ length: count }, () => ({
+  return repeated(count, () => ({
     token: input.uint(),
     ttlMs: input.uint(),
     endsAt: input.f64(),

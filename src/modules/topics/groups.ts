@@ -3,7 +3,7 @@
  * under way. The cluster knows no members, only claims on a lease: whoever asks gets the oldest event that nobody has.
  */
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
-import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { type ByteReader, type ByteWriter, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
@@ -303,7 +303,7 @@ export function readGroup(input: ByteReader): TopicGroup {
   return {
     after: input.text(),
     gaps: input.uint(),
-    claims: Array.from({ length: input.uint() }, () => ({
+    claims: readCounted(input, () => ({
       number: input.uint(),
       index: input.uint(),
       attempt: input.uint(),

@@ -11,8 +11,8 @@ import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { ServedCluster } from '../../kit/virtual-clients.ts';
 import { CREATE_TABLE } from './sql.ts';
 
-/** Virtual time stops after twice what a request can ask for; what does not end then is a hang, which the supervisor finds. */
-const PATIENCE_MS = 2 * DEFAULT_LIMITS.maxRequestTimeoutMs;
+/** Virtual milliseconds between two turns of the promises, at most: far below any timeout. */
+const STEP_MS = 50;
 
 /** An answer, read to its end. */
 export interface Answered {
@@ -81,13 +81,12 @@ export class ServedNode {
     return promise;
   }
 
-  /** The same until something holds. */
+  /** The same until something holds; what never does is a hang, which the supervisor finds. */
   async until(holds: () => boolean): Promise<void> {
     for (let waitedMs = 0; ; ) {
       await new Promise(setImmediate);
       if (holds()) return;
-      if (waitedMs > PATIENCE_MS) continue;
-      const stepMs = 1 + (waitedMs >> 3);
+      const stepMs = Math.min(1 + (waitedMs >> 3), STEP_MS);
       this.cluster.world.run(stepMs);
       waitedMs += stepMs;
     }
