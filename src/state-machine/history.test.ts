@@ -1,4 +1,4 @@
-/** Nothing that a connection did before reaches the result of a write: replicas that restart, crash and use threads stay equal. */
+/** Nothing that a connection did before reaches the result of a write (rule C6): replicas that restart, crash and use threads stay equal. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
 import { Trio } from '../../test/kit/trio.ts';
