@@ -40,6 +40,8 @@ export interface NodeRunOptions {
   readonly earlierRelease?: Release | undefined;
   /** Takes the story of the run, line by line: faults, and the logs of all nodes. It changes nothing. */
   readonly log?: ((line: string) => void) | undefined;
+  /** Tells `fail` of rejections that nobody handles, which would end a real process. Returns how to stop. */
+  readonly watchRejections?: ((fail: (error: unknown) => void) => () => void) | undefined;
 }
 
 /** The options that `seed` is run with. */
@@ -60,7 +62,9 @@ export async function simulateNodes(seed: number, options: NodeRunOptions): Prom
     workloads: workloads.filter(({ name }) => swarm.workloads.includes(name)),
     faults: faults.filter(({ name }) => swarm.faults.includes(name)),
   });
+  const unwatch = options.watchRejections?.((error) => run.fail(error));
   const failure = await run.play(() => story.tell());
+  unwatch?.();
   const traceHash = run.world.traceHash();
   run.count('cluster virtual seconds', Math.round(run.world.nowMs / 1000));
   return { seed, kind: 'node', options: swarm, traceHash, counts: run.counts, failure };

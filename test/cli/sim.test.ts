@@ -1,5 +1,5 @@
 /** `quorlite sim`: what it prints, how it is narrowed, and its exit codes. */
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Violation } from '../../src/simulator/contract.ts';
 import { Standstill } from '../../src/simulator/result.ts';
 import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
@@ -57,6 +57,22 @@ test.each([
   expect(again.code).toBe(exit);
   expect(again.stdout).toContain(stdout.split('\n')[0]);
   expect(again.stderr).toMatch(/n1 node starts/);
+});
+
+test('a rejection that nobody handles is a crash of its seed', LONG, async () => {
+  const runners = process.listeners('unhandledRejection');
+  process.removeAllListeners('unhandledRejection');
+  onTestFinished(() => {
+    for (const listener of runners) process.on('unhandledRejection', listener);
+  });
+  vi.spyOn(workload, 'create').mockReturnValue({
+    setup: async () => void Promise.reject(new Error('stray')),
+    actors: [],
+    check: async () => {},
+  });
+  const { code, stdout } = await runHere(['sim', '--seed', '4', ...NARROW]);
+  expect(code).toBe(5);
+  expect(stdout).toMatch(/seed 4 failed \(crash\).*stray/);
 });
 
 test.each([

@@ -65,7 +65,7 @@ async function sim(invocation: Invocation): Promise<number> {
     throw new UsageError(`--seed runs one seed, --${many} is for many`, 'leave one of them out');
   if (seed === undefined && flags.on('log'))
     throw new UsageError('--log tells the story of one seed', 'name it with --seed');
-  const options = { ...narrowing(flags), engine: await loadAnySqliteEngine() };
+  const options = { ...narrowing(flags), engine: await loadAnySqliteEngine(), watchRejections };
   const failed =
     seed === undefined ? campaign(invocation, options) : one(invocation, seed, options);
   return ExitCode[(await failed)?.failure?.kind ?? 'ok'];
@@ -112,6 +112,11 @@ async function campaign(
   const failures = result.failures.map((run) => ({ ...run, repeat: repeating(run.seed, flags) }));
   output.result({ ...result, failures, seconds }, () => printCampaign(result, seconds, output));
   return result.failures[0];
+}
+
+function watchRejections(fail: (error: unknown) => void): () => void {
+  process.on('unhandledRejection', fail);
+  return () => void process.off('unhandledRejection', fail);
 }
 
 function narrowing(flags: Flags): Omit<SimulateOptions, 'engine'> {
