@@ -36,7 +36,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   'list-append': ['txns', 'reads', 'failed'],
   live: ['writes', 'results'],
   locks: ['locks', 'leads', 'writes', 'fenced off'],
-  migrations: ['writes', 'deployments', 'applied', 'failed'],
+  migrations: ['writes', 'looks', 'deployments', 'applied', 'failed'],
   'random-sql': ['batches', 'transactions', 'statements', 'failed'],
   register: ['reads', 'writes', 'swaps'],
   retention: ['published', 'heard', 'gaps'],

@@ -1,11 +1,12 @@
 /**
  * Several deployments migrate at once, some with a file that fails or was changed, while rows are written. Oracle: each migration runs
- * once, whole and in order; one caller at most hears that it applied it; every row has seen exactly the migrations after its write.
+ * once, whole and in order; one caller at most hears that it applied it; every row has seen exactly the migrations after its write;
+ * no read shows half of one.
  */
 import type { Migration } from '../../wire/operation.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
-import { columnOf, eventually } from './kit/attempt.ts';
+import { columnOf, eventually, unlessTooOld } from './kit/attempt.ts';
 import { demand, demandEqual, Ledger } from './kit/oracles.ts';
 
 const REBUILD = `PRAGMA foreign_keys = OFF;
@@ -13,6 +14,9 @@ const REBUILD = `PRAGMA foreign_keys = OFF;
   INSERT INTO new_people SELECT id, write, migrations FROM people;
   DROP TABLE people;
   ALTER TABLE new_people RENAME TO people`;
+
+const INSERT = 'INSERT INTO people (write, migrations) SELECT ?, count(*) FROM deployments';
+const LOOK = 'SELECT (SELECT count(*) FROM deployments), * FROM people LIMIT 1';
 
 /** See the file's comment. */
 export const migrations: Workload = { name: 'migrations', level: 1, create };
@@ -30,6 +34,11 @@ function migration(id: number): Migration {
   return { id, name: `step_${id}`, sql };
 }
 
+/** The columns behind the first three, after so many migrations. */
+function addedColumns(applied: number): string[] {
+  return applied % 3 === 0 ? [] : [`c${applied - (applied % 3) + 1}`];
+}
+
 function upTo(last: number): number[] {
   return Array.from({ length: last }, (_, at) => at + 1);
 }
@@ -43,10 +52,24 @@ function create(context: WorkloadContext): WorkloadRun {
   async function write(actor: Actor): Promise<void> {
     const id = ledger.next();
     const call = actor.db.txn([
-      { sql: `INSERT INTO people (write, migrations) SELECT ${id}, count(*) FROM deployments` },
+      { sql: INSERT, params: [id] },
       { sql: 'INSERT INTO pets VALUES (last_insert_rowid())' },
     ]);
     ledger.note(id, await actor.attempt('writes', call));
+  }
+
+  /** One text under all schemas: what nodes and clients keep of it has to follow them. */
+  async function look(actor: Actor): Promise<void> {
+    const options = { consistency: actor.anyConsistency(), cache: actor.random.chance(0.5) };
+    const result = await actor.attempt('looks', unlessTooOld(actor.db.queryRaw(LOOK, [], options)));
+    if (result.ending !== 'ok' || result.value.rows.length === 0) return;
+    const [applied, , , seen] = result.value.rows[0]!;
+    const added = result.value.columns.slice(4).map(({ name }) => name);
+    demandEqual(
+      `a row after ${applied} migrations`,
+      [seen, added],
+      [applied, addedColumns(Number(applied))],
+    );
   }
 
   async function deploy(actor: Actor): Promise<void> {
@@ -86,7 +109,8 @@ function create(context: WorkloadContext): WorkloadRun {
         CREATE TABLE deployments (id)`);
     },
     actors: [
-      ...actors(context, 'writer', 3, write),
+      ...actors(context, 'writer', 2, write),
+      ...actors(context, 'reader', 2, look),
       ...actors(context, 'deployer', 2, async (actor) => {
         await actor.random.pick([deploy, deploy, blunder])(actor);
         await context.sleep(actor.random.below(1000));
