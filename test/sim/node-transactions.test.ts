@@ -270,3 +270,35 @@ test('those who waited at a node that died do not idle with the lock one after t
   expect(await values(db)).toEqual(['a', 'b']);
   process.restart();
 });
+
+const INSERT_TIME = "INSERT INTO t (v) VALUES (unixepoch('subsec') || ' ' || random())";
+
+async function expectTimeInOrder(): Promise<void> {
+  const times = await follower.queryColumn<number>('SELECT CAST(v AS REAL) FROM t ORDER BY id');
+  expect(times).toEqual(times.toSorted((a, b) => a - b));
+}
+
+test('a statement that waited for the lock has no earlier time than the writes before it', async () => {
+  await open();
+  const holder = await db.begin({ mode: 'immediate' });
+  const tx = await db.begin();
+  const waiting = tx.execute(INSERT_TIME);
+  await sleep(2000);
+  await holder.execute(INSERT_TIME);
+  await holder.commit();
+  await waiting;
+  await tx.commit();
+  await expectTimeInOrder();
+});
+
+test('time does not go back behind a transaction when the calendar of the leader does', async () => {
+  await open();
+  const tx = await db.begin();
+  await sleep(1000);
+  await tx.execute(INSERT_TIME);
+  cluster.leader()!.process.clock.jumpWall(-3_600_000);
+  await tx.execute(INSERT_TIME);
+  await tx.commit();
+  await db.execute(INSERT_TIME);
+  await expectTimeInOrder();
+});

@@ -170,13 +170,12 @@ export class TransactionGate implements WriteGate {
     transaction.waiting = [write];
     transaction.answer = null;
     transaction.idleSince = Infinity;
-    const { options, replica } = this.#node;
     const statement = {
       bytes,
       position:
         transaction.mode === 'readonly' ? transaction.numbers.size : transaction.transcript.length,
       flags: (step.flags & FLAG_DISTINCT) | (step.action === 'script' ? FLAG_SCRIPT : 0),
-      wall: Math.max(replica.stateMachine.wall, Math.floor(options.platform.clock.wallMs())),
+      wall: 0,
       digest: 0,
     };
     const isFirstWrite = transaction.mode === 'deferred' && !transaction.holdsLock && writes(bytes);

@@ -59,11 +59,15 @@ export class OpenTransactions {
 
   run(transaction: Transaction, statement: Recorded): void {
     const again = (): void => this.run(transaction, statement);
-    if (transaction.snapshot === null) this.#whenReadable(transaction, again);
-    else
-      this.#viewsOf(transaction).run(transaction, statement, (result) =>
-        this.#ran(transaction, statement, result),
-      );
+    if (transaction.snapshot === null) {
+      this.#whenReadable(transaction, again);
+      return;
+    }
+    // Not when it came: it may have waited for the lock, behind writes with later times.
+    statement.wall = this.#node.replica.proposals.wall();
+    this.#viewsOf(transaction).run(transaction, statement, (result) =>
+      this.#ran(transaction, statement, result),
+    );
   }
 
   #ran(transaction: Transaction, statement: Recorded, result: ViewResult): void {

@@ -83,6 +83,11 @@ export class Proposals {
     return this.#batches.length > 0;
   }
 
+  /** On the leader: the time that SQL sees now. */
+  wall(): number {
+    return this.#stamper!.wall();
+  }
+
   #hasRoom(): boolean {
     return this.#inFlight.current < MAX_BATCHES_IN_FLIGHT;
   }

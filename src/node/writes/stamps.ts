@@ -45,6 +45,13 @@ export class Stamper {
     return this.#last.elapsed + Math.max(0, Math.floor(passed));
   }
 
+  /** The time for a statement that runs before its entry is made: no later stamp is before it. */
+  wall(): number {
+    const wall = Math.max(this.#last.wall, Math.floor(this.#clock.wallMs()));
+    this.#last = { wall, elapsed: this.#last.elapsed };
+    return wall;
+  }
+
   next(): Stamp {
     const now = this.#clock.monotonicMs();
     const passed = Math.max(0, Math.floor(now - this.#monotonic));

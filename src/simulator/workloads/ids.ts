@@ -9,8 +9,8 @@ import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { endsOfTransactions, eventually } from './kit/attempt.ts';
 import { Ascending, demand, demandEqual, Ledger } from './kit/oracles.ts';
 
-const TICKET = 'INSERT INTO tickets DEFAULT VALUES RETURNING id';
-const ISSUE = 'INSERT INTO issues (id, write) VALUES (?, ?) RETURNING *';
+const TICKET = 'INSERT INTO tickets DEFAULT VALUES RETURNING id, at';
+const ISSUE = 'INSERT INTO issues (id, at, write) VALUES (?, ?, ?) RETURNING *';
 
 interface Issue {
   readonly id: number;
@@ -23,7 +23,7 @@ interface Issue {
 export const ids: Workload = { name: 'ids', level: 1, create };
 
 function atOnce(db: Client, write: number): Promise<ExecuteResult[]> {
-  return db.txn([{ sql: TICKET }, { sql: ISSUE, params: [ref(0, 'id'), write] }]);
+  return db.txn([{ sql: TICKET }, { sql: ISSUE, params: [ref(0, 'id'), ref(0, 'at'), write] }]);
 }
 
 /** The leader answers before the entry is made, and every replica has to come to the same. */
@@ -31,7 +31,7 @@ async function inSteps(db: Client, write: number): Promise<ExecuteResult[]> {
   const tx = await db.begin();
   try {
     const ticket = await tx.execute(TICKET);
-    const issued = await tx.execute(ISSUE, [ticket.lastInsertRowid, write]);
+    const issued = await tx.execute(ISSUE, [ticket.lastInsertRowid, ticket.rows[0]!['at']!, write]);
     await tx.commit();
     return [ticket, issued];
   } finally {
@@ -76,9 +76,8 @@ function create(context: WorkloadContext): WorkloadRun {
   return {
     async setup() {
       await context.connect().batch(`
-        CREATE TABLE tickets (id INTEGER PRIMARY KEY AUTOINCREMENT);
-        CREATE TABLE issues (
-          id, write, token DEFAULT (hex(randomblob(16))), at DEFAULT (unixepoch('subsec')))`);
+        CREATE TABLE tickets (id INTEGER PRIMARY KEY AUTOINCREMENT, at DEFAULT (unixepoch('subsec')));
+        CREATE TABLE issues (id, at, write, token DEFAULT (hex(randomblob(16))))`);
     },
     actors: actors(context, 'issuer', 5, (actor) =>
       actor.random.chance(0.1) ? forget(actor) : issue(actor),

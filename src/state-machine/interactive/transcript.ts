@@ -30,6 +30,8 @@ export interface Circumstances {
 export interface Recorded extends Circumstances {
   /** Text and parameters, as in a `txn`. */
   readonly bytes: Uint8Array;
+  /** Set when it begins to run. */
+  wall: number;
   /** Set when it has run. */
   digest: number;
 }
