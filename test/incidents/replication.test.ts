@@ -76,7 +76,7 @@ test('42 all appends of a full window are lost → replication resumes', () => {
 });
 
 // Entries are sent from memory: a snapshot is all that a leader reads from its disk for a follower.
-test('43 the leader cannot read what it is to send → it leads on, and sends it when it can (openraft #1795)', () => {
+test('43 the leader cannot read what it is to send → it says so, leads on, and sends it when it can (openraft #1795)', () => {
   const cluster = founded('43', ON_DEMAND);
   const [leader, late] = roles(cluster);
   const { term } = cluster.status(leader.id);
@@ -87,6 +87,8 @@ test('43 the leader cannot read what it is to send → it leads on, and sends it
   cluster.world.run(5000);
   expect(failed).toBeGreaterThan(0);
   expect(metric(late, 'snapshot_received_bytes_total')).toBe(0);
+  const { note } = cluster.status(leader.id).members.find(({ id }) => id === late.id)!;
+  expect(note).toMatch(/the leader cannot read it .*; let another node lead/);
   insert(cluster, 1);
   leader.process.disk.plan = null;
   cluster.converge(100_000);

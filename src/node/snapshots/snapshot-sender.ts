@@ -107,8 +107,7 @@ export class SnapshotSender {
     transfer.lastAck = this.#node.now();
     transfer.retries = 0;
     if (failed !== '') {
-      this.#pause(from, failed);
-      this.#end(transfer, false);
+      this.#pause(transfer, 'snapshot refused by a follower', failed);
     } else if (next === null) {
       this.#pauses.delete(from);
       this.#end(transfer, true);
@@ -119,7 +118,9 @@ export class SnapshotSender {
     }
   }
 
-  #pause(to: ReplicaId, reason: string): void {
+  /** Ends a transfer that cannot go on, and leaves its follower alone for a while. */
+  #pause(transfer: Transfer, event: string, reason: string): void {
+    const { to } = transfer;
     const before = this.#pauses.get(to)?.ms ?? PAUSE_MS / 2;
     const ms = Math.min(before * 2, PAUSE_MAX_MS);
     const { platform, logger } = this.#node.options;
@@ -128,7 +129,8 @@ export class SnapshotSender {
     this.#pauses.set(to, { reason, ms, until: this.#node.now() + jittered, wanted: false });
     const peer = numberOf(this.#node, to);
     const pauseMs = Math.round(jittered);
-    logger.warn('snapshot refused by a follower', { peer, reason, pauseMs });
+    logger.warn(event, { peer, reason, pauseMs });
+    this.#end(transfer, false);
   }
 
   #send(to: ReplicaId, parts: readonly Uint8Array[]): boolean {
@@ -153,14 +155,25 @@ export class SnapshotSender {
     while (transfer.cursor && transfer.inFlight < WINDOW) {
       const { file, offset } = transfer.cursor;
       const { bytes: size } = reader.files[file]!;
-      const bytes = reader.read(file, offset, Math.min(snapshotChunkBytes, size - offset));
-      if (!this.#send(to, snapshotChunkFrame(id, file, offset, bytes))) return;
+      const bytes = this.#read(transfer, file, offset, Math.min(snapshotChunkBytes, size - offset));
+      if (bytes === null || !this.#send(to, snapshotChunkFrame(id, file, offset, bytes))) return;
       transfer.inFlight++;
       this.sentBytes += bytes.length;
       const end = offset + bytes.length;
       if (end < size) transfer.cursor = { file, offset: end };
       else if (file + 1 < reader.files.length) transfer.cursor = { file: file + 1, offset: 0 };
       else return;
+    }
+  }
+
+  /** Null when this node's own disk fails, which ends the transfer. */
+  #read(transfer: Transfer, file: number, offset: number, length: number): Uint8Array | null {
+    try {
+      return transfer.reader.read(file, offset, length);
+    } catch (error) {
+      const reason = `the leader cannot read it (${(error as Error).message}); let another node lead`;
+      this.#pause(transfer, 'snapshot cannot be read', reason);
+      return null;
     }
   }
 
