@@ -22,12 +22,14 @@ export function core(commands: string = ''): Run {
 
 /**
  * Plays a transcript of `test/scenarios/raft` that has the incident in it, and expects `passages` in this order: the
- * trigger, then what must hold. They hold also when the transcript is written afresh. Returns the world, to go on in.
+ * trigger, then what must hold. They hold also when the transcript is written afresh. Returns the world, to go on in;
+ * with `last` the transcript ends before that command.
  */
-export function played(name: string, passages: readonly string[]): Run {
+export function played(name: string, passages: readonly string[], last?: string): Run {
   const run = core();
   const text = readFileSync(new URL(`../scenarios/raft/${name}.txt`, import.meta.url), 'utf8');
-  const fresh = replay(text, (command) => run(command).split('\n').filter(Boolean));
+  const part = last === undefined ? text : text.slice(0, text.indexOf(`> ${last}\n`));
+  const fresh = replay(part, (command) => run(command).split('\n').filter(Boolean));
   let rest = fresh.replace(/^#.*\n/gm, '').replace(/\n+/g, '\n');
   for (const passage of passages) {
     expect(rest).toContain(passage);

@@ -30,12 +30,12 @@ test('22 the leader and one follower do not see each other, and the third sees b
   const cluster = founded('22');
   const [leader, far, bridge] = roles(cluster);
   const { term } = cluster.status(leader.id);
+  cluster.converge();
   cluster.world.network.cut(leader.process.name, far.process.name);
   cluster.world.network.cut(far.process.name, leader.process.name);
-  for (let second = 0; second < 20; second++) {
-    cluster.execute(bridge.id, 'INSERT INTO t (v) VALUES (1)');
-    cluster.world.run(1000);
-  }
+  // While nothing is written, the log of the far one is good enough to win.
+  cluster.world.run(20 * ELECTION_MS);
+  cluster.execute(bridge.id, 'INSERT INTO t (v) VALUES (1)');
   expect(cluster.status(far.id)).toMatchObject({ leader: null, term });
   expect(metric(far, 'peers_connected')).toBe(1);
   expect(cluster.status(bridge.id)).toMatchObject({ leader: leader.id, term });
@@ -44,7 +44,7 @@ test('22 the leader and one follower do not see each other, and the third sees b
 test('23 a replica campaigns in vain while it is cut off, and returns → its term has not grown, and the leader stays', () => {
   const run = core('cluster 1 2 3; elect 1; cut 3-1 3-2; run 100');
   expect(run('status 3')).toContain('3 preCandidate t2 ');
-  expect(run('heal; run 1; status 3')).toContain('3 follower t2 leader=1 ');
+  expect(run('heal; campaign 3; settle; run 1; status 3')).toContain('3 follower t2 leader=1 ');
 });
 
 // Pre-votes cannot be switched off: the term that a replica without them would reach is put on its disk.
@@ -68,11 +68,13 @@ test('24 one replica has raised its term without a pre-vote, and the only other 
 });
 
 test('25 pre-votes of a replica in a lower term are refused → the refusal brings it to the higher one, and it is elected (openraft #1796)', () => {
-  played('p05-an-old-pre-vote-is-refused', [
-    '3>2 preVoteReply t3 no',
-    '2 is follower t3',
-    '2 is leader t4',
-  ]);
+  const run = core('cluster 1 2 3; elect 1; cut 3-1 3-2; propose 1 kept; settle; crash 1; heal');
+  run('past 3 term=5 vote=3 commit=2 log 2; lost 2; drop');
+  expect(run('campaign 2')).toContain('2>3 preVote t3 ');
+  expect(run('deliver')).toBe('3>2 preVoteReply t5 no');
+  expect(run('deliver')).toContain('2 is follower t5');
+  run('run 60');
+  expect(leaders(run)).toEqual([2]);
 });
 
 test('26 a replica never heard of its removal, and campaigns → it is told, and no term moves', () => {
@@ -89,12 +91,14 @@ test('27 a leader is asked to campaign → nothing happens', () => {
   expect(run('flight')).toBe('');
 });
 
-test('28 grants of an earlier round of pre-votes come after the win → no further election begins', () => {
+test('28 grants of an earlier round of pre-votes come after the win, and in the next campaign → they begin no election', () => {
   const run = core('cluster 1 2 3; campaign 1; deliver preVote');
   expect(run('flight')).toBe('2>1 preVoteReply t2 yes\n3>1 preVoteReply t2 yes');
   expect(run('hold; campaign 1; settle')).toContain('1 is leader t2');
-  expect(run('release; deliver preVoteReply; flight')).toBe('');
-  expect(run('status 1')).toContain('1 leader t2 ');
+  expect(run('release; deliver 2>1 preVoteReply; hold; status 1')).toMatch(/^1 leader t2 .*$/);
+  expect(run('cut 1-2 1-3; run 45 1; status 1')).toContain('1 preCandidate t2 ');
+  expect(run('drop; heal; release; flight')).toBe('3>1 preVoteReply t2 yes');
+  expect(run('deliver; flight')).toBe('');
 });
 
 test('29 a leader is paused for two election timeouts and more, and wakes to old answers, reads and writes → no stale read, no commit in its old term', () => {

@@ -36,6 +36,9 @@ test.each([
     const run = core(`cluster 1 2 3; elect 1; kill 1; start 1; apply 1; lost 2; lost 3; drop
       campaign 1; campaign 3; deliver preVote; deliver preVoteReply; sync 1; sync 3`);
     expect(run('status 1 3')).toMatch(/^1 candidate t3 .*\n3 candidate t3 /);
+    // The voter knows the term already: the vote alone is what it has to store.
+    run('campaign 2; deliver 2>1 preVote; deliver 1>2 preVoteReply; sync 2; drop 2>*');
+    expect(run('disk 2')).toContain('term=3 vote=0 ');
     expect(run('deliver 1>2 vote')).toContain('2 write term=3 vote=1');
     run(`${sync}; crash 2; start 2; apply 2; deliver 3>2 vote; sync 2`);
     expect(run('flight 2>* voteReply').match(/.* yes$/gm)).toEqual([
@@ -319,9 +322,17 @@ test('12 the second of two appends completes first → neither counts before bot
 });
 
 test('13 an entry is replaced and comes back while its first write is under way → only the last write vouches for it (etcd, async_storage_writes_append_aba_race)', () => {
-  played('d11-the-aba-of-overlapping-writes', [
-    '3/2 "a"\n> disk 2\nterm=2 vote=1 commit=1 last=2 checkpoint=0 unsynced=4',
-    '> sync 2 1\n2>1 appendReply t2 ok=3\n> sync 2 1\n2>4 appendReply t3 ok=3\n> sync 2 1\n> disk 2',
-    '> sync 2\n2>1 appendReply t4 ok=3',
-  ]);
+  const run = played(
+    'd11-the-aba-of-overlapping-writes',
+    [
+      '> deliver 4>2 append',
+      '3/2 "a"\n> disk 2\nterm=2 vote=1 commit=1 last=2 checkpoint=0 unsynced=4',
+    ],
+    'sync 2 1',
+  );
+  run('settle 1 3 5; drop; tick 1; deliver 1>2; deliver 2>1; deliver 1>2');
+  expect(run('status 2')).toContain(' commit=3 applied=2 ');
+  const early = run('sync 2 1; apply 2; sync 2 1; apply 2; sync 2 1; apply 2');
+  expect(early).toBe('2>1 appendReply t2 ok=3\n2>4 appendReply t3 ok=3');
+  expect(run('sync 2; apply 2')).toMatch(/2>1 appendReply t4 ok=3\n2 applies 3\/2 "a"/);
 });

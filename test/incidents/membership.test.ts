@@ -101,6 +101,7 @@ test('54 a learner is added while it cannot be reached, and the leader forgets a
     '4 installs checkpoint 8',
     '4 replicate match=8 next=9 learner',
     '1 leader t2 leader=1 last=8/2 first=9 ',
+    '4 follower t2 leader=1 last=8/2 first=9 commit=8 applied=8 voters 1 2 3 learners 4',
   ]);
 });
 
