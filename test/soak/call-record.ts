@@ -3,6 +3,7 @@ import { inspect } from 'node:util';
 
 /** Methods whose results take further calls. */
 const HANDLES: readonly unknown[] = ['begin', 'cache', 'counter'];
+const SHOWN = { depth: 5, breakLength: Infinity, maxArrayLength: 1000, maxStringLength: 500 };
 
 interface Call {
   readonly client: string;
@@ -49,8 +50,7 @@ export class CallRecord {
   /** A line for each call, in the order in which they began, with the times that journal and logs have. */
   text(): string {
     const time = (ms?: number): string => (ms === undefined ? 'never' : new Date(ms).toISOString());
-    const show = (value: unknown): string =>
-      inspect(value, { depth: 5, breakLength: Infinity, compact: true, maxArrayLength: 1000 });
+    const show = (value: unknown): string => inspect(value, SHOWN).replace(/\n\s*/g, ' ');
     const lines = this.#calls.map(
       ({ client, method, args, begunAt, endedAt, heard }) =>
         `${time(begunAt)} ${time(endedAt)} ${client}: ${method} ${show(args)} -> ${show(heard)}\n`,

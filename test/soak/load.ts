@@ -4,7 +4,7 @@ import type { Client } from '../../src/client/contract.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import type { Random } from '../../src/runtime/virtual/random.ts';
 import type { PostedWrite, WorkloadContext } from '../../src/simulator/contract.ts';
-import { type ErrorCode, type ErrorDetails, QuorliteError } from '../../src/wire/error.ts';
+import { type ErrorCode, type Outcome, QuorliteError } from '../../src/wire/error.ts';
 import type { CommandOutcome, StatementResult } from '../../src/wire/result.ts';
 import { CallRecord } from './call-record.ts';
 
@@ -65,9 +65,11 @@ export class Load {
   }
 }
 
-interface Answer extends Omit<StatementResult, 'columns'> {
-  readonly index: number;
-  readonly error?: ErrorDetails & { readonly code: ErrorCode; readonly message: string };
+/** The body of an error. */
+interface Problem {
+  readonly code: ErrorCode;
+  readonly detail: string;
+  readonly outcome: Outcome;
 }
 
 async function post(url: string, write: PostedWrite): Promise<CommandOutcome> {
@@ -80,12 +82,15 @@ async function post(url: string, write: PostedWrite): Promise<CommandOutcome> {
       body: JSON.stringify({ sql, params, timeoutMs }),
       signal: AbortSignal.timeout(2 * timeoutMs),
     });
-    const { error, index, ...result } = (await response.json()) as Answer;
-    if (error) return failed(new QuorliteError(error.code, error.message, error));
+    if (!response.ok) {
+      const { code, detail, outcome } = (await response.json()) as Problem;
+      return failed(new QuorliteError(code, detail, { outcome }));
+    }
+    const { index, ...result } = (await response.json()) as StatementResult & { index: number };
     return { ok: true, index, result: { type: 'statement', result } };
   } catch (cause) {
     const isDown = (cause as { cause?: NodeJS.ErrnoException }).cause?.code === 'ECONNREFUSED';
     if (isDown) return failed(new QuorliteError('NO_QUORUM', 'down', { outcome: 'not-applied' }));
-    return failed(new QuorliteError('TIMEOUT', 'no answer', { outcome: 'unknown', cause }));
+    return failed(new QuorliteError('TIMEOUT', 'no answer', { outcome: 'unknown' }));
   }
 }
