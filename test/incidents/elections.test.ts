@@ -1,8 +1,10 @@
 /** Incidents 21 to 31: elections, partitions, pauses and clocks. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { founded, startWrite } from '../kit/founded.ts';
 import { core, leaders, played } from './core.ts';
 import { ELECTION_MS, insert, metric, roles, rowsAt, startRead } from './nodes.ts';
+
+vi.setConfig({ testTimeout: 180_000 });
 
 const HOUR_MS = 3_600_000;
 

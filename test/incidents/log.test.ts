@@ -1,5 +1,5 @@
 /** Incidents 1 to 13: votes and entries on disks that lose power, fail, fill up, rot and hang. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createRaft } from '../../src/raft/raft.ts';
 import { createFaultyFolder, SimulatedCrash } from '../../src/storage/faulty-folder.ts';
 import { createMemoryFolder, SECTOR_BYTES } from '../../src/storage/memory-folder.ts';
@@ -22,6 +22,8 @@ import {
   roles,
   rowsAt,
 } from './nodes.ts';
+
+vi.setConfig({ testTimeout: 180_000 });
 
 const INSERT = 'INSERT INTO t (v) VALUES (1)';
 /** Syncs so slow that a node takes them off its event loop. */

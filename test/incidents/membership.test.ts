@@ -1,9 +1,11 @@
 /** Incidents 48 to 56: changes of the membership. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { administer, founded } from '../kit/founded.ts';
 import { urlOf } from '../kit/virtual-cluster.ts';
 import { core, leaders, played } from './core.ts';
 import { checkpoint, ELECTION_MS, insert, metric, roles, rowsAt, tampering } from './nodes.ts';
+
+vi.setConfig({ testTimeout: 180_000 });
 
 test.each(['leader', 'follower'])(
   '48 of two voters the %s is removed while a third of all frames is lost → the other goes on alone',

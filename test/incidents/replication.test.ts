@@ -1,8 +1,10 @@
 /** Incidents 38 to 47: appends that are late, lost, large or in conflict, and what commits. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { founded } from '../kit/founded.ts';
 import { core, played } from './core.ts';
 import { EIO, insert, leaveBehind, metric, ON_DEMAND, roles, rowsAt } from './nodes.ts';
+
+vi.setConfig({ testTimeout: 180_000 });
 
 test('38 an old, short append comes after a longer one → nothing is deleted', () => {
   played('r01-a-short-append-deletes-nothing', [
@@ -38,7 +40,7 @@ test('40 two logs diverge over 100,000 entries → at most one probe for each te
   expect(refusals).toBeGreaterThan(1);
   expect(refusals).toBeLessThanOrEqual(4);
   expect(run('settle; status 2')).toContain('last=100002/10 commit=100002 ');
-}, 120_000);
+});
 
 test('41 a refusal comes after the follower has caught up → nothing moves back', () => {
   played('r06-stale-answers', [

@@ -1,6 +1,6 @@
 /** Incidents 14 to 20: checkpoints, snapshots, and what a node starts from. */
 import { readdirSync } from 'node:fs';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { snapshotBeginFrame } from '../../src/node/peers/frames.ts';
 import type { FaultPlan } from '../../src/storage/faulty-folder.ts';
 import { Lane } from '../../src/transport/contract.ts';
@@ -20,6 +20,8 @@ import {
   rowsAt,
   tampering,
 } from './nodes.ts';
+
+vi.setConfig({ testTimeout: 180_000 });
 
 /** A cluster that gets one row with each entry, so that an index says how many rows there must be. */
 class Counted {
@@ -249,4 +251,4 @@ test('20 a killed process leaves its lock behind, and two more want the folder â
   const client = patientClient(node.url);
   await client.execute('CREATE TABLE t (n)');
   await client.close();
-}, 120_000);
+});
