@@ -134,6 +134,27 @@ test('away for ten times what the spool holds: memory is bounded, a new backup b
   expect((await replayed(store)).length).toBe(102);
 });
 
+test('a copy that is asked for while the store is away is of the moment when it is back', async () => {
+  const { s3, db, store } = await onS3({ interval: '1h', spoolBytes: '1MiB' });
+  const overflow = async () => {
+    for (let i = 0; i < 15; i++)
+      await db.execute('INSERT INTO t (a, luck) VALUES (2, ?)', [new Uint8Array(100_000)]);
+    return (await db.snapshot()).index;
+  };
+  let asked = false;
+  s3.fault = () => {
+    asked = true;
+    return '500';
+  };
+  const copy = db.backups.create(PATIENT);
+  await eventually(() => asked);
+  const index = await overflow();
+  s3.failNext();
+  await copy;
+  const [, ...later] = await listChains(store);
+  expect(later.map(({ bases }) => bases[0]!.index)).toEqual([index]);
+});
+
 test('a copy whose upload is cut again and again is not listed until it is whole', async () => {
   const { s3, db, store } = await onS3();
   await db.execute(INSERT, [1]);

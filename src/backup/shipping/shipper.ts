@@ -150,8 +150,12 @@ export class Shipper {
   }
 
   async #copy(): Promise<void> {
-    const { node, store, codec, schedule } = this.#tools;
-    await this.#exclusively(() => this.#takeOver());
+    const { node, config, store, codec, schedule } = this.#tools;
+    await this.#exclusively(async () => {
+      await this.#takeOver();
+      // Before the cut: this waits for a store that is away, and the log behind an older cut may be gone by then.
+      if (config.continuous) await this.#chain?.check();
+    });
     const cut = await cutCheckpoint(node);
     try {
       const crc = this.#tools.spool.crcAt(cut.snapshot.meta.index) ?? 0;
@@ -178,7 +182,6 @@ export class Shipper {
     const { index, wall } = snapshot.meta;
     const chain = this.#chain;
     if (chain !== null && config.continuous) {
-      await chain.check();
       await chain.shipTo(index);
       if (chain.broken === '') return { chain, piece: chain.pieceBehind(index) };
       const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
