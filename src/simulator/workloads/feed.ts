@@ -6,9 +6,11 @@ import type { Client } from '../../client/contract.ts';
 import type { ChangeEvent } from '../../modules/changes/client.ts';
 import type { Consistency } from '../../node/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
+import type { ErrorCode } from '../../wire/error.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
-import { eventually, unlessTooOld } from './kit/attempt.ts';
+import { attempt, eventually, unlessTooOld } from './kit/attempt.ts';
+import { endsOfSteps, inSteps } from './kit/in-steps.ts';
 import { demand, demandEqual } from './kit/oracles.ts';
 import { Sequence } from './kit/sequence.ts';
 
@@ -63,6 +65,19 @@ function create(context: WorkloadContext): WorkloadRun {
     return actor.attempt('writes', call, ['SQL_CONSTRAINT']);
   }
 
+  /** Nothing may be told of statements that fail, or that are rolled back to a savepoint. */
+  function converse(actor: Actor): Promise<unknown> {
+    const ends: ErrorCode[] = ['SQL_CONSTRAINT', 'CONFLICT', ...endsOfSteps(context)];
+    const call = inSteps(actor.db, async (tx) => {
+      for (const undoes of [false, true, false]) {
+        if (undoes) await tx.savepoint('before');
+        await attempt(context, tx.batch(anyChange(actor.random)), ends);
+        if (undoes) await tx.rollbackTo('before');
+      }
+    });
+    return actor.attempt('transactions', call, ends);
+  }
+
   async function read(db: Client, consistency?: Consistency): Promise<void> {
     readings.push(
       await db.queryRaw('SELECT id, price FROM goods ORDER BY id', [], { consistency }),
@@ -103,7 +118,9 @@ function create(context: WorkloadContext): WorkloadRun {
       start = index;
     },
     actors: [
-      ...actors(context, 'writer', 3, write),
+      ...actors(context, 'writer', 3, (actor) =>
+        actor.random.pick([write, write, write, converse])(actor),
+      ),
       ...actors(context, 'reader', 1, (actor) =>
         actor.attempt('readings', unlessTooOld(read(actor.db, actor.anyConsistency()))),
       ),

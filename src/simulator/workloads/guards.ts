@@ -6,6 +6,7 @@ import type { Transaction } from '../../client/contract.ts';
 import type { ListStep } from '../checkers/list-append.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
+import { endsOfSteps, inSteps } from './kit/in-steps.ts';
 import { Lists, stepWith } from './kit/lists.ts';
 
 /** See the file's comment. */
@@ -32,11 +33,22 @@ function create(context: WorkloadContext): WorkloadRun {
     return lists.record(actor, 'commits', appends, () => actor.db.transaction(body), ['CONFLICT']);
   }
 
+  function appendInSteps(actor: Actor): Promise<unknown> {
+    const steps = lists.plan(actor.random, 1);
+    async function call(): Promise<ListStep[]> {
+      await inSteps(actor.db, (tx) => tx.batch(steps.map((step) => lists.sqlOf(step)).join(';')));
+      return steps;
+    }
+    return lists.record(actor, 'in steps', steps, call, endsOfSteps(context));
+  }
+
   return {
     setup: () => lists.setup(),
     actors: [
       ...actors(context, 'optimist', 3, transact),
-      ...actors(context, 'writer', 1, (actor) => lists.transact(actor)),
+      ...actors(context, 'writer', 1, (actor) =>
+        actor.random.chance(0.3) ? appendInSteps(actor) : lists.transact(actor),
+      ),
     ],
     check: () => lists.check(),
   };

@@ -6,7 +6,8 @@ import type { Client, ExecuteResult } from '../../client/contract.ts';
 import { ref } from '../../client/ref.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
-import { endsOfTransactions, eventually } from './kit/attempt.ts';
+import { eventually } from './kit/attempt.ts';
+import { endsOfSteps, inSteps } from './kit/in-steps.ts';
 import { Ascending, demand, demandEqual, Ledger } from './kit/oracles.ts';
 
 const TICKET = 'INSERT INTO tickets DEFAULT VALUES RETURNING id, at';
@@ -27,16 +28,15 @@ function atOnce(db: Client, write: number): Promise<ExecuteResult[]> {
 }
 
 /** The leader answers before the entry is made, and every replica has to come to the same. */
-async function inSteps(db: Client, write: number): Promise<ExecuteResult[]> {
-  const tx = await db.begin();
-  try {
+async function oneByOne(db: Client, write: number): Promise<ExecuteResult[]> {
+  const { value } = await inSteps(db, async (tx) => {
     const ticket = await tx.execute(TICKET);
-    const issued = await tx.execute(ISSUE, [ticket.lastInsertRowid, ticket.rows[0]!['at']!, write]);
-    await tx.commit();
-    return [ticket, issued];
-  } finally {
-    await tx.rollback();
-  }
+    return [
+      ticket,
+      await tx.execute(ISSUE, [ticket.lastInsertRowid, ticket.rows[0]!['at']!, write]),
+    ];
+  });
+  return value;
 }
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -48,7 +48,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const write = ledger.next();
     const given = ascending.ask();
     const result = actor.random.chance(0.2)
-      ? await actor.attempt('ids in steps', inSteps(actor.db, write), endsOfTransactions(context))
+      ? await actor.attempt('ids in steps', oneByOne(actor.db, write), endsOfSteps(context))
       : await actor.attempt('ids', atOnce(actor.db, write));
     ledger.note(write, result);
     if (result.ending !== 'ok') return;

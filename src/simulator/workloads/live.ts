@@ -7,6 +7,7 @@ import type { LiveQuery, LiveRows } from '../../client/live/contract.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';
+import { endsOfSteps, inSteps } from './kit/in-steps.ts';
 import { demand, demandEqual, Ledger } from './kit/oracles.ts';
 
 const IDS = [0, 1, 2, 3, 4, 5, 6];
@@ -61,13 +62,16 @@ function create(context: WorkloadContext): WorkloadRun {
 
   async function write(actor: Actor): Promise<void> {
     const id = ledger.next();
-    const call = actor.db.txn([
-      ...idsOf(id).map((cell) => ({ sql: `UPDATE cells SET write = ${id} WHERE id = ${cell}` })),
-      { sql: `INSERT INTO cell_writes VALUES (${id})` },
-    ]);
-    const result = await actor.attempt('writes', call);
+    const script = [
+      ...idsOf(id).map((cell) => `UPDATE cells SET write = ${id} WHERE id = ${cell}`),
+      `INSERT INTO cell_writes VALUES (${id})`,
+    ].join(';');
+    const call: Promise<{ readonly index: number }> = actor.random.chance(0.2)
+      ? inSteps(actor.db, (tx) => tx.batch(script))
+      : actor.db.batch(script);
+    const result = await actor.attempt('writes', call, endsOfSteps(context));
     ledger.note(id, result);
-    if (result.ending === 'ok') acknowledged.push([result.value[0]!.index, id]);
+    if (result.ending === 'ok') acknowledged.push([result.value.index, id]);
   }
 
   async function follow(

@@ -6,7 +6,8 @@ import type { Client } from '../../client/contract.ts';
 import type { ErrorCode } from '../../wire/error.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
-import { attempt, columnOf, endsOfTransactions, eventually } from './kit/attempt.ts';
+import { attempt, columnOf, eventually } from './kit/attempt.ts';
+import { endsOfSteps, inSteps } from './kit/in-steps.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
 import { RANDOM_TABLES, randomStatement, randomTable } from './kit/random-statements.ts';
 
@@ -21,7 +22,7 @@ export const randomSql: Workload = { name: 'random-sql', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
-  const ends = [...REFUSALS, ...endsOfTransactions(context)];
+  const ends = [...REFUSALS, ...endsOfSteps(context)];
 
   async function batch(actor: Actor): Promise<void> {
     const { db, random } = actor;
@@ -38,26 +39,19 @@ function create(context: WorkloadContext): WorkloadRun {
   }
 
   /** It goes on behind statements that fail, unless they end it; one in the middle is rolled back to a savepoint. */
-  async function converse({ db, random }: Actor, id: number): Promise<void> {
-    const tx = await db.begin({ mode: 'immediate' });
-    try {
+  async function transact(actor: Actor): Promise<void> {
+    const id = ledger.next();
+    const call = inSteps(actor.db, async (tx) => {
       await tx.execute(`INSERT INTO marks VALUES (${id}, 'first')`);
       for (const undoes of [false, true, false]) {
         if (undoes) await tx.savepoint('before');
-        const result = await attempt(context, tx.batch(randomStatement(random)), ends);
+        const result = await attempt(context, tx.batch(randomStatement(actor.random)), ends);
         if (result.ending !== 'ok' && !tx.isOpen) throw result.error;
         if (undoes) await tx.rollbackTo('before');
       }
       await tx.execute(`INSERT INTO marks VALUES (${id}, 'last')`);
-      await tx.commit();
-    } finally {
-      await tx.rollback();
-    }
-  }
-
-  async function transact(actor: Actor): Promise<void> {
-    const id = ledger.next();
-    ledger.note(id, await actor.attempt('transactions', converse(actor, id), ends));
+    });
+    ledger.note(id, await actor.attempt('transactions', call, ends));
   }
 
   function single(actor: Actor): Promise<unknown> {

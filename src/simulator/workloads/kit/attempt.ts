@@ -72,13 +72,6 @@ export function keepsTime({ conditions }: WorkloadContext): boolean {
   return !(conditions.clockJumps && conditions.soleVoter);
 }
 
-/** How an interactive transaction may end in a workload that begins before feature level 2. */
-export function endsOfTransactions({ conditions }: WorkloadContext): ErrorCode[] {
-  return conditions.firstLevel === 1
-    ? ['TRANSACTION_ENDED', 'NOT_SUPPORTED']
-    : ['TRANSACTION_ENDED'];
-}
-
 /** By how much two clocks may disagree about a span of `ms`, their rounding included. */
 export function slackMs({ conditions }: WorkloadContext, ms: number): number {
   return 3 + (2 * ms * conditions.driftPpm) / 1_000_000;
