@@ -67,7 +67,7 @@ function create(context: WorkloadContext): WorkloadRun {
 
   /** Nothing may be told of statements that fail, or that are rolled back to a savepoint. */
   function converse(actor: Actor): Promise<unknown> {
-    const ends: ErrorCode[] = ['SQL_CONSTRAINT', 'CONFLICT', ...endsOfSteps(context)];
+    const ends: ErrorCode[] = ['SQL_CONSTRAINT', ...endsOfSteps(context)];
     const call = inSteps(actor.db, async (tx) => {
       for (const undoes of [false, true, false]) {
         if (undoes) await tx.savepoint('before');

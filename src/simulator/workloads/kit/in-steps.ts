@@ -18,9 +18,11 @@ export async function inSteps<T>(
   }
 }
 
-/** How such a transaction may end; a workload of feature level 1 may begin one too early. */
+/**
+ * How such a transaction may end. A commit conflicts when it reaches the log of another leader, behind other writes; a workload of
+ * feature level 1 may begin too early.
+ */
 export function endsOfSteps({ conditions }: WorkloadContext): ErrorCode[] {
-  return conditions.firstLevel === 1
-    ? ['TRANSACTION_ENDED', 'NOT_SUPPORTED']
-    : ['TRANSACTION_ENDED'];
+  const ends: ErrorCode[] = ['TRANSACTION_ENDED', 'CONFLICT'];
+  return conditions.firstLevel === 1 ? [...ends, 'NOT_SUPPORTED'] : ends;
 }
