@@ -16,6 +16,8 @@ import { FAULTS } from './faults/list.ts';
 import { churn, recallFounders } from './faults/members.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { heldBack, upgrade } from './faults/upgrade.ts';
+import { watchAdmission } from './invariants/admission.ts';
+import { watchDurability } from './invariants/durability.ts';
 import { compareReplicas } from './invariants/replicas.ts';
 import { Invariants } from './invariants/running.ts';
 import { provideLateCode } from './late-code.ts';
@@ -93,6 +95,8 @@ class Story {
       openBackups: this.#bucket?.openBackups,
     });
     this.#invariants = new Invariants(this.#cluster);
+    watchDurability(this.#cluster);
+    watchAdmission(this.#cluster);
     this.#load = new Load(this.#cluster, {
       soleVoter: swarm.voters === 1 || cast.faults.includes(churn),
       clockJumps: cast.faults.includes(clockJump),

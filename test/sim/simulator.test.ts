@@ -1,9 +1,10 @@
 /** A sample of the simulator's seeds, and the simulator itself: that it repeats, gets somewhere, and tells failures apart. */
 import { describe, expect, test } from 'vitest';
 import { runCampaign } from '../../src/simulator/campaign.ts';
-import { type Release, thisRelease } from '../../src/simulator/cluster/machine.ts';
+import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { Violation, type Workload, type WorkloadContext } from '../../src/simulator/contract.ts';
 import { FAULTS } from '../../src/simulator/faults/list.ts';
+import { heldBack } from '../../src/simulator/faults/upgrade.ts';
 import { type SimulateOptions, simulate } from '../../src/simulator/simulate.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 
@@ -97,7 +98,7 @@ describe('failures are told apart', () => {
   /** Node 2 of a run begins with a release to which `flaw` happens. */
   function flawed(flaw: (node: ReturnType<Release>) => void): Partial<SimulateOptions> {
     const earlierRelease: Release = (runtime, given) => {
-      const node = thisRelease(runtime, given);
+      const node = heldBack(runtime, given);
       if (given.node === 2) runtime.platform.timers.after(1, () => flaw(node));
       return node;
     };

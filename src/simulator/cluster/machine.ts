@@ -19,6 +19,8 @@ import {
 
 /** How long a supervisor waits before it starts a node again. */
 const RESTART_MS = 200;
+/** A server closes its ports behind its node, so that the last answers leave. */
+const LAST_ANSWERS_MS = 1;
 
 /** The code of a release: opens a node that serves peers and clients. */
 export type Release = (runtime: VirtualRuntime, options: VirtualNodeOptions) => VirtualNode;
@@ -88,7 +90,10 @@ export class Machine {
   async shutDown(maxMs: number): Promise<boolean> {
     const { node } = this;
     if (node !== null && !this.process.paused) {
-      node.service.shutdown(() => this.node === node && this.process.exit());
+      const { platform } = this.process;
+      node.service.shutdown(() =>
+        platform.timers.after(LAST_ANSWERS_MS, () => this.process.exit()),
+      );
       if (!(await this.#host.run.until(() => this.node !== node, maxMs))) return false;
     }
     this.process.kill();

@@ -71,6 +71,24 @@ const SHAPES: readonly ((order: readonly Machine[], scene: Scene) => Way[])[] = 
   },
 ];
 
+/** A leader sleeps, cut off from its peers, until they have another one; then it wakes up among its clients. */
+const deposed: Fault = {
+  name: 'deposed',
+  async strike(scene) {
+    const { cluster } = scene;
+    const old = cluster.leader;
+    if (old === null || old.process.paused) return false;
+    return cut(scene, bothWays(between([old], cluster.machines)), async () => {
+      scene.say(`pause ${old.name}`);
+      old.process.pause();
+      if (await scene.awaits(() => cluster.leader !== old)) await scene.linger();
+      scene.say(`resume ${old.name}`);
+      if (old.process.paused) old.process.resume();
+      await scene.linger();
+    });
+  },
+};
+
 /** Ways stop one by one and open in another order: old messages arrive late. */
 const clog: Fault = {
   name: 'clog',
@@ -130,11 +148,15 @@ const slow: Fault = {
   },
 };
 
-async function cut(scene: Scene, ways: readonly Way[]): Promise<boolean> {
+async function cut(
+  scene: Scene,
+  ways: readonly Way[],
+  meanwhile: () => Promise<void> = () => scene.linger(),
+): Promise<boolean> {
   if (ways.length === 0) return false;
   scene.say(`cut ${ways.join(' ')}`);
   for (const way of ways) scene.network.cut(...way);
-  await scene.linger();
+  await meanwhile();
   scene.say(`mend ${ways.join(' ')}`);
   for (const way of ways) scene.network.heal(...way);
   return true;
@@ -155,6 +177,7 @@ export const NETWORK_FAULTS: readonly Fault[] = [
   isolate,
   oneWay,
   partition,
+  deposed,
   clog,
   reset,
   slow,

@@ -106,6 +106,31 @@ const crash: Fault = {
   },
 };
 
+/** A node stays away until the leader's log has left it behind, and dies while it puts the snapshot in place. */
+const crashInSnapshot: Fault = {
+  name: 'crash-in-snapshot',
+  restarts: true,
+  async strike(scene) {
+    const { cluster, random } = scene;
+    const victim = random.pick(cluster.members);
+    const last = victim.node?.inside.replica.raft.lastIndex;
+    if (last === undefined) return false;
+    return withoutPower(scene, async () => {
+      scene.say(`kill ${victim.name}`);
+      victim.process.kill();
+      const first = (): number => cluster.leader?.node?.inside.replica.raft.firstIndex ?? 0;
+      const isBehind = await scene.awaits(() => first() > last + 1);
+      victim.start();
+      if (!isBehind) return false;
+      const die = (): void => cutPower(scene, victim);
+      const counts = ({ kind }: FileOperation): boolean =>
+        victim.node?.inside.replica.installing === true && kind !== 'read' && kind !== 'open';
+      const struck = await atDiskOperation(scene, victim, die, counts, random.between(1, 16));
+      return struck && comeBack(scene, [victim]);
+    });
+  },
+};
+
 /** Where syncs are relaxed a power cut takes acknowledged entries: others must have them. */
 function withoutPower(scene: Scene, episode: () => Promise<boolean>): Promise<boolean> {
   const { cluster } = scene;
@@ -175,4 +200,12 @@ export async function comeBack(scene: Scene, machines: readonly Machine[]): Prom
 }
 
 /** See the file's comment. */
-export const PROCESS_FAULTS: readonly Fault[] = [kill, shutdown, pause, powerCut, blackout, crash];
+export const PROCESS_FAULTS: readonly Fault[] = [
+  kill,
+  shutdown,
+  pause,
+  powerCut,
+  blackout,
+  crash,
+  crashInSnapshot,
+];

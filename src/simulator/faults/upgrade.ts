@@ -16,6 +16,8 @@ export async function upgrade(scene: Scene): Promise<void> {
     // A machine that is made behind the last exchange is not let in with the old release.
     if (old.length <= 1) cluster.release = thisRelease;
     if (old.length === 0) return;
+    // A level that rises too early has time to do so.
+    if (old.length === 1) await cluster.run.sleep(2 * cluster.swarm.electionMs);
     const machine = random.pick(old);
     if (random.chance(0.7)) await shutDown(scene, machine);
     scene.say(`upgrade ${machine.name}`);

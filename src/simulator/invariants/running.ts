@@ -16,6 +16,8 @@ interface Applied {
   /** The replicated clocks. */
   readonly wall: number;
   readonly elapsed: number;
+  /** The last change of the schema, which counts for every guard. The hash leaves it out. */
+  readonly schemaAt: LogIndex;
 }
 
 /** How far one life of a node was when it was looked at last. */
@@ -86,7 +88,8 @@ export class Invariants {
     const { stateMachine, raft } = inside.replica;
     const { applied, wall, elapsed } = stateMachine;
     const { index, term } = applied;
-    const own = { by: machine.name, term, hash: stateMachine.databaseHash(), wall, elapsed };
+    const [hash, schemaAt] = [stateMachine.databaseHash(), stateMachine.tableChangedAt('')];
+    const own = { by: machine.name, term, hash, wall, elapsed, schemaAt };
     const first = this.#states.get(index);
     if (first === undefined) {
       this.#states.set(index, own);
@@ -99,7 +102,8 @@ export class Invariants {
       own.hash === first.hash &&
       term === first.term &&
       wall === first.wall &&
-      elapsed === first.elapsed;
+      elapsed === first.elapsed &&
+      schemaAt === first.schemaAt;
     return isSame
       ? null
       : `has ${JSON.stringify(own)} at index ${index}, not ${JSON.stringify(first)}`;

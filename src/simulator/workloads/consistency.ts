@@ -5,7 +5,7 @@
  */
 import type { Consistency } from '../../node/contract.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
-import { type Actor, actors } from './kit/actor.ts';
+import { Actor, actors } from './kit/actor.ts';
 import { slackMs, unlessTooOld } from './kit/attempt.ts';
 import { demand } from './kit/oracles.ts';
 
@@ -19,6 +19,10 @@ const LEVELS: readonly Consistency[] = [
   { maxLagMs: 1500 },
 ];
 
+const BOUNDED = LEVELS.filter((level) => typeof level === 'object');
+/** The longest pause of a client that polls, milliseconds. */
+const POLL_MS = 250;
+
 /** What a client has learnt: the number at an index, or the one that a write there made. */
 interface Fact {
   readonly by: Actor;
@@ -26,6 +30,12 @@ interface Fact {
   readonly number: number;
   readonly index: number;
   readonly atMs: number;
+}
+
+interface Freshness {
+  readonly consistency: Consistency;
+  readonly minIndex?: number | undefined;
+  readonly cache?: boolean;
 }
 
 /** See the file's comment. */
@@ -50,14 +60,38 @@ function create(context: WorkloadContext): WorkloadRun {
     learn({ by: actor, wrote: true, number: rows[0]!.n, index, atMs: context.nowMs() });
   }
 
-  async function read(actor: Actor): Promise<void> {
-    const { db, random } = actor;
+  /** What it has written must be there at whichever node it is by then. */
+  async function writeAndReadBack(actor: Actor): Promise<void> {
+    await write(actor);
+    await context.sleep(actor.random.below(POLL_MS));
+    await read(actor, { consistency: 'session' });
+  }
+
+  function readAnyhow(actor: Actor): Promise<void> {
+    const { random } = actor;
     const consistency = random.pick(LEVELS);
+    const follows = consistency === 'session' && random.chance(0.7);
+    const minIndex = follows ? facts.at(-1)?.index : undefined;
+    return read(actor, { consistency, minIndex, cache: random.chance(0.3) });
+  }
+
+  /** Each node has a question before it when it is cut off, or wakes up, and believes that it still leads. */
+  async function poll(node: number): Promise<void> {
+    const db = context.connect({ nodes: [node], followLeader: false });
+    const actor = new Actor(context, `poller ${node}`, db);
+    const { random } = actor;
+    const cache = random.chance(0.5);
+    while (context.running) {
+      await context.sleep(random.between(1, POLL_MS));
+      await read(actor, { consistency: random.pick(BOUNDED), cache });
+    }
+  }
+
+  async function read(actor: Actor, options: Freshness): Promise<void> {
+    const { consistency, minIndex } = options;
     const level = typeof consistency === 'string' ? consistency : 'maxLagMs';
-    const minIndex = level === 'session' && random.chance(0.7) ? facts.at(-1)?.index : undefined;
-    const options = { consistency, minIndex, cache: random.chance(0.3) };
     const [known, begunMs] = [[...facts], context.nowMs()];
-    const call = db.queryRaw('SELECT n FROM growing', [], options);
+    const call = actor.db.queryRaw('SELECT n FROM growing', [], options);
     const isFresh = level === 'linearizable' || minIndex !== undefined;
     const result = await actor.attempt(level, isFresh ? call : unlessTooOld(call));
     if (result.ending !== 'ok') return;
@@ -92,11 +126,9 @@ function create(context: WorkloadContext): WorkloadRun {
       await context.connect().batch('CREATE TABLE growing (n); INSERT INTO growing VALUES (0)');
     },
     actors: [
-      ...actors(context, 'writer', 2, async (actor) => {
-        await write(actor);
-        if (actor.random.chance(0.3)) await read(actor);
-      }),
-      ...actors(context, 'reader', 4, read),
+      ...actors(context, 'writer', 4, writeAndReadBack),
+      ...actors(context, 'reader', 3, readAnyhow),
+      ...context.nodes.map((node) => () => poll(node)),
     ],
     async check() {},
   };

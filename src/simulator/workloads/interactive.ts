@@ -5,10 +5,10 @@
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
-import { MODES } from '../../wire/transaction-steps.ts';
+import { MODES, type TransactionMode } from '../../wire/transaction-steps.ts';
 import type { ListStep } from '../checkers/list-append.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
-import { type Actor, actors } from './kit/actor.ts';
+import { Actor, actors } from './kit/actor.ts';
 import { attempt } from './kit/attempt.ts';
 import { Lists, stepWith } from './kit/lists.ts';
 import { demand } from './kit/oracles.ts';
@@ -21,9 +21,11 @@ export const interactive: Workload = { name: 'interactive', level: 2, create };
 function create(context: WorkloadContext): WorkloadRun {
   const lists = new Lists(context, 'interactive');
 
-  function transact(actor: Actor): Promise<unknown> {
+  function transact(
+    actor: Actor,
+    mode: TransactionMode = actor.random.pick(MODES),
+  ): Promise<unknown> {
     const { db, random } = actor;
-    const mode = random.pick(MODES);
     const steps = lists.plan(random, mode === 'readonly' ? 0 : 0.6);
     async function call(): Promise<ListStep[]> {
       const tx = await db.begin({ mode });
@@ -33,13 +35,33 @@ function create(context: WorkloadContext): WorkloadRun {
         // What a read-only transaction has read holds without a commit.
         if (mode === 'readonly' && random.chance(0.5)) return done;
         if (vanishes || random.chance(0.1)) throw new QuorliteError('ABORTED', 'given up');
-        await tx.commit();
+        await commit(tx, steps);
         return done;
       } finally {
         if (!vanishes) await tx.rollback();
       }
     }
     return lists.record(actor, mode, steps, call, ENDS);
+  }
+
+  /** A patient client of one node: it is there when a leader is deposed, and its commit goes to the next one. */
+  async function stay(node: number, mode: TransactionMode): Promise<void> {
+    const db = context.connect({ nodes: [node], followLeader: false, timeoutMs: 10_000 });
+    const actor = new Actor(context, `${mode} at ${node}`, db);
+    while (context.running) {
+      await actor.rest();
+      await transact(actor, mode);
+    }
+  }
+
+  /** Of a commit with writes the log tells a leader that does not have the transaction whether it took effect. */
+  async function commit(tx: InteractiveTransaction, steps: readonly ListStep[]): Promise<void> {
+    const writes = steps.some((step) => 'value' in step);
+    await tx.commit().catch((error: QuorliteError) => {
+      const isGuess = error.outcome === 'unknown' && /does not have it/.test(error.message);
+      demand(!writes || !isGuess, () => `the log was not asked about a commit: ${error.message}`);
+      throw error;
+    });
   }
 
   async function runSteps(
@@ -78,6 +100,10 @@ function create(context: WorkloadContext): WorkloadRun {
     setup: () => lists.setup(),
     actors: [
       ...actors(context, 'talker', 3, transact),
+      ...context.nodes.flatMap((node) => [
+        () => stay(node, 'readonly'),
+        () => stay(node, 'deferred'),
+      ]),
       ...actors(context, 'other', 1, (actor) =>
         actor.random.chance(0.5) ? lists.transact(actor) : lists.read(actor),
       ),

@@ -33,7 +33,9 @@ function create(context: WorkloadContext): WorkloadRun {
     const key = random.pick(['mutex', 'semaphore'] as const);
     const ttlMs = random.pick([300, 1000, 2500]);
     const hangs = random.chance(0.15);
-    const options = { ttlMs, permits: PERMITS[key], maxHoldMs: hangs ? 1 : undefined };
+    // It hangs at once, or behind one renewal.
+    const maxHoldMs = hangs ? random.pick([1, ttlMs / 2]) : undefined;
+    const options = { ttlMs, permits: PERMITS[key], maxHoldMs };
     const given = tokens.ask();
     async function work(lock: Lock): Promise<Tenure> {
       given(lock.token);

@@ -45,6 +45,7 @@ export class CacheRegisters {
     const pair = Math.floor(this.#history.calls.length / CALLS_PER_PAIR);
     const key = (2 * pair + random.below(2)) % KEYS;
     const cache = this.#cacheOf(actor.db);
+    if (random.chance(0.05)) return this.#rewrite(actor, cache);
     const kind = random.pick(['get', 'get', 'get', 'swap', 'swap', 'absent', 'version', 'take']);
     if (kind === 'get')
       return this.#record(actor, 'gets', { kind: 'read', key }, () => this.#get(cache, key));
@@ -80,10 +81,24 @@ export class CacheRegisters {
       this.#admitEnds();
       call.ok(value);
     }
+    const left = (): Promise<string[]> => cache.keys({ prefix: 'rewritten' });
+    await eventually(
+      this.#context,
+      'the end of rewritten entries',
+      left,
+      ({ length }) => length === 0,
+    );
   }
 
   check(): void {
     demandGood(checkRegisters(this.#history.calls));
+  }
+
+  /** An entry that is written again with `keepTtl` ends all the same. */
+  async #rewrite(actor: Actor, cache: Cache<number>): Promise<void> {
+    const key = `rewritten ${++this.#values}`;
+    await actor.attempt('rewrites', cache.set(key, 1, { ttlMs: 400 }));
+    await actor.attempt('rewrites', cache.set(key, 2, { keepTtl: true, onlyIf: 'present' }));
   }
 
   #cacheOf(db: Actor['db']): Cache<number> {
