@@ -8,8 +8,15 @@ import { type Failure, SimulatorThread } from './simulator-thread.ts';
 
 /** A mutant that passes so many seeds has survived. */
 const MOST_SEEDS = { core: 5000, node: 300 } as const;
+/** A hunt ends when so many of its seeds fail without the mutant: the tree itself is broken. */
+const MOST_UNSOUND = 3;
 /** A run takes a second or less; after so long it hangs, however busy the machine is. */
 const HANG_MS = 180_000;
+
+/** A seed, and why its run failed. */
+export interface FailedSeed extends Failure {
+  readonly seed: number;
+}
 
 /** What became of a mutant. */
 export interface Verdict {
@@ -17,9 +24,9 @@ export interface Verdict {
   /** How many were run, the one that killed it included. */
   readonly seeds: number;
   /** Null: it survived. */
-  readonly death: (Failure & { readonly seed: number }) | null;
+  readonly death: FailedSeed | null;
   /** Seeds that fail without the mutant too: no kill, but a finding. */
-  readonly unsound: readonly (Failure & { readonly seed: number })[];
+  readonly unsound: readonly FailedSeed[];
 }
 
 /** Hunts one mutant at a time, with a build without mutants to compare with. */
@@ -36,20 +43,25 @@ export class Hunter {
   }
 
   /** Tries `firstSeed` and those that follow it. */
-  async hunt(mutant: Mutant, firstSeed: number = 1): Promise<Verdict> {
+  async hunt(
+    mutant: Mutant,
+    firstSeed: number = 1,
+    mostSeeds: number = MOST_SEEDS[mutant.runs.kind],
+  ): Promise<Verdict> {
     const { runs } = mutant;
-    const unsound: Verdict['unsound'][number][] = [];
+    const unsound: FailedSeed[] = [];
     const mutated = await this.#open(mutant, 'mutated.mjs');
     try {
-      for (let seeds = 1; seeds <= MOST_SEEDS[runs.kind]; seeds++) {
-        const seed = firstSeed + seeds - 1;
+      let seeds = 0;
+      while (seeds < mostSeeds && unsound.length < MOST_UNSOUND) {
+        const seed = firstSeed + seeds++;
         const failure = await mutated.run(seed, runs);
         if (failure === null) continue;
         const without = await this.#runWithout(seed, runs);
         if (without === null) return { mutant, seeds, death: { ...failure, seed }, unsound };
         unsound.push({ ...without, seed });
       }
-      return { mutant, seeds: MOST_SEEDS[runs.kind], death: null, unsound };
+      return { mutant, seeds, death: null, unsound };
     } finally {
       await mutated.close();
     }

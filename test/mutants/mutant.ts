@@ -1,4 +1,5 @@
 /** What a mutant is: a mistake in one line of the product, which the simulator has to find. */
+import type { Swarm } from '../../src/simulator/swarm.ts';
 
 /** Which of the simulator's runs concern a mutant. It spares time; seeds are never named. */
 export interface Runs {
@@ -7,6 +8,8 @@ export interface Runs {
   readonly workloads?: readonly string[];
   /** The same. */
   readonly faults?: readonly string[];
+  /** Options without which the line does not matter, such as an upgrade. */
+  readonly swarm?: Partial<Swarm>;
 }
 
 /** A replacement that only the build of the proof makes. */
@@ -23,6 +26,17 @@ export interface Mutant {
 
 /** Runs of bare consensus cores. */
 export const CORES: Runs = { kind: 'core' };
+
+/** Checkpoints at which the log is soon gone, so that followers need snapshots. */
+export const OFTEN: Swarm['checkpoint'] = { bytes: 1000, ms: 300 };
+/** Checkpoints at which nearly all of a disk is log. */
+export const RARELY: Swarm['checkpoint'] = { bytes: 8 * 1024 * 1024, ms: 60_000 };
+
+/** Runs of whole nodes: three voters without an upgrade and backups, unless `swarm` says otherwise. */
+export function nodes({ swarm, ...narrowed }: Omit<Runs, 'kind'>): Runs {
+  const plain = { voters: 3, upgrade: false, backups: false };
+  return { kind: 'node', ...narrowed, swarm: { ...plain, ...swarm } };
+}
 
 /** The text of the mutant's file with the mistake in it. Throws unless there is exactly one place for it. */
 export function mutate(source: string, { name, file, find, put }: Mutant): string {

@@ -6,10 +6,11 @@ import type { Mutant } from './mutant.ts';
 import { describeVerdict, summarize } from './report.ts';
 import { MUTANTS } from './table.ts';
 
-const USAGE = `npm run proof -- [--only TEXT]... [--jobs N] [--seed N]
-  --only TEXT  mutants whose name has this in it, such as "locks" or "core:"
+const USAGE = `npm run proof -- [--only TEXT]... [--jobs N] [--seed N] [--wide]
+  --only TEXT  mutants whose name has this in it, such as "lease" or "core:"
   --jobs N     how many are hunted at a time; default one for each processor
-  --seed N     the first seed that each is run with; default 1`;
+  --seed N     the first seed that each is run with; default 1
+  --wide       with all workloads, faults and options, not only those that concern a mutant`;
 
 interface Asked {
   readonly mutants: readonly Mutant[];
@@ -39,12 +40,18 @@ function readArguments(args: string[]): Asked {
       only: { type: 'string', multiple: true, default: [''] },
       jobs: { type: 'string', default: String(availableParallelism()) },
       seed: { type: 'string', default: '1' },
+      wide: { type: 'boolean', default: false },
     },
   });
   const unknown = values.only.find((text) => !MUTANTS.some(({ name }) => name.includes(text)));
   if (unknown !== undefined) throw new Error(`no mutant has "${unknown}" in its name`);
-  const mutants = MUTANTS.filter(({ name }) => values.only.some((text) => name.includes(text)));
+  const chosen = MUTANTS.filter(({ name }) => values.only.some((text) => name.includes(text)));
+  const mutants = values.wide ? chosen.map(widened) : chosen;
   return { mutants, jobs: positive('jobs', values.jobs), firstSeed: positive('seed', values.seed) };
+}
+
+function widened(mutant: Mutant): Mutant {
+  return { ...mutant, runs: { kind: mutant.runs.kind } };
 }
 
 function positive(flag: string, text: string): number {

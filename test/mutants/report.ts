@@ -5,7 +5,8 @@ const CAUSE_LENGTH = 110;
 
 /** Seeds needed, name, and what killed it. */
 export function describeVerdict({ mutant, seeds, death, unsound }: Verdict): string {
-  const fate = death === null ? 'SURVIVED' : `${death.kind}: ${firstLine(death.message)}`;
+  const fate =
+    death === null ? 'SURVIVED' : `seed ${death.seed}, ${death.kind}: ${firstLine(death.message)}`;
   const findings = unsound.map(
     ({ seed, kind, message }) =>
       `\n       seed ${seed} of ${JSON.stringify(mutant.runs)} FAILS WITHOUT A MUTANT, ${kind}: ${firstLine(message)}`,

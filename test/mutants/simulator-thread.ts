@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { Runs } from './mutant.ts';
 
-/** A thread's heap, MB: a mutant may allocate without end. */
-const HEAP_MB = 1024;
+/** A mutant may allocate without end; and most of what a run allocates dies young. */
+const HEAP = { maxOldGenerationSizeMb: 1024, maxYoungGenerationSizeMb: 96 };
 
 /** Why a run failed. */
 export interface Failure {
@@ -32,8 +32,7 @@ export class SimulatorThread {
   }
 
   async #ask(seed: number, runs: Runs): Promise<Failure | null> {
-    const resourceLimits = { maxOldGenerationSizeMb: HEAP_MB };
-    this.#worker ??= new Worker(this.#bundle, { resourceLimits });
+    this.#worker ??= new Worker(this.#bundle, { resourceLimits: HEAP });
     this.#worker.postMessage({ seed, runs });
     const signal = AbortSignal.timeout(this.#boundMs);
     try {

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ROOT } from '../tidy/source.ts';
 import { CORES, mutate } from './mutant.ts';
-import { MUTANTS } from './table.ts';
+import { narrowing } from './narrowing.ts';
+import { FIELDS, MUTANTS } from './table.ts';
 
 test.each(MUTANTS)('$name changes one line of the product', (mutant) => {
   const source = readFileSync(join(ROOT, mutant.file), 'utf8');
@@ -13,6 +14,16 @@ test.each(MUTANTS)('$name changes one line of the product', (mutant) => {
   expect(after).toHaveLength(before.length);
   expect(after.filter((line, at) => line !== before[at])).toHaveLength(1);
   expect(mutant.file).not.toMatch(/^src\/(simulator|runtime\/virtual)\//);
+});
+
+test('all name workloads and faults that there are', () => {
+  for (const { runs } of MUTANTS) narrowing(runs);
+  expect(() => narrowing({ kind: 'node', faults: ['frost'] })).toThrow('knows no "frost"');
+});
+
+test('there are sixty at least, and several in each field', () => {
+  expect(MUTANTS.length).toBeGreaterThanOrEqual(60);
+  expect(Object.keys(FIELDS).filter((field) => FIELDS[field]!.length < 5)).toEqual([]);
 });
 
 test('no two have the same name', () => {

@@ -1,8 +1,15 @@
 /** Mistakes in consensus: elections, replication, commits, handing over. */
 import { CORES, type Mutant } from '../mutant.ts';
 
-/** See the file's comment. */
+/** `npm test` hunts the first. */
 export const CORE: readonly Mutant[] = [
+  {
+    name: 'a transfer whose target caught up is put off to the next tick',
+    file: 'src/raft/replication.ts',
+    find: 'if (news) maybeCommit(core);\n  advanceTransfer(core);',
+    put: 'if (news) maybeCommit(core);\n',
+    runs: CORES,
+  },
   {
     name: 'a vote is not stored',
     file: 'src/raft/effects.ts',
@@ -176,13 +183,6 @@ export const CORE: readonly Mutant[] = [
     file: 'src/raft/transfer.ts',
     find: 'asked: false };\n  advanceTransfer(core);',
     put: 'asked: false };\n',
-    runs: CORES,
-  },
-  {
-    name: 'a transfer whose target caught up is put off to the next tick',
-    file: 'src/raft/replication.ts',
-    find: 'if (news) maybeCommit(core);\n  advanceTransfer(core);',
-    put: 'if (news) maybeCommit(core);\n',
     runs: CORES,
   },
   {

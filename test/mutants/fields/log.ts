@@ -1,5 +1,80 @@
 /** Mistakes in how the log and the identity are written, synced and read after a crash. */
-import type { Mutant } from '../mutant.ts';
+import { type Mutant, nodes, RARELY } from '../mutant.ts';
 
-/** See the file's comment. */
-export const LOG: readonly Mutant[] = [];
+/** `npm test` hunts the first. */
+export const LOG: readonly Mutant[] = [
+  {
+    name: 'an append is answered without a sync',
+    file: 'src/storage/file-log/log-tail.ts',
+    find: 'if (this.#isDurable && write.mustSync) this.mustSync = true;',
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['power-cut', 'blackout', 'crash'] }),
+  },
+  {
+    name: 'a record leaves out the vote',
+    file: 'src/storage/file-log/log-tail.ts',
+    find: 'state.vote = hardState.vote;',
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'] }),
+  },
+  {
+    name: 'the folder is not synced behind a new segment',
+    file: 'src/storage/file-log/segment-pool.ts',
+    find: 'throw error;\n      this.#folder.syncFolder();',
+    put: 'throw error;\n',
+    runs: nodes({ workloads: ['sets'], faults: ['power-cut', 'blackout', 'crash'] }),
+  },
+  {
+    name: 'a segment is reused while its last entry is needed',
+    file: 'src/storage/file-log/log-tail.ts',
+    find: 'segment.maxIndex > item.index',
+    put: 'segment.maxIndex > item.index + 1',
+    runs: nodes({ workloads: ['sets'], faults: ['kill', 'crash'] }),
+  },
+  {
+    name: 'a short write is not continued',
+    file: 'src/storage/file-io.ts',
+    find: 'while (written < bytes.length) {',
+    put: 'while (written === 0) {',
+    runs: nodes({ workloads: ['ids'], faults: ['short-io', 'kill'] }),
+  },
+  {
+    name: 'the checksum of an entry is not checked',
+    file: 'src/wire/entry.ts',
+    find: "if (view.getUint32(4, true) !== crc32c(record, 8)) throw corrupt('a record fails its checksum');",
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['bit-rot'], swarm: { checkpoint: RARELY } }),
+  },
+  {
+    name: 'damage in the middle is cut off like a torn end',
+    file: 'src/storage/file-log/recover.ts',
+    find: 'refuseClaims(folder, segments, newest, last.sequence + 1);',
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['bit-rot'], swarm: { checkpoint: RARELY } }),
+  },
+  {
+    name: 'entries that were replaced are back after a start',
+    file: 'src/storage/file-log/recover.ts',
+    find: 'entries.length = keep;',
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['isolate', 'kill'] }),
+  },
+  {
+    name: 'the identity is renamed before it is synced',
+    file: 'src/storage/file-io.ts',
+    find: '    handle.sync();',
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['power-cut', 'blackout', 'crash'] }),
+  },
+  {
+    name: 'a power cut goes unnoticed where syncs are relaxed',
+    file: 'src/node/recovery/recover.ts',
+    find: "platform.osBootId === '' || osBootId !== platform.osBootId",
+    put: "platform.osBootId === ''",
+    runs: nodes({
+      workloads: ['ids'],
+      faults: ['power-cut', 'blackout', 'crash'],
+      swarm: { sync: { mode: 'os' } },
+    }),
+  },
+];

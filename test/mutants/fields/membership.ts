@@ -1,8 +1,15 @@
 /** Mistakes in who takes part, and in how that changes. */
-import { CORES, type Mutant } from '../mutant.ts';
+import { CORES, type Mutant, nodes } from '../mutant.ts';
 
-/** See the file's comment. */
+/** `npm test` hunts the first. */
 export const MEMBERSHIP: readonly Mutant[] = [
+  {
+    name: 'an old copy of a disk is let in',
+    file: 'src/node/peers/peer-directory.ts',
+    find: 'if (!livedThrough(hello, known)) {',
+    put: 'if (hello.boot < known.boot) {',
+    runs: nodes({ workloads: ['ids'], faults: ['roll-back'] }),
+  },
   {
     name: 'two changes are under way at once',
     file: 'src/raft/append-change.ts',
@@ -79,5 +86,19 @@ export const MEMBERSHIP: readonly Mutant[] = [
     find: '  sendRemoved(core, message.from, index);',
     put: '',
     runs: CORES,
+  },
+  {
+    name: 'a cluster is founded without those who do not answer',
+    file: 'src/node/members/founding.ts',
+    find: "if (!peer?.hello.pristine || peer.hello.role !== 'voter') return null;",
+    put: "if (!peer?.hello.pristine || peer.hello.role !== 'voter') continue;",
+    runs: nodes({ workloads: ['ids'], faults: ['wipe'] }),
+  },
+  {
+    name: 'a lost replica stays a voter beside its successor',
+    file: 'src/node/members/membership-manager.ts',
+    find: "[{ type: 'voter', member }, ...removals]",
+    put: "[{ type: 'voter', member }]",
+    runs: nodes({ workloads: ['ids'], faults: ['wipe'] }),
   },
 ];

@@ -1,7 +1,7 @@
 /** Mistakes in how checkpoints are taken, kept, sent and put in place. */
-import { CORES, type Mutant } from '../mutant.ts';
+import { CORES, type Mutant, nodes, OFTEN } from '../mutant.ts';
 
-/** See the file's comment. */
+/** `npm test` hunts the first. */
 export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'the answer after a snapshot is put off',
@@ -30,5 +30,69 @@ export const SNAPSHOTS: readonly Mutant[] = [
     find: 'ok ? Math.min(index, core.log.last) + 1 : progress.match + 1',
     put: 'Math.min(index, core.log.last) + 1',
     runs: CORES,
+  },
+  {
+    name: 'the data of a checkpoint is not synced',
+    file: 'src/storage/checkpoint/write-data-file.ts',
+    find: '    yield handle;\n    return written;',
+    put: '    yield;\n    return written;',
+    runs: nodes({ workloads: ['ids'], faults: ['power-cut', 'blackout', 'crash'] }),
+  },
+  {
+    name: 'the folder is not synced behind a manifest',
+    file: 'src/storage/checkpoint/checkpoint-files.ts',
+    find: 'rename(temp, name);\n      this.folder.syncFolder();',
+    put: 'rename(temp, name);\n',
+    runs: nodes({
+      workloads: ['ids'],
+      faults: ['crash-in-snapshot'],
+      swarm: { checkpoint: OFTEN },
+    }),
+  },
+  {
+    name: 'what was received is not synced',
+    file: 'src/storage/checkpoint/receiver.ts',
+    find: 'for (const part of this.#parts) yield part.handle;',
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['wipe', 'power-cut', 'crash'] }),
+  },
+  {
+    name: 'the checksum of a block is not checked',
+    file: 'src/storage/checkpoint/block-file.ts',
+    find: 'this.#check && crc32c(block) !== this.#file.blocks[number]',
+    put: 'false',
+    runs: nodes({ workloads: ['topics'], faults: ['bit-rot'], swarm: { checkpoint: OFTEN } }),
+  },
+  {
+    name: 'a checkpoint of changes misses the first pages that changed',
+    file: 'src/state-machine/checkpoint.ts',
+    find: 'this.#epoch = base?.epoch ?? 0;',
+    put: 'this.#epoch = base ? base.epoch + 1 : 0;',
+    runs: nodes({ workloads: ['sets'], faults: ['kill', 'crash'] }),
+  },
+  {
+    name: 'a checkpoint of changes misses deleted records',
+    file: 'src/state-machine/module-records.ts',
+    find: 'fork.dirtySince(since)) yield encode',
+    put: 'fork.dirtySince(since)) if (fork.get(key)) yield encode',
+    runs: nodes({ workloads: ['counters'], faults: ['kill', 'crash'] }),
+  },
+  {
+    name: "the log's clock is not taken from a checkpoint",
+    file: 'src/state-machine/state-machine.ts',
+    find: '    this.#elapsed = elapsed;',
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'] }),
+  },
+  {
+    name: 'a crash while a snapshot is put in place leaves the old log',
+    file: 'src/node/recovery/agree.ts',
+    find: 'if (entry && entry.term === term) return log;',
+    put: 'if (!entry || entry.term === term) return log;',
+    runs: nodes({
+      workloads: ['ids'],
+      faults: ['crash-in-snapshot'],
+      swarm: { checkpoint: OFTEN },
+    }),
   },
 ];

@@ -1,5 +1,59 @@
 /** Mistakes in how the feature level rises, and in what is done below it. */
-import type { Mutant } from '../mutant.ts';
+import { type Mutant, nodes } from '../mutant.ts';
 
-/** See the file's comment. */
-export const UPGRADES: readonly Mutant[] = [];
+/** `npm test` hunts the first. */
+export const UPGRADES: readonly Mutant[] = [
+  {
+    name: 'the level rises when one member can apply it',
+    file: 'src/node/members/feature-levels.ts',
+    find: 'Math.min(...ranges',
+    put: 'Math.max(...ranges',
+    runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { upgrade: true } }),
+  },
+  {
+    name: 'the level rises while a member is away',
+    file: 'src/node/members/feature-levels.ts',
+    find: 'if (range === null) return null;',
+    put: 'if (range === null) continue;',
+    runs: nodes({ workloads: ['ids'], faults: ['kill', 'isolate'], swarm: { upgrade: true } }),
+  },
+  {
+    name: 'learners are not asked',
+    file: 'src/node/members/feature-levels.ts',
+    find: 'const range = this.#rangeOf(replica);\n      if (range === null) return null;',
+    put: 'const range = this.#node.replica.raft.membership.learners.includes(replica) ? FEATURE_LEVELS : this.#rangeOf(replica);\n      if (range === null) return null;',
+    runs: nodes({
+      workloads: ['ids'],
+      faults: ['kill'],
+      swarm: { upgrade: true, voters: 1, learners: 1 },
+    }),
+  },
+  {
+    name: 'a cluster of older nodes is founded at the newest level',
+    file: 'src/node/members/joining.ts',
+    find: 'commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : FIRST_LEVELS)))',
+    put: '2',
+    runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { upgrade: true } }),
+  },
+  {
+    name: 'the level is not in a checkpoint',
+    file: 'src/state-machine/settings-module.ts',
+    find: 'if (level > FIRST_LEVELS[1]) yield [encodeName(LEVEL_KEY), encodeValue(level)];',
+    put: '',
+    runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
+  },
+  {
+    name: 'a checkpoint of changes misses that the level has risen',
+    file: 'src/state-machine/settings-module.ts',
+    find: 'this.level = level;\n    this.#version++;',
+    put: 'this.level = level;\n',
+    runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
+  },
+  {
+    name: 'SQL goes on at the old level until the next start',
+    file: 'src/state-machine/state-machine.ts',
+    find: 'this.#useSettings(entry.index);',
+    put: '',
+    runs: nodes({ workloads: ['migrations'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
+  },
+];
