@@ -14,7 +14,7 @@ import { FeatureLevels } from './members/feature-levels.ts';
 import { Invitations } from './members/invitations.ts';
 import { Joining } from './members/joining.ts';
 import { LostMajority } from './members/lost-majority.ts';
-import { MembershipManager } from './members/membership-manager.ts';
+import type { MembershipManager } from './members/membership-manager.ts';
 import { Sleepers } from './members/sleepers.ts';
 import type { NodeOptions } from './node-options.ts';
 import { Operators } from './operators.ts';
@@ -59,7 +59,7 @@ export class Node implements NodeParts {
   readonly checkpointer: Checkpointer;
   readonly operators: Operators;
   readonly features: FeatureLevels = new FeatureLevels(this);
-  readonly membership: MembershipManager;
+  #membership: MembershipManager | null = null;
   readonly requests: PeerRequests;
   company: Company | null = null;
   volatile: VolatilePart | null = null;
@@ -123,7 +123,6 @@ export class Node implements NodeParts {
       (to, id, request) => this.company?.traffic.ask(to, id, request) === true,
       now,
     );
-    this.membership = new MembershipManager(this);
     this.invitations = new Invitations(now, () => this.#updatePeers());
     this.sleepers = new Sleepers(this);
     this.lostMajority = new LostMajority(this);
@@ -149,6 +148,16 @@ export class Node implements NodeParts {
 
   get self(): ReplicaId {
     return this.identity.replica;
+  }
+
+  get membership(): MembershipManager {
+    this.#membership ??= new (this.options.company().MembershipManager)(this);
+    return this.#membership;
+  }
+
+  /** A node without address and peers has no member to look after until somebody asks for a change. */
+  #stepMembership(): void {
+    if (this.#membership || this.company || this.options.url !== '') this.membership.step();
   }
 
   /** Connects, ticks, and founds at once when it is the only configured voter. */
@@ -268,7 +277,7 @@ export class Node implements NodeParts {
     this.#leader = logRole(this, state, this.#leader);
     if (state.role !== 'leader') {
       this.company?.sender.stop();
-      this.membership.stop(new QuorliteError('LEADER_CHANGED', 'the leader changed'));
+      this.#membership?.stop(new QuorliteError('LEADER_CHANGED', 'the leader changed'));
     }
     if (state.leader !== 0) {
       this.#refusal = '';
@@ -295,7 +304,7 @@ export class Node implements NodeParts {
     // A replica that was removed may be added again.
     if (membership.members.some(({ replica }) => replica === this.self)) this.removedAt = null;
     this.#campaignAlone();
-    this.membership.step();
+    this.#stepMembership();
     this.watchers.changed();
   }
 
@@ -374,7 +383,7 @@ export class Node implements NodeParts {
     if (this.sleepers.look()) this.#updatePeers();
     if (this.recovering) this.#recoverAlone();
     if (raft.role === 'leader') {
-      this.membership.step();
+      this.#stepMembership();
       this.memory.noteProgress();
       this.features.step();
       this.options.sendWebhooks?.(this);
@@ -398,7 +407,7 @@ export class Node implements NodeParts {
     this.company?.sender.stop();
     this.operators.stop(error);
     this.checkpointer.stop(error);
-    this.membership.stop(error);
+    this.#membership?.stop(error);
     this.requests.stop(error);
     this.invitations.stop(error);
     this.options.transport.close();
