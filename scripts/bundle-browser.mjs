@@ -12,6 +12,7 @@ import { build } from 'esbuild';
 import { minifySync } from 'oxc-minify';
 import { buildInFewParts } from './fewer-parts.mjs';
 import { flattenImports } from './flat-imports.mjs';
+import { withPlainExports } from './plain-exports.mjs';
 import { writeHalves } from './split-sqlite/sqlite.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -103,8 +104,14 @@ export const BROWSER_OPTIONS = {
   plugins: [OWN_COPIES, NEIGHBOURS],
 };
 
-/** A part of a page's bundle, minified once more: with these names it is 2 % smaller after gzip. */
-export function tightened(text) {
+/** The parts of a page's bundle as they are served, by their paths among esbuild's `outputs`. */
+export function tightened(outputs, textOf) {
+  const texts = new Map(Object.keys(outputs).map((path) => [path, minified(textOf(path))]));
+  return withPlainExports(texts, outputs);
+}
+
+/** Once more: with these names a part is 2 % smaller after gzip. */
+function minified(text) {
   const compress = { target: BROWSER_OPTIONS.target };
   const { code, errors } = minifySync('part.js', text, { module: true, compress });
   if (errors.length > 0) throw new Error(`a part cannot be minified: ${errors[0].message}`);
@@ -121,10 +128,10 @@ export async function bundleForBrowsers(folder) {
     ),
   );
   for (const { metafile } of builds) flattenImports(metafile, root);
-  for (const path of Object.keys(builds[0].metafile.outputs)) {
-    const file = join(root, path);
-    writeFileSync(file, tightened(readFileSync(file, 'utf8')));
-  }
+  const parts = tightened(builds[0].metafile.outputs, (path) =>
+    readFileSync(join(root, path), 'utf8'),
+  );
+  for (const [path, text] of parts) writeFileSync(join(root, path), text);
   writeHalves(folder);
   for (const path of ENGINE_FILES) copyFileSync(path, join(folder, basename(path)));
 }

@@ -13,7 +13,7 @@ import { buildInFewParts } from './fewer-parts.mjs';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const KB = 1000;
 const CONSOLE_BUDGET = 40 * KB;
-const PAGE_BUDGET = 177 * KB;
+const PAGE_BUDGET = 175 * KB;
 
 /** Budgets hold what is reached today; the goals stand in `docs/roadmap.md`. What is bundled: `code` as a user would write it, with the package's sources in place of its name. */
 const BUNDLES = [
@@ -79,7 +79,10 @@ async function measure({ name, code, platform, external, budget }) {
 async function measurePage() {
   const options = { ...BROWSER_OPTIONS, ...BROWSER_BUNDLES[0], outdir: 'bundle' };
   const result = await buildInFewParts({ ...options, metafile: true, write: false }, FIRST_SCRIPTS);
-  for (const file of result.outputFiles) file.contents = Buffer.from(tightened(file.text));
+  const files = new Map(result.outputFiles.map((file) => [relative(root, file.path), file]));
+  for (const [path, text] of tightened(result.metafile.outputs, (one) => files.get(one).text)) {
+    files.get(path).contents = Buffer.from(text);
+  }
   const name = 'page until a node answers';
   return { name, budget: PAGE_BUDGET, ...sizeOf(result, FIRST_SCRIPTS, PAGE_BUDGET) };
 }
