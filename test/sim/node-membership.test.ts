@@ -201,6 +201,28 @@ describe('removed nodes', () => {
 });
 
 describe('replaced replicas', () => {
+  test('when one is in, another disk may be lost while the others lose power (M15)', () => {
+    const cluster = founded(9);
+    const exchange = (id: number): void => {
+      const { process } = cluster.member(id);
+      process.kill();
+      process.wipe();
+      process.restart();
+    };
+    exchange(3);
+    const { replica } = cluster.status(3);
+    const isIn = () =>
+      cluster.status(1).members.some((one) => one.voter && one.replica === replica);
+    cluster.until(isIn, 20_000, 'not replaced');
+    cluster.world.run(1000);
+    exchange(1);
+    for (const { process } of [cluster.member(2), cluster.member(3)]) {
+      process.crash({ survives: () => false });
+      process.restart();
+    }
+    cluster.execute(cluster.elect().id, 'INSERT INTO t (id) VALUES (1)');
+  });
+
   test('a learner whose disk is lost time and again leaves nobody behind', () => {
     const cluster = founded(21, { configured: { 4: [1, 2, 3, 4] }, roles: { 4: 'learner' } });
     cluster.start(4);

@@ -45,7 +45,7 @@ export class MembershipManager {
   readonly #node: ConnectedNode;
   readonly #joining = new Map<ReplicaId, Task>();
   readonly #removing = new Map<ReplicaId, Task>();
-  /** The entry that must be applied before a removal is answered; Infinity until it is known whether one is needed. */
+  /** The entry behind the last joint membership; Infinity until it is appended. */
   #sealedAt: LogIndex = 0;
 
   constructor(node: ConnectedNode) {
@@ -176,13 +176,12 @@ export class MembershipManager {
   }
 
   /**
-   * Whether a removed node may be switched off. That a joint membership was left is synced only with the next entry (rule D8), and
-   * the one voter of two that lost it would wait for the other's vote for ever: so it appends one (rule M15).
+   * Appends an entry behind a joint membership that was left: that it was is synced only with the next one, and who lost it
+   * waits for the votes of the old half (rule M15). False while the only voter would still need the one that was removed.
    */
   #seal(raft: Raft): boolean {
     const { replica, self } = this.#node;
     if (raft.membership.outgoing.length > 0) this.#sealedAt = Infinity;
-    else if (onlyVoter(raft.membership) !== self) this.#sealedAt = 0;
     else if (this.#sealedAt === Infinity) {
       const empty = new Uint8Array(ENTRY_HEADER_BYTES);
       const entry = replica.withRaft((core) => core.propose(empty, EntryKind.empty));
@@ -190,7 +189,8 @@ export class MembershipManager {
       this.#sealedAt = entry.index;
       replica.applyWaiters.wait(entry.index, () => this.step());
     }
-    return replica.stateMachine.applied.index >= this.#sealedAt;
+    const isAlone = onlyVoter(raft.membership) === self;
+    return !isAlone || replica.stateMachine.applied.index >= this.#sealedAt;
   }
 
   #notJoined(task: Task): QuorliteError {

@@ -8,16 +8,27 @@ import { urlOf } from './virtual-node.ts';
 /** How long an operator waits for an answer, in election timeouts. */
 const PATIENCE = 3;
 
-/** Resolves when the cluster is whole; never, when it does not get there. */
+/**
+ * Resolves when the cluster is whole, and all members have what the leader had logged by then: a change of the members is
+ * safe from power cuts with the entry behind it (rule M15). Never, when it does not get there.
+ */
 export async function makeWhole(cluster: Cluster, random: Random): Promise<void> {
-  const { run, swarm } = cluster;
-  const timeoutMs = PATIENCE * swarm.electionMs;
+  const timeoutMs = PATIENCE * cluster.swarm.electionMs;
   do {
     for (const machine of random.shuffle(cluster.machines)) {
       const request = missing(cluster, machine);
       if (request !== null) ask(cluster, random, request, timeoutMs);
     }
-  } while (!(await run.until(() => cluster.isWhole, timeoutMs)));
+  } while (!(await isSettled(cluster, timeoutMs)));
+}
+
+async function isSettled(cluster: Cluster, timeoutMs: number): Promise<boolean> {
+  const { run } = cluster;
+  if (!(await run.until(() => cluster.isWhole, timeoutMs))) return false;
+  const last = cluster.leader?.node?.inside.replica.raft.lastIndex ?? Number.POSITIVE_INFINITY;
+  const hasAll = ({ node }: Machine): boolean =>
+    node !== null && node.inside.replica.stateMachine.applied.index >= last;
+  return run.until(() => cluster.isWhole && cluster.members.every(hasAll), timeoutMs);
 }
 
 /** Sends `request` to some node that runs. What it answers is not believed: the membership tells. */

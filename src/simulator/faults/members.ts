@@ -23,8 +23,7 @@ export const churn: Fault = {
       const staying = cluster.voters.filter((voter) => !chosen.includes(voter));
       if (staying.length === 0) return false;
       for (const machine of chosen) change(scene, machine);
-      do await makeWhole(cluster, random);
-      while (!(await cluster.run.until(() => isAnswered(cluster), cluster.swarm.electionMs)));
+      await makeWhole(cluster, random);
       // Who was removed may go on running, and ask for votes.
       for (const machine of chosen) {
         if (machine?.wanted !== 'out') continue;
@@ -38,12 +37,6 @@ export const churn: Fault = {
       return true;
     }),
 };
-
-/** A removal is answered when the leader has applied what it logs behind it (rule M15). */
-function isAnswered({ leader }: Cluster): boolean {
-  const replica = leader?.node?.inside.replica;
-  return replica !== undefined && replica.stateMachine.applied.index === replica.raft.lastIndex;
-}
 
 /** `machine` is null for a new one. */
 function change(scene: Scene, machine: Machine | null): void {
