@@ -19,8 +19,8 @@ export async function inSteps<T>(
 }
 
 /**
- * How such a transaction may end. A commit conflicts when it reaches the log of another leader, behind other writes; a workload of
- * feature level 1 may begin too early.
+ * How such a transaction may end. A commit conflicts when it reaches the log of another leader, behind other writes, and when the
+ * commit on whose pages it began is given up; a workload of feature level 1 may begin too early.
  */
 export function endsOfSteps({ conditions }: WorkloadContext): ErrorCode[] {
   const ends: ErrorCode[] = ['TRANSACTION_ENDED', 'CONFLICT'];
