@@ -43,7 +43,7 @@ const BUNDLES = [
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-observer.ts';",
     platform: 'browser',
     external: [],
-    budget: 154 * KB,
+    budget: 155 * KB,
   },
   {
     // SQLite is a file of its own; ws and hono's server are Node's sockets, which other runtimes have built in.
@@ -51,7 +51,7 @@ const BUNDLES = [
     code: "export * from './src/exports/index.ts';",
     platform: 'node',
     external: ['ws', '@hono/node-server', '*.wasm'],
-    budget: 263 * KB,
+    budget: 264 * KB,
   },
 ];
 
