@@ -29,6 +29,9 @@ const BINS = [ROOT, join(ROOT, 'test', 'runtimes')]
   .map((folder) => join(folder, 'node_modules', '.bin'))
   .join(':');
 
+/** `deno bundle` fetches esbuild from npm once, and should trust the certificates that this machine trusts. */
+const DENO = 'DENO_NO_UPDATE_CHECK=1 DENO_TLS_CA_STORE=system,mozilla';
+
 /** Runs a command in a folder; its output, or a failed expectation. */
 export type Run = (command: string, args: readonly string[], cwd: string) => Promise<string>;
 
@@ -45,7 +48,7 @@ export function testSingleFiles(user: () => string, run: Run): void {
     writeFileSync(join(user(), source), PROGRAM);
     await run(
       'sh',
-      ['-c', `export DENO_NO_UPDATE_CHECK=1 PATH=${BINS}:$PATH; ${text!.code.replace('npx ', '')}`],
+      ['-c', `export ${DENO} PATH=${BINS}:$PATH; ${text!.code.replace('npx ', '')}`],
       user(),
     );
     const target = join(user(), '..', file);
