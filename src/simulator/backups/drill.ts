@@ -1,5 +1,5 @@
 /**
- * What backups must be good for behind a run: any moment that they list is the state that the cluster had then, and a restore
+ * What backups must be good for behind a run. Any moment that they list is the state that the cluster had then, and a restore
  * into the running cluster is all or nothing, as its caller was told.
  */
 import type { Client } from '../../client/contract.ts';

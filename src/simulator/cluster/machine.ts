@@ -1,5 +1,5 @@
 /**
- * One machine of a simulated cluster, with the supervisor of its node: a node that stops or does not start is started again
+ * One machine of a simulated cluster, with the supervisor of its node. A node that stops or does not start is started again
  * when something was done to it that explains this, and fails the run otherwise.
  */
 import { engineOf } from '../../node/members/engine-name.ts';

@@ -1,5 +1,5 @@
 /**
- * What goes wrong in a cluster of bare cores, and what its operators do: crashes that lose unsynced writes, partitions,
+ * What goes wrong in a cluster of bare cores, and what its operators do. There are crashes that lose unsynced writes, partitions,
  * hanging disks, deposed leaders, changes of the membership, transfers, checkpoints.
  */
 import type { Random } from '../../runtime/virtual/random.ts';

@@ -1,5 +1,5 @@
 /**
- * Writes that succeed or fail by the database's own chance, so that a second run of one would show: in bursts from clients that give
+ * Writes that succeed or fail by the database's own chance, so that a second run of one would show. They come in bursts from clients that give
  * up early, posted to a node, and under idempotency keys that go to several nodes and come back later. Oracle: each takes effect once
  * at most, never if it was `not-applied`; all answers to it are the same, and tell the row that is there.
  */

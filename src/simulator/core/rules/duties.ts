@@ -1,5 +1,5 @@
 /**
- * What a core owes at once, and not with the next tick or heartbeat: handing over (rule T5), the answer to a snapshot (S7),
+ * What a core owes at once, and not with the next tick or heartbeat. That is handing over (rule T5), the answer to a snapshot (S7),
  * telling a leader of an old term (P4), stepping down when its disk hangs (P7), refusing what it has no room for (R12).
  * Something later mostly makes up for each, so that hardly a wrong state ever shows a mistake here.
  */

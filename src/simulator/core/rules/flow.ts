@@ -1,5 +1,5 @@
 /**
- * How a leader feeds its followers, checked from outside by what it sends (rules R4 to R8, S7): windows are used and kept,
+ * How a leader feeds its followers, checked from outside by what it sends (rules R4 to R8, S7). Windows are used and kept,
  * a probe awaits its answer, nothing goes out twice without a reason, and news of a commit goes out once, at once. Mistakes
  * here cost time and traffic; no wrong state would ever show them.
  */

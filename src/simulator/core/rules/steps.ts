@@ -1,5 +1,5 @@
 /**
- * Rules that single steps must keep (docs/consensus.md), checked from outside with arithmetic of its own: whom a vote may go to, on
+ * Rules that single steps must keep (docs/consensus.md), checked from outside with arithmetic of its own. They say whom a vote may go to, on
  * what a leadership, a commit and a read stand, what a message may change. A broken rule shows here at its first step, long
  * before chance makes a wrong state of it.
  */
