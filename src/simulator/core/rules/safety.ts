@@ -9,6 +9,8 @@ import { agree, type StepRules } from './steps.ts';
 interface Committed {
   readonly term: Term;
   readonly sum: number;
+  /** The term of who knew it first. */
+  readonly since: Term;
 }
 
 /** Watches replicas; throws at the first violation. */
@@ -22,7 +24,7 @@ export class SafetyRules {
   readonly #roles: Map<VirtualReplica, string> = new Map();
   readonly #rules: StepRules | null;
   /** Every entry that any replica knew to be committed; position = index. */
-  readonly committed: Committed[] = [{ term: 0, sum: 0 }];
+  readonly committed: Committed[] = [{ term: 0, sum: 0, since: 0 }];
 
   /** With `rules` when whoever runs the replicas tells them of every step. */
   constructor(replicas: Map<ReplicaId, VirtualReplica>, rules: StepRules | null = null) {
@@ -73,7 +75,9 @@ export class SafetyRules {
     demand(other === id, () => `${other} and ${id} both lead term ${raft.term}`);
     this.#leaders.set(raft.term, id);
     for (let index = raft.firstIndex; index <= this.lastCommitted; index++) {
-      const held = raft.termAt(index) === this.committed[index]!.term;
+      const { term, since } = this.committed[index]!;
+      // Late votes may still elect somebody in a term that is over.
+      const held = since > raft.term || raft.termAt(index) === term;
       demand(held, () => `leader ${id} of term ${raft.term} lacks committed entry ${index}`);
     }
     return true;
@@ -96,7 +100,7 @@ export class SafetyRules {
     const known = this.committed[index];
     if (known === undefined) {
       demand(index === this.committed.length, () => `commit ${index} leaves a gap`);
-      this.committed.push({ term, sum });
+      this.committed.push({ term, sum, since: replica.raft.term });
       return;
     }
     const same = known.term === term && known.sum === sum;
