@@ -78,6 +78,28 @@ describe('a cluster with nodes of an older release', () => {
     }
   });
 
+  test('rises or lets an older node in, but not both, when they come at the same time', () => {
+    const outcomes = new Set<string>();
+    for (let joinsAtMs = 0; joinsAtMs <= 2000; joinsAtMs += 50) {
+      const featureLevel: { [node: number]: number } = { 3: 1, 4: 1 };
+      const cluster = new VirtualCluster(4, {
+        configured: { 4: [1, 2, 3, 4] },
+        featureLevel,
+        world: { path: { latencyMs: [10, 10] }, disk: { syncMs: [150, 150] } },
+      });
+      const { service } = cluster.elect();
+      cluster.converge();
+      delete featureLevel[3];
+      cluster.world.after(joinsAtMs, () => cluster.start(4));
+      cluster.world.run(1000);
+      restart(cluster, 3);
+      cluster.world.run(5000);
+      const { members, features } = service.status();
+      outcomes.add(`${members.length} members at level ${features?.level}`);
+    }
+    expect([...outcomes].sort()).toEqual([`3 members at level ${NEWEST}`, '4 members at level 1']);
+  });
+
   test('lets nobody in any more who cannot apply its level', () => {
     const cluster = new VirtualCluster(3, {
       configured: { 4: [1, 2, 3, 4] },

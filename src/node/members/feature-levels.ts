@@ -62,13 +62,21 @@ export class FeatureLevels {
     const { raft } = this.#node.replica;
     if (!raft.ready) return;
     const level = this.#common();
-    if (level === null || level <= this.coming) return;
+    if (level === null || level <= this.coming || this.#isMembershipChanging()) return;
     const payload = encodeLevelChange({ level, founding: false });
     const { bytes } = makeEntry(0, 0, EntryKind.level, payload);
     const entry = this.#node.replica.withRaft((core) => core.propose(bytes, EntryKind.level));
     if (typeof entry === 'string') return;
     this.#proposed = { term: entry.term, index: entry.index, level };
     this.#node.options.logger.info('feature level rises', { to: level, index: entry.index });
+  }
+
+  /** Whoever comes in by a change that is not applied yet was not asked. */
+  #isMembershipChanging(): boolean {
+    const { raft, stateMachine } = this.#node.replica;
+    const from = Math.max(raft.firstIndex, stateMachine.applied.index + 1);
+    const pending = raft.entries(from, raft.lastIndex, Number.POSITIVE_INFINITY);
+    return pending.some(({ kind }) => kind === EntryKind.membership);
   }
 
   /** The level in force, or the one that is on its way: who is let in must be able to apply it. */

@@ -7,6 +7,7 @@ import type { Raft } from '../../raft/contract.ts';
 import { bestSuccessor } from '../../raft/successor.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import type { LevelRange } from '../../wire/feature-level.ts';
 import {
   BARS_FROM_LEVEL,
   type MemberChange,
@@ -15,6 +16,7 @@ import {
 } from '../../wire/membership.ts';
 import { cannotTake } from '../snapshots/cannot-take.ts';
 import type { ConnectedNode } from '../snapshots/exchange.ts';
+import { type FeatureLevels, levelRefusal, levelsOf } from './feature-levels.ts';
 
 /** A learner this close to the commit index may be promoted. */
 const PROMOTION_GAP = 64;
@@ -27,6 +29,8 @@ type Done = (error: QuorliteError | null) => void;
 interface Asker {
   /** Of a join: the member is to vote. */
   readonly voter?: boolean;
+  /** Of a join: what the member has said that it can apply. */
+  readonly levels?: LevelRange | undefined;
   /** By this node's monotonic clock: from then on nothing is proposed for it. */
   readonly deadline: number;
   readonly done: Done;
@@ -42,13 +46,13 @@ interface Task {
 
 /** Joins and removals in progress on the leader. */
 export class MembershipManager {
-  readonly #node: ConnectedNode;
+  readonly #node: ConnectedNode & { readonly features: FeatureLevels };
   readonly #joining = new Map<ReplicaId, Task>();
   readonly #removing = new Map<ReplicaId, Task>();
   /** The entry behind the last joint membership; Infinity until it is appended. */
   #sealedAt: LogIndex = 0;
 
-  constructor(node: ConnectedNode) {
+  constructor(node: ConnectedNode & { readonly features: FeatureLevels }) {
     this.#node = node;
   }
 
@@ -57,11 +61,17 @@ export class MembershipManager {
   }
 
   /** Makes somebody who asks for it a voter or a learner, unless its number was taken out; `done` when it is one. */
-  letIn(member: MemberInfo, voter: boolean, deadline: number, done: Done): void {
+  letIn(
+    member: MemberInfo,
+    voter: boolean,
+    deadline: number,
+    done: Done,
+    levels: LevelRange,
+  ): void {
     const { membership } = this.#raft;
     const isIn = membership.members.some(({ replica }) => replica === member.replica);
     if (isIn || !membership.barred?.includes(member.node)) {
-      this.join(member, voter, deadline, done);
+      this.join(member, voter, deadline, done, levels);
       return;
     }
     const { node, url } = member;
@@ -71,7 +81,13 @@ export class MembershipManager {
   }
 
   /** Makes `member` a voter or a learner; `done` when it is one. */
-  join(member: MemberInfo, voter: boolean, deadline: number, done: Done): void {
+  join(
+    member: MemberInfo,
+    voter: boolean,
+    deadline: number,
+    done: Done,
+    levels?: LevelRange,
+  ): void {
     const refusal = this.#removing.has(member.replica)
       ? beingRemoved(member)
       : this.#refuseJoin(member);
@@ -79,7 +95,7 @@ export class MembershipManager {
       done(refusal);
       return;
     }
-    addAsker(this.#joining, member, { voter, deadline, done });
+    addAsker(this.#joining, member, { voter, levels, deadline, done });
     this.step();
   }
 
@@ -160,9 +176,9 @@ export class MembershipManager {
     }
     const now = this.#node.now();
     for (const task of this.#joining.values()) {
-      answer(this.#joining, task, ({ voter, deadline }) => {
+      answer(this.#joining, task, ({ voter, levels, deadline }) => {
         if (isMember(raft, task.member.replica, voter)) return null;
-        return deadline <= now ? this.#notJoined(task) : undefined;
+        return deadline <= now ? this.#notJoined(task) : this.#tooOld(task, levels);
       });
     }
     const isSealed = this.#seal(raft);
@@ -191,6 +207,16 @@ export class MembershipManager {
     }
     const isAlone = onlyVoter(raft.membership) === self;
     return !isAlone || replica.stateMachine.applied.index >= this.#sealedAt;
+  }
+
+  /** Asked until it is proposed: the level may rise while it waits (rule C8). */
+  #tooOld({ member, proposed }: Task, said: LevelRange | undefined): QuorliteError | undefined {
+    if (proposed || known(this.#raft, member.replica)) return undefined;
+    const { peers, features } = this.#node;
+    const hello = peers.connected(member.replica)?.peer.hello;
+    const levels = hello ? levelsOf(hello) : said;
+    const refusal = levels && levelRefusal(features.coming, member.node, levels);
+    return refusal ? new QuorliteError('NOT_SUPPORTED', refusal) : undefined;
   }
 
   #notJoined(task: Task): QuorliteError {

@@ -3,6 +3,7 @@
 import { Lane, type Peer } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import type { Message } from '../../wire/message.ts';
 import type { AdminRequest } from '../contract.ts';
 import { levelRefusal } from '../members/feature-levels.ts';
@@ -279,9 +280,10 @@ export class PeerTraffic {
     const { role, leader } = replica.raft;
     if (role === 'leader') {
       // Whoever let it in may not have heard of the newest level yet.
-      const refusal = levelRefusal(features.coming, member.node, request.levels);
+      const { levels = FIRST_LEVELS } = request;
+      const refusal = levelRefusal(features.coming, member.node, levels);
       if (refusal) reply(new QuorliteError('NOT_SUPPORTED', refusal));
-      else membership.letIn(member, voter, this.#node.now() + JOIN_MS, reply);
+      else membership.letIn(member, voter, this.#node.now() + JOIN_MS, reply, levels);
     } else if (leader === 0 || leader === member.replica) {
       reply(new QuorliteError('NOT_LEADER', 'no leader is known'));
     } else {
