@@ -4,7 +4,10 @@ import type { CoreCluster } from './cluster.ts';
 import type { VirtualReplica } from './replica.ts';
 
 const TICKS_TO_ELECT = 100;
-const TICKS_TO_SERVE = 60;
+const TICKS_TO_SERVE = 50;
+/** Then it is looked so often whether somebody still catches up, at most so many times: a window may hold a single entry. */
+const TICKS_TO_LOOK = 10;
+const MOST_LOOKS = 50;
 
 /** Takes one step, at a replica drawn for it. */
 export function takeStep(cluster: CoreCluster, random: Random): void {
@@ -41,6 +44,11 @@ export function runHealed(cluster: CoreCluster): void {
   for (const leader of cluster.leaders) leader.propose(new Uint8Array(3));
   for (const replica of cluster.up) cluster.read(replica);
   runTicks(cluster, TICKS_TO_SERVE);
+  const applied = (): number => cluster.up.reduce((sum, replica) => sum + replica.applied, 0);
+  for (let looks = 0, before = -1; looks < MOST_LOOKS && applied() > before; looks++) {
+    before = applied();
+    runTicks(cluster, TICKS_TO_LOOK);
+  }
 }
 
 function runTicks(cluster: CoreCluster, count: number): void {
