@@ -109,4 +109,10 @@ export async function runOrdinaryReads(db: Client): Promise<void> {
   for await (const _ of db.stream('SELECT * FROM notes')) {
     // The rows are of no interest.
   }
+  // On a busy machine any read may be interrupted, to go on in slices; this one always is.
+  const endless =
+    'WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c';
+  await db.query(endless, [], { timeoutMs: 500 }).catch((error) => {
+    if (!/TIMEOUT$/.test(error.code)) throw error;
+  });
 }
