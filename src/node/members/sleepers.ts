@@ -7,7 +7,8 @@
 import type { Hello } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
-import type { MembershipManager } from './membership-manager.ts';
+
+type SleepersNode = NodeInside & { readonly membership: { awaits(replica: ReplicaId): boolean } };
 
 /** What is known of one that sleeps. */
 interface Sleeper {
@@ -19,10 +20,10 @@ interface Sleeper {
 
 /** Who sleeps, and until when. */
 export class Sleepers {
-  readonly #node: NodeInside & { readonly membership: MembershipManager };
+  readonly #node: SleepersNode;
   readonly #asleep = new Map<ReplicaId, Sleeper>();
 
-  constructor(node: NodeInside & { readonly membership: MembershipManager }) {
+  constructor(node: SleepersNode) {
     this.#node = node;
   }
 
