@@ -53,7 +53,7 @@ export class Senders {
     for (const { name, used, answers } of this.#all.values()) {
       const isFull = this.#all.size > MAX_SENDERS || this.#outcomes > MAX_OUTCOMES;
       if (used + SENDER_MS >= now && !isFull) return;
-      for (const outcome of answers.bySequence.values()) this.drop(outcome);
+      for (const [, outcome] of answers.entries()) this.drop(outcome);
       this.#all.delete(name);
     }
   }
@@ -71,12 +71,12 @@ export class Senders {
     }
     if (acknowledged > answers.base) answers.acknowledge(acknowledged, this);
     if (sequence < answers.base) return notKept(index, 'unknown');
-    const known = answers.bySequence.get(sequence);
+    const known = answers.get(sequence);
     if (known !== undefined) return known;
     const outcome = run();
     const kept =
       this.#keptBytes + bytesOf(outcome) > KEPT_BYTES ? notKept(index, 'applied') : outcome;
-    answers.bySequence.set(sequence, kept);
+    answers.add(sequence, kept);
     this.#keep(kept);
     return outcome;
   }
@@ -126,7 +126,7 @@ export class Senders {
     const hash = input.text();
     const used = input.uint();
     const answers = KeptAnswers.read(input);
-    for (const outcome of answers.bySequence.values()) this.#keep(outcome);
+    for (const [, outcome] of answers.entries()) this.#keep(outcome);
     this.#all.set(name, { name, hash, answers, generation: this.#generation, used });
   }
 }
