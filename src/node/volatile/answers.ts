@@ -24,7 +24,7 @@ export class KeptAnswers {
     this.base = original?.base ?? 1;
     this.#run = original ? [...original.#run] : [];
     this.#first = original ? original.#first : 1;
-    this.#others = new Map(original && original.#others);
+    this.#others = new Map(original ? original.#others : []);
   }
 
   get(sequence: number): CommandOutcome | undefined {
