@@ -180,7 +180,7 @@ export class Admin {
 
   #promote(node: number, deadline: number, done: Done): void {
     const member = this.#member(node);
-    this.#node.membership.join(member, true, deadline, done);
+    this.#node.membership.promote(member, deadline, done);
   }
 
   #member(node: number): { replica: ReplicaId; node: number; url: string } {

@@ -1,8 +1,9 @@
 /** Membership on whole nodes: addresses, replaced and returning replicas, removed nodes, growing and shrinking. */
 import { describe, expect, test } from 'vitest';
+import type { NodeInside } from '../../src/node/inside.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import { administer, founded, others, startWrite } from '../kit/founded.ts';
-import { urlOf, type VirtualCluster, type VirtualClusterOptions } from '../kit/virtual-cluster.ts';
+import { urlOf, VirtualCluster, type VirtualClusterOptions } from '../kit/virtual-cluster.ts';
 
 function votersSeenBy(cluster: VirtualCluster, id: number): number[] {
   const { members } = cluster.status(id);
@@ -367,4 +368,27 @@ describe('a member that was taken out and comes back with an empty disk', () => 
     const { cluster } = returned({ 1: 1, 2: 1, 3: 1 });
     cluster.until(() => votersSeenBy(cluster, cluster.elect().id).length === 3, 20_000, 'not in');
   });
+});
+
+test('a promotion that is asked for amid a replacement does not bring the lost replica back', () => {
+  const codes: (string | undefined)[] = [];
+  // The ids decide which of the two replicas of the number is meant.
+  for (let seed = 1; seed <= 8; seed++) {
+    const cluster = new VirtualCluster(seed, { world: { disk: { syncMs: [100, 100] } } });
+    const { service } = cluster.elect();
+    cluster.converge();
+    const { process } = cluster.member(3);
+    process.kill();
+    process.wipe();
+    process.restart();
+    const { raft } = (service.inside as NodeInside).replica;
+    cluster.until(() => raft.membership.outgoing.length > 0, 30_000, 'no replacement');
+    const { voters } = raft.membership;
+    process.kill();
+    cluster.world.run(10);
+    service.admin({ op: 'promote', id: 3 }, 5000, (error) => codes.push(error?.code));
+    cluster.world.run(6000);
+    expect(raft.membership).toMatchObject({ voters, outgoing: [], learners: [] });
+  }
+  expect(codes).toContain('NOT_FOUND');
 });

@@ -29,6 +29,8 @@ type Done = (error: QuorliteError | null) => void;
 interface Asker {
   /** Of a join: the member is to vote. */
   readonly voter?: boolean;
+  /** Only a member is meant: one that is gone by its turn is not added again. */
+  readonly isPromotion?: boolean;
   /** Of a join: what the member has said that it can apply. */
   readonly levels?: LevelRange | undefined;
   /** By this node's monotonic clock: from then on nothing is proposed for it. */
@@ -88,14 +90,23 @@ export class MembershipManager {
     done: Done,
     levels?: LevelRange,
   ): void {
+    this.#want(member, { voter, levels, deadline, done });
+  }
+
+  /** Makes a member a voter. */
+  promote(member: MemberInfo, deadline: number, done: Done): void {
+    this.#want(member, { voter: true, isPromotion: true, deadline, done });
+  }
+
+  #want(member: MemberInfo, asker: Asker): void {
     const refusal = this.#removing.has(member.replica)
       ? beingRemoved(member)
       : this.#refuseJoin(member);
     if (refusal) {
-      done(refusal);
+      asker.done(refusal);
       return;
     }
-    addAsker(this.#joining, member, { voter, levels, deadline, done });
+    addAsker(this.#joining, member, asker);
     this.step();
   }
 
@@ -176,7 +187,8 @@ export class MembershipManager {
     }
     const now = this.#node.now();
     for (const task of this.#joining.values()) {
-      answer(this.#joining, task, ({ voter, levels, deadline }) => {
+      answer(this.#joining, task, ({ voter, isPromotion, levels, deadline }) => {
+        if (isPromotion && !known(raft, task.member.replica)) return replaced(task.member);
         if (isMember(raft, task.member.replica, voter)) return null;
         return deadline <= now ? this.#notJoined(task) : this.#tooOld(task, levels);
       });
@@ -337,6 +349,11 @@ function known(raft: Raft, replica: ReplicaId): boolean {
 function caughtUp(raft: Raft, replica: ReplicaId): boolean {
   const progress = raft.progress().find((one) => one.replica === replica);
   return progress?.active === true && progress.match + PROMOTION_GAP >= raft.commit;
+}
+
+function replaced({ node }: MemberInfo): QuorliteError {
+  const what = `node ${node} was replaced or removed before it could be promoted: see quorlite cluster status`;
+  return new QuorliteError('NOT_FOUND', what);
 }
 
 function beingRemoved({ node }: MemberInfo): QuorliteError {
