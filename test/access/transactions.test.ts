@@ -32,7 +32,7 @@ test('rights, tables and steps hold for each statement, and a revoked token comm
   ).begin();
   const long =
     'WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT sum(i) FROM n;';
-  expect(await codeOf(limited.batch(long.repeat(4)))).toBe('SQL_TIMEOUT');
+  expect(await codeOf(limited.batch(long.repeat(100)))).toBe('SQL_TIMEOUT');
   cluster.converge();
 });
 

@@ -11,9 +11,9 @@ import {
   serveFiles,
 } from './chromium.ts';
 
-/** One row, after far more than a step may take where the node runs. */
-const LONG = `SELECT count(*) FROM (
-  WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 1000000) SELECT x FROM c
+/** One row, after a single step that counts so far. */
+const counting = (to) => `SELECT count(*) FROM (
+  WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ${to}) SELECT x FROM c
 ), (SELECT count(*) FROM t)`;
 
 describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`, () => {
@@ -55,11 +55,11 @@ describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`
   }
 
   /** The answer to a long read, and how many writes were answered meanwhile. */
-  function readLong(page: BrowserPage): Promise<{ answer: unknown; written: number }> {
+  function readLong(page: BrowserPage, to: number): Promise<{ answer: unknown; written: number }> {
     return page.evaluate(`(async () => {
       let open = true;
       let written = 0;
-      const reading = node.client.queryRaw(${JSON.stringify(LONG)}, [], { timeoutMs: 60000 })
+      const reading = node.client.queryRaw(${JSON.stringify(counting(to))}, [], { timeoutMs: 60000 })
         .then(({ rows }) => rows, ({ code }) => code)
         .finally(() => { open = false; });
       while (open) {
@@ -79,7 +79,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`
       ...proves('long reads in threads', 'Chromium'),
     }, async () => {
       const page = await started(isolated.url, config);
-      const { answer, written } = await readLong(page);
+      const { answer, written } = await readLong(page, 1_000_000);
       expect(answer).toEqual([[1_000_000]]);
       expect(written).toBeGreaterThan(3);
       expect(await page.evaluate('workers')).toBe(1);
@@ -89,7 +89,8 @@ describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`
 
   test('pages that are not isolated have none: a step may take a part of the election timeout', async () => {
     const page = await started(plain.url, "{ storage: memory('a'), log: 'warn', inWorker: false }");
-    expect((await readLong(page)).answer).toBe('SQL_TIMEOUT');
+    // Seconds on any machine, yet within the time that the read asks for: only the limit of a step ends it.
+    expect((await readLong(page, 30_000_000)).answer).toBe('SQL_TIMEOUT');
     expect(await page.evaluate('workers')).toBe(0);
     await page.evaluate('node.shutdown()');
   }, 120_000);

@@ -123,7 +123,10 @@ for (const { name, program, launch } of BROWSERS) {
       // WebKit for GTK calls the page isolated and has no memory that can be shared, so a step ends early there.
       const shares = await page.evaluate("typeof SharedArrayBuffer === 'function'");
       if (shares) expect(await page.evaluate(rows)).toEqual([{ n: 500_000 }]);
-      else await expect(page.evaluate(rows)).rejects.toThrow('SQL_TIMEOUT');
+      else
+        await expect(page.evaluate(rows.replace('500000', '30000000'))).rejects.toThrow(
+          'SQL_TIMEOUT',
+        );
       await page.evaluate('node.shutdown()');
       await page.close();
       await server.shutdown();
