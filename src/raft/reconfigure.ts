@@ -30,7 +30,10 @@ export function proposeChange(core: Core, change: MembershipEntry): Entry | Prop
   return appendChange(core, change);
 }
 
-/** A new voter is a learner first, recently heard of and at most one window behind (rules M3, M10). */
+/**
+ * A new voter is a learner first, recently heard of and at most one window behind (rules M3, M10). One that was just
+ * added counts as active, and a short log fits into a window: it must have acknowledged something, too.
+ */
 function newVotersCaughtUp(core: Core, change: MembershipEntry): boolean {
   if (change.type !== 'change') return true;
   const { log, limits } = core;
@@ -40,7 +43,7 @@ function newVotersCaughtUp(core: Core, change: MembershipEntry): boolean {
     if (core.membership.voters.includes(replica)) return true;
     const progress = core.progress.get(replica);
     if (progress === undefined || !progress.active || progress.recovering) return false;
-    if (progress.match < log.compacted) return false;
+    if (progress.match < (log.compacted || 1)) return false;
     return log.bytesOf(progress.match + 1, log.last) <= limits.maxInflightBytes;
   });
 }

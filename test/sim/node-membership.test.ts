@@ -392,3 +392,26 @@ test('a promotion that is asked for amid a replacement does not bring the lost r
   }
   expect(codes).toContain('NOT_FOUND');
 });
+
+test.each([0, 100])(
+  'a replica that is added again gets no vote before it has answered (%d more entries)',
+  (entries) => {
+    const cluster = founded(41, { size: 2 });
+    const { id, service } = cluster.leader()!;
+    const gone = others(cluster, id)[0]!;
+    for (let i = 0; i < entries; i++) cluster.execute(id, 'INSERT INTO t (id) VALUES (?)', [i]);
+    expect(administer(cluster, id, { op: 'removeMember', id: gone })).toBeNull();
+    const { process } = cluster.member(gone);
+    process.restart();
+    const add = { op: 'addMember', id: gone, url: urlOf(gone), voter: true } as const;
+    service.admin(add, 5000, () => {});
+    const { raft } = (service.inside as NodeInside).replica;
+    const { lastIndex } = raft;
+    cluster.until(() => raft.lastIndex > lastIndex, 5000, 'not added');
+    process.kill();
+    cluster.world.run(6000);
+    expect(raft.membership).toMatchObject({ voters: [raft.id], outgoing: [] });
+    expect(raft.membership.learners).toHaveLength(1);
+    cluster.execute(id, 'INSERT INTO t (v) VALUES (1)');
+  },
+);

@@ -36,7 +36,8 @@ export class MemberRules {
     const missing = raft.entries(match + 1, raft.lastIndex - 1, Number.POSITIVE_INFINITY);
     const bytes = missing.reduce((sum, entry) => sum + entry.bytes.length, 0);
     const isNear = match + 1 >= raft.firstIndex && bytes <= options.limits.maxInflightBytes;
-    demand(active && isNear, () => `${learner} is promoted, and has not caught up (rule M10)`);
+    const hasAnswered = active && match > 0;
+    demand(hasAnswered && isNear, () => `${learner} is promoted, and has not caught up (rule M10)`);
   }
 
   /** It has applied a membership entry. */
