@@ -196,7 +196,7 @@ export interface StateMachine {
   /** The records of modules, for the node's own use; null while there are none. */
   readonly acting?: Pick<
     modules.Modules,
-    'recordsIfAny' | 'admitScope' | 'peek' | 'section'
+    'recordsIfAny' | 'admitScope' | 'peek' | 'section' | 'nextExpiry'
   > | null;
   /** Runs the operation of a module that reads, on what applied entries have left. Throws `BAD_REQUEST`, `NOT_SUPPORTED`. */
   readModule(

@@ -1,6 +1,7 @@
 /** Caches in a cluster of whole nodes: the same entries everywhere, after evictions, restarts and snapshots. */
 import { expect, test } from 'vitest';
 import { type CacheChange, cacheCall, GET } from '../../src/modules/cache/operations.ts';
+import type { NodeInside } from '../../src/node/inside.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import { founded, others, restartAll, returnBySnapshot } from '../kit/founded.ts';
 import type { VirtualCluster } from '../kit/virtual-cluster.ts';
@@ -93,10 +94,32 @@ test.each<[string, (cluster: VirtualCluster) => void]>([
       killLeader(cluster);
     },
   ],
+  [
+    'all nodes stop at once',
+    (cluster) => {
+      restartAll(cluster);
+      cluster.converge();
+    },
+  ],
 ])('the time of an idle cluster counts when %s', (_, disturb) => {
   const late = lateness(disturb);
   expect(late).toBeGreaterThanOrEqual(0);
   expect(late).toBeLessThan(6000);
+});
+
+test('an idle cluster writes its clock down seldom, and only while something has a time to live', () => {
+  const cluster = founded(3);
+  const { id } = cluster.leader()!;
+  const entriesWithin = (ms: number): number => {
+    const { raft } = (cluster.member(id).service.inside as NodeInside).replica;
+    const { lastIndex } = raft;
+    cluster.world.run(ms);
+    return raft.lastIndex - lastIndex;
+  };
+  cluster.write(id, change({ key: 'for ever', set: 1 }));
+  expect(entriesWithin(60_000)).toBe(0);
+  cluster.write(id, change({ key: 'an hour', set: 1, ttlMs: 3_600_000 }));
+  expect([entriesWithin(179_000), entriesWithin(2000)]).toEqual([0, 1]);
 });
 
 test('the time without a leader does not count', () => {
