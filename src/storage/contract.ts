@@ -169,6 +169,9 @@ export interface SnapshotReader {
   close(): void;
 }
 
+/** What a receiver says of bytes that are not those of the manifest. Senders of every release know it by these words. */
+export const BAD_BLOCK = 'a block of a snapshot fails its checksum on arrival';
+
 /** Receives a snapshot chunk by chunk; resumes where it stopped. */
 export interface SnapshotReceiver {
   readonly meta: CheckpointMeta;

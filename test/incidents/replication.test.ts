@@ -78,7 +78,7 @@ test('42 all appends of a full window are lost → replication resumes', () => {
 });
 
 // Entries are sent from memory: a snapshot is all that a leader reads from its disk for a follower.
-test('43 the leader cannot read what it is to send → it says so, leads on, and sends it when it can (openraft #1795)', () => {
+test('43 the leader cannot read what it is to send for a moment → it says so, leads on, and sends it when it can (openraft #1795)', () => {
   const cluster = founded('43', ON_DEMAND);
   const [leader, late] = roles(cluster);
   const { term } = cluster.status(leader.id);
@@ -86,11 +86,10 @@ test('43 the leader cannot read what it is to send → it says so, leads on, and
   let failed = 0;
   leader.process.disk.plan = ({ kind }) => (kind === 'read' && ++failed > 0 ? EIO : null);
   late.process.restart();
-  cluster.world.run(5000);
-  expect(failed).toBeGreaterThan(0);
+  cluster.until(() => failed >= 2, 5000, 'nothing was read twice');
   expect(metric(late, 'snapshot_received_bytes_total')).toBe(0);
   const { note } = cluster.status(leader.id).members.find(({ id }) => id === late.id)!;
-  expect(note).toMatch(/the leader cannot read it .*; let another node lead/);
+  expect(note).toMatch(/the leader cannot read it .*; check its disk/);
   insert(cluster, 1);
   leader.process.disk.plan = null;
   cluster.converge(100_000);

@@ -104,6 +104,52 @@ describe('a damaged checkpoint', () => {
   });
 });
 
+describe('a leader whose checkpoint is of no use to a follower', () => {
+  /** The last one was away until it needs a snapshot, which both others have. */
+  function withOneBehind(): [VirtualCluster, VirtualMember, VirtualMember, VirtualMember] {
+    const cluster = founded(13, ON_DEMAND);
+    const leader = cluster.leader()!;
+    const [other, late] = others(cluster, leader.id).map((id) => cluster.member(id));
+    late!.process.kill();
+    for (let round = 0; round < 3; round++) {
+      insert(cluster, round * 10, round * 10 + 10);
+      cluster.world.run(500);
+      for (const member of [leader, other!]) checkpoint(cluster, member);
+      cluster.world.run(3000);
+    }
+    return [cluster, leader, other!, late!];
+  }
+
+  function failReads({ disk }: VirtualProcess): void {
+    disk.plan = ({ kind }) => (kind === 'read' ? { type: 'error', kind: 'io' } : null);
+  }
+
+  test.each<[string, (process: VirtualProcess) => void]>([
+    ['cannot be read', failReads],
+    ['has rotted', (process) => spoil(process, filesOf(process).at(-1)!)],
+  ])('hands over when it %s', (_, harm) => {
+    const [cluster, leader, other, late] = withOneBehind();
+    harm(leader.process);
+    late.process.restart();
+    cluster.world.run(10_000);
+    expect(cluster.leader()!.id).toBe(other.id);
+    expectRows(cluster, late.id, 30);
+  });
+
+  test('hands over once a minute at most when the next one is no better', () => {
+    const [cluster, leader, other, late] = withOneBehind();
+    const { term } = cluster.status(leader.id);
+    for (const { process } of [leader, other]) failReads(process);
+    late.process.restart();
+    cluster.world.run(55_000);
+    expect(cluster.status(leader.id).term).toBe(term + 2);
+    insert(cluster, 30, 31);
+    other.process.disk.plan = null;
+    cluster.world.run(90_000);
+    expectRows(cluster, late.id, 31);
+  });
+});
+
 test('a follower without room for a snapshot is asked more and more seldom, and filled when there is room', () => {
   const cluster = founded(11, ON_DEMAND);
   const leader = cluster.leader()!;
@@ -127,6 +173,7 @@ test('a follower without room for a snapshot is asked more and more seldom, and 
   expect(refused.length).toBeLessThan(15);
   const note = cluster.status(leader.id).members.find((member) => member.id === id)!.note;
   expect(note).toMatch(/cannot take the snapshot that it needs/);
+  expect(cluster.leader()!.id).toBe(leader.id);
   process.disk.plan = null;
   cluster.converge(100_000);
   expect(cluster.status(leader.id).members.every((member) => member.note === undefined)).toBe(true);

@@ -1,11 +1,11 @@
 /**
  * How soon a snapshot that a follower does not answer or refuses is sent again, and how many chunks are on their way.
  * It goes to followers whose next entry is compacted away, in chunks with a window, and resumes where it stopped (rule
- * S8).
+ * S8). A leader whose own checkpoint is at fault hands over (rule S12).
  */
 
 import { randomId } from '../../platform/contract.ts';
-import type { SnapshotReader } from '../../storage/contract.ts';
+import { BAD_BLOCK, type SnapshotReader } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
@@ -22,6 +22,10 @@ const MAX_RETRIES = 5;
 /** A follower that refuses a snapshot is left alone for so long, milliseconds; twice as long each time. */
 const PAUSE_MS = 1000;
 const PAUSE_MAX_MS = 60_000;
+/** After so many transfers in a row that failed by this node's checkpoint, another voter is to lead. */
+const MAX_OWN_FAULTS = 3;
+/** The next leader may be no better: milliseconds until this one hands over again. */
+const HAND_OVER_MS = 60_000;
 
 interface Position {
   readonly file: number;
@@ -38,9 +42,11 @@ interface Transfer {
   retries: number;
 }
 
-/** A follower that refused. */
+/** A follower whose transfer could not go on. */
 interface Pause {
   readonly reason: string;
+  /** How many in a row failed by this node's checkpoint. */
+  readonly ownFaults: number;
   readonly ms: number;
   readonly until: number;
   /** The core has asked for a snapshot meanwhile. */
@@ -53,6 +59,7 @@ export class SnapshotSender {
   readonly #transfers = new Map<ReplicaId, Transfer>();
   readonly #pauses = new Map<ReplicaId, Pause>();
   #nextId = 1;
+  #handedOverAt = -Infinity;
   /** Bytes sent, for metrics. */
   sentBytes = 0;
 
@@ -106,7 +113,10 @@ export class SnapshotSender {
     if (!transfer || transfer.id !== id) return;
     transfer.lastAck = this.#node.now();
     transfer.retries = 0;
-    if (failed !== '') {
+    if (failed === BAD_BLOCK) {
+      // Frames are authenticated: the bytes were wrong when they left.
+      this.#unreadable(transfer, failed);
+    } else if (failed !== '') {
       this.#pause(transfer, 'snapshot refused by a follower', failed);
     } else if (next === null) {
       this.#pauses.delete(from);
@@ -119,18 +129,41 @@ export class SnapshotSender {
   }
 
   /** Ends a transfer that cannot go on, and leaves its follower alone for a while. */
-  #pause(transfer: Transfer, event: string, reason: string): void {
+  #pause(transfer: Transfer, event: string, reason: string, ownFaults = 0): void {
     const { to } = transfer;
     const before = this.#pauses.get(to)?.ms ?? PAUSE_MS / 2;
     const ms = Math.min(before * 2, PAUSE_MAX_MS);
     const { platform, logger } = this.#node.options;
     // So that followers which refused together are not asked together.
     const jittered = ms * (0.75 + randomId(platform.entropy) / 2 ** 54);
-    this.#pauses.set(to, { reason, ms, until: this.#node.now() + jittered, wanted: false });
+    const until = this.#node.now() + jittered;
+    this.#pauses.set(to, { reason, ownFaults, ms, until, wanted: false });
     const peer = numberOf(this.#node, to);
     const pauseMs = Math.round(jittered);
     logger.warn(event, { peer, reason, pauseMs });
     this.#end(transfer, false);
+  }
+
+  #unreadable(transfer: Transfer, why: string): void {
+    const ownFaults = (this.#pauses.get(transfer.to)?.ownFaults ?? 0) + 1;
+    const reason = `the leader cannot read it (${why}); check its disk`;
+    this.#pause(transfer, 'snapshot cannot be read', reason, ownFaults);
+    if (ownFaults >= MAX_OWN_FAULTS) this.#handOver();
+  }
+
+  /** To any voter that holds all that is committed: by a fixed choice two with bad disks would take turns for ever. */
+  #handOver(): void {
+    const { replica, self, options } = this.#node;
+    const { raft } = replica;
+    const now = this.#node.now();
+    const heirs = raft
+      .progress()
+      .filter((one) => one.replica !== self && !one.learner && one.match >= raft.commit);
+    if (heirs.length === 0 || now - this.#handedOverAt < HAND_OVER_MS) return;
+    const heir = heirs[randomId(options.platform.entropy) % heirs.length]!.replica;
+    if (replica.withRaft((core) => core.transferLeadership(heir)) !== null) return;
+    this.#handedOverAt = now;
+    options.logger.info('handing leadership over', { peer: numberOf(this.#node, heir) });
   }
 
   #send(to: ReplicaId, parts: readonly Uint8Array[]): boolean {
@@ -171,8 +204,7 @@ export class SnapshotSender {
     try {
       return transfer.reader.read(file, offset, length);
     } catch (error) {
-      const reason = `the leader cannot read it (${(error as Error).message}); let another node lead`;
-      this.#pause(transfer, 'snapshot cannot be read', reason);
+      this.#unreadable(transfer, (error as Error).message);
       return null;
     }
   }

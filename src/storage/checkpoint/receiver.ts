@@ -7,7 +7,7 @@ import { FileError, type FileHandle } from '../../platform/files.ts';
 import { assert } from '../../wire/assert.ts';
 import { crc32c } from '../../wire/crc32c.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import type { CheckpointMeta, SnapshotReceiver } from '../contract.ts';
+import { BAD_BLOCK, type CheckpointMeta, type SnapshotReceiver } from '../contract.ts';
 import { readFully, storageFailed, writeFully } from '../file-io.ts';
 import { CHECKPOINT_BLOCK_BYTES } from '../limits.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
@@ -169,9 +169,6 @@ export class Receiver implements SnapshotReceiver {
     part.sum = 0;
     if (good) return;
     part.filled = block * CHECKPOINT_BLOCK_BYTES;
-    throw new QuorliteError('CORRUPT', 'a block of a snapshot fails its checksum on arrival', {
-      outcome: 'unknown',
-      retryable: true,
-    });
+    throw new QuorliteError('CORRUPT', BAD_BLOCK, { outcome: 'unknown', retryable: true });
   }
 }
