@@ -104,7 +104,7 @@ describe('a damaged checkpoint', () => {
   });
 });
 
-describe('a leader whose checkpoint is of no use to a follower', () => {
+describe('a leader whose checkpoint is of no use to a follower (S12)', () => {
   /** The last one was away until it needs a snapshot, which both others have. */
   function withOneBehind(): [VirtualCluster, VirtualMember, VirtualMember, VirtualMember] {
     const cluster = founded(13, ON_DEMAND);

@@ -394,7 +394,7 @@ test('a promotion that is asked for amid a replacement does not bring the lost r
 });
 
 test.each([0, 100])(
-  'a replica that is added again gets no vote before it has answered (%d more entries)',
+  'a replica that is added again gets no vote before it has answered (M10; %d more entries)',
   (entries) => {
     const cluster = founded(41, { size: 2 });
     const { id, service } = cluster.leader()!;
