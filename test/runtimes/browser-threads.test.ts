@@ -12,7 +12,7 @@ import {
 } from './chromium.ts';
 
 /** One row, after a single step that counts so far. */
-const counting = (to) => `SELECT count(*) FROM (
+const counting = (to: number): string => `SELECT count(*) FROM (
   WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ${to}) SELECT x FROM c
 ), (SELECT count(*) FROM t)`;
 
