@@ -157,7 +157,7 @@ class Service implements NodeService {
     const header = session
       ? { session: session.id, sequence: session.sequence, acknowledged: session.acknowledged, key }
       : { session: 0, sequence: 0, acknowledged: 0, key };
-    const write = proposals.submit(request, header, false, done);
+    const write = proposals.submit(request, header, done);
     return () => proposals.abandon(write, gaveUp);
   }
 

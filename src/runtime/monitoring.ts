@@ -5,7 +5,8 @@ import type { NodeService } from '../node/contract.ts';
 import type { StatementHooks } from '../node/reports/statement-log.ts';
 import type { Platform } from '../platform/contract.ts';
 import { Monitor, sample } from '../telemetry/monitor.ts';
-import { failureOf, readName, writeName } from '../telemetry/operation-names.ts';
+import { readName, writeName } from '../telemetry/operation-names.ts';
+import { failureOf } from '../wire/result.ts';
 import { VERSION } from './version.ts';
 
 /** The monitor of a node that starts now. */

@@ -2,9 +2,7 @@
 
 import { moduleOperation } from '../modules/operations.ts';
 import type { QueryRequest, WriteRequest } from '../node/contract.ts';
-import type { QuorliteError } from '../wire/error.ts';
 import { COMMIT_CODE, Op, STEP_CODE } from '../wire/operation.ts';
-import type { CommandOutcome } from '../wire/result.ts';
 
 /** `write` for SQL and settings, `transaction` and `commit` for the steps of one, `session`, or the name of a module's operation. */
 export function writeName({ operation, code }: Pick<WriteRequest, 'operation' | 'code'>): string {
@@ -24,12 +22,4 @@ export function readName({ call, sql }: Pick<QueryRequest, 'call' | 'sql'>): str
 /** Whether a read waits for news as long as it was asked to, so that its duration says nothing about the node. */
 export function waitsForNews(name: string): boolean {
   return name === 'live' || name === 'locks.turn' || moduleOperation(name)?.listens === true;
-}
-
-/** Why a write failed, or the first of its statements that did: steps of transactions and batches that are not atomic succeed then. */
-export function failureOf(outcome: CommandOutcome): QuorliteError | null {
-  if (!outcome.ok) return outcome.error;
-  if (outcome.result.type !== 'statements') return null;
-  for (const result of outcome.result.results) if ('error' in result) return result.error;
-  return null;
 }

@@ -71,6 +71,14 @@ export type CommandOutcome =
   | { readonly ok: true; readonly index: number; readonly result: OperationResult }
   | { readonly ok: false; readonly index: number; readonly error: QuorliteError };
 
+/** Why a write failed, or the first of its statements that did: steps of transactions and batches that are not atomic succeed then. */
+export function failureOf(outcome: CommandOutcome): QuorliteError | null {
+  if (!outcome.ok) return outcome.error;
+  if (outcome.result.type !== 'statements') return null;
+  for (const result of outcome.result.results) if ('error' in result) return result.error;
+  return null;
+}
+
 const OUTCOMES: readonly Outcome[] = ['not-applied', 'applied', 'unknown'];
 
 /** Appends an error with everything that a caller may see; never its cause. */

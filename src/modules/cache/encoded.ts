@@ -26,13 +26,8 @@ export class EncodedContent {
   constructor(input: ByteReader) {
     this.bytes = input.bytes;
     this.start = input.at;
-    const isText = input.u8() === TAG_TEXT;
-    this.length = input.uint();
-    const from = input.at;
-    input.skip(this.length);
+    this.length = skipContent(input);
     this.end = input.at;
-    if (isText && !isShortAscii(this.bytes, from, this.end))
-      refuseNoUtf8(this.bytes.subarray(from, this.end));
   }
 
   static of(value: string | Uint8Array): EncodedContent {
@@ -46,7 +41,23 @@ export class EncodedContent {
   }
 }
 
-function isShortAscii(bytes: Uint8Array, start: number, end: number): boolean {
+/** Whether a value with this tag can stand in a cache. */
+export function isContent(tag: number | undefined): boolean {
+  return tag === TAG_TEXT || tag === TAG_BLOB;
+}
+
+/** Goes past a text or bytes, and returns their length. Throws `BAD_REQUEST`. */
+export function skipContent(input: ByteReader): number {
+  const isText = input.u8() === TAG_TEXT;
+  const length = input.uint();
+  const { bytes, at } = input;
+  input.skip(length);
+  if (isText && !isShortAscii(bytes, at, input.at)) refuseNoUtf8(bytes.subarray(at, input.at));
+  return length;
+}
+
+/** False also for what is too long to be looked at byte by byte. */
+export function isShortAscii(bytes: Uint8Array, start: number, end: number): boolean {
   if (end - start > SHORT_BYTES) return false;
   let bits = 0;
   for (let i = start; i < end; i++) bits |= bytes[i]!;
@@ -56,7 +67,8 @@ function isShortAscii(bytes: Uint8Array, start: number, end: number): boolean {
 /** The cache that was named last: a text that is decoded anew is hashed anew. */
 let named = '';
 
-function readName(input: ByteReader): BoundValue {
+/** The first argument. Throws `BAD_REQUEST`. */
+export function readName(input: ByteReader): BoundValue {
   const { bytes, at } = input;
   const { length } = named;
   if (bytes[at] === TAG_TEXT && bytes[at + 1] === length) {
@@ -79,8 +91,7 @@ export function readArguments(input: ByteReader, isValue: boolean): BoundValue[]
   if (count === 0 || count > MOST_ARGUMENTS) throw malformed('arguments of a write to a cache');
   const args: unknown[] = [readName(input), null, null, null, null, null, null];
   for (let i = 1; i < count; i++) {
-    const tag = input.bytes[input.at];
-    const stays = isValue && i === 2 && (tag === TAG_TEXT || tag === TAG_BLOB);
+    const stays = isValue && i === 2 && isContent(input.bytes[input.at]);
     args[i] = stays ? new EncodedContent(input) : readValue(input);
   }
   input.finish();

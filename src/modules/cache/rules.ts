@@ -84,6 +84,16 @@ function valueIn(given: unknown): EncodedContent {
   throw badRequest('the value in a cache is bytes or a text of JSON');
 }
 
+/** Half of the room at most, so that its key finds a place, too. */
+export function mostValueBytes({ settings }: CacheMoment): number {
+  return Math.min(settings.valueBytes, settings.cacheBytes / 2);
+}
+
+/** What a `set` answers that wrote this version, and was not asked what was there. */
+export function wasSet(version: number): StatementResult {
+  return answer(undefined, version, true);
+}
+
 /** See `SET`. */
 export const set: CacheRule = (args) => {
   const cache = nameIn(args[0]);
@@ -94,9 +104,7 @@ export const set: CacheRule = (args) => {
   const keepsTtl = args[5] === 1;
   const previous = args[6] === 1;
   return (store, at) => {
-    const { valueBytes, cacheBytes } = at.settings;
-    // Half of the room at most, so that its key finds a place, too.
-    refuseLarge(value, Math.min(valueBytes, cacheBytes / 2), 'a cache', 'cacheBytes');
+    refuseLarge(value, mostValueBytes(at), 'a cache', 'cacheBytes');
     const old = condition !== null || keepsTtl || previous ? store.get(cache, key) : undefined;
     if (!holds(condition, old)) return unmet(cache, key, old, previous, at);
     const endsAt = keepsTtl && old !== undefined ? old.endsAt : at.elapsed + ttlMs;

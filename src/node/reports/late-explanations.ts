@@ -3,7 +3,7 @@ import type { SchemaSource } from '../../state-machine/contract.ts';
 import type { shorten, statementOf } from '../../telemetry/statement-text.ts';
 import { mapErrors } from '../../wire/constraint-notes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import type { CommandOutcome } from '../../wire/result.ts';
+import { type CommandOutcome, failureOf } from '../../wire/result.ts';
 import type { Metric } from '../contract.ts';
 import type { explain } from './explain.ts';
 import type { withTexts } from './metric-texts.ts';
@@ -62,12 +62,7 @@ export class Explaining {
 
   /** Tells what became of a write, which may hold errors of single statements. */
   outcome(outcome: CommandOutcome, tell: (outcome: CommandOutcome) => void): void {
-    let fails = false;
-    mapErrors(outcome, (error) => {
-      fails = true;
-      return error;
-    });
-    if (!fails) tell(outcome);
+    if (failureOf(outcome) === null) tell(outcome);
     else this.#whenReady(() => tell(mapErrors(outcome, (error) => this.#told(error))));
   }
 

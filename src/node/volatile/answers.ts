@@ -2,12 +2,22 @@
  * The outcomes that one sender has not acknowledged. They take room by their number, not by how far their sequences lie apart:
  * anybody may begin a session here, at any sequence.
  */
+import { wasSet } from '../../modules/cache/rules.ts';
 import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 
+/** What became of a write. Of most it is enough to know the version that they set, which takes no object on any replica. */
+export type Answer = CommandOutcome | number;
+
+/** An answer as the entry `index` gives it. */
+export function outcomeOf(answer: Answer, index: number): CommandOutcome {
+  if (typeof answer !== 'number') return answer;
+  return { ok: true, index, result: { type: 'statement', result: wasSet(answer) } };
+}
+
 /** Hears of outcomes that are not kept any more. */
 export interface Dropping {
-  drop(outcome: CommandOutcome): void;
+  drop(answer: Answer): void;
 }
 
 /** See the file's comment. */
@@ -15,9 +25,9 @@ export class KeptAnswers {
   /** The first sequence that is not acknowledged. */
   base: number;
   /** Of the sequences from `#first` on without a gap, as nearly all are: a map costs a write three times as much. */
-  readonly #run: CommandOutcome[];
+  readonly #run: Answer[];
   #first: number;
-  readonly #others: Map<number, CommandOutcome>;
+  readonly #others: Map<number, Answer>;
 
   /** Empty, or a copy. */
   constructor(original?: KeptAnswers) {
@@ -27,21 +37,21 @@ export class KeptAnswers {
     this.#others = new Map(original ? original.#others : []);
   }
 
-  get(sequence: number): CommandOutcome | undefined {
+  get(sequence: number): Answer | undefined {
     const at = sequence - this.#first;
     return at >= 0 && at < this.#run.length ? this.#run[at] : this.#others.get(sequence);
   }
 
   /** `sequence` has none yet. */
-  add(sequence: number, outcome: CommandOutcome): void {
+  add(sequence: number, answer: Answer): void {
     if (this.#run.length === 0) this.#first = sequence;
-    if (sequence === this.#first + this.#run.length) this.#run.push(outcome);
-    else this.#others.set(sequence, outcome);
+    if (sequence === this.#first + this.#run.length) this.#run.push(answer);
+    else this.#others.set(sequence, answer);
   }
 
   /** All of them, each behind its sequence. */
-  *entries(): Generator<[number, CommandOutcome]> {
-    for (const [at, outcome] of this.#run.entries()) yield [this.#first + at, outcome];
+  *entries(): Generator<[number, Answer]> {
+    for (const [at, answer] of this.#run.entries()) yield [this.#first + at, answer];
     yield* this.#others;
   }
 
@@ -50,7 +60,7 @@ export class KeptAnswers {
     const { base } = this;
     const dropped = this.#run.splice(0, acknowledged - this.#first);
     this.#first += dropped.length;
-    for (const outcome of dropped) keeper.drop(outcome);
+    for (const answer of dropped) keeper.drop(answer);
     if (acknowledged - base <= this.#others.size) {
       for (let sequence = base; sequence < acknowledged; sequence++) this.#drop(sequence, keeper);
     } else {
@@ -61,19 +71,20 @@ export class KeptAnswers {
   }
 
   #drop(sequence: number, keeper: Dropping): void {
-    const outcome = this.#others.get(sequence);
-    if (outcome === undefined) return;
+    const answer = this.#others.get(sequence);
+    if (answer === undefined) return;
     this.#others.delete(sequence);
-    keeper.drop(outcome);
+    keeper.drop(answer);
   }
 
   /** Appends them to a snapshot. */
   write(out: ByteWriter): void {
     out.uint(this.base);
     out.uint(this.#run.length + this.#others.size);
-    for (const [sequence, outcome] of this.entries()) {
+    for (const [sequence, answer] of this.entries()) {
       out.uint(sequence);
-      writeOutcome(out, outcome);
+      out.uint(typeof answer === 'number' ? answer : 0);
+      if (typeof answer !== 'number') writeOutcome(out, answer);
     }
   }
 
@@ -81,7 +92,8 @@ export class KeptAnswers {
   static read(input: ByteReader): KeptAnswers {
     const answers = new KeptAnswers();
     answers.base = input.uint();
-    for (let left = input.uint(); left > 0; left--) answers.add(input.uint(), readOutcome(input));
+    for (let left = input.uint(); left > 0; left--)
+      answers.add(input.uint(), input.uint() || readOutcome(input));
     return answers;
   }
 }

@@ -18,6 +18,7 @@ import { overloaded } from '../overloaded.ts';
 import { lateRead } from '../reads/read-gate.ts';
 import { Scans } from '../reads/scans.ts';
 import { NO_SESSION } from '../writes/no-session.ts';
+import { OwnSession } from '../writes/own-session.ts';
 import type { VolatilePart } from './contract.ts';
 import { VolatileGroup, type VolatileHost } from './group.ts';
 
@@ -34,10 +35,8 @@ export class VolatileCaches implements VolatilePart {
   readonly #node: VolatileHost;
   readonly group: VolatileGroup;
   readonly #scans: Scans;
-  /** The session of writes that bring none: its next sequence, the lowest unanswered one, and those answered above that. */
-  #sequence = 1;
-  #floor = 1;
-  readonly #answered = new Set<number>();
+  /** The session of writes that bring none. */
+  readonly #session: OwnSession;
   /** 0 when it has arrived. */
   #arrivesBy: number;
   readonly #lookups = new Lookups();
@@ -45,6 +44,7 @@ export class VolatileCaches implements VolatilePart {
   constructor(node: VolatileHost) {
     this.#node = node;
     this.group = new VolatileGroup(node);
+    this.#session = new OwnSession(this.group.links.self);
     this.#scans = new Scans(node.options.platform);
     this.#arrivesBy = node.waiting() === '' ? 0 : node.now() + ARRIVAL_MS;
   }
@@ -59,19 +59,16 @@ export class VolatileCaches implements VolatilePart {
 
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     const { proposals } = this.group.replica;
-    const isOwn = !request.session && !request.key;
     const header = this.#headerOf(request);
     const open = header.sequence - header.acknowledged;
     // Every node keeps a slot for each sequence in between.
-    const least = isOwn ? WINDOW : SETTINGS.sessionWindow.default;
+    const least = header === this.#session ? WINDOW : SETTINGS.sessionWindow.default;
     if (open >= least && open >= this.#node.replica.stateMachine.settings()['sessionWindow']!) {
       throw new QuorliteError('OVERLOADED', 'too many writes to volatile caches are unanswered');
     }
-    const write = proposals.submit(request, header, isOwn, (outcome) => {
-      if (isOwn) this.#settle(header.sequence);
+    const write = proposals.submit(request, header, (outcome) => {
       done(outcome.ok ? { ok: true, index: 0, result: outcome.result } : { ...outcome, index: 0 });
     });
-    if (isOwn) this.#sequence++;
     return () =>
       proposals.abandon(
         write,
@@ -81,17 +78,8 @@ export class VolatileCaches implements VolatilePart {
 
   #headerOf({ session, key }: WriteRequest): CommandHeader {
     if (key) return { ...NO_SESSION, key };
-    return {
-      session: session?.id ?? this.group.links.self,
-      sequence: session?.sequence ?? this.#sequence,
-      acknowledged: session?.acknowledged ?? this.#floor,
-    };
-  }
-
-  #settle(sequence: number): void {
-    if (sequence !== this.#floor) this.#answered.add(sequence);
-    else if (this.#answered.size === 0) this.#floor++;
-    else while (this.#answered.delete(++this.#floor));
+    if (!session) return this.#session;
+    return { session: session.id, sequence: session.sequence, acknowledged: session.acknowledged };
   }
 
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {

@@ -5,6 +5,7 @@
 
 import { readArguments } from '../../modules/cache/encoded.ts';
 import { CLEAR, DELETE, SET, VOLATILE_CODES } from '../../modules/cache/operations.ts';
+import { setPlain } from '../../modules/cache/plain-set.ts';
 import { type CacheMoment, type CacheRule, clear, remove, set } from '../../modules/cache/rules.ts';
 import { readEntries } from '../../modules/cache/store/frozen.ts';
 import { Store } from '../../modules/cache/store/store.ts';
@@ -13,10 +14,12 @@ import { CommandReader } from '../../wire/command.ts';
 import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import { type Answer, outcomeOf } from './answers.ts';
 import { Senders, writeSender } from './senders.ts';
 
+const SET_CODE = VOLATILE_CODES + SET.code;
 const RULES: ReadonlyMap<number, CacheRule> = new Map([
-  [VOLATILE_CODES + SET.code, set],
+  [SET_CODE, set],
   [VOLATILE_CODES + DELETE.code, remove],
   [VOLATILE_CODES + CLEAR.code, clear],
 ]);
@@ -32,6 +35,8 @@ export interface Bounds {
   /** The highest version that may be given. */
   readonly ceiling: number;
 }
+
+type Moment = CacheMoment & { readonly settings: Bounds };
 
 /** Appends what stands in the place of an entry's seed. */
 export function writeBounds(out: ByteWriter, bounds: Bounds): void {
@@ -67,39 +72,43 @@ export class VolatileMachine {
     this.store = new Store(seed);
   }
 
-  /** Applies an entry of commands, and tells what became of each; returns how many entries of caches were evicted. */
-  apply({ bytes, index }: Entry, tell: (ordinal: number, outcome: CommandOutcome) => void): number {
+  /** Applies an entry of commands, and tells what became of each if anybody asks; returns how many entries of caches were evicted. */
+  apply(
+    { bytes, index }: Entry,
+    tell: ((ordinal: number, outcome: CommandOutcome) => void) | null,
+  ): number {
     const { store } = this;
     // Behind the time of day, which nothing here depends on.
     const input = new ByteReader(bytes, ENTRY_HEADER_BYTES + 8);
     const at = { elapsed: input.f64(), settings: readBounds(input), strict: false };
-    const { ceiling } = at.settings;
     const count = input.u32();
     const command = new CommandReader();
-    const run = (): CommandOutcome =>
-      this.#run(new ByteReader(bytes, command.start, input.at), index, at, ceiling);
+    const run = (): Answer => this.#run(bytes, command.start, input.at, index, at);
     store.now = at.elapsed;
     this.#senders.begin(at.elapsed);
     for (let ordinal = 0; ordinal < count; ordinal++) {
       command.next(input);
       const isTick = command.session === 0 && command.key === undefined;
-      tell(
-        ordinal,
-        isTick
-          ? { ok: true, index, result: { type: 'done' } }
-          : this.#senders.once(command, index, run),
-      );
+      const answer: Answer = isTick
+        ? { ok: true, index, result: { type: 'done' } }
+        : this.#senders.once(command, index, run);
+      tell?.(ordinal, outcomeOf(answer, index));
     }
     return store.tidy(count, at.settings);
   }
 
-  #run(input: ByteReader, index: LogIndex, at: CacheMoment, ceiling: number): CommandOutcome {
+  #run(bytes: Uint8Array, start: number, end: number, index: LogIndex, at: Moment): Answer {
     const { store } = this;
+    const isExhausted = store.version >= at.settings.ceiling;
     try {
-      const rule = RULES.get(input.u8());
+      if (bytes[start] === SET_CODE && !isExhausted) {
+        const version = setPlain(store, new ByteReader(bytes, start + 1, end), at);
+        if (version > 0) return version;
+      }
+      const rule = RULES.get(bytes[start]!);
       if (rule === undefined) throw malformed('no write to a volatile cache');
-      const args = readArguments(input, rule === set);
-      if (rule === set && store.version >= ceiling) {
+      const args = readArguments(new ByteReader(bytes, start + 1, end), rule === set);
+      if (rule === set && isExhausted) {
         throw new QuorliteError(
           'OVERLOADED',
           'volatile caches wait for the main log to reserve more versions',

@@ -97,8 +97,6 @@ export class VolatileReplica implements TransferHost {
       },
       wake: () => this.wake(),
       needsOwnEntry: () => false,
-      // A mistake costs nothing in this log: it is found when it is applied.
-      validate() {},
       level: () => node.replica.stateMachine.level,
       maxEntryBytes: () => node.replica.stateMachine.settings()['entryBytes']!,
       whenApplied: (index, run) => void this.#waiters.wait(index, run),
@@ -261,9 +259,10 @@ export class VolatileReplica implements TransferHost {
     const { index, term, kind } = entry;
     const writes = this.proposals.takeWaiters(index, term);
     if (kind === EntryKind.commands) {
-      this.evictions += this.machine.apply(entry, (ordinal, outcome) => {
-        if (writes !== null) this.proposals.answer(writes[ordinal]!, outcome);
-      });
+      this.evictions += this.machine.apply(
+        entry,
+        writes && ((ordinal, outcome) => this.proposals.answer(writes[ordinal]!, outcome)),
+      );
     } else if (kind === EntryKind.membership) {
       this.#pacer.flush();
       this.raft.applyMembership(entry);

@@ -8,7 +8,7 @@ import type { CommandHeader } from '../../wire/command.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { readValue, writeValue } from '../../wire/value.ts';
-import { KeptAnswers } from './answers.ts';
+import { type Answer, KeptAnswers } from './answers.ts';
 
 /** A sender that is silent for so long is forgotten, replicated milliseconds. */
 const SENDER_MS = 600_000;
@@ -59,7 +59,7 @@ export class Senders {
   }
 
   /** What became of a command of the entry `index`: what `run` gives, unless it was here before. */
-  once(command: CommandHeader, index: number, run: () => CommandOutcome): CommandOutcome {
+  once(command: CommandHeader, index: number, run: () => Answer): Answer {
     const { key, acknowledged } = command;
     const hash = key ? key.hash.join() : '';
     const sender = this.#find(key ? `${key.key}\n${key.scope}` : command.session, hash);
@@ -102,13 +102,13 @@ export class Senders {
     return sender;
   }
 
-  #keep(outcome: CommandOutcome): void {
+  #keep(outcome: Answer): void {
     this.#outcomes++;
     this.#keptBytes += bytesOf(outcome);
   }
 
   /** An outcome is not kept any more. */
-  drop(outcome: CommandOutcome): void {
+  drop(outcome: Answer): void {
     this.#outcomes--;
     this.#keptBytes -= bytesOf(outcome);
   }
@@ -139,8 +139,8 @@ export function writeSender(out: ByteWriter, { name, hash, used, answers }: Send
   answers.write(out);
 }
 
-function bytesOf(outcome: CommandOutcome): number {
-  if (!outcome.ok || outcome.result.type !== 'statement') return 0;
+function bytesOf(outcome: Answer): number {
+  if (typeof outcome === 'number' || !outcome.ok || outcome.result.type !== 'statement') return 0;
   return (outcome.result.result.rows?.[0]?.[0] as string | Uint8Array | null)?.length ?? 0;
 }
 

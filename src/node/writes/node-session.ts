@@ -10,6 +10,7 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
 import { NO_SESSION } from './no-session.ts';
+import { OwnSession } from './own-session.ts';
 import type { PendingWrite } from './pending-write.ts';
 import type { Proposals } from './proposals.ts';
 import { noAnswer } from './write-errors.ts';
@@ -35,16 +36,10 @@ export interface WriteHandle {
 /** The node's own session and the writes that wait for it to open. */
 export class NodeSession {
   readonly #node: NodeInside;
-  /** 0 while there is none. */
-  #session = 0;
+  #session: OwnSession | null = null;
   /** The id that is being opened, again and again until the cluster says that it is; 0 when none is. */
   #wanted = 0;
   #opening = false;
-  #nextSequence = 1;
-  /** The lowest sequence that is not answered. */
-  #floor = 1;
-  /** Answered sequences above the floor. */
-  readonly #answered = new Set<number>();
   #waiting: Waiting[] = [];
 
   constructor(node: NodeInside) {
@@ -57,7 +52,7 @@ export class NodeSession {
 
   /** Opens the session ahead of the first write. */
   open(): void {
-    if (this.#session !== 0 || this.#opening) return;
+    if (this.#session !== null || this.#opening) return;
     this.#opening = true;
     const { platform, limits } = this.#node.options;
     this.#wanted ||= randomId(platform.entropy);
@@ -67,7 +62,7 @@ export class NodeSession {
       timeoutMs: limits.requestTimeoutMs,
     };
     try {
-      this.#proposals().submit(operation, NO_SESSION, true, (outcome) => {
+      this.#proposals().submit(operation, NO_SESSION, (outcome) => {
         this.#opened(session, outcome);
       });
     } catch (error) {
@@ -86,19 +81,12 @@ export class NodeSession {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#wanted = 0;
-    if (outcome.ok) this.#begin(session);
+    if (outcome.ok) this.#session = new OwnSession(session);
     for (const { request, deadline, done, handle } of waiting) {
       const left = { ...request, timeoutMs: deadline - this.#node.now() };
       if (!outcome.ok) done(refused(outcome.error));
       else this.#trySubmit(left, done, handle);
     }
-  }
-
-  #begin(session: number): void {
-    this.#session = session;
-    this.#nextSequence = 1;
-    this.#floor = 1;
-    this.#answered.clear();
   }
 
   #trySubmit(request: WriteRequest, done: Done, handle: WriteHandle): void {
@@ -112,7 +100,7 @@ export class NodeSession {
   /** Runs a write under the node's session. Throws like `Proposals.submit`. */
   write(request: WriteRequest, done: Done): WriteHandle {
     const handle: WriteHandle = { write: null, abandoned: false };
-    if (this.#session === 0) this.#wait(request, done, handle);
+    if (this.#session === null) this.#wait(request, done, handle);
     else this.#submit(request, done, handle);
     return handle;
   }
@@ -150,34 +138,22 @@ export class NodeSession {
 
   #submit(request: WriteRequest, done: Done, handle: WriteHandle): void {
     const { sessionWindow = 1024 } = this.#node.replica.stateMachine.settings();
-    if (this.#nextSequence - this.#floor >= sessionWindow) {
+    const session = this.#session!;
+    if (session.sequence - session.acknowledged >= sessionWindow) {
       throw overloaded('writes of this node are unanswered (cluster setting sessionWindow)');
     }
-    const session = this.#session;
-    const sequence = this.#nextSequence;
-    const header = { session, sequence, acknowledged: this.#floor };
-    const write = this.#proposals().submit(request, header, true, (outcome) => {
-      if (session === this.#session) this.#settle(sequence);
-      if (!outcome.ok && outcome.error.code === 'SESSION_EXPIRED') {
-        this.#expired(session, request, write, done, handle);
-      } else {
-        done(outcome);
-      }
+    const write = this.#proposals().submit(request, session, (outcome) => {
+      if (outcome.ok || outcome.error.code !== 'SESSION_EXPIRED') done(outcome);
+      else this.#expired(request, write, done, handle);
     });
     handle.write = write;
-    this.#nextSequence++;
   }
 
   /** The session is unknown to the cluster. What was sent only once was certainly not applied, and goes again. */
-  #expired(
-    session: number,
-    request: WriteRequest,
-    write: PendingWrite,
-    done: Done,
-    handle: WriteHandle,
-  ): void {
-    if (session === this.#session) this.#session = 0;
-    const timeoutMs = write.deadline - this.#node.now();
+  #expired(request: WriteRequest, write: PendingWrite, done: Done, handle: WriteHandle): void {
+    if (write.own === this.#session) this.#session = null;
+    // A write that was applied here has no deadline any more.
+    const timeoutMs = Math.min(write.deadline - this.#node.now(), request.timeoutMs);
     if (write.attempts > 1 || handle.abandoned || timeoutMs <= 0) {
       const outcome = write.attempts > 1 ? 'unknown' : 'not-applied';
       const message = "the node's session ended meanwhile";
@@ -187,20 +163,11 @@ export class NodeSession {
     handle.write = null;
     const again = { ...request, timeoutMs };
     try {
-      if (this.#session === 0) this.#wait(again, done, handle);
+      if (this.#session === null) this.#wait(again, done, handle);
       else this.#submit(again, done, handle);
     } catch (error) {
       done(refused(asQuorliteError(error)));
     }
-  }
-
-  #settle(sequence: number): void {
-    if (sequence !== this.#floor) {
-      this.#answered.add(sequence);
-      return;
-    }
-    this.#floor++;
-    while (this.#answered.delete(this.#floor)) this.#floor++;
   }
 }
 

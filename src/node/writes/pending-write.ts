@@ -1,6 +1,7 @@
 /** What a node knows of a write that waits for its outcome: deadline, attempts, where its bytes are. */
 import { type BatchBuilder, decodeCommand } from '../../wire/command.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import type { OwnSession } from './own-session.ts';
 
 /** One write that waits for its outcome. */
 export interface PendingWrite {
@@ -8,8 +9,8 @@ export interface PendingWrite {
   done: ((outcome: CommandOutcome) => void) | null;
   /** Monotonic milliseconds; Infinity for those that another node watches over. */
   deadline: number;
-  /** True when it took a sequence of this node's own session. */
-  readonly own: boolean;
+  /** The session of this node that it took its sequence of. */
+  readonly own: OwnSession | null;
   readonly sequence: number;
   /** Bytes that may have left this process, or entered the log, how often: decides whether the outcome is unknown. */
   attempts: number;
@@ -35,7 +36,7 @@ export interface PendingWrite {
 export function pendingWrite(
   done: (outcome: CommandOutcome) => void,
   deadline: number,
-  own: boolean,
+  own: OwnSession | null,
   sequence: number,
 ): PendingWrite {
   return {

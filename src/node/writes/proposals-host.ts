@@ -28,7 +28,8 @@ export interface ProposalsHost {
   wake(): void;
   /** Whether a command must have an entry to itself. */
   needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean;
-  validate(body: Uint8Array): void;
+  /** Absent where a mistake costs nothing, and is found when it is applied. */
+  validate?(body: Uint8Array): void;
   /** Feature level in force. */
   level(): number;
   maxEntryBytes(): number;

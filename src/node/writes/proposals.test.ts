@@ -67,7 +67,6 @@ class Stage {
     return this.proposals.submit(
       { operation: (out) => writeOperation(out, operation), timeoutMs },
       { session: 1, sequence, acknowledged: 1 },
-      false,
       (outcome) => {
         expect(this.outcomes.has(sequence), 'answered once').toBe(false);
         this.outcomes.set(sequence, outcome);

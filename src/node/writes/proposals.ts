@@ -23,6 +23,7 @@ import { codeOf, encodeCommand, operationBytes } from './encode-command.ts';
 import { Forwarding } from './forwarding.ts';
 import { InFlight } from './in-flight.ts';
 import { NO_SESSION } from './no-session.ts';
+import { OwnSession } from './own-session.ts';
 import {
   bodyOf,
   commandBytes,
@@ -92,11 +93,10 @@ export class Proposals {
     return this.#inFlight.current < MAX_BATCHES_IN_FLIGHT;
   }
 
-  /** Takes a write in; `header` names its session. Throws `OVERLOADED`, `BAD_REQUEST` and the like: nothing was taken then. */
+  /** Takes a write in; `header` names its session, and goes on to its next sequence if it is one of this node. Throws `OVERLOADED`, `BAD_REQUEST` and the like: nothing was taken then. */
   submit(
     request: WriteRequest,
     header: CommandHeader,
-    own: boolean,
     done: (outcome: CommandOutcome) => void,
   ): PendingWrite {
     this.#admit(codeOf(request));
@@ -111,10 +111,10 @@ export class Proposals {
       if (typeof operation === 'function') {
         operation(builder.writer);
         if (this.#wantsLook(builder.writer.bytes, bodyAt)) {
-          this.#host.validate(builder.writer.bytes.subarray(bodyAt, builder.writer.length));
+          this.#host.validate?.(builder.writer.bytes.subarray(bodyAt, builder.writer.length));
         }
       } else {
-        this.#host.validate(operation);
+        this.#host.validate?.(operation);
         // What is forwarded needs its own text.
         if (this.#leading) builder.writeEncoded(operation);
         else builder.writer.raw(operation);
@@ -122,7 +122,7 @@ export class Proposals {
       const bytes = builder.writer.length - bodyAt + builder.textBytes;
       if (bytes + 1024 + 3 * (request.scope?.length ?? 0) > this.#host.maxEntryBytes())
         throw tooLarge(bytes);
-      return this.#enter(batch, bodyAt, own, header.sequence, request.timeoutMs, done);
+      return this.#enter(batch, bodyAt, header, request.timeoutMs, done);
     } catch (error) {
       builder.cancel();
       this.#batches.refused(batch);
@@ -153,14 +153,15 @@ export class Proposals {
   #enter(
     batch: Batch,
     bodyAt: number,
-    own: boolean,
-    sequence: number,
+    header: CommandHeader,
     timeoutMs: number,
     done: (outcome: CommandOutcome) => void,
   ): PendingWrite {
     const { builder } = batch;
     const manner = this.#manner(builder.writer.bytes, bodyAt, builder.writer.length);
-    const write = pendingWrite(done, this.#host.now() + timeoutMs, own, sequence);
+    const own = header instanceof OwnSession ? header : null;
+    const write = pendingWrite(done, this.#host.now() + timeoutMs, own, header.sequence);
+    if (own) own.sequence++;
     write.builder = builder;
     write.start = builder.end();
     write.end = builder.bytes;
@@ -227,7 +228,7 @@ export class Proposals {
         known.done = done;
         return;
       }
-      this.#host.validate(body);
+      this.#host.validate?.(body);
       this.#take(command, sequence, body, done);
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
@@ -258,7 +259,7 @@ export class Proposals {
     body: Uint8Array,
     done: (outcome: CommandOutcome) => void,
   ): void {
-    const write = pendingWrite(done, Number.POSITIVE_INFINITY, false, sequence);
+    const write = pendingWrite(done, Number.POSITIVE_INFINITY, null, sequence);
     write.command = command;
     write.bytes = command.length;
     this.#waiting.push(write);
@@ -406,6 +407,7 @@ export class Proposals {
     if (!done) return;
     write.done = null;
     this.#waiting.remove(write);
+    write.own?.settle(write.sequence);
     if (write.forwardedAs !== 0) this.#forwarding.forget(write);
     done(outcome);
   }

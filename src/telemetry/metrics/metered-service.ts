@@ -1,6 +1,7 @@
 /** Which calls of a door are counted and timed. The meter stands in front of rights and limits: it sees what the caller sees. */
 import type { Callback, NodeService } from '../../node/contract.ts';
-import { failureOf, readName, writeName } from '../operation-names.ts';
+import { failureOf } from '../../wire/result.ts';
+import { readName, writeName } from '../operation-names.ts';
 import { overriding } from '../overriding.ts';
 import type { RequestMeter } from './requests.ts';
 

@@ -1,7 +1,8 @@
 /** The spans of a remote client: one for each call, however often it is sent. */
 import type { CallLimits, Driver } from '../../client/driver.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
-import { failureOf, readName, waitsForNews, writeName } from '../operation-names.ts';
+import { failureOf } from '../../wire/result.ts';
+import { readName, waitsForNews, writeName } from '../operation-names.ts';
 import { type Answered, answerAttributes, readAttributes, writeAttributes } from './attributes.ts';
 import type { SpanAttributes, Tracer } from './contract.ts';
 

@@ -1,7 +1,8 @@
 /** The spans of a node: one for each request, and below that of a write its way through the log. */
 import type { Callback, NodeService, QueryRequest } from '../../node/contract.ts';
 import type { Clock } from '../../platform/contract.ts';
-import { failureOf, readName, waitsForNews, writeName } from '../operation-names.ts';
+import { failureOf } from '../../wire/result.ts';
+import { readName, waitsForNews, writeName } from '../operation-names.ts';
 import { type Answered, answerAttributes, readAttributes, writeAttributes } from './attributes.ts';
 import type { NodeTracing, SpanAttributes, TraceParent, Tracer } from './contract.ts';
 import { Timeline } from './timeline.ts';

@@ -50,8 +50,9 @@ export class KeyIndex {
     this.#freeSlots.push(slot);
   }
 
-  /** The segment of the entry whose body begins with the first `length` bytes of `key`. */
-  find(shelf: Shelf, key: Uint8Array, length: number, hash: number): Segment | null {
+  /** The segment of the entry whose body begins with `key[start, end)`. */
+  find(shelf: Shelf, key: Uint8Array, start: number, end: number, hash: number): Segment | null {
+    const length = end - start;
     const table = this.#tables[hash & (TABLES - 1)]!;
     const mask = table.length - 2;
     for (let cell = homeOf(hash, mask); table[cell] !== 0; cell = (cell + 2) & mask) {
@@ -60,7 +61,7 @@ export class KeyIndex {
       const at = (table[cell + 1]! & OFFSET) * 8;
       const { bytes } = segment;
       let same = 0;
-      while (same < length && bytes[at + BODY + same] === key[same]) same++;
+      while (same < length && bytes[at + BODY + same] === key[start + same]) same++;
       if (same < length || segment.shelf(at) !== shelf) continue;
       this.foundAt = at;
       return segment;

@@ -64,21 +64,42 @@ export class Store implements CacheStore {
   }
 
   put(cache: string, key: string, value: EncodedContent, endsAt: number): number {
-    const segments = this.#segments;
     const shelf = this.#shelves.get(cache) ?? this.#open(cache);
     const hash = this.#hash(shelf.seed, key);
     const old = this.#find(shelf, hash);
     const { bytes, length } = this.#key;
     const bodyBytes = length + value.end - value.start;
-    const version = ++this.version;
-    const segment = segments.withRoom(bodyBytes, version);
-    const at = segment.add(shelf, version, endsAt, bodyBytes);
+    const segment = this.#segments.withRoom(bodyBytes, ++this.version);
+    const at = segment.add(shelf, this.version, endsAt, bodyBytes);
     copyBytes(bytes, 0, length, segment.bytes, at + BODY);
     copyBytes(value.bytes, value.start, value.end, segment.bytes, at + BODY + length);
-    segments.came(segment, at, hash);
+    return this.#enter(segment, at, hash, old);
+  }
+
+  /** `put` of `bytes[start, end)`: a key up to `keyEnd` and a value, both written as `put` would. */
+  putBody(
+    cache: string,
+    bytes: Uint8Array,
+    start: number,
+    keyEnd: number,
+    end: number,
+    endsAt: number,
+  ): number {
+    const shelf = this.#shelves.get(cache) ?? this.#open(cache);
+    const hash = hashOf(shelf.seed, bytes, start, keyEnd);
+    const old = this.#segments.index.find(shelf, bytes, start, keyEnd, hash);
+    const segment = this.#segments.withRoom(end - start, ++this.version);
+    const at = segment.add(shelf, this.version, endsAt, end - start);
+    copyBytes(bytes, start, end, segment.bytes, at + BODY);
+    return this.#enter(segment, at, hash, old);
+  }
+
+  /** A new entry takes the place of the one that was just found in `old`. Returns its version. */
+  #enter(segment: Segment, at: number, hash: number, old: Segment | null): number {
+    this.#segments.came(segment, at, hash);
     this.#countEntry(segment, at, 1);
-    if (old !== null) this.#drop(old, segments.index.foundAt);
-    return version;
+    if (old !== null) this.#drop(old, this.#segments.index.foundAt);
+    return this.version;
   }
 
   remove(cache: string, key: string): void {
@@ -187,7 +208,7 @@ export class Store implements CacheStore {
   }
 
   #find(shelf: Shelf, hash: number): Segment | null {
-    return this.#segments.index.find(shelf, this.#key.bytes, this.#key.length, hash);
+    return this.#segments.index.find(shelf, this.#key.bytes, 0, this.#key.length, hash);
   }
 
   #open(name: string): Shelf {
