@@ -15,8 +15,9 @@ const wholeDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const TWO_32 = 4294967296;
 /** Integers are split here: 28 bits are four groups of seven, and 53 − 28 fit into 32-bit arithmetic. */
 const TWO_28 = 268435456;
-/** Up to this many UTF-16 units, copying ASCII by hand beats `TextEncoder`. */
+/** Up to this many UTF-16 units, copying ASCII by hand beats `TextDecoder`, and `TextEncoder`. */
 const SHORT_TEXT = 48;
+const SHORT_WRITTEN = 80;
 /** Texts of so many bytes are worth a closer look. */
 const LONG_TEXT = 16 * 1024;
 /** Units of short texts, by length. A text that is joined unit by unit stays a chain of pieces, thirty times its size. */
@@ -149,7 +150,7 @@ export class ByteWriter {
    */
   text(value: string, given?: string): void {
     const units = value.length;
-    if (units <= SHORT_TEXT) {
+    if (units <= SHORT_WRITTEN) {
       this.reserve(units + 1);
       const { bytes, length } = this;
       let i = 0;

@@ -159,11 +159,20 @@ export class BatchBuilder {
     this.count--;
   }
 
-  /** Appends a command that is already encoded (forwarded by another node). */
-  append(command: Uint8Array): void {
-    this.writer.raw(command);
-    this.#above.forget();
-    this.count++;
+  /** Appends a command that is already encoded (forwarded by another node). With its `body`, which ends it, it may lose its text. */
+  append(command: Uint8Array, body?: Uint8Array): void {
+    const { writer } = this;
+    this.#above.begin();
+    if (body?.[0] !== Op.execute) {
+      writer.raw(command);
+      this.#above.forget();
+      this.count++;
+      return;
+    }
+    writer.raw(command.subarray(0, command.length - body.length));
+    this.#bodyAt = writer.length;
+    this.writeEncoded(body);
+    this.end();
   }
 
   /** A copy of a command that stands alone, with its text where it only referred to one. */

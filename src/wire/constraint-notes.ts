@@ -9,7 +9,7 @@ import type { ByteReader, ByteWriter } from './bytes.ts';
 import type { Constraint } from './constraint.ts';
 import { amendError, type QuorliteError } from './error.ts';
 import { readJsonText } from './json-text.ts';
-import type { CommandOutcome } from './result.ts';
+import { type CommandOutcome, failureOf } from './result.ts';
 
 /** Calls `map` for each error of an outcome; 0 is its own, 1 that of the first statement. */
 export function mapErrors(
@@ -30,6 +30,7 @@ export function mapErrors(
 
 /** Appends the notes behind an outcome; nothing when there are none. */
 export function writeConstraintNotes(out: ByteWriter, outcome: CommandOutcome): void {
+  if (failureOf(outcome) === null) return;
   const notes: (readonly [place: number, constraint: Constraint])[] = [];
   mapErrors(outcome, (error, place) => {
     if (error.constraint !== undefined) notes.push([place, error.constraint]);

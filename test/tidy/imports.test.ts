@@ -61,6 +61,7 @@ const FACES: { readonly [file: string]: string } = {
   arguments: 'state-machine',
   rules: 'state-machine',
   encoded: 'state-machine',
+  'plain-set': 'state-machine',
   lookups: 'state-machine',
   section: 'state-machine',
   staged: 'state-machine',

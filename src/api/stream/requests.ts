@@ -115,13 +115,13 @@ export class Requests implements OpenRequests {
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
-    this.#hold(request, { bytes, cancel: nothing });
+    const running = { bytes, cancel: nothing };
+    this.#hold(request, running);
     const submit = (operation: Uint8Array): void => {
-      const cancel = this.context.service.write(
+      running.cancel = this.context.service.write(
         { operation, session, timeoutMs, trace },
         (outcome) => this.#answerWrite(request, outcome),
       );
-      this.#replace(request, { bytes, cancel });
     };
     // Only these may need code that comes late: a setting may turn the change feed on.
     const isPlain = !hasCalls(operation, 0) && operation[0] !== Op.settings;

@@ -105,8 +105,13 @@ export class Dispatcher implements Dispatching {
     this.#calls.set(call.id, call);
     this.#bytes += call.bytes;
     this.#deadlines.watch(call.deadline);
-    this.#wait(call);
     this.#router.expect(call.listens);
+    const connection = this.isWanted() ? null : this.#router.active;
+    if (connection?.hasRoom() && (!isKeyed(call) || this.#sessions.prepare(call))) {
+      this.#send(call, connection);
+      return;
+    }
+    this.#wait(call);
     this.#pump();
   }
 

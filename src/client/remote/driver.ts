@@ -13,19 +13,27 @@ import type { Dispatching } from './dispatcher.ts';
 import { type ClientClock, randomFraction } from './runtime.ts';
 import { ExportCall, RowsCall } from './stream-calls.ts';
 
+/** Calls share buffers of this size: one for each would cost as much as the rest of a call. */
+const SHARED_BYTES = 4096;
+
 /** A driver over connections to nodes, which a dispatcher has. `streamCreditBytes` may be on their way to one stream. */
 export function createRemoteDriver(
   dispatcher: Dispatching,
   clock: ClientClock,
   streamCreditBytes: number,
 ): Driver {
-  const scratch = new ByteWriter(1024);
+  let shared = new ByteWriter(SHARED_BYTES);
 
   /** What a call holds is encoded when it is made: what the caller changes later does not matter. */
   function encode(write: (out: ByteWriter) => void): Uint8Array {
-    scratch.length = 0;
-    write(scratch);
-    return scratch.take();
+    const out = shared;
+    const start = out.length;
+    try {
+      write(out);
+      return out.bytes.subarray(start, out.length);
+    } finally {
+      if (out.length > SHARED_BYTES - 512) shared = new ByteWriter(SHARED_BYTES);
+    }
   }
 
   function readBody(query: DriverQuery, stream: boolean): ReadBody {

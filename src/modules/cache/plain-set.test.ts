@@ -7,7 +7,11 @@ import { setPlain } from './plain-set.ts';
 import { set } from './rules.ts';
 import { Store } from './store/store.ts';
 
-const AT = { elapsed: 50, settings: { valueBytes: 300, cacheBytes: 1e6, resultBytes: 0 }, strict: false };
+const AT = {
+  elapsed: 50,
+  settings: { valueBytes: 300, cacheBytes: 1e6, resultBytes: 0 },
+  strict: false,
+};
 
 function mostly(usual: unknown[], odd: unknown[]) {
   return fc.constantFrom(...usual, ...usual, ...usual, ...usual, ...odd);
@@ -54,8 +58,14 @@ test('the short way of a set does what the rule does, or nothing', () => {
     for (const bytes of calls.map(bytesOf)) {
       const version = attempt(() => setPlain(quick, new ByteReader(bytes), AT));
       if (typeof version === 'number' && version > 0) taken++;
-      expect(version || attempt(() => byRule(quick, bytes))).toBe(attempt(() => byRule(ruled, bytes)));
-      expect([quick.digest, quick.entries, quick.nextEnd]).toEqual([ruled.digest, ruled.entries, ruled.nextEnd]);
+      expect(version || attempt(() => byRule(quick, bytes))).toBe(
+        attempt(() => byRule(ruled, bytes)),
+      );
+      expect([quick.digest, quick.entries, quick.nextEnd]).toEqual([
+        ruled.digest,
+        ruled.entries,
+        ruled.nextEnd,
+      ]);
     }
   });
   fc.assert(property, { seed: 1, numRuns: 1000 });

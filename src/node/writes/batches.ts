@@ -90,12 +90,13 @@ export class Batches {
     this.refused(batch);
   }
 
-  /** Adds a write whose command stands alone. */
-  push(write: PendingWrite, { slow, alone }: Manner): void {
+  /** Adds a write whose command stands alone, and ends with `body`. */
+  push(write: PendingWrite, { slow, alone }: Manner, body?: Uint8Array): void {
     const command = commandBytes(write);
     const batch = this.open(command.length);
     const target = alone && batch.writes.length > 0 ? this.#add() : batch;
-    target.builder.append(command);
+    target.builder.append(command, body);
+    target.leftOut += target.builder.textBytes;
     target.writes.push(write);
     target.slow ||= slow;
     target.sealed ||= alone;
@@ -140,7 +141,9 @@ export class Batches {
 
   /** Takes everything out. */
   drain(): PendingWrite[] {
-    const writes = this.#batches.flatMap((batch) => batch.writes);
+    const writes: PendingWrite[] = [];
+    // `flatMap` takes as long as encoding them did.
+    for (const batch of this.#batches) for (const write of batch.writes) writes.push(write);
     this.#batches = [];
     this.#withdrawn = false;
     return writes;

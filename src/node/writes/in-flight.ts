@@ -1,6 +1,9 @@
 /** Writes that this node proposed as leader, by the index of their entry. */
+
+import { decodeCommand } from '../../wire/command.ts';
 import type { LogIndex, Term } from '../../wire/entry.ts';
-import type { PendingWrite } from './pending-write.ts';
+import { equalBytes } from '../../wire/equal-bytes.ts';
+import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 interface Proposed {
   readonly term: Term;
@@ -61,4 +64,27 @@ export class InFlight {
     }
     return lost;
   }
+}
+
+/**
+ * The same write among those of an entry that takes long to apply: its sender has lost patience and listens to the newest attempt alone. Its
+ * outcome may be too large to be kept, so that a duplicate would hear less than the first one.
+ */
+export function underWay(
+  applied: readonly PendingWrite[],
+  command: Uint8Array,
+  session: number,
+  sequence: number,
+): PendingWrite | null {
+  // Nearly always all were answered in the turn that applied them.
+  if (!applied.at(-1)?.done) return null;
+  for (const write of applied) {
+    // Only what was forwarded before: whoever asked this node itself still listens.
+    if (write.sequence !== sequence || write.builder !== null || !write.done) continue;
+    const other = commandBytes(write);
+    // All writes without a session have the same numbers: their keys tell them apart.
+    if (session === 0 ? equalBytes(other, command) : decodeCommand(other).session === session)
+      return write;
+  }
+  return null;
 }

@@ -7,7 +7,7 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';
 import { type EntryKind, entryPayload, stampEntry } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { writeOperation } from '../../wire/operation.ts';
+import { readOperation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { encodeCommand } from './encode-command.ts';
 import { NO_SESSION } from './no-session.ts';
@@ -25,6 +25,8 @@ class Stage {
   refusal: '' | 'transferring' = '';
   /** Sequences of the commands of each proposed entry. */
   readonly proposed: number[][] = [];
+  /** Their texts, null for one that is left out. */
+  readonly texts: (string | null)[] = [];
   readonly frames: { id: number; command: Uint8Array }[][] = [];
   readonly outcomes = new Map<number, CommandOutcome>();
   readonly proposals: Proposals;
@@ -55,7 +57,13 @@ class Stage {
       const entry = stampEntry(record, 1, this.proposed.length + 1, kind, 0);
       const input = new ByteReader(entryPayload(entry));
       const { count } = readBatchHeader(input);
-      this.proposed.push(Array.from({ length: count }, () => readCommand(input).sequence));
+      const commands = Array.from({ length: count }, () => readCommand(input));
+      this.proposed.push(commands.map(({ sequence }) => sequence));
+      for (const { body } of commands) {
+        const operation = readOperation(new ByteReader(body), 'above');
+        if (operation.op === 'execute')
+          this.texts.push(operation.sql === 'above' ? null : operation.sql);
+      }
       return entry;
     };
     return { leader: this.leader, propose } as unknown as Raft;
@@ -321,4 +329,18 @@ describe('a text that is left out counts, since its write may have to stand alon
     for (let i = 0; i < 4; i++) stage.write(10_000, 30_000);
     expect(() => stage.write()).toThrow(expect.objectContaining({ code: 'OVERLOADED' }));
   });
+});
+
+test('forwarded writes leave out a repeated text, too', () => {
+  const [follower, leader] = [new Stage(), new Stage()];
+  follower.leader = 2;
+  for (const bytes of [3, 3, 4, 4, 3]) follower.write(10_000, bytes);
+  follower.pass(1);
+  leader.lead();
+  leader.write(10_000, 3);
+  for (const { command } of follower.frames[0]!)
+    leader.proposals.submitForwarded(command, () => {});
+  leader.write(10_000, 4);
+  leader.pass(1);
+  expect(leader.texts).toEqual(['xxx', null, null, 'xxxx', null, 'xxx', 'xxxx']);
 });

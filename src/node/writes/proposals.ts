@@ -12,33 +12,24 @@ import {
   type ReplicaId,
   type Term,
 } from '../../wire/entry.ts';
-import { equalBytes } from '../../wire/equal-bytes.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
-import { hasCalls, isStep, Op, operationIsSlow, writeOperation } from '../../wire/operation.ts';
+import { isStep, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
-import { overloaded } from '../overloaded.ts';
-import { type Batch, Batches, type Manner } from './batches.ts';
+import { type Batch, Batches } from './batches.ts';
 import { codeOf, encodeCommand, operationBytes } from './encode-command.ts';
 import { Forwarding } from './forwarding.ts';
-import { InFlight } from './in-flight.ts';
+import { InFlight, underWay } from './in-flight.ts';
+import { mannerOf, refuseOverload, writeBody } from './intake.ts';
 import { NO_SESSION } from './no-session.ts';
 import { OwnSession } from './own-session.ts';
-import {
-  bodyOf,
-  commandBytes,
-  PendingList,
-  type PendingWrite,
-  pendingWrite,
-} from './pending-write.ts';
+import { bodyOf, PendingList, type PendingWrite, pendingWrite } from './pending-write.ts';
 import type { ProposalsHost, WriteGate } from './proposals-host.ts';
 import type { Stamper } from './stamps.ts';
-import { isPassing, noAnswer, notDone, refusedInDoubt, tooLarge } from './write-errors.ts';
+import { isPassing, noAnswer, notDone, refusedInDoubt } from './write-errors.ts';
 
 /** Entries in flight beyond which arriving writes gather in the next batch: what makes group commit. */
 const MAX_BATCHES_IN_FLIGHT = 4;
-/** How nearly every command is proposed. */
-const PLAIN: Manner = { slow: false, alone: false };
 
 /** All writes of a node that are not answered yet. */
 export class Proposals {
@@ -105,23 +96,7 @@ export class Proposals {
     builder.begin(header.session, header.sequence, header.acknowledged, header.key, request.scope);
     const bodyAt = builder.writer.length;
     try {
-      const { operation } = request;
-      // Bytes from elsewhere may be malformed, and their sender should hear of it at once. Looking at what was just encoded
-      // here would cost a third of a write.
-      if (typeof operation === 'function') {
-        operation(builder.writer);
-        if (this.#wantsLook(builder.writer.bytes, bodyAt)) {
-          this.#host.validate?.(builder.writer.bytes.subarray(bodyAt, builder.writer.length));
-        }
-      } else {
-        this.#host.validate?.(operation);
-        // What is forwarded needs its own text.
-        if (this.#leading) builder.writeEncoded(operation);
-        else builder.writer.raw(operation);
-      }
-      const bytes = builder.writer.length - bodyAt + builder.textBytes;
-      if (bytes + 1024 + 3 * (request.scope?.length ?? 0) > this.#host.maxEntryBytes())
-        throw tooLarge(bytes);
+      writeBody(this.#host, builder, request, this.#leading);
       return this.#enter(batch, bodyAt, header, request.timeoutMs, done);
     } catch (error) {
       builder.cancel();
@@ -130,24 +105,9 @@ export class Proposals {
     }
   }
 
-  /** Operations of modules are refused before they are in the log; at level 1 some scripts would lose rows. */
-  #wantsLook(bytes: Uint8Array, at: number): boolean {
-    const code = bytes[at];
-    return hasCalls(bytes, at) || ((code === Op.batch || isStep(code)) && this.#host.level() === 1);
-  }
-
   #admit(code: number): void {
     if (this.#closed) throw this.#closed;
-    const { maxPendingWrites, maxPendingBytes } = this.#host.limits;
-    const { length, bytes } = this.#waiting;
-    // Those who wait for a transaction must not keep it from its end.
-    const share = isStep(code) ? 2 : 1;
-    if (length >= maxPendingWrites * share) {
-      throw overloaded(`${length} writes are waiting on this node`, 'maxPendingWrites');
-    }
-    if (bytes >= maxPendingBytes * share) {
-      throw overloaded(`writes of ${bytes} bytes are waiting on this node`, 'maxPendingBytes');
-    }
+    refuseOverload(this.#host.limits, this.#waiting, code);
   }
 
   #enter(
@@ -158,7 +118,7 @@ export class Proposals {
     done: (outcome: CommandOutcome) => void,
   ): PendingWrite {
     const { builder } = batch;
-    const manner = this.#manner(builder.writer.bytes, bodyAt, builder.writer.length);
+    const manner = mannerOf(this.#host, builder.writer.bytes, bodyAt, builder.writer.length);
     const own = header instanceof OwnSession ? header : null;
     const write = pendingWrite(done, this.#host.now() + timeoutMs, own, header.sequence);
     if (own) own.sequence++;
@@ -197,7 +157,7 @@ export class Proposals {
   /** The same into the next entry, past the gate. */
   enqueue(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
     if (!write.done) return;
-    this.#batches.push(write, this.#manner(body, 0, body.length));
+    this.#batches.push(write, mannerOf(this.#host, body, 0, body.length), body);
     this.#host.wake();
   }
 
@@ -206,12 +166,6 @@ export class Proposals {
     const gate = this.#gate;
     this.#gate = null;
     for (const write of gate?.close() ?? []) this.#returnOrKeep(write);
-  }
-
-  #manner(bytes: Uint8Array, start: number, end: number): Manner {
-    const slow = operationIsSlow(bytes, start);
-    const alone = this.#host.needsOwnEntry(bytes, start, end);
-    return slow || alone ? { slow, alone } : PLAIN;
   }
 
   /** Commands that another node forwarded; answers go through `done` without a deadline of their own. */
@@ -223,7 +177,7 @@ export class Proposals {
     try {
       const { body, session, sequence } = decodeCommand(command);
       this.#admit(body[0]!);
-      const known = this.#underWay(command, session, sequence);
+      const known = underWay(this.#applied, command, session, sequence);
       if (known !== null) {
         known.done = done;
         return;
@@ -233,24 +187,6 @@ export class Proposals {
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
     }
-  }
-
-  /**
-   * The same write while an entry takes long to apply: its sender has lost patience and listens to the newest attempt alone. Its
-   * outcome may be too large to be kept, so that a duplicate would hear less than the first one.
-   */
-  #underWay(command: Uint8Array, session: number, sequence: number): PendingWrite | null {
-    // Nearly always all were answered in the turn that applied them.
-    if (!this.#applied.at(-1)?.done) return null;
-    for (const write of this.#applied) {
-      // Only what was forwarded before: whoever asked this node itself still listens.
-      if (write.sequence !== sequence || write.builder !== null || !write.done) continue;
-      const other = commandBytes(write);
-      // All writes without a session have the same numbers: their keys tell them apart.
-      if (session === 0 ? equalBytes(other, command) : decodeCommand(other).session === session)
-        return write;
-    }
-    return null;
   }
 
   #take(
