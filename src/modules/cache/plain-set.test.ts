@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import { writeParams } from '../../wire/value.ts';
+import type { QuorliteError } from '../../wire/error.ts';
+import { type SqlInput, writeParams } from '../../wire/value.ts';
 import { readArguments } from './encoded.ts';
 import { setPlain } from './plain-set.ts';
 import { set } from './rules.ts';
@@ -13,17 +14,17 @@ const AT = {
   strict: false,
 };
 
-function mostly(usual: unknown[], odd: unknown[]) {
+function mostly<T extends SqlInput>(usual: T[], odd: T[]) {
   return fc.constantFrom(...usual, ...usual, ...usual, ...usual, ...odd);
 }
 
 const call = fc.record({
   params: fc.tuple(
-    mostly(['a', 'ä'], ['', 1]),
-    mostly(['k', 'l', 'm'.repeat(127)], ['', 'm'.repeat(128), '\ufeffk', 7]),
-    mostly(['1', '"ü"', Uint8Array.of(200), 'x'.repeat(300)], ['x'.repeat(301), null]),
+    mostly<SqlInput>(['a', 'ä'], ['', 1]),
+    mostly<SqlInput>(['k', 'l', 'm'.repeat(127)], ['', 'm'.repeat(128), '\ufeffk', 7]),
+    mostly<SqlInput>(['1', '"ü"', Uint8Array.of(200), 'x'.repeat(300)], ['x'.repeat(301), null]),
     mostly([null, 1, 2 ** 40], [0, -1, 0.5]),
-    mostly([null], ['absent']),
+    mostly<SqlInput>([null], ['absent']),
     mostly([false], [true]),
     mostly([false], [true]),
   ),
@@ -31,7 +32,9 @@ const call = fc.record({
   damage: fc.oneof(fc.constant(null), fc.constant(null), fc.tuple(fc.nat(24), fc.nat(255))),
 });
 
-function bytesOf({ params, count, damage }): Uint8Array {
+type Call = typeof call extends fc.Arbitrary<infer T> ? T : never;
+
+function bytesOf({ params, count, damage }: Call): Uint8Array {
   const out = new ByteWriter();
   writeParams(out, params.slice(0, count));
   if (damage) out.bytes[damage[0]] = damage[1];
@@ -39,14 +42,14 @@ function bytesOf({ params, count, damage }): Uint8Array {
 }
 
 function byRule(store: Store, bytes: Uint8Array): number {
-  return set(readArguments(new ByteReader(bytes), true))(store, AT).rows[0][1];
+  return set(readArguments(new ByteReader(bytes), true))(store, AT).rows![0]![1] as number;
 }
 
 function attempt(run: () => number): number | string {
   try {
     return run();
   } catch (error) {
-    return error.code;
+    return (error as QuorliteError).code;
   }
 }
 

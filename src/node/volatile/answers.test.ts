@@ -1,8 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
-import type { CommandOutcome } from '../../wire/result.ts';
-import { KeptAnswers } from './answers.ts';
+import { type Answer, KeptAnswers } from './answers.ts';
 
 const step = fc.tuple(fc.constantFrom('add', 'add', 'acknowledge', 'copy', 'send'), fc.nat(5));
 
@@ -15,17 +14,21 @@ function sent(answers: KeptAnswers): KeptAnswers {
 test('answers are kept and dropped as by a map, in whatever order they come', () => {
   const property = fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
     let answers = new KeptAnswers();
-    const model = new Map<number, CommandOutcome>();
+    const model = new Map<number, Answer>();
     for (const [what, ahead] of steps) {
       const sequence = answers.base + ahead;
       if (what === 'copy') answers = new KeptAnswers(answers);
       else if (what === 'send') answers = sent(answers);
       else if (what === 'acknowledge')
         answers.acknowledge(sequence, {
-          drop: ({ index }) => expect(model.delete(index)).toBe(true),
+          drop: (answer) =>
+            expect(model.delete(typeof answer === 'number' ? answer : answer.index)).toBe(true),
         });
       else if (!model.has(sequence)) {
-        model.set(sequence, { ok: true, index: sequence, result: { type: 'done' } });
+        model.set(
+          sequence,
+          ahead % 2 ? sequence : { ok: true, index: sequence, result: { type: 'done' } },
+        );
         answers.add(sequence, model.get(sequence)!);
       }
       expect(new Map(answers.entries())).toEqual(model);
