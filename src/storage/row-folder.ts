@@ -260,12 +260,13 @@ class Rows {
   files(): { id: number; name: string; size: number }[] {
     return this.#exec('SELECT id, name FROM files ORDER BY id').map((row) => {
       const id = numberOf(row['id']);
-      const [last] = this.#exec(
-        'SELECT id, length(bytes) AS bytes FROM file_chunks WHERE id >= ? AND id < ? ORDER BY id DESC LIMIT 1',
+      const [last, before] = this.#exec(
+        'SELECT id, length(bytes) AS bytes FROM file_chunks WHERE id >= ? AND id < ? ORDER BY id DESC LIMIT 2',
         id * CHUNKS_MAX,
         (id + 1) * CHUNKS_MAX,
       );
-      const chunk = last === undefined ? 0 : numberOf(last['id']) - id * CHUNKS_MAX;
+      // Not by the last one's own number: behind a gap that is any, and readers make room for the whole file.
+      const chunk = before === undefined ? 0 : numberOf(before['id']) - id * CHUNKS_MAX + 1;
       const size = last === undefined ? 0 : chunk * ROW_CHUNK_BYTES + numberOf(last['bytes']);
       return { id, name: String(row['name']), size };
     });

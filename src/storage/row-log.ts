@@ -216,6 +216,10 @@ function loadState(storage: RowStorage): State {
     'SELECT term, vote, known_commit, compacted_index, compacted_term FROM log_state',
   );
   if (row === undefined) return { ...EMPTY };
+  for (const [column, value] of Object.entries(row)) {
+    const isCount = Number.isSafeInteger(value) && (value as number) >= 0;
+    if (!isCount) throw corrupt(`${column} is damaged`);
+  }
   return {
     term: numberOf(row['term']),
     vote: numberOf(row['vote']),

@@ -1,14 +1,20 @@
 /** Inputs that decoders must refuse or bear, each as small as it can be. */
-import { describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { holderOfClaims } from '../../src/api/access/credentials/claims.ts';
 import { encodeObject, getHeader } from '../../src/backup/format/object.ts';
 import type { BackupStore } from '../../src/backup/stores/contract.ts';
+import { S3Store } from '../../src/backup/stores/s3.ts';
+import { parseS3Address } from '../../src/backup/stores/s3-address.ts';
+import { collect } from '../../src/backup/waiting.ts';
 import { splitStatements } from '../../src/cli/shell/split.ts';
+import { Differences } from '../../src/client/live/differences.ts';
+import { connectSql, type SqlClient } from '../../src/client/remote/sql-client.ts';
 import { parseAnswer } from '../../src/client/rqlite/json.ts';
 import type { ResolvedJwt } from '../../src/config/jwt-config.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import { decodePage } from '../../src/modules/changes/decode.ts';
 import { readFrame, replyFrame } from '../../src/node/peers/frames.ts';
+import { type RoomParts, RtcRoom } from '../../src/runtime/browser/links/rtc-room.ts';
 import { createRandom } from '../../src/runtime/virtual/random.ts';
 import { atOnce } from '../../src/state-machine/pace.ts';
 import { BlockCursor, type BlockReader } from '../../src/storage/checkpoint/block-file.ts';
@@ -17,13 +23,18 @@ import { readHeader, writeHeader } from '../../src/storage/file-log/record.ts';
 import { assembleLog, scanSegment } from '../../src/storage/file-log/recover.ts';
 import { createIdentityStore } from '../../src/storage/identity.ts';
 import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
+import { openRowFolder } from '../../src/storage/row-folder.ts';
+import { createRowLogStore } from '../../src/storage/row-log.ts';
 import { ByteReader } from '../../src/wire/bytes.ts';
 import { readConstraintNotes } from '../../src/wire/constraint-notes.ts';
 import { crc32c } from '../../src/wire/crc32c.ts';
+import { badRequest } from '../../src/wire/error.ts';
+import { withHead } from '../../src/wire/live.ts';
 import { readLongOutcome } from '../../src/wire/long-result.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import { decodeOutcome, encodeOutcome } from '../../src/wire/result.ts';
 import { MemoryCheckpoint, openTestMachine } from '../kit/entries.ts';
+import { RowDatabase } from '../kit/row-storage.ts';
 import { concat, utf8 } from './harness/mutate.ts';
 import { written } from './harness/oracles.ts';
 import { ServedNode } from './inputs/served-node.ts';
@@ -194,4 +205,81 @@ describe('the protocols of others', () => {
     }
     expect(() => node.check('')).not.toThrow();
   });
+});
+
+describe('the client for SQL alone, at an answer of another shape', () => {
+  function answered(status: number, text: string): SqlClient {
+    const headers = { 'quorlite-served-by': '1' };
+    return connectSql('http://localhost', {
+      fetch: async () => new Response(text, { status, headers }),
+    });
+  }
+
+  test('says that a write which was confirmed is applied', async () => {
+    const db = answered(200, '{"results":null}');
+    await expect(db.batch('')).rejects.toMatchObject({ code: 'CORRUPT', outcome: 'applied' });
+  });
+
+  test('does not guess the outcome of a problem that names none', async () => {
+    const db = answered(507, '{"type":"urn:quorlite:error:","code":"STORAGE_FAILED"}');
+    await expect(db.batch('')).rejects.toMatchObject({ outcome: 'unknown' });
+  });
+});
+
+test('the head of a live query may not name more rows than there are', () => {
+  const answer = withHead('{"version":"1","runs":[[0,5]]}');
+  expect(() => atOnce(new Differences([], badRequest).take(answer))).toThrow(BAD_REQUEST);
+});
+
+describe('a listing of S3', () => {
+  afterEach(() => void vi.unstubAllGlobals());
+
+  function listed(page: string): Promise<string[]> {
+    let left = 9;
+    vi.stubGlobal(
+      'fetch',
+      async () => new Response(`${left-- > 0 ? page : ''}</ListBucketResult>`),
+    );
+    const address = parseS3Address('s3://bucket?endpoint=http://localhost', () => undefined);
+    const credentials = { accessKeyId: 'id', secretAccessKey: 'secret' };
+    return collect(new S3Store({ address, credentials }).list('log'));
+  }
+
+  test.each([
+    ['gives the same page for ever', '<NextContinuationToken>1</NextContinuationToken>'],
+    ['is cut and names no next page', '<IsTruncated>true</IsTruncated>'],
+  ])('that %s is refused', async (_, page) => {
+    await expect(listed(page)).rejects.toThrow('ListObjectsV2');
+  });
+
+  test('names nothing outside its folder, since what it names is deleted', async () => {
+    const keys = ['log/1', 'base/1', 'log/../base/1'].map((key) => `<Key>${key}</Key>`);
+    expect(await listed(keys.join(''))).toEqual(['log/1']);
+  });
+});
+
+describe('rows of a Durable Object', () => {
+  test('a term that is no number is damage, and not 0', () => {
+    const rows = new RowDatabase();
+    createRowLogStore(rows).open();
+    rows.exec("INSERT INTO log_state VALUES (1, 'x', 0, 0, 0, 0)");
+    expect(() => createRowLogStore(rows).open()).toThrow(CORRUPT);
+  });
+
+  test('a chunk far behind the others does not make a file of gigabytes', () => {
+    const rows = new RowDatabase();
+    replaceFile(openRowFolder(rows), 'identity', new Uint8Array(9));
+    rows.exec('UPDATE file_chunks SET id = id + 100000');
+    const file = openRowFolder(rows).open('identity', { create: false });
+    expect(file.size()).toBe(9);
+    expect(() => file.read(new Uint8Array(9), 0)).toThrow('damaged');
+  });
+});
+
+test('WebRTC: a candidate without a session is passed over', () => {
+  const said = { quorlite: 1, from: 'b.rtc', to: 'a.rtc', agent: '', body: { kind: 'candidate' } };
+  const receive = vi.fn((_: (text: string) => void) => () => {});
+  const room = new RtcRoom({ self: 'http://a.rtc', signal: { receive } } as unknown as RoomParts);
+  expect(() => receive.mock.calls[0]![0](JSON.stringify(said))).not.toThrow();
+  room.close();
 });

@@ -1,5 +1,5 @@
 /** SQL storage with a Durable Object's limits and values: a real SQLite, in memory. */
-import { expect } from 'vitest';
+import assert from 'node:assert/strict';
 import type { RowParam, RowStorage } from '../../src/storage/page-backing/rows.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
@@ -20,10 +20,11 @@ export class RowDatabase implements RowStorage {
 
   exec(sql: string, ...params: RowParam[]): Iterable<{ readonly [column: string]: unknown }> {
     this.before(sql);
-    expect(params.length).toBeLessThanOrEqual(100);
-    expect(sql.length).toBeLessThanOrEqual(100_000);
+    assert(params.length <= 100, 'too many variables');
+    assert(sql.length <= 100_000, 'the statement is too long');
     for (const param of params) {
-      if (param instanceof Uint8Array) expect(param.length).toBeLessThanOrEqual(VALUE_BYTES_MAX);
+      if (param instanceof Uint8Array)
+        assert(param.length <= VALUE_BYTES_MAX, 'the value is too long');
     }
     return this.#rows(sql, params);
   }

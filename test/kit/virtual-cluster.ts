@@ -8,6 +8,7 @@ import type {
   QueryRequest,
   QueryResult,
 } from '../../src/node/contract.ts';
+import type { OpenBackups } from '../../src/node/node-options.ts';
 import type { Seldom } from '../../src/node/operators.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
 import type {
@@ -59,6 +60,7 @@ export interface VirtualClusterOptions {
   readonly transport?: (transport: Transport, id: number) => Transport;
   /** How nodes load what answers their operators; by default it is there. */
   readonly seldom?: () => Promise<Seldom>;
+  readonly openBackups?: OpenBackups | undefined;
   /** Called again and again with the parts of a node that leads. */
   readonly leading?: (node: NodeParts) => void;
   /** Called with each life of a node, after it was opened. */
@@ -119,6 +121,7 @@ export class VirtualCluster {
         ...(given.seldom && { seldom: given.seldom }),
         ...(given.checkpoint && { checkpoint: given.checkpoint }),
         sendWebhooks: given.leading,
+        openBackups: given.openBackups,
         url: given.advertised?.[id] ?? urlOf(id),
         role: given.roles?.[id] ?? 'voter',
         expectExisting: given.expectExisting?.[id] ?? false,

@@ -82,13 +82,16 @@ export class S3Store implements BackupStore {
     return status === 404 ? null : body.subarray(0, status === 416 ? 0 : maxBytes);
   }
 
-  list(folder: string, after?: string): AsyncIterable<string> {
+  async *list(folder: string, after?: string): AsyncIterable<string> {
     const prefix = this.#prefix;
     const query = {
       prefix: `${prefix}${folder}/`,
       ...(after && { 'start-after': prefix + after }),
     };
-    return this.#listed(query, /<Key>([^<]*)</g);
+    for await (const key of this.#listed(query, /<Key>([^<]*)</g)) {
+      // What is listed may be deleted, and a URL takes `..` for the folder above.
+      if (key.startsWith(`${folder}/`) && !key.split('/').includes('..')) yield key;
+    }
   }
 
   folders(): Promise<string[]> {
@@ -99,6 +102,7 @@ export class S3Store implements BackupStore {
   async *#listed(query: { [name: string]: string }, element: RegExp): AsyncGenerator<string> {
     // The user's path may be escaped in any way; what stands behind it is ours, and plain.
     const depth = this.#prefix.split('/').length - 1;
+    const tokens = new Set<string | undefined>([undefined]);
     let token: string | undefined;
     do {
       const page = token && { 'continuation-token': token.replaceAll('&amp;', '&') };
@@ -109,6 +113,12 @@ export class S3Store implements BackupStore {
       }
       for (const [, key] of xml.matchAll(element)) yield key!.split('/').slice(depth).join('/');
       token = /<NextContinuationToken>([^<]+)</.exec(xml)?.[1];
+      const goesOn = token !== undefined || xml.includes('<IsTruncated>true<');
+      if (goesOn && tokens.has(token)) {
+        const reason = 'it names no next page that is new: the service must know ListObjectsV2';
+        throw this.#requests.failure(request, reason, false);
+      }
+      tokens.add(token);
     } while (token !== undefined);
   }
 

@@ -1,5 +1,5 @@
 /** Which rows of a live query count as added, changed and removed, and which keys are refused. */
-import { type LiveHead, type Rows, splitHead, type Table } from '../../wire/live.ts';
+import { type LiveHead, type Rows, type Run, splitHead, type Table } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { haveSameColumns, isUnchanged, matchRows, valuesText } from '../../wire/same-rows.ts';
 
@@ -35,7 +35,7 @@ export class Differences {
   /** Takes a node's answer; null when the rows are as they were. Throws for a key that is no column or not unique. */
   *take(answer: Table): Steps<Difference | null> {
     const sent = splitHead(answer);
-    const { version, runs } = JSON.parse(sent.head) as LiveHead;
+    const { version, runs } = this.#headOf(sent);
     if (version === this.version) return null;
     this.version = version;
     const isNew = this.#table === null || !haveSameColumns(this.#table, sent);
@@ -63,6 +63,20 @@ export class Differences {
     for (let at = 0; at < stays.length; at++) if (!stays[at]) removed.push(at);
     const difference = { columns, rows, isNew, before, from, added, changed: [], removed };
     return this.#key.length > 0 ? this.#byKey(difference) : difference;
+  }
+
+  /** A run beyond the rows that are there would make any number of holes. */
+  #headOf({ head, rows }: Table & { readonly head: string }): LiveHead {
+    const there = rows.length + (this.#table?.rows.length ?? 0);
+    const isRun = ([start, count]: Run): boolean =>
+      start === start >>> 0 && count === count >>> 0 && start + count <= there;
+    try {
+      const read = JSON.parse(head) as LiveHead;
+      if (typeof read.version === 'string' && (read.runs ?? []).every(isRun)) return read;
+    } catch {
+      // Of another shape, as below.
+    }
+    throw this.#refuse("the node's answer is malformed");
   }
 
   /** A row that went and one that came with its key are one that changed. */

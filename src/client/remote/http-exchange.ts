@@ -2,7 +2,7 @@
  * When a client over plain HTTP tries again, and at which node; a write goes under the same key, so that it happens
  * once. An outcome is never guessed (C2, C3).
  */
-import { QuorliteError } from '../../wire/error.ts';
+import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import { aborted, clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { fullError } from '../full-error.ts';
@@ -49,20 +49,25 @@ export class HttpExchange {
     this.#options = options;
   }
 
-  /** The answer as parsed JSON. Throws what the cluster says, or that it cannot be reached. */
-  async json(call: HttpCall): Promise<Answer> {
+  /** What `read` makes of the parsed answer. Throws what the cluster says, or that it cannot be reached. */
+  async json<T>(call: HttpCall, read: (answer: Answer) => T): Promise<T> {
     const answer = await this.#send(call);
+    const outcome = call.key === null ? 'not-applied' : 'applied';
     if (typeof answer.history === 'string' && answer.history !== '') {
       if (this.history !== '' && this.history !== answer.history) {
         throw new QuorliteError('CLUSTER_MISMATCH', 'the answer is of another cluster', {
-          outcome: call.key === null ? 'not-applied' : 'applied',
+          outcome,
           hint: 'make a new client',
         });
       }
       this.history = answer.history;
       if (typeof answer.index === 'number') this.index = Math.max(this.index, answer.index);
     }
-    return answer;
+    try {
+      return read(answer);
+    } catch (failure) {
+      throw ofAnswer(failure, outcome);
+    }
   }
 
   /** Sends until an answer was read, or the time is over. */
@@ -78,7 +83,7 @@ export class HttpExchange {
       try {
         return await this.#once(call, asked, deadline);
       } catch (failure) {
-        error = failure as QuorliteError;
+        error = ofAnswer(failure, 'unknown');
       }
       const decided = DECIDED.test(error.code);
       const unknown = call.key !== null && error.outcome === 'unknown';
@@ -140,6 +145,12 @@ export class HttpExchange {
     const { code, detail, hint } = await strangers.explainAnswer(response, url);
     throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
   }
+}
+
+/** What is not an error of ours was thrown over an answer of another shape. */
+function ofAnswer(cause: unknown, outcome: Outcome): QuorliteError {
+  if (cause instanceof QuorliteError) return cause;
+  return new QuorliteError('CORRUPT', "the answer is not Quorlite's", { outcome, cause });
 }
 
 /** What the API answers is an object; anything else comes from somebody else. */

@@ -87,6 +87,14 @@ export function valueFromJson(value: unknown): SqlValue {
   return $blob === undefined ? Number($real) : fromBase64($blob);
 }
 
+/** Columns of an answer. */
+export function columnsFromJson(columns: unknown): Column[] {
+  return (columns as Column[]).map(({ name, decltype }) => ({
+    name: `${name}`,
+    decltype: decltype && `${decltype}`,
+  }));
+}
+
 /** Rows of an answer, which has them as arrays or as objects. */
 export function rowsFromJson(rows: unknown, columns: readonly Column[] = []): SqlValue[][] {
   return (rows as (unknown[] | JsonObject)[]).map((row) => {
@@ -103,7 +111,7 @@ export function statementFromJson(json: JsonObject): StatementResult {
     lastInsertRowid: valueFromJson(lastInsertRowid) as number | bigint,
   };
   if (columns === undefined) return result;
-  const named = columns as readonly Column[];
+  const named = columnsFromJson(columns);
   return { ...result, columns: named, rows: rowsFromJson(rows, named) };
 }
 
@@ -118,11 +126,13 @@ export function statementsFromJson(results: unknown): (StatementResult | Stateme
 
 /** The error of a problem. A code that only newer releases know is `NOT_SUPPORTED`. */
 export function errorFromProblem({ cause: _, ...problem }: JsonObject): QuorliteError {
-  const code = problem['code'] as ErrorCode;
+  const code = String(problem['code']) as ErrorCode;
+  const { outcome } = problem;
+  const isKnown = outcome === 'applied' || outcome === 'not-applied';
   return new QuorliteError(
     Object.hasOwn(ERROR_STATUS, code) ? code : 'NOT_SUPPORTED',
     String(problem['detail']),
-    problem as ErrorDetails,
+    { ...problem, outcome: isKnown ? outcome : 'unknown' } as ErrorDetails,
   );
 }
 

@@ -27,6 +27,7 @@ import { createReads } from '../reads.ts';
 import { toExecuteResult, wantsArrays } from '../results.ts';
 import { type Answer, HttpExchange } from './http-exchange.ts';
 import {
+  columnsFromJson,
   jsonParams,
   jsonStatement,
   rowsFromJson,
@@ -95,9 +96,10 @@ export function connectSql(
     const floor = minIndex ?? (consistency === 'session' ? exchange.index : 0);
     const position = floor > 0 ? { minIndex: floor, history: exchange.history || undefined } : {};
     const body = { sql, params, consistency, ...position };
-    const answer = await exchange.json({ path: '/v1/query', body, limits, key: null });
-    const { columns, rows, index, lagMs } = answer as unknown as DriverResult;
-    return { columns, rows: rowsFromJson(rows), index, lagMs };
+    return exchange.json({ path: '/v1/query', body, limits, key: null }, (answer) => {
+      const { columns, rows, index, lagMs } = answer as unknown as DriverResult;
+      return { columns: columnsFromJson(columns), rows: rowsFromJson(rows), index, lagMs };
+    });
   }
 
   const driver: Pick<Driver, 'query' | 'status'> = {
@@ -107,10 +109,11 @@ export function connectSql(
         (error) => done(error, null),
       );
     },
-    async status(limits) {
-      const answer = await exchange.json({ path: '/v1/cluster', body: null, limits, key: null });
-      return answer as unknown as ClusterStatus;
-    },
+    status: (limits) =>
+      exchange.json(
+        { path: '/v1/cluster', body: null, limits, key: null },
+        (answer) => answer as unknown as ClusterStatus,
+      ),
   };
   const dates = new Dates(driver);
   const reads = createReads(driver, integers, callLimits);
@@ -125,24 +128,25 @@ export function connectSql(
    * With `format: 'objects'` the node refuses columns of one name before it writes. Those of 0.1 do not know the field, say so
    * before they do anything, and get the same without it.
    */
-  async function write(
+  async function write<T>(
     path: string,
     texts: readonly string[],
     body: { readonly [name: string]: unknown },
     options: ExecuteOptions | undefined,
-  ): Promise<Answer> {
+    read: (answer: Answer) => T,
+  ): Promise<T> {
     const key = hexOf(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
     const limits = callLimits(options);
     if (!wantsArrays(options) && knowsFormat && texts.some((sql) => RETURNING.test(sql))) {
       try {
         const asked = { ...body, format: 'objects' };
-        return await exchange.json({ path, body: asked, limits, key });
+        return await exchange.json({ path, body: asked, limits, key }, read);
       } catch (error) {
         if (!String(error).includes('unknown field "format"')) throw error;
         knowsFormat = false;
       }
     }
-    return exchange.json({ path, body, limits, key });
+    return exchange.json({ path, body, limits, key }, read);
   }
 
   function executed<T>(
@@ -159,8 +163,9 @@ export function connectSql(
       const { sql, params } = statementText(text, given);
       const json = await written(params, callLimits(options));
       const body = { sql, params: json, slow: options?.slow };
-      const answer = await write('/v1/execute', [sql], body, options);
-      return executed<T>(statementFromJson(answer), answer.index, options);
+      return write('/v1/execute', [sql], body, options, (answer) =>
+        executed<T>(statementFromJson(answer), answer.index, options),
+      );
     },
     async txn<T = Row>(statements: readonly (Statement | Sql)[], options?: TxnOptions) {
       const given = statements as readonly Statement[];
@@ -169,20 +174,20 @@ export function connectSql(
       const texts = given.map(({ sql }) => sql);
       const lock = options?.lock && { key: options.lock.key, token: options.lock.token };
       const body = { statements: list, guard: options?.guard, slow: options?.slow, lock };
-      const { results, index } = await write('/v1/txn', texts, body, options);
-      return statementsFromJson(results).map((one) =>
-        executed<T>(one as StatementResult, index, options),
+      return write('/v1/txn', texts, body, options, ({ results, index }) =>
+        statementsFromJson(results).map((one) =>
+          executed<T>(one as StatementResult, index, options),
+        ),
       );
     },
     async batch<T = Row>(sql: string, options?: BatchOptions) {
       const body = { sql, atomic: options?.atomic, slow: options?.slow };
-      const { results, index } = await write('/v1/batch', [sql], body, options);
-      return {
+      return write('/v1/batch', [sql], body, options, ({ results, index }) => ({
         index,
         results: statementsFromJson(results).map((one: StatementResult | StatementFailure) =>
           'error' in one ? { error: one.error } : executed<T>(one, index, options),
         ),
-      };
+      }));
     },
     async close() {
       exchange.closed = true;

@@ -43,14 +43,14 @@ const PLAIN: Codec = {
 
 /** See the file's comment. */
 export class Bucket {
-  readonly #run: Run;
+  readonly #run: Pick<Run, 'world'>;
   readonly #random: Random;
   readonly #objects = new Map<string, Bytes>();
   readonly #copyMs: number;
   #longestMs = QUICK_MS;
   #failing = 0;
 
-  constructor(run: Run) {
+  constructor(run: Pick<Run, 'world'>) {
     this.#run = run;
     this.#random = run.world.random.split('bucket');
     this.#copyMs = this.#random.pick([5000, 3_600_000]);

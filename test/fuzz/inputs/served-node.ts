@@ -5,8 +5,10 @@ import type { HranaDoor } from '../../../src/api/hrana/door.ts';
 import * as hrana from '../../../src/api/hrana/routes.ts';
 import { HRANA, provideProtocol, RQLITE } from '../../../src/api/protocols.ts';
 import * as rqlite from '../../../src/api/rqlite/routes.ts';
+import { createEmbeddedClient } from '../../../src/client/embedded.ts';
 import { DEFAULT_LIMITS, type NodeLimits } from '../../../src/config/limits.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
+import { Bucket } from '../../../src/simulator/backups/bucket.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { ServedCluster } from '../../kit/virtual-clients.ts';
 import { CREATE_TABLE } from './sql.ts';
@@ -26,10 +28,15 @@ export class ServedNode {
   readonly #api: ReturnType<typeof createApi>;
   readonly #failures: string[] = [];
 
-  constructor(random: Random, limits: NodeLimits = DEFAULT_LIMITS) {
+  constructor(random: Random, limits: NodeLimits = DEFAULT_LIMITS, hasBackups: boolean = false) {
     provideProtocol(RQLITE, async () => rqlite);
     provideProtocol(HRANA, async () => hrana);
-    this.cluster = new ServedCluster(random.u32(), { size: 1 });
+    this.cluster = new ServedCluster(random.u32(), {
+      size: 1,
+      started: [],
+      openBackups: hasBackups ? (node) => new Bucket(this.cluster).openBackups(node) : undefined,
+    });
+    this.cluster.start(1);
     const { service, process } = this.cluster.elect();
     const { platform } = process;
     this.cluster.world.run(1000);
@@ -37,6 +44,7 @@ export class ServedNode {
     this.#api = createApi({
       service,
       limits,
+      client: (guarded) => createEmbeddedClient(guarded, { platform }),
       about: { version: '0.0.0' },
       gate: new NodeGate({ service, platform, limits, secret: null }),
       logger: {
@@ -52,10 +60,15 @@ export class ServedNode {
   }
 
   /** Asks the API; `target` is path and query. */
-  async ask(method: string, target: string, body?: Uint8Array): Promise<Answered> {
+  async ask(
+    method: string,
+    target: string,
+    body?: Uint8Array,
+    type: string = 'application/json',
+  ): Promise<Answered> {
     const init = {
       method,
-      headers: { 'content-type': 'application/json' },
+      headers: { 'content-type': type },
       body: body?.slice() ?? null,
     };
     const response = await this.settle(

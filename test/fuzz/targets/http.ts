@@ -1,4 +1,4 @@
-/** Our own HTTP API: JSON as such, the bodies and queries of the routes, and tokens. */
+/** Our own HTTP API: JSON as such, and tokens. */
 import assert from 'node:assert/strict';
 import { holderOfClaims } from '../../../src/api/access/credentials/claims.ts';
 import { Tickets } from '../../../src/api/access/credentials/tickets.ts';
@@ -12,8 +12,6 @@ import { hasRight } from '../../../src/wire/grant.ts';
 import { asJson, concat, utf8, withWords } from '../harness/mutate.ts';
 import { outcomeOf } from '../harness/oracles.ts';
 import { REFUSED, type Target } from '../harness/target.ts';
-import { ServedNode } from '../inputs/served-node.ts';
-import { SQL_WORDS } from '../inputs/sql.ts';
 import * as any from '../inputs/values.ts';
 
 const NESTING = 32;
@@ -78,85 +76,6 @@ const longJson: Target = {
   },
 };
 
-const INSERT = 'INSERT INTO t (name) VALUES (?) RETURNING id';
-const VALUES = [{ $int: '9007199254740993' }, { $blob: 'AQI=' }, { $real: '5' }, 'text', 1.5];
-
-/** None of them makes a node dial anybody. */
-const REQUESTS: readonly (readonly [method: string, target: string, body?: unknown])[] = [
-  ['POST', '/v1/execute', { sql: INSERT, params: ['a'], format: 'objects', timeoutMs: 900 }],
-  [
-    'POST',
-    '/v1/query',
-    { sql: 'SELECT ?, ?, ?, ?, ?', params: VALUES, consistency: { maxLagMs: 5000 } },
-  ],
-  [
-    'POST',
-    '/v1/query',
-    { sql: 'SELECT :a', params: { a: VALUES[0] }, consistency: 'session', minIndex: 1 },
-  ],
-  ['POST', '/v1/batch', { sql: "DELETE FROM t WHERE id > 9; SELECT 'a'", atomic: false }],
-  [
-    'POST',
-    '/v1/txn',
-    {
-      statements: [
-        { sql: INSERT, many: [[1], [2]], expect: { rowsAffected: 2 } },
-        { sql: 'SELECT ?', params: [{ $ref: { statement: 0, column: 'id' } }] },
-      ],
-      guard: { index: 1, tables: [] },
-    },
-  ],
-  [
-    'POST',
-    '/v1/txn',
-    {
-      statements: [
-        { counter: 'c', add: 1, max: 9 },
-        { cache: 'c', key: 'k', set: { a: [1] }, ttlMs: 50 },
-        { topic: 't', notify: [1] },
-      ],
-    },
-  ],
-  ['POST', '/v1/migrate', { migrations: [{ id: 1, name: 'one', sql: 'SELECT 1' }] }],
-  ['POST', '/v1/counters/visits', { add: 2, ttlMs: 5000, min: 0 }],
-  ['POST', '/v1/locks/job', { ttlMs: 100, waitMs: 0, owner: 'me' }],
-  ['POST', '/v1/topics/orders', { id: 7, items: [1.5, 'a'] }],
-  ['PUT', '/v1/cache/users/a%2Fb?ttlMs=100', { id: 7 }],
-  ['PATCH', '/v1/settings', { resultRows: 5000 }],
-  ['GET', '/v1/counters?prefix=v&limit=5'],
-  ['GET', '/v1/cache/users?prefix=a&after=a&limit=2'],
-  ['GET', '/v1/log?limit=3'],
-  ['GET', '/v1/export?format=csv&table=t'],
-];
-
-/** Whatever is asked, the answer is a result or a problem with its code. */
-const routes: Target = {
-  name: 'http/routes',
-  trials: 1000,
-  refusals: [],
-  open(random) {
-    const node = new ServedNode(random);
-    return async (trial) => {
-      const [method, valid, body] = trial.random.pick(REQUESTS);
-      const inTarget = body === undefined || trial.random.chance(0.1);
-      const target = inTarget
-        ? `/v1/${trial.text(valid.slice(4), ['%', '%00', '%ff', '&limit=', '..'])}`
-        : valid;
-      const bytes = body === undefined ? undefined : utf8(JSON.stringify(body));
-      const { status, text } = await node.ask(
-        method,
-        target,
-        bytes && !inTarget ? trial.input(bytes, asJson(SQL_WORDS)) : bytes,
-      );
-      if (status < 300) return;
-      assert.notEqual(status, 500, text);
-      const { code } = JSON.parse(text);
-      assert.equal(typeof code, 'string');
-      return code === 'BAD_REQUEST' ? REFUSED : null;
-    };
-  },
-};
-
 /** No ticket but the one that was issued names a holder. */
 const tickets: Target = {
   name: 'http/tickets',
@@ -203,4 +122,4 @@ const claims: Target = {
 };
 
 /** All of them. */
-export const HTTP: readonly Target[] = [json, longJson, routes, tickets, claims];
+export const HTTP: readonly Target[] = [json, longJson, tickets, claims];

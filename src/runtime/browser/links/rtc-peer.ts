@@ -33,7 +33,7 @@ const AGAIN_MS = 500;
 const PATIENCE_MS = 8000;
 /** Up to this, which is also how long one offer is repeated. */
 const LONGEST_PATIENCE_MS = 64_000;
-/** Candidates that are kept of a connection that is not known yet. */
+/** Candidates that are kept of a connection that is not known or not described yet. */
 const STRAY = 64;
 
 /** Channels that carry links; another one is there only so that a connection can be described without any. */
@@ -109,7 +109,7 @@ export class RtcPeer {
     const session = this.#session;
     if (session?.id === id) {
       if (session.described) this.#addCandidate(session, candidate);
-      else session.early.push(candidate);
+      else if (session.early.length < STRAY) session.early.push(candidate);
       return;
     }
     if (this.#stray.session !== id) this.#stray = { session: id, candidates: [] };

@@ -101,7 +101,9 @@ function readSaid(text: string): Said | null {
   try {
     const said = JSON.parse(text) as Partial<Said> | null;
     if (said?.quorlite !== VERSION || typeof said.body?.kind !== 'string') return null;
-    return typeof said.from === 'string' && typeof said.agent === 'string' ? (said as Said) : null;
+    const { from, agent, body } = said;
+    const texts = [from, agent, body.kind === 'call' ? body.lost : body.session];
+    return texts.every((one) => typeof one === 'string') ? (said as Said) : null;
   } catch {
     return null;
   }
