@@ -1,9 +1,11 @@
-import { Param, SQL, type SQLChunk, sql } from 'drizzle-orm';
+import { desc, eq, inArray, Param, SQL, type SQLChunk, sql } from 'drizzle-orm';
 import {
   alias,
   integer,
+  numeric,
   QueryBuilder,
   SQLiteAsyncDialect,
+  type SQLiteSelect,
   sqliteTable,
   text,
 } from 'drizzle-orm/sqlite-core';
@@ -46,5 +48,61 @@ test("it writes what drizzle's own dialect writes", () => {
   for (const one of fc.sample(query, { seed: 1, numRuns: 500 })) {
     const { sql, params } = theirs!.sqlToQuery(one);
     expect(ours!.sqlToQuery(one)).toEqual({ sql, params });
+  }
+});
+
+test('and the same SELECTs, whatever clauses they have', () => {
+  const wide = sqliteTable('wide', { someId: integer(), big: numeric({ mode: 'bigint' }) });
+  const selections = [
+    undefined,
+    { b: wide.big, again: wide.big },
+    { id: wide.someId, sum: sql`1 + ${2}` },
+    { nested: { id: wide.someId } },
+    { foreign: table.json },
+    {},
+  ];
+  const clauses: ((query: SQLiteSelect) => unknown)[] = [
+    (query) => query.where(eq(wide.someId, 1)),
+    (query) => query.where(inArray(wide.someId, select)),
+    (query) => query.orderBy(desc(wide.big), wide.someId),
+    (query) => query.orderBy(),
+    ...[0, -1, 5, sql.placeholder('n')].flatMap((n) => [
+      (query: SQLiteSelect) => query.limit(n),
+      (query: SQLiteSelect) => query.offset(n),
+    ]),
+    (query) => query.groupBy(wide.big),
+    (query) => query.having(sql`count(*) > ${1}`),
+    (query) => query.leftJoin(table, eq(table.someId, wide.someId)),
+    (query) => query.union(new QueryBuilder().select().from(wide)),
+  ];
+  const named = new QueryBuilder().$with('named').as(select);
+  const starts = [
+    (builder: QueryBuilder) => builder.select.bind(builder),
+    (builder: QueryBuilder) => builder.selectDistinct.bind(builder),
+    (builder: QueryBuilder) => builder.with(named).select,
+  ];
+  const queries = fc.tuple(
+    fc.constantFrom(...starts, starts[0]!, starts[0]!),
+    fc.nat(selections.length - 1),
+    fc.nat(4),
+    fc.subarray(clauses, { maxLength: 4 }),
+  );
+  const builders = [Dialect, SQLiteAsyncDialect].map(
+    (one) => new QueryBuilder(new one({ casing: 'snake_case' })),
+  );
+  for (const [start, fields, source, added] of fc.sample(queries, { seed: 1, numRuns: 2000 })) {
+    const [ours, theirs] = builders.map((builder) => {
+      try {
+        const from = source === 0 ? alias(wide, 'other') : wide;
+        const query = start(builder)(selections[fields] as {})
+          .from(from)
+          .$dynamic();
+        for (const add of added) add(query as unknown as SQLiteSelect);
+        return { ...query.toSQL(), tables: Reflect.get(query.getSQL(), 'usedTables') };
+      } catch (error) {
+        return (error as Error).message;
+      }
+    });
+    expect(ours).toEqual(theirs);
   }
 });

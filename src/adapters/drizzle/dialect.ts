@@ -11,16 +11,65 @@ import {
   StringChunk,
   Table,
 } from 'drizzle-orm';
-import { SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core';
+import {
+  type SelectedFieldsOrdered,
+  SQLiteAsyncDialect,
+  type SQLiteSelectConfig,
+} from 'drizzle-orm/sqlite-core';
+
+/** Members of drizzle's dialect that its types leave out. */
+interface Clauses {
+  buildSelection(fields: SelectedFieldsOrdered, options: { isSingleTable: boolean }): SQL;
+  buildOrderBy(orderBy: SQLiteSelectConfig['orderBy']): SQL | undefined;
+  buildLimit(limit: SQLiteSelectConfig['limit']): SQL | undefined;
+}
+
+const IS_ALIAS = Symbol.for('drizzle:IsAlias');
+const WHERE = new StringChunk(' where ');
+const OFFSET = new StringChunk(' offset ');
 
 /** Gives the same SQL and parameters. Only the usual pieces are known here; drizzle does the others. */
 export class Dialect extends SQLiteAsyncDialect {
   readonly #names = new WeakMap<Column | Table, string>();
+  /** How columns stand in the selection from one table. */
+  readonly #selected = new WeakMap<Column, string>();
+
+  override buildSelectQuery(config: SQLiteSelectConfig): SQL {
+    const selection = isOfOneTable(config) ? this.#selectionOf(config) : '';
+    if (selection === '') return super.buildSelectQuery(config);
+    const { table, where, orderBy, limit, offset } = config;
+    const clauses = this as unknown as Clauses;
+    const pieces: SQLChunk[] = [new StringChunk(`select ${selection} from `), table];
+    if (where) pieces.push(WHERE, where);
+    if (orderBy) pieces.push(clauses.buildOrderBy(orderBy));
+    pieces.push(clauses.buildLimit(limit));
+    if (offset) pieces.push(OFFSET, offset as SQLChunk);
+    return new SQL(pieces);
+  }
 
   override sqlToQuery(query: SQL, source?: 'indexes'): QueryWithTypings {
     if (source !== undefined) return super.sqlToQuery(query, source);
     const params: unknown[] = [];
     return { sql: this.#textOf(query, params), params };
+  }
+
+  /** '' unless nothing but columns of that table is selected. */
+  #selectionOf({ table, fields }: SQLiteSelectConfig): string {
+    let selection = '';
+    for (const field of Object.values(fields)) {
+      if (!(field instanceof Column) || field.table !== table) return '';
+      const text = this.#selected.get(field) ?? this.#select(field);
+      selection = selection === '' ? text : `${selection}, ${text}`;
+    }
+    return selection;
+  }
+
+  #select(field: Column): string {
+    const fields = [{ path: [], field }] as SelectedFieldsOrdered;
+    const selection = (this as unknown as Clauses).buildSelection(fields, { isSingleTable: true });
+    const { sql } = super.sqlToQuery(selection);
+    this.#selected.set(field, sql);
+    return sql;
   }
 
   #textOf(piece: SQLChunk, params: unknown[]): string {
@@ -56,6 +105,14 @@ export class Dialect extends SQLiteAsyncDialect {
     this.#names.set(piece, sql);
     return sql;
   }
+}
+
+/** A SELECT from a table under its own name, with no other clauses than WHERE, ORDER BY, LIMIT and OFFSET. */
+function isOfOneTable(config: SQLiteSelectConfig): boolean {
+  const { table, fieldsFlat, withList, distinct, joins, groupBy, having, setOperators } = config;
+  if (!(table instanceof Table) || Reflect.get(table, IS_ALIAS)) return false;
+  const hasMore = distinct || having || withList?.length || joins?.length || groupBy?.length;
+  return !hasMore && !fieldsFlat && setOperators.length === 0;
 }
 
 function bound(value: unknown, params: unknown[]): string {
