@@ -32,6 +32,7 @@ import type { ModuleReads } from './reads/module-reads.ts';
 import { idText } from './reports/id-text.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
+import { isCrowdedOut, withOwnKey } from './transactions/crowded-commit.ts';
 import { codeOf, operationBytes } from './writes/encode-command.ts';
 import { isPremature } from './writes/premature.ts';
 
@@ -111,6 +112,8 @@ class Service implements NodeService {
     } catch (thrown) {
       const error = this.#node.features.explain(asQuorliteError(thrown, 'not-applied'));
       if (isFirstTry && isPremature(this.#node, error)) return this.#writeWhenFresh(request, done);
+      if (isCrowdedOut(request, error))
+        return this.write(withOwnKey(request, this.#node.options.platform.entropy), done, false);
       done({ ok: false, index: 0, error });
       return () => {};
     }

@@ -256,6 +256,32 @@ test('writes that fill its connection and its session do not keep one from its e
   expect(await values()).toEqual(['a', 'b', ...waiting]);
 });
 
+test('nor do writes that fill the session of its node, whenever the leader dies during that commit', async () => {
+  await open({ world: { path: { latencyMs: [2, 2] } } });
+  await db.settings.set({ sessionWindow: 16 });
+  const waiting = Array.from({ length: 16 }, (_, i) => i);
+  const outcomes = new Set<string>();
+  for (let ms = 1; ms < 10; ms++) {
+    const { id, process } = cluster.leader()!;
+    const client = cluster.embedded(others(cluster, id)[0]!);
+    await client.execute('DELETE FROM t');
+    const tx = await writing(client, 'a');
+    const written = Promise.all(waiting.map((i) => client.execute(INSERT, [i])));
+    await expectCode(client.execute(INSERT, ['too many']), 'OVERLOADED');
+    const killed = sleep(ms).then(() => process.kill());
+    const outcome = await tx.commit().then(
+      () => 'committed',
+      ({ code, outcome }) => `${code} ${outcome}`,
+    );
+    await Promise.all([written, killed]);
+    expect(await values(client)).toEqual(outcome === 'committed' ? ['a', ...waiting] : waiting);
+    outcomes.add(outcome);
+    process.restart();
+    cluster.world.run(3000);
+  }
+  expect([...outcomes]).toEqual(['TRANSACTION_ENDED not-applied', 'committed']);
+});
+
 test('those who waited at a node that died do not idle with the lock one after the other', async () => {
   await open();
   const [dying, living] = others(cluster, cluster.leader()!.id);
