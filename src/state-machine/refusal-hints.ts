@@ -59,7 +59,7 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_NOT_ALLOWED',
     /PRAGMA \S+ is not allowed: Quorlite makes/,
-    `answered as SQLite does, in writes once all nodes run Quorlite 0.2, are also ${ANSWERED}; reads have module_list, too`,
+    `answered as SQLite does, as statements but not as tables (pragma_…), and in writes once all nodes run Quorlite 0.2, are also ${ANSWERED}; reads have module_list, too`,
   ],
   [
     'BAD_REQUEST',

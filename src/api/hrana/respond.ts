@@ -18,15 +18,25 @@ export async function respond(
   mayBeLast: boolean,
 ): Promise<JsonText> {
   stream.requireOpen();
+  const { api } = work.call;
+  const started = api.monotonicMs();
   switch (request.type) {
     case 'execute': {
       if (mayBeLast && stream.isAutocommit) refuseVainSwitch(request.stmt.sql);
       const result = await stream.execute(work, request.stmt);
-      return joined('{"type":"execute","result":', resultJson(result), '}');
+      return joined(
+        '{"type":"execute","result":',
+        resultJson(result, api.monotonicMs() - started),
+        '}',
+      );
     }
     case 'batch': {
       const outcomes = await new Batch(work, stream, request.steps).finish();
-      return joined('{"type":"batch","result":', batchJson(outcomes), '}');
+      return joined(
+        '{"type":"batch","result":',
+        batchJson(outcomes, api.monotonicMs() - started),
+        '}',
+      );
     }
     case 'sequence':
       await runSequence(work, stream, request.sql);

@@ -19,6 +19,10 @@ const FEW_VALUES = 1000;
 const FEW_RESULTS = 32;
 
 const NO_COLUMNS: readonly Column[] = [];
+const NO_ROWS: readonly SqlValue[][] = [];
+const NO_RESULT_JSON = resultJson(NO_RESULT, 0);
+/** The errors of a short batch that has none, by its length. */
+const NO_ERRORS = Array.from({ length: FEW_RESULTS }, (_, n) => JSON.stringify(Array(n)));
 /** The results of one statement share their columns. */
 const knownColumns = new WeakMap<readonly Column[], string>();
 
@@ -65,28 +69,39 @@ function floatJson(value: number): string {
   return /[.e]/.test(digits) ? digits : `${digits}.0`;
 }
 
-/** A `StmtResult`. Rows that were only looked at are not counted, nor is time measured; typed clients need the fields. */
-export function resultJson(result: StatementResult): JsonText {
-  const { columns = NO_COLUMNS, rows = [], rowsAffected } = result;
-  const isLong = rows.length * columns.length > FEW_VALUES || areLong(rows);
-  return joined(
-    `{${columnsJson(columns)},"rows":`,
-    listJson(rows, rowJson, isLong),
-    `,${changesJson(result)},"rows_read":${rows.length},"rows_written":${rowsAffected},"query_duration_ms":0}`,
-  );
+/** A `StmtResult`. SQLite does not count rows that were only looked at; typed clients need the field. */
+export function resultJson(result: StatementResult, ms: number): JsonText {
+  return resultEnding(result, durationJson(ms));
 }
 
-/** A `BatchResult`. */
-export function batchJson(outcomes: readonly StepOutcome[]): JsonText {
-  return joined(
-    '{"step_results":',
-    listJson(outcomes, (one) =>
-      one === null || one instanceof QuorliteError ? 'null' : resultJson(one),
-    ),
-    ',"step_errors":',
-    listJson(outcomes, (one) => (one instanceof QuorliteError ? errorJson(one) : 'null')),
-    '}',
-  );
+function durationJson(ms: number): string {
+  return `,"query_duration_ms":${Math.round(ms * 1000) / 1000}}`;
+}
+
+function resultEnding(result: StatementResult, duration: string): JsonText {
+  const { columns = NO_COLUMNS, rows = NO_ROWS, rowsAffected } = result;
+  const counts = `,${changesJson(result)},"rows_read":${rows.length},"rows_written":${rowsAffected}${duration}`;
+  if (columns === NO_COLUMNS) return `{"cols":[],"rows":[]${counts}`;
+  const isLong = rows.length * columns.length > FEW_VALUES || areLong(rows);
+  return joined(`{${columnsJson(columns)},"rows":`, listJson(rows, rowJson, isLong), counts);
+}
+
+/** A `BatchResult`. Statements are not timed one by one: each has an equal share of `ms`. */
+export function batchJson(outcomes: readonly StepOutcome[], ms: number): JsonText {
+  let [timed, failed] = [0, 0];
+  for (const one of outcomes) {
+    if (one instanceof QuorliteError) failed++;
+    else if (one !== null && one !== NO_RESULT) timed++;
+  }
+  const duration = durationJson(ms / Math.max(timed, 1));
+  const results = listJson(outcomes, (one) => {
+    if (one === null || one instanceof QuorliteError) return 'null';
+    return one === NO_RESULT ? NO_RESULT_JSON : resultEnding(one, duration);
+  });
+  const errors =
+    (failed === 0 && NO_ERRORS[outcomes.length]) ||
+    listJson(outcomes, (one) => (one instanceof QuorliteError ? errorJson(one) : 'null'));
+  return joined('{"step_results":', results, ',"step_errors":', errors, '}');
 }
 
 /** An array; a long one is made while it is sent. */
@@ -97,7 +112,12 @@ export function listJson<T>(
 ): JsonText {
   if (isLong) return inPieces(listPieces(items, json));
   let text: JsonText = '[';
-  for (let i = 0; i < items.length; i++) text = joined(text, i === 0 ? '' : ',', json(items[i]!));
+  for (let i = 0; i < items.length; i++) {
+    const comma = i === 0 ? '' : ',';
+    const item = json(items[i]!);
+    const areWhole: boolean = typeof text === 'string' && typeof item === 'string';
+    text = areWhole ? text + comma + item : joined(text, comma, item);
+  }
   return joined(text, ']');
 }
 

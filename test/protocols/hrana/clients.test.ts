@@ -209,7 +209,11 @@ test('ALTER COLUMN keeps rows, children, counters, indexes, triggers and views',
   );
   await db.batch(['DELETE FROM parent WHERE id = 9', alter, 'INSERT INTO parent DEFAULT VALUES']);
   await db.batch(["INSERT INTO parent VALUES (20, 'z')", 'DELETE FROM parent WHERE id = 20']);
-  await db.execute('ALTER TABLE parent ALTER COLUMN name TO name TEXT NOT NULL');
+  await expect(db.execute('ALTER TABLE temp.parent ALTER COLUMN name TO name')).rejects.toThrow(
+    'unknown database temp',
+  );
+  // As Outerbase Studio writes it.
+  await db.batch(['ALTER TABLE "Main"."parent" ALTER COLUMN "name" TO "name" TEXT NOT NULL']);
   expect(await rowsOf(db, "SELECT seq FROM sqlite_sequence WHERE name = 'parent'")).toEqual([[20]]);
   await db.execute('ALTER TABLE child ALTER COLUMN parent TO parent INTEGER');
   expect(await rowsOf(db, 'SELECT * FROM parents ORDER BY id')).toEqual([

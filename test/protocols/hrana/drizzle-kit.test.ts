@@ -1,5 +1,6 @@
 /** The command drizzle-kit, with the dialect `turso`, against a follower. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   mkdtempSync,
   readdirSync,
@@ -12,10 +13,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { clientOf, rowsOf, sharedCluster, TOKEN } from './kit.ts';
+import { freePorts } from '../../kit/process-cluster.ts';
+import { clientOf, type Json, rowsOf, sharedCluster, TOKEN } from './kit.ts';
 
 const node = sharedCluster(3);
 const MODULES = join(import.meta.dirname, '..', 'node_modules');
+const BIN = join(MODULES, 'drizzle-kit', 'bin.cjs');
 
 /** In its second version two parents are rebuilt, and a column of their child is altered. */
 function schema(name: string, version: 1 | 2): string {
@@ -47,11 +50,31 @@ function project(name: string) {
     out: join(cwd, 'out'),
     async kit(version: 1 | 2, ...args: string[]): Promise<string> {
       writeFileSync(join(cwd, 'schema.ts'), schema(name, version));
-      const bin = join(MODULES, 'drizzle-kit', 'bin.cjs');
-      const { stdout, stderr } = await promisify(execFile)(process.execPath, [bin, ...args], {
+      const { stdout, stderr } = await promisify(execFile)(process.execPath, [BIN, ...args], {
         cwd,
       });
       return stdout + stderr;
+    },
+    /** Starts the server of Drizzle Studio; gives how its page asks it. */
+    async studio(): Promise<(type: string, data?: unknown) => Promise<Json>> {
+      const [port] = await freePorts(1);
+      const args = [BIN, 'studio', '--host', '127.0.0.1', '--port', String(port)];
+      // Where it finds mkcert, it speaks TLS.
+      const server = spawn(process.execPath, args, { cwd, env: { PATH: cwd } });
+      const ended = once(server, 'exit');
+      onTestFinished(async () => {
+        server.kill();
+        await ended;
+      });
+      await new Promise<void>((resolve, reject) => {
+        server.stdout.on('data', (text) => String(text).includes('is up and running') && resolve());
+        void ended.then(() => reject(new Error(`studio has ended: ${server.stderr.read()}`)));
+      });
+      return async (type, data) => {
+        const headers = { 'content-type': 'application/json' };
+        const init = { method: 'POST', headers, body: JSON.stringify({ type, data }) };
+        return (await fetch(`http://127.0.0.1:${port}`, init)).json();
+      };
     },
     fill: () =>
       db.executeMultiple(`INSERT INTO ${name}_users VALUES (1); INSERT INTO ${name}_teams VALUES (1);
@@ -89,4 +112,33 @@ test('migrate', { timeout: 120_000 }, async () => {
   await kit(2, 'generate');
   await kit(2, 'migrate');
   await expectChanged(readFileSync(join(out, readdirSync(out).sort()[1]!), 'utf8'));
+});
+
+test('the server of its studio reads the schema, changes rows, and undoes what fails', {
+  timeout: 120_000,
+}, async () => {
+  const { kit, fill, studio } = project('shown');
+  await kit(1, 'push');
+  await fill();
+  const ask = await studio();
+  const all = (sql: string, ...params: unknown[]) => ask('proxy', { sql, params, method: 'all' });
+  const together = (...texts: string[]) =>
+    ask(
+      'tproxy',
+      texts.map((sql) => ({ sql })),
+    );
+  expect(await ask('init')).toMatchObject({ dialect: 'sqlite', packageName: '@libsql/client' });
+  const keys = `SELECT f."table" FROM sqlite_master m, pragma_foreign_key_list(m.name) f
+    WHERE m.name = ? ORDER BY 1`;
+  expect(await all(keys, 'shown_posts')).toEqual([
+    { table: 'shown_teams' },
+    { table: 'shown_users' },
+  ]);
+  const edit = (title: string) => `UPDATE shown_posts SET title = '${title}' RETURNING title`;
+  expect(await together(edit('edited'))).toEqual([[{ title: 'edited' }]]);
+  expect(await together(edit('undone'), 'INSERT INTO shown_users VALUES (1)')).toEqual([
+    [{ title: 'undone' }],
+    { error: expect.stringContaining('UNIQUE constraint failed') },
+  ]);
+  expect(await all('SELECT title FROM shown_posts')).toEqual([{ title: 'edited' }]);
 });

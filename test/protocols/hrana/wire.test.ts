@@ -115,6 +115,15 @@ describe('a connection that is cut in mid-answer leaves nothing, and frees the l
   });
 });
 
+test('a result says how long it took; those of a batch share its time', async () => {
+  const stmt = { sql: counting(1000, 'sum(n)') };
+  const batch = { type: 'batch', batch: { steps: [{ stmt }, { stmt }] } };
+  const { results } = await pipeline(null, { type: 'execute', stmt }, batch, CLOSE);
+  const [first, second] = results[1].response.result.step_results;
+  for (const one of [results[0].response.result, first]) expect(one.query_duration_ms).not.toBe(0);
+  expect(second).toEqual(first);
+});
+
 test('versions that are not spoken', async () => {
   expect((await fetch(`${node.url}/v3-protobuf`)).status).toBe(404);
   for (const path of ['v4/pipeline', 'v3-protobuf/cursor']) {

@@ -5,6 +5,7 @@
 import { refuseMore } from '../../../state-machine/pragmas.ts';
 import { folded, quotedName } from '../../../wire/sql-names.ts';
 import type { SqlValue } from '../../../wire/value.ts';
+import { MAIN } from '../../database-name.ts';
 import { hranaError } from '../errors.ts';
 import { nameOf, type Token, tokensOf } from './tokens.ts';
 
@@ -39,7 +40,10 @@ const OBJECTS = `SELECT name, sql FROM sqlite_schema
 /** Does what `sql` says, all or nothing. */
 export async function alterColumn(sql: string, run: Run): Promise<void> {
   refuseMore(sql);
-  const [, , tableToken, , , columnToken, , ...rest] = tokensOf(sql);
+  const [, , ...tokens] = tokensOf(sql);
+  const database = tokens[1]!.word === '.' ? nameOf(sql, tokens.splice(0, 2)[0]!) : MAIN;
+  if (folded(database) !== MAIN) throw refused(`unknown database ${database}`);
+  const [tableToken, , , columnToken, , ...rest] = tokens;
   if (rest.length === 0) throw refused('incomplete input');
   const named = nameOf(sql, tableToken!);
   const [table, ...others] = (await run(OBJECTS, named)) as [name: string, sql: string][];

@@ -32,7 +32,7 @@ export function kindOf(sql: string): Kind {
   if (WRITES.test(sql)) return WRITE;
   const around = AROUND.get(sql);
   if (around !== undefined) return around;
-  const words = firstTokens(sql, 0, 7);
+  const words = firstTokens(sql, 0, 9);
   const first = words[0] === 'WITH' ? verbOf(sql) : (words[0] ?? '');
   if (READS.test(first)) return READ;
   if (WRITES.test(first)) return WRITE;
@@ -56,7 +56,8 @@ function verbOf(sql: string): string {
   return '';
 }
 
-function altersColumn([, , , alter, column, , to]: readonly string[]): boolean {
+function altersColumn(words: readonly string[]): boolean {
+  const [alter, column, , to] = words.slice(words[3] === '.' ? 5 : 3);
   return alter === 'ALTER' && column === 'COLUMN' && to === 'TO';
 }
 
