@@ -93,7 +93,8 @@ export class Connection implements Runner {
 
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {
     const options = signal === undefined ? this.#asArrays : { ...this.#asArrays, signal };
-    return this.#run(withoutLimit(sql), params as SqlInput[], options);
+    const send = mayRead(sql) ? this.#run : this.client.execute;
+    return send(withoutLimit(sql), params as SqlInput[], options);
   }
 
   /** All or nothing, at one moment. Reads alone need no entry of the log, and no right to write. */

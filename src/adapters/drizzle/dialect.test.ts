@@ -1,10 +1,13 @@
-import { desc, eq, inArray, Param, SQL, type SQLChunk, sql } from 'drizzle-orm';
+import { desc, eq, getTableColumns, inArray, Param, SQL, type SQLChunk, sql } from 'drizzle-orm';
 import {
   alias,
   integer,
   numeric,
   QueryBuilder,
+  type SelectedFields,
   SQLiteAsyncDialect,
+  type SQLiteInsert,
+  SQLiteInsertBuilder,
   type SQLiteSelect,
   sqliteTable,
   text,
@@ -94,7 +97,7 @@ test('and the same SELECTs, whatever clauses they have', () => {
     const [ours, theirs] = builders.map((builder) => {
       try {
         const from = source === 0 ? alias(wide, 'other') : wide;
-        const query = start(builder)(selections[fields] as {})
+        const query = start(builder)(selections[fields] as SelectedFields)
           .from(from)
           .$dynamic();
         for (const add of added) add(query as unknown as SQLiteSelect);
@@ -102,6 +105,53 @@ test('and the same SELECTs, whatever clauses they have', () => {
       } catch (error) {
         return (error as Error).message;
       }
+    });
+    expect(ours).toEqual(theirs);
+  }
+});
+
+test('and the same INSERTs, with every kind of default', () => {
+  const filled = sqliteTable('filled', {
+    plainId: integer().primaryKey(),
+    zero: integer()
+      .default(0)
+      .$onUpdate(() => 1),
+    json: text({ mode: 'json' }).default([1]),
+    now: text().default(sql`current_time`),
+    made: text()
+      .$default(() => 'made')
+      .$onUpdate(() => 'changed'),
+    changed: integer().$onUpdate(() => sql`abs(${2})`),
+    generated: integer().generatedAlwaysAs(sql`1`),
+  });
+  const value = fc.constantFrom<unknown>(undefined, null, 0, 'a', sql`${3}`, sql.placeholder('p'));
+  const rows = fc.array(
+    fc.dictionary(fc.constantFrom(...Object.keys(getTableColumns(filled))), value),
+    {
+      minLength: 1,
+      maxLength: 3,
+    },
+  );
+  const clauses: ((query: SQLiteInsert) => unknown)[] = [
+    (query) => query.onConflictDoNothing(),
+    (query) => query.onConflictDoUpdate({ target: filled.plainId, set: { zero: 5 } }),
+    (query) => query.returning(),
+    (query) => query.returning({ sum: sql`${filled.zero} + ${1}` }),
+  ];
+  const named = new QueryBuilder().$with('named').as(select);
+  const dialects = [Dialect, SQLiteAsyncDialect].map((one) => new one({ casing: 'snake_case' }));
+  const queries = fc.tuple(rows, fc.subarray(clauses), fc.nat(9));
+  for (const [values, added, kind] of fc.sample(queries, { seed: 1, numRuns: 500 })) {
+    const [ours, theirs] = dialects.map((dialect) => {
+      const into = new SQLiteInsertBuilder(
+        filled,
+        null!,
+        dialect,
+        kind === 0 ? [named] : undefined,
+      );
+      const query = kind === 1 ? into.select(sql`select ${1}`) : into.values(values as object[]);
+      for (const add of added) add(query as unknown as SQLiteInsert);
+      return query.toSQL();
     });
     expect(ours).toEqual(theirs);
   }

@@ -1,6 +1,7 @@
 /** Makes text of drizzle's queries faster than drizzle does, which copies its options and asks a dozen classes for every piece. */
 import {
   Column,
+  getTableColumns,
   is,
   Name,
   Param,
@@ -14,6 +15,7 @@ import {
 import {
   type SelectedFieldsOrdered,
   SQLiteAsyncDialect,
+  type SQLiteInsertConfig,
   type SQLiteSelectConfig,
 } from 'drizzle-orm/sqlite-core';
 
@@ -24,15 +26,27 @@ interface Clauses {
   buildLimit(limit: SQLiteSelectConfig['limit']): SQL | undefined;
 }
 
+/** What an INSERT into a table has, whatever its values are. */
+interface Inserted {
+  /** From behind the table's name up to the rows. */
+  readonly head: StringChunk;
+  readonly columns: readonly (readonly [key: string, Column])[];
+}
+
 const IS_ALIAS = Symbol.for('drizzle:IsAlias');
 const WHERE = new StringChunk(' where ');
 const OFFSET = new StringChunk(' offset ');
+const INSERT = new StringChunk('insert into ');
+const RETURNING = new StringChunk(' returning ');
+const COMMA = new StringChunk(', ');
+const NULL = new StringChunk('null');
 
 /** Gives the same SQL and parameters. Only the usual pieces are known here; drizzle does the others. */
 export class Dialect extends SQLiteAsyncDialect {
   readonly #names = new WeakMap<Column | Table, string>();
   /** How columns stand in the selection from one table. */
   readonly #selected = new WeakMap<Column, string>();
+  readonly #inserted = new WeakMap<Table, Inserted>();
 
   override buildSelectQuery(config: SQLiteSelectConfig): SQL {
     const selection = isOfOneTable(config) ? this.#selectionOf(config) : '';
@@ -44,6 +58,20 @@ export class Dialect extends SQLiteAsyncDialect {
     if (orderBy) pieces.push(clauses.buildOrderBy(orderBy));
     pieces.push(clauses.buildLimit(limit));
     if (offset) pieces.push(OFFSET, offset as SQLChunk);
+    return new SQL(pieces);
+  }
+
+  override buildInsertQuery(config: SQLiteInsertConfig): SQL {
+    const { table, values, withList, onConflict, returning } = config;
+    if (!Array.isArray(values) || withList?.length) return super.buildInsertQuery(config);
+    const { head, columns } = this.#inserted.get(table) ?? this.#insertInto(table);
+    const pieces: SQLChunk[] = [INSERT, table, head];
+    for (const row of values) {
+      if (pieces.at(-1) !== head) pieces.push(COMMA);
+      pieces.push(columns.map(([key, column]) => givenOrDefault(row[key], column)));
+    }
+    if (onConflict) pieces.push(...onConflict);
+    if (returning) pieces.push(RETURNING, this.#selection(returning));
     return new SQL(pieces);
   }
 
@@ -66,10 +94,24 @@ export class Dialect extends SQLiteAsyncDialect {
 
   #select(field: Column): string {
     const fields = [{ path: [], field }] as SelectedFieldsOrdered;
-    const selection = (this as unknown as Clauses).buildSelection(fields, { isSingleTable: true });
-    const { sql } = super.sqlToQuery(selection);
+    const { sql } = super.sqlToQuery(this.#selection(fields));
     this.#selected.set(field, sql);
     return sql;
+  }
+
+  #selection(fields: SelectedFieldsOrdered): SQL {
+    return (this as unknown as Clauses).buildSelection(fields, { isSingleTable: true });
+  }
+
+  #insertInto(table: SQLiteInsertConfig['table']): Inserted {
+    const { sql } = super.sqlToQuery(super.buildInsertQuery({ table, values: [] }));
+    const head = new StringChunk(sql.slice(INSERT.value[0]!.length + this.#nameOf(table).length));
+    const columns = Object.entries(getTableColumns(table)).filter(
+      ([, column]) =>
+        !(column as unknown as { shouldDisableInsert(): boolean }).shouldDisableInsert(),
+    );
+    this.#inserted.set(table, { head, columns });
+    return { head, columns };
   }
 
   #textOf(piece: SQLChunk, params: unknown[]): string {
@@ -113,6 +155,15 @@ function isOfOneTable(config: SQLiteSelectConfig): boolean {
   if (!(table instanceof Table) || Reflect.get(table, IS_ALIAS)) return false;
   const hasMore = distinct || having || withList?.length || joins?.length || groupBy?.length;
   return !hasMore && !fieldsFlat && setOperators.length === 0;
+}
+
+/** What is given for a column, else its default. */
+function givenOrDefault(given: Param | SQL | undefined, column: Column): SQLChunk {
+  if (given !== undefined && !(is(given, Param) && given.value === undefined)) return given;
+  const make = column.defaultFn ?? column.onUpdateFn;
+  if (make === undefined && (column.default ?? null) === null) return NULL;
+  const value = column.default ?? make!.call(column);
+  return is(value, SQL) ? value : new Param(value, column);
 }
 
 function bound(value: unknown, params: unknown[]): string {
