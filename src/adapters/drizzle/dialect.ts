@@ -15,6 +15,7 @@ import {
 import {
   type SelectedFieldsOrdered,
   SQLiteAsyncDialect,
+  SQLiteColumn,
   type SQLiteInsertConfig,
   type SQLiteSelectConfig,
 } from 'drizzle-orm/sqlite-core';
@@ -85,16 +86,15 @@ export class Dialect extends SQLiteAsyncDialect {
   #selectionOf({ table, fields }: SQLiteSelectConfig): string {
     let selection = '';
     for (const field of Object.values(fields)) {
-      if (!(field instanceof Column) || field.table !== table) return '';
+      if (!(field instanceof SQLiteColumn) || field.table !== table) return '';
       const text = this.#selected.get(field) ?? this.#select(field);
       selection = selection === '' ? text : `${selection}, ${text}`;
     }
     return selection;
   }
 
-  #select(field: Column): string {
-    const fields = [{ path: [], field }] as SelectedFieldsOrdered;
-    const { sql } = super.sqlToQuery(this.#selection(fields));
+  #select(field: SQLiteColumn): string {
+    const { sql } = super.sqlToQuery(this.#selection([{ path: [], field }]));
     this.#selected.set(field, sql);
     return sql;
   }
