@@ -15,6 +15,7 @@ import type {
 import type { MembershipManager } from './members/membership-manager.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 import type { PartOptions } from './part-options.ts';
+import type { LiveCode } from './reads/module-reads.ts';
 import type { ConnectedNode } from './snapshots/exchange.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import type { VolatileHost } from './volatile/group.ts';
@@ -27,6 +28,8 @@ export type Seldom = typeof import('./operators-late.ts');
 /** What answers operators and observers, or how to load it. */
 export interface SeldomOptions {
   readonly seldom: Seldom | (() => Promise<Seldom>);
+  /** The same for live and cached queries. */
+  readonly live: LiveCode | (() => Promise<LiveCode>);
 }
 
 interface Operated extends ConnectedNode, VolatileHost {

@@ -200,7 +200,7 @@ class Service implements NodeService {
       gate: replica.reads,
       watchers,
       platform: options.platform,
-      live: options.seldom,
+      live: options.live,
       whenAwake: (run) => replica.proposals.whenAwake(this.#machine(), run),
       stateMachine: () => this.#machine(),
     });

@@ -6,6 +6,7 @@ import { DEFAULT_LIMITS } from '../../../src/config/limits.ts';
 import * as company from '../../../src/node/company.ts';
 import type { NodeService } from '../../../src/node/contract.ts';
 import type { NodeInside } from '../../../src/node/inside.ts';
+import * as live from '../../../src/node/live/tracked-reads.ts';
 import * as seldom from '../../../src/node/operators-late.ts';
 import { openInspectedNode } from '../../../src/node/service.ts';
 import type { Raft, StorageWrite } from '../../../src/raft/contract.ts';
@@ -128,6 +129,7 @@ export class Member {
     const opened = openInspectedNode({
       company: () => company,
       seldom,
+      live,
       node: this.id,
       url: urlOf(this.id),
       nodes: new Map(this.#configured.map((id) => [id, urlOf(id)])),

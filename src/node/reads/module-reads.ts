@@ -15,7 +15,7 @@ import { ListenerTurns } from './listener-turns.ts';
 import { Scans } from './scans.ts';
 
 /** The code of live and cached queries. */
-interface LiveCode {
+export interface LiveCode {
   readonly TrackedReads: typeof TrackedReads;
 }
 

@@ -79,6 +79,7 @@ function openMember(
     transport,
     openThreads,
     company: () => company.here ?? notYet(),
+    live: () => import('../../node/live/tracked-reads.ts'),
     async seldom() {
       const [seldom] = await Promise.all([import('../../node/operators-late.ts'), company.get()]);
       return seldom;

@@ -227,6 +227,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     sendWebhooks,
     openBackups: parts.backups?.open,
     seldom,
+    live: () => import('../../node/live/tracked-reads.ts'),
     monitor: parts.monitor,
     ...nodeSettings(resolved),
     url,

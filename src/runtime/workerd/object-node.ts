@@ -9,6 +9,7 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { sendWebhooks } from '../../modules/webhooks/sender.ts';
 import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
+import * as live from '../../node/live/tracked-reads.ts';
 import * as seldom from '../../node/operators-late.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openNode } from '../../node/service.ts';
@@ -62,6 +63,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     sendWebhooks,
     openBackups: (resolved.backup as ObjectBackup | null)?.open,
     seldom,
+    live,
     ...nodeSettings(resolved),
     url: resolved.advertise,
     nodes: new Map(resolved.nodes.map((node) => [node.id, node.url])),

@@ -3,6 +3,7 @@ import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { NodeInside } from '../../node/inside.ts';
+import * as live from '../../node/live/tracked-reads.ts';
 import type { NodeOptions } from '../../node/node-options.ts';
 import * as seldom from '../../node/operators-late.ts';
 import { openInspectedNode } from '../../node/service.ts';
@@ -74,6 +75,7 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
   return openInspectedNode({
     company: () => company,
     seldom,
+    live,
     node,
     url: urlOf(node),
     nodes: new Map(given.configured.map((id) => [id, urlOf(id)])),
