@@ -1,7 +1,8 @@
-/** Which metrics modules have. Apart from their operations, which a page loads before its first answer. */
+/** What the metrics of modules say. Apart from their operations, which a page loads before its first answer. */
+import type { MODULE_METRIC_NAMES } from './metric-names.ts';
 
-/** What the metrics of modules are, for people. */
-export const MODULE_METRICS: { readonly [name: string]: string } = {
+/** What each of them is, for people. */
+export const MODULE_METRICS: { readonly [N in (typeof MODULE_METRIC_NAMES)[number]]: string } = {
   counters: 'Counters',
   cache_entries: 'Entries of caches',
   cache_bytes: 'Bytes of the entries of caches, with their keys',

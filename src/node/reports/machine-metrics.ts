@@ -1,5 +1,5 @@
 /** The numbers of a state machine, wherever it runs. */
-import { MODULE_METRICS } from '../../modules/metric-texts.ts';
+import { MODULE_METRIC_NAMES } from '../../modules/metric-names.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Metric } from '../contract.ts';
 
@@ -21,7 +21,7 @@ const NAMES: { readonly [stat: string]: string } = {
 /** What a state machine counts. */
 export function machineNumbers(machine: StateMachine): Numbers {
   // Modules that nobody has used count nothing.
-  const unused = Object.fromEntries(Object.keys(MODULE_METRICS).map((name) => [name, 0]));
+  const unused = Object.fromEntries(MODULE_METRIC_NAMES.map((name) => [name, 0]));
   return Object.fromEntries(
     Object.entries({ ...unused, ...machine.stats() }).map(([stat, value]) => [
       NAMES[stat] ?? stat.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
