@@ -2,15 +2,20 @@
  * What the change feed costs writes while nobody listens: two clusters of three, one with the feed on, are written to in turns by the
  * client inside their leaders. Then how fast a listener catches up, and the longest pause of the loop beside large transactions.
  *
- *     npm run build && node bench/changes.mjs
+ *     npm run build && node bench/changes.mjs [--outstanding 64 --turns 40]
+ *
+ * With `--outstanding` only writes are compared, at that number.
  */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
 import { startNode } from '../dist/node/index.js';
 import { startNodes } from './three-nodes.mjs';
 
 const INSERT = 'INSERT INTO t (ts, name) VALUES (?, ?)';
-const TURNS = 40;
+const options = { outstanding: { type: 'string' }, turns: { type: 'string', default: '40' } };
+const { values: given } = parseArgs({ options });
+const TURNS = Number(given.turns);
 const TURN_MS = 120;
 
 /** Node 1 runs in this process, and leads. */
@@ -51,7 +56,7 @@ async function compare(outstanding) {
     ratios.push(pair[1] / pair[0]);
   }
   const [off, on] = rates.map(Math.round);
-  const median = ratios.sort((a, b) => a - b)[TURNS / 2];
+  const median = ratios.sort((a, b) => a - b)[TURNS >> 1];
   return {
     outstanding,
     off,
@@ -73,12 +78,7 @@ async function watched(what, run) {
   process.stdout.write(`${what}: ${ms} ms, longest pause ${Math.round(delays.max / 1e6)} ms\n`);
 }
 
-const sides = [await open(0), await open(86_400_000)];
-try {
-  for (const side of sides) await turn(side, 64, 2000);
-  const results = [];
-  for (const outstanding of [1, 16, 64, 256]) results.push(await compare(outstanding));
-  console.table(results);
+async function listenerAndPauses() {
   await watched('a listener reads 200,000 events', async () => {
     let left = 200_000;
     for await (const _ of sides[1].db.changes({ after: 0 })) if (--left === 0) break;
@@ -90,6 +90,16 @@ try {
       await watched(`UPDATE of ${rows} rows, feed ${i ? 'on' : 'off'}`, update);
     }
   }
+}
+
+const sides = [await open(0), await open(86_400_000)];
+try {
+  for (const side of sides) await turn(side, 64, 2000);
+  const results = [];
+  for (const outstanding of given.outstanding?.split(',') ?? [1, 16, 64, 256])
+    results.push(await compare(Number(outstanding)));
+  console.table(results);
+  if (given.outstanding === undefined) await listenerAndPauses();
 } finally {
   for (const side of sides) await side.end();
 }

@@ -135,13 +135,9 @@ export class ModuleRecords<V> implements ModuleState {
   /** The entry has taken effect: readers see it from now on. */
   commit(settings: ClusterSettings): void {
     this.#staged.settle(false);
-    if (this.#over.size + this.#staged.length > 0) this.#changes++;
-    for (const [key, value] of this.#over) this.#put(key, value);
-    if (this.#over.size > 0) this.#over.clear();
-    this.#gone = 0;
-    this.#staged.tell((key, value) => this.#put(key, value));
     const written = this.#staged.length;
-    this.#staged.clear();
+    if (this.#over.size + written > 0) this.#putAll();
+    this.#gone = 0;
     if (this.#order !== undefined) this.#makeRoom(this.#order, settings, written);
   }
 
@@ -161,6 +157,14 @@ export class ModuleRecords<V> implements ModuleState {
     this.#isBare = other.#isBare;
     this.#over.clear();
     this.#changes++;
+  }
+
+  #putAll(): void {
+    this.#changes++;
+    for (const [key, value] of this.#over) this.#put(key, value);
+    if (this.#over.size > 0) this.#over.clear();
+    this.#staged.tell((key, value) => this.#put(key, value));
+    this.#staged.clear();
   }
 
   #makeRoom(order: RecordOrder<V>, settings: ClusterSettings, written: number): void {

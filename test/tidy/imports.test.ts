@@ -44,6 +44,7 @@ const ROOMS: { readonly [beginning: string]: string } = {
   'wasm/page-store/': 'page-stores',
   // Parts of both engines that are loaded with the change feed and with imports.
   'wasm/sqlite/row-hook.ts': 'row-hook',
+  'wasm/sqlite/record.ts': 'row-hook',
   'wasm/sqlite/inspector.ts': 'row-hook',
   'wasm/sqlite/trusted.ts': 'row-hook',
   // What an owner of pages and a thread that reads them say to each other.
@@ -92,6 +93,7 @@ const FACES: { readonly [file: string]: string } = {
   segments: 'state-machine',
   sender: 'api',
   'metric-texts': 'wire',
+  'metric-names': 'wire',
   staging: 'state-machine',
   fences: 'state-machine',
   keeper: 'state-machine',

@@ -10,6 +10,7 @@ import { SQLITE } from './codes.ts';
 import { NO_HEAP_LIMIT, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
+import { type StoredColumn, writeBytes, writeInteger, writeRecord } from './record.ts';
 import { Script } from './script.ts';
 import type { WriterConnection } from './writer.ts';
 
@@ -18,20 +19,25 @@ const BLOCK = { callback: 0, value: 4, oldRowid: 8, newRowid: 16, bytes: 24 } as
 /** SQLite's types of values. */
 const TYPE = { integer: 1, real: 2, text: 3, blob: 4 } as const;
 /** Offsets in a `sqlite3_value`, which begins with its integer, and what its flags say. Tests of the feed fail where a build has others. */
-const VALUE = { bytes: 8, length: 12, flags: 16 } as const;
-const FLAGS = { types: 0x43f, text: 2, integer: 4 } as const;
-/** Up to so many bytes are copied faster one by one. */
-const SHORT = 32;
+const VALUE = { bytes: 8, length: 12, flags: 16, connection: 20, size: 40 } as const;
+const FLAGS = { types: 0x43f, text: 2, integer: 4, blob: 16 } as const;
+/**
+ * The way to a row that is being inserted, in words: `sqlite3.pPreUpdate`, its `iNewReg` and `pTab`, `Vdbe.aMem` and
+ * `Table.iPKey`. A `PreUpdate` begins with its `Vdbe`, and that with its connection.
+ */
+const PRE_UPDATE = 70;
+const NEW_REGISTER = 7;
+const TABLE = 25;
+const REGISTERS = 22;
+const ROWID_ALIAS = 8;
 
 /** Told of a row that is about to change: whether it was there, and whether it will be. */
 export type RowListener = (table: string, hasBefore: boolean, hasAfter: boolean) => void;
 
-/** A column whose values are in the table's pages. */
-export interface StoredColumn {
-  /** Position among all columns. */
-  readonly id: number;
-  /** It has REAL affinity: SQLite stores its whole numbers as integers. */
-  readonly isReal: boolean;
+/** What a row of a table consists of. */
+export interface RowShape {
+  readonly hasRowid: boolean;
+  readonly columns: readonly StoredColumn[];
 }
 
 /** See the file's comment. */
@@ -54,9 +60,7 @@ export class RowHook {
     if (!this.hearsRows) return;
     instance.i32[(this.#block + BLOCK.callback) >> 2] = linked.functions.length;
     linked.functions.push((action, table) =>
-      this.#unlimited(() =>
-        listener(this.#nameAt(table), action !== ACTION.INSERT, action !== ACTION.DELETE),
-      ),
+      listener(this.#nameAt(table), action !== ACTION.INSERT, action !== ACTION.DELETE),
     );
     try {
       instance.x.sqlite3_preupdate_hook(db, instance.callback('preupdate'), this.#block);
@@ -65,31 +69,24 @@ export class RowHook {
     }
   }
 
-  /** For the listener: appends the row's rowid, before or after. */
-  writeRowid(out: ByteWriter, isAfter: boolean): void {
-    this.#writeInteger(out, this.#block + (isAfter ? BLOCK.newRowid : BLOCK.oldRowid));
-  }
-
   /** For the listener: the statement has used up its steps. */
   interrupt(): void {
     this.#instance.setWord(WORD.remaining, -1);
   }
 
-  /** For the listener: appends the row's values, before or after. False when SQLite does not give them. */
-  writeValues(out: ByteWriter, isAfter: boolean, columns: readonly StoredColumn[]): boolean {
-    const instance = this.#instance;
-    const { x } = instance;
-    const { db } = this.#writer;
-    const at = this.#block + BLOCK.value;
-    for (let i = 0; i < columns.length; i++) {
-      const { id, isReal } = columns[i]!;
-      const rc = isAfter
-        ? x.sqlite3_preupdate_new(db, id, at)
-        : x.sqlite3_preupdate_old(db, id, at);
-      if (rc !== SQLITE.OK) return false;
-      this.#writeValue(out, instance.i32[at >> 2]!, isReal);
-    }
-    return true;
+  /**
+   * For the listener: appends the row before and the row after, each as its rowid, if it has any, and its values. False when SQLite does
+   * not give them.
+   */
+  writeRows(out: ByteWriter, shape: RowShape, hasBefore: boolean, hasAfter: boolean): boolean {
+    const { length } = out;
+    if (!hasBefore && shape.hasRowid && this.#readInserted(out, shape.columns)) return true;
+    out.length = length;
+    return this.#unlimited(
+      () =>
+        (!hasBefore || this.#askForRow(out, false, shape, false)) &&
+        (!hasAfter || this.#askForRow(out, true, shape, !hasBefore)),
+    );
   }
 
   /**
@@ -146,20 +143,67 @@ export class RowHook {
     return this.#table;
   }
 
-  #writeInteger(out: ByteWriter, at: Pointer): void {
+  /** Mostly the record of a new row can be read where it stands, which spares SQLite taking it apart. */
+  #readInserted(out: ByteWriter, columns: readonly StoredColumn[]): boolean {
+    const { i32, u8 } = this.#instance;
+    const { db } = this.#writer;
+    const pending = i32[(db >> 2) + PRE_UPDATE]! >> 2;
+    const program = i32[pending]! >> 2;
+    const record = i32[program + REGISTERS]! + i32[pending + NEW_REGISTER]! * VALUE.size;
+    const flags = i32[(record + VALUE.flags) >> 2]! & FLAGS.types;
+    // A record that ends in a `zeroblob` has other flags, and lacks those bytes.
+    if (i32[program] !== db || flags !== FLAGS.blob) return false;
+    const alias = (i32[(i32[pending + TABLE]! >> 2) + ROWID_ALIAS]! << 16) >> 16;
+    const rowid = this.#numberAt(this.#block + BLOCK.newRowid);
+    const from = i32[(record + VALUE.bytes) >> 2]!;
+    return writeInteger(out, rowid, false) && writeRecord(out, u8, from, columns, alias, rowid);
+  }
+
+  #askForRow(
+    out: ByteWriter,
+    isAfter: boolean,
+    { hasRowid, columns }: RowShape,
+    isInserted: boolean,
+  ): boolean {
+    if (hasRowid)
+      this.#writeInteger(out, this.#block + (isAfter ? BLOCK.newRowid : BLOCK.oldRowid));
+    const instance = this.#instance;
+    const { x } = instance;
+    const { db } = this.#writer;
+    const at = this.#block + BLOCK.value;
+    for (let i = 0; i < columns.length; i++) {
+      const { id, isReal, hasDefault } = columns[i]!;
+      const rc = isAfter
+        ? x.sqlite3_preupdate_new(db, id, at)
+        : x.sqlite3_preupdate_old(db, id, at);
+      if (rc !== SQLITE.OK) return false;
+      const value = instance.i32[at >> 2]!;
+      // INSERT … SELECT * copies records from before ADD COLUMN as they are. For what they lack SQLite gives a NULL of no connection.
+      if (hasDefault && isInserted && instance.i32[(value + VALUE.connection) >> 2] === 0)
+        return false;
+      this.#writeValue(out, value, isReal);
+    }
+    return true;
+  }
+
+  /** Rounded beyond 2^53. */
+  #numberAt(at: Pointer): number {
     const { i32 } = this.#instance;
-    const number = i32[(at >> 2) + 1]! * 2 ** 32 + (i32[at >> 2]! >>> 0);
-    writeValue(out, Number.isSafeInteger(number) ? number : this.#instance.int64(at));
+    return i32[(at >> 2) + 1]! * 2 ** 32 + (i32[at >> 2]! >>> 0);
+  }
+
+  #writeInteger(out: ByteWriter, at: Pointer): void {
+    if (!writeInteger(out, this.#numberAt(at), false)) writeValue(out, this.#instance.int64(at));
   }
 
   /** Plain integers and texts are read where they stand: each call into SQLite costs as much as copying them. */
   #writeValue(out: ByteWriter, value: Pointer, isReal: boolean): void {
-    const { i32 } = this.#instance;
+    const { i32, u8 } = this.#instance;
     const flags = i32[(value + VALUE.flags) >> 2]! & FLAGS.types;
     if (flags === FLAGS.integer && !isReal) this.#writeInteger(out, value);
     else if (flags === FLAGS.text) {
-      out.u8(TAG_TEXT);
-      this.#writeBytes(out, i32[(value + VALUE.bytes) >> 2]!, i32[(value + VALUE.length) >> 2]!);
+      const from = i32[(value + VALUE.bytes) >> 2]!;
+      writeBytes(out, TAG_TEXT, u8, from, i32[(value + VALUE.length) >> 2]!);
     } else this.#writeOther(out, value, isReal);
   }
 
@@ -172,18 +216,10 @@ export class RowHook {
       out.u8(TAG_REAL);
       out.f64(x.sqlite3_value_double(value));
     } else if (type === TYPE.text || type === TYPE.blob) {
-      out.u8(type === TYPE.text ? TAG_TEXT : TAG_BLOB);
-      this.#writeBytes(out, x.sqlite3_value_blob(value), x.sqlite3_value_bytes(value));
+      const tag = type === TYPE.text ? TAG_TEXT : TAG_BLOB;
+      // It may grow the memory.
+      const from = x.sqlite3_value_blob(value);
+      writeBytes(out, tag, this.#instance.u8, from, x.sqlite3_value_bytes(value));
     } else out.u8(TAG_NULL);
-  }
-
-  #writeBytes(out: ByteWriter, from: Pointer, count: number): void {
-    const { u8 } = this.#instance;
-    out.uint(count);
-    out.reserve(count);
-    const { bytes, length } = out;
-    if (count > SHORT) bytes.set(u8.subarray(from, from + count), length);
-    else for (let i = 0; i < count; i++) bytes[length + i] = u8[from + i]!;
-    out.length += count;
   }
 }

@@ -11,6 +11,10 @@ import { emptySegment, HEAD, type Segment, segmentKey, writeBlock } from './segm
 /** Segments go as a whole, so each holds this share of the retention at most, and not many more bytes than these. */
 const SHARE = 1 / 16;
 const SEGMENT_BYTES = 32 * 1024;
+/** Room for what stands before the items of a block; mostly enough. */
+const HEAD_BYTES = 512;
+/** A full segment stays in the buffer in which it grew if it fills this share of it. */
+const FILLED = 7 / 8;
 
 /** Keeps the feed under one set of settings. */
 export class FeedKeeper {
@@ -43,18 +47,21 @@ export class FeedKeeper {
   /** Keeps the changes of the entry `index`, which has taken effect. */
   keep(index: LogIndex, time: number, elapsed: number): void {
     this.capture?.give((block) => {
-      const head = this.#withRoom(elapsed + this.#keptMs);
+      const head = this.#withRoom(block.items.length, elapsed + this.#keptMs);
       this.#records.put(HEAD, this.#append(head, block, index, time));
     });
   }
 
-  /** The newest segment, or a new one if that is full or ends before `until`. */
-  #withRoom(until: number): Segment {
+  /** The newest segment, or a new one if that has no room for so many bytes or ends before `until`. */
+  #withRoom(more: number, until: number): Segment {
     const head = this.#records.get(HEAD)!;
     const { number, length, bytes } = head;
-    if (length > 0 && length < this.#segmentBytes && until <= head.endsAt) return head;
-    if (length > 0)
-      this.#records.put(segmentKey(number), { ...head, bytes: bytes.slice(0, length) });
+    if (length > 0 && length + more <= this.#segmentBytes && until <= head.endsAt) return head;
+    if (length > 0) {
+      const isFilled = length >= bytes.length * FILLED;
+      const full = isFilled ? head : { ...head, bytes: bytes.slice(0, length) };
+      this.#records.put(segmentKey(number), full);
+    }
     // Segments end in their order, also after `changeMs` was made shorter.
     const endsAt = Math.max(until + this.#keptMs * SHARE, head.endsAt);
     return emptySegment({ ...head, number: length > 0 ? number + 1 : number, endsAt });
@@ -62,7 +69,7 @@ export class FeedKeeper {
 
   #append(head: Segment, block: Block, index: LogIndex, time: number): Segment {
     if (head.bytes !== this.#out.bytes) {
-      this.#out = new ByteWriter(this.#segmentBytes + 2 * block.body.length);
+      this.#out = new ByteWriter(Math.max(this.#segmentBytes, block.items.length) + HEAD_BYTES);
       this.#out.raw(head.bytes.subarray(0, head.length));
     }
     const part = block.events + (head.index === index ? head.part : 0);

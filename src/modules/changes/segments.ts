@@ -27,7 +27,11 @@ export interface Segment extends Position {
 }
 
 /** A block, at the position of its last event. */
-export interface KeptBlock extends Block, Position {
+export interface KeptBlock extends Pick<Block, 'events' | 'more'>, Position {
+  /** Folded names. */
+  readonly tables: readonly string[];
+  /** As `format.ts` describes it. */
+  readonly body: Uint8Array;
   /** The leader's wall clock. */
   readonly time: number;
 }
@@ -62,7 +66,7 @@ export function emptySegment({
 /** Appends a block to the bytes of a segment. */
 export function writeBlock(
   out: ByteWriter,
-  block: Block,
+  { events, more, tables, items }: Block,
   index: number,
   part: number,
   time: number,
@@ -72,11 +76,13 @@ export function writeBlock(
   out.uint(index);
   out.uint(part);
   out.f64(time);
-  out.uint(block.events);
-  out.u8(Number(block.more));
-  out.uint(block.tables.length);
-  for (const name of block.tables) out.text(name);
-  out.raw(block.body);
+  out.uint(events);
+  out.u8(Number(more));
+  out.uint(tables.length);
+  for (let i = 0; i < tables.length; i++) out.text(tables[i]!.folded);
+  out.uint(tables.length);
+  for (let i = 0; i < tables.length; i++) out.raw(tables[i]!.bytes);
+  out.raw(items);
   out.u32At(start, out.length);
 }
 

@@ -93,6 +93,51 @@ describe('rows', () => {
     ]);
   });
 
+  it.each(['', 'WITHOUT ROWID'])('that are inserted have values of every width %s', (option) => {
+    run(machine, `CREATE TABLE w (v, k INTEGER PRIMARY KEY, g AS (1), r REAL, z) ${option}`);
+    const integers = [0, 1, 7, 15, 23, 31, 47, 53, 62].flatMap((bits) =>
+      ['', '-'].flatMap((sign) => [-1, 0, 1].map((by) => `${sign}(1 << ${bits}) + ${by}`)),
+    );
+    const texts = [0, 32, 33, 57, 58, 8200].map((length) => `printf('%.*c', ${length}, 'é')`);
+    const values = [...integers, ...texts, 'NULL', '-1.5', '1e300', "x'00ff'", 'zeroblob(40)'];
+    values.forEach((value, i) => {
+      run(machine, 'DELETE FROM w');
+      const key = integers[i] ?? i;
+      const [told] = changesOf(`INSERT INTO w VALUES (${value}, ${key}, ${value}, ${value})`);
+      const [v, k, r, z] = rowsOf(machine, 'SELECT v, k, r, z FROM w')[0]!;
+      expect(told, value).toMatchObject({ key: { k }, after: { v, k, r, z } });
+    });
+  });
+
+  it('that are inserted have all of many columns', () => {
+    const names = Array.from({ length: 200 }, (_, i) => `c${i}`);
+    run(machine, `CREATE TABLE wide (${names})`);
+    expect(
+      changesOf(`INSERT INTO wide VALUES (${names.map((name) => `'${name}'`)})`),
+    ).toMatchObject([{ after: Object.fromEntries(names.map((name) => [name, name])) }]);
+  });
+
+  it.each(['', 'WITHOUT ROWID'])(
+    'that are copied without a column that was added do not hide its default %s',
+    (option) => {
+      changesOf(`CREATE TABLE a (k INT PRIMARY KEY) ${option}; INSERT INTO a VALUES (1); ALTER TABLE a ADD n;
+      CREATE TABLE b (k INT PRIMARY KEY, n) ${option}; CREATE TABLE c (k INT PRIMARY KEY, n, d DEFAULT 7) ${option}`);
+      expect(changesOf('INSERT INTO b SELECT * FROM a')).toMatchObject([
+        { after: { k: 1, n: null } },
+      ]);
+      run(machine, 'ALTER TABLE a ADD d DEFAULT 7');
+      expect(opsOf('INSERT INTO c SELECT * FROM a')).toEqual(['reset c']);
+      expect(changesOf('REPLACE INTO c SELECT k, n, d FROM a')).toMatchObject([
+        { before: { d: 7 } },
+        { after: { d: 7 } },
+      ]);
+      expect(changesOf('UPDATE c SET d = NULL; INSERT INTO c VALUES (2, 2, NULL)')).toMatchObject([
+        { before: { d: 7 }, after: { d: null } },
+        { after: { d: null } },
+      ]);
+    },
+  );
+
   it('of failed statements are not told; others run again only where SQLite may have left some', () => {
     applyOne(machine, execute('INSERT INTO t VALUES (1, 1), (1, 1)'));
     expect(machine.stats()['redos']).toBe(0);

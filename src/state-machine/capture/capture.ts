@@ -119,10 +119,13 @@ export class Capture extends Items {
   }
 
   override give(keep: KeepBlock): void {
-    if (this.fromThread !== undefined) this.clear();
-    this.fromThread?.forEach(keep);
+    const { fromThread } = this;
     this.fromThread = undefined;
-    super.give(keep);
+    if (fromThread === undefined) super.give(keep);
+    else {
+      this.clear();
+      fromThread.forEach(keep);
+    }
   }
 
   #row(name: string, hasBefore: boolean, hasAfter: boolean): void {
@@ -139,14 +142,9 @@ export class Capture extends Items {
     }
     const kind = hasBefore && hasAfter ? Item.update : hasAfter ? Item.insert : Item.delete;
     if (!this.add(kind, table)) return;
-    if ((!hasBefore || this.#copy(table, false)) && (!hasAfter || this.#copy(table, true))) return;
+    if (this.#hook.writeRows(this.out, table, hasBefore, hasAfter)) return;
     this.undo(this.count - 1);
     this.reset(name);
-  }
-
-  #copy({ hasRowid, columns }: FeedTable, isAfter: boolean): boolean {
-    if (hasRowid) this.#hook.writeRowid(this.out, isAfter);
-    return this.#hook.writeValues(this.out, isAfter, columns);
   }
 
   /** VACUUM may give other rowids to rows that have no other key. It is alone in its entry, and may be tried twice. */

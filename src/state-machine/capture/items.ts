@@ -20,12 +20,12 @@ export interface Block {
   readonly events: number;
   /** Its transaction goes on in the next block. */
   readonly more: boolean;
-  /** Folded names. */
-  readonly tables: readonly string[];
-  readonly body: Uint8Array;
+  /** In the order of the numbers that its items have. */
+  readonly tables: readonly Pick<FeedTable, 'folded' | 'bytes'>[];
+  readonly items: Uint8Array;
 }
 
-/** Copies a block, whose `body` is written over afterwards. */
+/** Copies a block, whose `items` are written over afterwards. */
 export type KeepBlock = (block: Block) => void;
 
 /** See the file's comment. */
@@ -33,25 +33,23 @@ export class Items {
   /** What follows the head of an item is written here. */
   out: ByteWriter = new ByteWriter();
   readonly #mostBytes: number;
-  /** Of each item. */
+  /** How many items there are. */
+  count = 0;
+  /** Of each item. Lists are written over, not made anew for each entry: they may be longer than their counts. */
   #tables: FeedTable[] = [];
   #starts: number[] = [];
   /** How many items there were at the end of each transaction that has any, and when the running one began. */
   #ends: number[] = [];
+  #transactions = 0;
   protected begun = 0;
   /** The length of `out` beyond which the running transaction is too large. */
   #limit: number;
   /** Tables for which it has a `reset`. */
   readonly #reset = new Set<string>();
-  readonly #block = new ByteWriter();
 
   constructor(changeBytes: number) {
     this.#mostBytes = Math.min(changeBytes * SHARE, MAX_TRANSACTION_BYTES);
     this.#limit = this.#mostBytes;
-  }
-
-  get count(): number {
-    return this.#starts.length;
   }
 
   /** Begins an item. False when there is no room for it, and its table is reset instead. */
@@ -76,8 +74,7 @@ export class Items {
       if (this.out.bytes[this.#starts[at]!] === Item.reset)
         this.#reset.delete(this.#tables[at]!.name);
     this.out.length = this.#starts[count]!;
-    this.#starts.length = count;
-    this.#tables.length = count;
+    this.count = count;
   }
 
   /** The running transaction ends, and the next begins. */
@@ -86,18 +83,20 @@ export class Items {
     if (this.#reset.size > 0 || this.#starts[this.count - 1]! > this.#limit) this.#settleResets();
     this.out.bytes[this.#starts[this.count - 1]!]! += LAST_ITEM;
     this.begun = this.count;
-    this.#ends.push(this.begun);
+    this.#ends[this.#transactions++] = this.begun;
     this.#limit = Math.min(this.out.length, this.#mostBytes) + this.#mostBytes;
   }
 
   /** Nothing of the entry stays. */
   clear(): void {
-    if (this.out.bytes.length > KEPT_BYTES) this.out = new ByteWriter();
+    if (this.out.bytes.length > KEPT_BYTES) {
+      this.out = new ByteWriter();
+      [this.#tables, this.#starts, this.#ends] = [[], [], []];
+    }
     if (this.count === 0) return;
     this.out.length = 0;
-    this.#tables = [];
-    this.#starts = [];
-    this.#ends = [];
+    this.count = 0;
+    this.#transactions = 0;
     this.begun = 0;
     this.#limit = this.#mostBytes;
     if (this.#reset.size > 0) this.#reset.clear();
@@ -107,17 +106,17 @@ export class Items {
   give(keep: KeepBlock): void {
     this.next();
     const ends = this.#ends;
-    for (let from = 0, at = 0; at < ends.length; from = ends[at - 1]!) {
+    for (let from = 0, at = 0; at < this.#transactions; from = ends[at - 1]!) {
       const first = at++;
-      while (at < ends.length && this.#fits(from, ends[at]!)) at++;
+      while (at < this.#transactions && this.#fits(from, ends[at]!)) at++;
       this.#cut(keep, from, ends[at - 1]!, at - first);
     }
     this.clear();
   }
 
   #push(kind: number, table: FeedTable): void {
-    this.#tables.push(table);
-    this.#starts.push(this.out.length);
+    this.#tables[this.count] = table;
+    this.#starts[this.count++] = this.out.length;
     this.out.u8(kind);
     this.out.u8(0);
   }
@@ -125,7 +124,7 @@ export class Items {
   /** A transaction that ran out of room keeps a `reset` for each of its tables, and nothing else. */
   #settleResets(): void {
     if (this.#starts[this.count - 1]! > this.#limit) {
-      const tables = new Set(this.#tables.slice(this.begun));
+      const tables = new Set(this.#tables.slice(this.begun, this.count));
       this.undo(this.begun);
       for (const { name } of tables) this.reset(name);
     }
@@ -147,7 +146,7 @@ export class Items {
 
   #blockOf(from: number, to: number, events: number, more: boolean): Block {
     const { bytes, length } = this.out;
-    const tables: FeedTable[] = [];
+    const tables = [this.#tables[from]!];
     for (let item = from, number = 0; item < to; item++) {
       const table = this.#tables[item]!;
       if (tables[number] !== table) {
@@ -157,11 +156,7 @@ export class Items {
       }
       bytes[this.#starts[item]! + 1] = number;
     }
-    const body = this.#block;
-    body.length = 0;
-    body.uint(tables.length);
-    for (const table of tables) body.raw(table.bytes);
-    body.raw(bytes.subarray(this.#starts[from], this.#starts[to] ?? length));
-    return { events, more, tables: tables.map(({ folded }) => folded), body: body.view() };
+    const items = bytes.subarray(this.#starts[from], to < this.count ? this.#starts[to] : length);
+    return { events, more, tables, items };
   }
 }

@@ -3,7 +3,8 @@
  * tables with those that they keep for themselves, and generated columns that are not stored.
  */
 
-import type { RowHook, StoredColumn } from '../../../wasm/sqlite/row-hook.ts';
+import type { StoredColumn } from '../../../wasm/sqlite/record.ts';
+import type { RowHook } from '../../../wasm/sqlite/row-hook.ts';
 import { foldedName, type TableLayout } from '../../modules/changes/format.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { SqlValue } from '../../wire/value.ts';
@@ -72,7 +73,11 @@ export function describeTable(hook: RowHook, name: string): FeedTable | null {
   const table = feedTable(
     // A key that names a column twice leaves holes.
     [name, stored.map(([, column]) => column), key.flat(), hasRowid],
-    stored.map(([id, , type]) => ({ id, isReal: hasRealAffinity(type) })),
+    stored.map(([id, , type, , preset]) => ({
+      id,
+      isReal: hasRealAffinity(type),
+      hasDefault: preset !== null,
+    })),
   );
   return table.layout.length > MAX_LAYOUT_LENGTH ? feedTable([name]) : table;
 }

@@ -32,7 +32,7 @@ export function applyWork(engine: Engine, store: PageStore, work: EntryWork): En
   try {
     const schemaChanged = atOnce(database.applyAnew(entry, index));
     const blocks: Block[] = [];
-    capture?.give((block) => blocks.push({ ...block, body: block.body.slice() }));
+    capture?.give((block) => blocks.push({ ...block, items: block.items.slice() }));
     return {
       outcomes: encode(entry),
       changedTables: tables.changedIn(index),
