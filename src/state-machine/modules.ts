@@ -261,7 +261,7 @@ export class Modules {
   /** The entry has taken effect; `wall` is its time for the change feed. */
   commit(wall: number = 0): void {
     this.#feed?.keep(this.#index, wall, this.#elapsed);
-    this.#answers.clear();
+    if (this.#answers.size > 0) this.#answers.clear();
     this.seen = this.#elapsed;
     for (const records of this.#records.values()) records.commit(this.#settings.current);
   }
@@ -319,7 +319,14 @@ export class Modules {
       subjectChanged: records.watch(waitsFor),
       hasChanged: () => changed() && isOver?.() !== false,
     };
-    return { ...result, pending };
+    // Not spread, which is slow: a listener comes here for each delivery.
+    return {
+      rowsAffected: 0,
+      lastInsertRowid: 0,
+      columns: result.columns,
+      rows: result.rows,
+      pending,
+    };
   }
 
   /** The value below a key of a durable cache, without the detour of rows; null when there is none. */

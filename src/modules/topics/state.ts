@@ -58,13 +58,18 @@ const events: Operate<TopicRecord> = ([name, after, given]) => {
   const waitMs = waitIn(given);
   return (records, { index }) => {
     const rows = from === null ? [] : pageBehind(records, topic, from);
-    const answer = { rowsAffected: 0, lastInsertRowid: 0, columns: EVENT_COLUMNS };
-    if (rows.length > 0) return { ...answer, rows };
+    const waits = rows.length === 0 && from !== null && waitMs > 0;
     // A replica that is behind must not take a listener back.
-    const reached = from === null || from.index < index ? String(index) : (after as string);
-    const nothing = { ...answer, rows: [[reached, null]] };
-    if (from === null || waitMs === 0) return nothing;
-    return { ...nothing, waitMs, waitsFor: headKey(topic) };
+    if (rows.length === 0)
+      rows.push([from === null || from.index < index ? String(index) : (after as string), null]);
+    return {
+      rowsAffected: 0,
+      lastInsertRowid: 0,
+      columns: EVENT_COLUMNS,
+      rows,
+      waitMs: waits ? waitMs : undefined,
+      waitsFor: headKey(topic),
+    };
   };
 };
 
