@@ -122,6 +122,32 @@ test(
   },
 );
 
+test(
+  'who goes on behind the retention is told the same oldest index by every node',
+  LONG,
+  async () => {
+    const { changeBytes } = await db.settings.get();
+    onTestFinished(async () => void (await db.settings.set({ changeBytes: changeBytes! })));
+    await db.settings.set({ changeBytes: 65_536 });
+    const { index: after } = await db.execute('CREATE TABLE passing (v)');
+    for (let i = 0; i < 30; i++) await db.execute('INSERT INTO passing VALUES (zeroblob(6000))');
+    const { index: last } = await db.execute('DROP TABLE passing');
+    const kept = await untilDropped(db.changes({ tables: ['passing'], after: 0 }));
+    for (const url of cluster.urls) {
+      const own = patientClient(url, { followLeader: false });
+      onTestFinished(() => own.close());
+      await own.query('SELECT 1', [], { minIndex: last });
+      const gone = await own
+        .changes({ after })
+        .next()
+        .catch((error) => error);
+      expect(gone).toMatchObject({ code: 'INDEX_GONE' });
+      const oldest = Number(/\d+$/.exec(gone.message)![0]);
+      expect(await untilDropped(own.changes({ after: oldest }))).toEqual(kept);
+    }
+  },
+);
+
 describe('a webhook', LONG, () => {
   test('is tried again, follows no redirect, says a gap, and shows no secret', async () => {
     const receiver = await hooked('w');
