@@ -1,6 +1,6 @@
 /**
  * How long it takes until a lock that is released has its next holder, beside an INSERT: three processes, one call after the other,
- * medians. Clients ask the leader.
+ * medians. Clients ask the leader. A hand-over follows a pause in which all processes fall asleep, so an INSERT is measured that way, too.
  *
  *     npm run build && node bench/locks.mjs [--rounds 1000]
  */
@@ -17,7 +17,7 @@ const cluster = await startThree();
 const [one, two] = [1, 2].map(() => connect(cluster.urls, { timeoutMs: 30_000 }));
 await one.execute('CREATE TABLE t (a)');
 
-const times = { insert: [], 'free lock': [], 'next holder': [] };
+const times = { insert: [], 'insert after a pause': [], 'free lock': [], 'next holder': [] };
 
 async function measure(what, run) {
   const from = performance.now();
@@ -28,6 +28,8 @@ async function measure(what, run) {
 
 for (let round = 0; round < rounds; round++) {
   await measure('insert', () => one.execute('INSERT INTO t VALUES (1)'));
+  await sleep(QUEUE_MS);
+  await measure('insert after a pause', () => one.execute('INSERT INTO t VALUES (1)'));
   const lock = await measure('free lock', () => one.lock('job'));
   const waiting = two.lock('job');
   await sleep(QUEUE_MS);
@@ -40,7 +42,7 @@ for (let round = 0; round < rounds; round++) {
 
 for (const [what, list] of Object.entries(times)) {
   const median = list.sort((a, b) => a - b)[list.length >> 1];
-  process.stdout.write(`${what.padEnd(12)} ${median.toFixed(2)} ms\n`);
+  process.stdout.write(`${what.padEnd(20)} ${median.toFixed(2)} ms\n`);
 }
 await Promise.all([one.close(), two.close()]);
 await cluster.end();
