@@ -1,5 +1,5 @@
 /** `quorlite proxy`: its flags, where it listens by default, and what its own token is used for. */
-import { parseHostPort } from '../config/address.ts';
+import { type HostPort, parseHostPort } from '../config/address.ts';
 import { KEY_TEXTS } from '../config/key-texts.ts';
 import { flagLayer } from '../config/layers.ts';
 import { resolveLimits } from '../config/limits.ts';
@@ -33,6 +33,11 @@ export const proxyCommand: Command = {
       shape: 'cert=FILE,key=FILE,…',
       help: "TLS of the proxy's own port, written as a node's tls",
     },
+    metrics: {
+      type: 'text',
+      shape: 'HOST:PORT',
+      help: 'where to serve its own /metrics, without a token and without TLS',
+    },
     ...CONNECTION_FLAGS,
     timeout: { ...CONNECTION_FLAGS['timeout']!, help: 'how long a request waits for a node' },
     copy: {
@@ -61,8 +66,9 @@ Prints one line when a node can serve: ready URL. Logs go to stderr.`,
 async function run(invocation: Invocation): Promise<number> {
   const { flags, output, words } = invocation;
   const target = targetOf(invocation, words);
-  const listen = parseHostPort(flags.text('listen') ?? DEFAULT_LISTEN);
-  if (listen === null) throw new UsageError('--listen must be HOST:PORT, such as 0.0.0.0:4000');
+  const listen = addressOf('listen', flags.text('listen') ?? DEFAULT_LISTEN);
+  const metricsAt = flags.text('metrics');
+  const metrics = metricsAt === undefined ? undefined : addressOf('metrics', metricsAt);
   const config = flagLayer({
     engine: flags.text('engine'),
     limits: flags.text('limits'),
@@ -83,6 +89,7 @@ async function run(invocation: Invocation): Promise<number> {
   const proxy = await startProxy({
     urls: target.urls,
     listen,
+    metrics,
     listenTls: listenTlsOf(flags.text('listen-tls')),
     tls: target.tls && resolveTls(target.tls),
     logger,
@@ -103,6 +110,12 @@ async function run(invocation: Invocation): Promise<number> {
   await proxy.close();
   stop.close();
   return ExitCode.ok;
+}
+
+function addressOf(flag: string, text: string): HostPort {
+  const address = parseHostPort(text);
+  if (address === null) throw new UsageError(`--${flag} must be HOST:PORT, such as 0.0.0.0:4000`);
+  return address;
 }
 
 function copyAt(place: string, { urls, token, tls }: Target, config: NodeConfig): StartObserver {

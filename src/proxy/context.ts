@@ -4,6 +4,7 @@ import { type Outcome, QuorliteError } from '../wire/error.ts';
 import type { Pool } from './cluster/pool.ts';
 import type { Watch } from './cluster/watch.ts';
 import type { Admission } from './copy/admission.ts';
+import type { Traffic } from './traffic.ts';
 
 /** It holds no token: nothing that serves a caller can use the proxy's own. */
 export interface ProxyContext {
@@ -11,6 +12,7 @@ export interface ProxyContext {
   readonly watch: Pick<Watch, 'heard' | 'learn'>;
   readonly admission: Admission;
   readonly limits: NodeLimits;
+  readonly traffic: Traffic;
   /** Bytes kept of the bodies of all requests. */
   keptBytes: number;
   /** What asks each stream and WebSocket to leave when the proxy stops. */

@@ -49,14 +49,15 @@ export function serveUpgrades(context: ProxyContext, logger: Logger): UpgradeHan
     handle(request, socket, head) {
       if (AMBIGUOUS_PATH.test(request.url!)) return false;
       const path = pathOf(request);
-      socket.on('error', () => {});
+      if (path !== STREAM_PATH && !TUNNELLED.has(path)) return false;
+      context.traffic.webSockets++;
+      socket.on('error', () => {}).once('close', () => context.traffic.webSockets--);
       if (path === STREAM_PATH) {
         server.handleUpgrade(request, socket, Buffer.from(head), (ws) => {
           new Relay(context, ws, request);
         });
         return true;
       }
-      if (!TUNNELLED.has(path)) return false;
       socket.unshift(head);
       tunnel(context, request, socket).catch((error) => failed(request, error, logger));
       return true;

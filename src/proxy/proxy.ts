@@ -2,6 +2,7 @@
 import { type HostPort, isLoopback } from '../config/address.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import { listenHttp } from '../runtime/node/server.ts';
+import type { NodeServer } from '../runtime/servers/listening.ts';
 import { createNodePlatform } from '../runtime/servers/platform.ts';
 import { Pool } from './cluster/pool.ts';
 import { Prober } from './cluster/probe.ts';
@@ -10,12 +11,16 @@ import type { ProxyContext } from './context.ts';
 import { Admission } from './copy/admission.ts';
 import { openCopy, type StartObserver } from './copy/copy.ts';
 import { serveHttp, serveUpgrades } from './doors.ts';
+import { listenForScrapes } from './metrics.ts';
 import { openProxyTls, type ProxyTls } from './tls.ts';
+import { Traffic } from './traffic.ts';
 import { Upstream } from './upstream/upstream.ts';
 
 /** What a proxy is made of. It gets no token, only the two things that need one: `askStatus` and `startCopy`. */
 export interface ProxyOptions extends ProxyTls, Pick<WatchOptions, 'askStatus'> {
   readonly listen: HostPort;
+  /** Where Prometheus finds its metrics. */
+  readonly metrics: HostPort | undefined;
   readonly limits: NodeLimits;
   readonly startCopy: StartObserver | undefined;
 }
@@ -49,6 +54,7 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
     watch,
     admission,
     limits,
+    traffic: new Traffic(),
     keptBytes: 0,
     lasting: new Set(),
   };
@@ -60,14 +66,18 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
     () => serveHttp(context, logger),
   );
   let closeCopy: (() => Promise<void>) | undefined;
+  let scrapes: NodeServer | undefined;
   async function close(): Promise<void> {
     await server.close();
+    await scrapes?.close();
     watch.close();
     await closeCopy?.();
   }
   const ready = new Promise<void>((resolve) => pool.listeners.add(() => pool.isReady && resolve()));
   void watch.start();
   try {
+    scrapes = options.metrics && (await listenForScrapes(options.metrics, context));
+    if (scrapes) logger.info('serving metrics', { url: `${scrapes.url}/metrics` });
     closeCopy = startCopy && (await openCopy(startCopy, pool, logger));
   } catch (error) {
     await close();

@@ -66,6 +66,38 @@ test('while its cluster is away it says so, and serves when that is back', async
   expect((await waiting).status).toBe(200);
 });
 
+test('its metrics tell what callers met, also while the cluster is away', async () => {
+  const cluster = await clusterOf(1);
+  const proxy = await launchProxy([
+    ...cluster.urls,
+    '--timeout',
+    '200',
+    '--metrics',
+    '127.0.0.1:0',
+  ]);
+  const [, url] = await proxy.says(/serving metrics.*"url":"(.*?)"/);
+  const scrape = async (): Promise<string> => (await fetch(url!)).text();
+  async function shows(...samples: string[]): Promise<void> {
+    const wanted = samples.map((one) => `quorlite_proxy_${one}`);
+    await expect
+      .poll(async () => (await scrape()).split('\n'), { timeout: 30_000 })
+      .toEqual(expect.arrayContaining(wanted));
+  }
+  const ready = `node_ready{url="${cluster.urls[0]}"}`;
+  await post(`${proxy.url}/v1/query`, { sql: 'SELECT 1' });
+  await shows('requests_total{status="503"} 1', 'leader 0', `${ready} 0`, 'retries_total 0');
+  await cluster.start();
+  await shows('leader 1', `${ready} 1`);
+  await post(`${proxy.url}/v1/query`, { sql: 'SELECT 1' });
+  await shows('requests_total{status="200"} 1', 'request_duration_seconds_count 2');
+  const db = clientOf(proxy.url);
+  await db.query('SELECT 1');
+  await shows('websockets 1');
+  await db.close();
+  await shows('websockets 0');
+  expect((await fetch(url!.replace('metrics', 'v1/cluster'))).status).toBe(404);
+});
+
 test('a node of another cluster gets nothing, also when it is the last one', async () => {
   const [ours, other] = [await clusterOf(1), await clusterOf(1)];
   await Promise.all([ours.start(), other.start()]);

@@ -140,7 +140,7 @@ test('clients of every release have no way round a proxy that has ended', async 
 
 test('a write whose answer is lost goes again only where that is exactly-once', async () => {
   const wires = await wiresTo(cluster.urls);
-  const { url } = await startProxy(wires.urls);
+  const { url, says } = await startProxy(wires.urls, ['--metrics', '127.0.0.1:0']);
   wires.lose = 'unkeyed';
   expect(await post(`${url}/v1/execute`, insert('unkeyed'))).toMatchObject({
     status: 503,
@@ -155,6 +155,8 @@ test('a write whose answer is lost goes again only where that is exactly-once', 
   for (const v of ['unkeyed', 'with key', 'in session']) expect(await rowsWith(v)).toBe(1);
   wires.lose = 'only read';
   expect((await post(`${url}/v1/query`, { sql: "SELECT 'only read'" })).status).toBe(200);
+  const [, metrics] = await says(/serving metrics.*"url":"(.*?)"/);
+  expect(await (await fetch(metrics!)).text()).toMatch(/^quorlite_proxy_retries_total [1-9]/m);
 });
 
 test("transactions, Hrana's streams and rqlite's API get to the right node", async () => {

@@ -6,6 +6,7 @@ import { Prober } from '../../src/proxy/cluster/probe.ts';
 import type { ProxyContext } from '../../src/proxy/context.ts';
 import { Admission } from '../../src/proxy/copy/admission.ts';
 import { serveHttp, serveUpgrades } from '../../src/proxy/doors.ts';
+import { Traffic } from '../../src/proxy/traffic.ts';
 import { Upstream } from '../../src/proxy/upstream/upstream.ts';
 import { listenHttp } from '../../src/runtime/node/server.ts';
 import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
@@ -26,6 +27,7 @@ test('a client that stays at a node without a leader loses the copy', async () =
     watch: { heard() {}, learn() {} },
     admission: new Admission(pool, new Prober(createNodePlatform().timers)),
     limits,
+    traffic: new Traffic(),
     keptBytes: 0,
     lasting: new Set(),
   };

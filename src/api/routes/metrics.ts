@@ -53,7 +53,8 @@ function clientMetrics(stats: StreamServerStats): Metric[] {
   ];
 }
 
-const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
+/** The media type of such a text. */
+export const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8';
 
 /** The route of metrics. */
 export const metricsRoutes: readonly AnyRoute[] = [
@@ -62,12 +63,12 @@ export const metricsRoutes: readonly AnyRoute[] = [
     path: '/metrics',
     summary: 'Metrics for Prometheus',
     access: 'read',
-    answer: CONTENT_TYPE,
+    answer: PROMETHEUS_TEXT,
     handle({ api }) {
       const clients = api.stream === undefined ? [] : clientMetrics(api.stream.stats());
       const text = metricsText([...api.service.metrics(), ...clients, ...api.counter.metrics()]);
       return new Response(text, {
-        headers: { 'content-type': CONTENT_TYPE, 'cache-control': 'no-store' },
+        headers: { 'content-type': PROMETHEUS_TEXT, 'cache-control': 'no-store' },
       });
     },
   }),

@@ -22,11 +22,16 @@ export async function forward(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
+  const begunAt = performance.now();
   const body = await keepBody(request, context);
   try {
     await new Exchange(context, request, response, body).run();
   } finally {
     context.keptBytes -= body.bytes.length;
+    context.traffic.answered(
+      response.headersSent ? response.statusCode : 0,
+      performance.now() - begunAt,
+    );
   }
 }
 
@@ -69,7 +74,8 @@ class Exchange {
   async run(): Promise<void> {
     const { pool, limits } = this.#context;
     const deadline = performance.now() + limits.requestTimeoutMs;
-    const preference = await this.#preference();
+    const preferred = this.#preference();
+    const preference = typeof preferred === 'string' ? preferred : await preferred;
     do {
       if (this.#request.socket.destroyed) return;
       const node = this.#choose(preference);
@@ -87,12 +93,12 @@ class Exchange {
     else refuse(this.#response, this.#isInDoubt ? answerLost() : clusterAway());
   }
 
-  async #preference(): Promise<Preference> {
+  #preference(): Preference | Promise<Preference> {
     const { pool, admission } = this.#context;
     const { preference } = this.#routing;
     if (preference !== 'copy') return preference;
-    const isUsable = pool.copy?.health === 'ready';
-    return isUsable && (await admission.admits(this.#request.headers)) ? 'copy' : 'follower';
+    const admitted = pool.copy?.health === 'ready' && admission.admits(this.#request.headers);
+    return admitted ? admitted.then((may) => (may ? 'copy' : 'follower')) : 'follower';
   }
 
   /** When the holder of a stream is gone, any other node says in the caller's protocol that it is over. */
@@ -105,6 +111,7 @@ class Exchange {
   }
 
   async #attempt(node: Upstream): Promise<'answered' | 'again' | 'give up'> {
+    if (this.#sending !== null) this.#context.traffic.retries++;
     this.#sending = this.#send(node);
     const answer = await this.#sending.answer;
     const { status, headers } = answer;

@@ -11,8 +11,17 @@ export interface AnswerHead {
 
 /** Longest head, or line between chunks. */
 const MAX_TEXT_BYTES = 64 * 1024;
-const STATUS_LINE = /^HTTP\/1\.[01] ([2-5]\d\d)( |$)/;
+const STATUS_LINE = /^HTTP\/1\.[01] ([2-5]\d\d)( |\r\n|$)/;
 const HEADER_LINE = /^[\w!#$%&'*+.^`|~-]+:[\t -~\x80-\xff]*$/;
+
+interface Field {
+  readonly line: string;
+  readonly name: string;
+  readonly value: string;
+}
+
+/** Most lines of a head are those of the head before, and need no second look. */
+const lastFields: Field[] = [];
 
 type State = 'head' | 'body' | 'until close' | 'size' | 'chunk' | 'chunk end' | 'trailers' | 'done';
 
@@ -86,19 +95,31 @@ export class AnswerParser {
 }
 
 function parseHead(text: string): AnswerHead {
-  const lines = text.split('\r\n');
-  const status = STATUS_LINE.exec(lines.shift()!)?.[1];
+  const status = STATUS_LINE.exec(text)?.[1];
   if (status === undefined) throw malformed('no status');
   const headers: HeaderFields = {};
-  for (const line of lines) {
-    if (!HEADER_LINE.test(line)) throw malformed('a line that is no header');
-    const colon = line.indexOf(':');
-    const name = line.slice(0, colon).toLowerCase();
-    const value = line.slice(colon + 1).trim();
+  for (let end = text.indexOf('\r\n'), place = 0; end >= 0; place++) {
+    const start = end + 2;
+    end = text.indexOf('\r\n', start);
+    const { name, value } = fieldOf(end < 0 ? text.slice(start) : text.slice(start, end), place);
     const before = headers[name];
     headers[name] = typeof before === 'string' ? `${before}, ${value}` : value;
   }
   return { status: Number(status), headers };
+}
+
+function fieldOf(line: string, place: number): Field {
+  const known = lastFields[place];
+  if (known?.line === line) return known;
+  if (!HEADER_LINE.test(line)) throw malformed('a line that is no header');
+  const colon = line.indexOf(':');
+  const field = {
+    line,
+    name: line.slice(0, colon).toLowerCase(),
+    value: line.slice(colon + 1).trim(),
+  };
+  lastFields[place] = field;
+  return field;
 }
 
 function malformed(what: string): Error {

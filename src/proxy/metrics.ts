@@ -1,0 +1,61 @@
+/**
+ * The port on which Prometheus finds the proxy's own metrics. It is apart from the callers': it names the nodes' addresses, and
+ * must answer while no node could check a token.
+ */
+import { metricsText, PROMETHEUS_TEXT } from '../api/routes/metrics.ts';
+import type { HostPort } from '../config/address.ts';
+import type { Metric } from '../node/contract.ts';
+import { listenHttp } from '../runtime/node/server.ts';
+import type { UpgradeHandler } from '../runtime/node/upgrade.ts';
+import type { NodeServer } from '../runtime/servers/listening.ts';
+import { sample } from '../telemetry/monitor.ts';
+import { QuorliteError } from '../wire/error.ts';
+import type { ProxyContext } from './context.ts';
+import { refuse } from './http/answer.ts';
+import { pathOf } from './http/routing.ts';
+
+const NO_UPGRADES: UpgradeHandler = { handle: () => false, close() {}, terminate() {} };
+
+/** Serves `GET /metrics` to whoever reaches `address`. Rejects with `CONFIG_INVALID`. */
+export function listenForScrapes(address: HostPort, context: ProxyContext): Promise<NodeServer> {
+  return listenHttp(
+    { ...address, limits: context.limits },
+    NO_UPGRADES,
+    () => (request, response) => {
+      if (pathOf(request) !== '/metrics') {
+        refuse(response, new QuorliteError('NOT_FOUND', 'this port serves /metrics alone'));
+        return;
+      }
+      const text = metricsText([...context.traffic.samples(), ...poolSamples(context)]);
+      response.writeHead(200, { 'content-type': PROMETHEUS_TEXT }).end(text);
+    },
+  );
+}
+
+function poolSamples({ pool }: ProxyContext): Metric[] {
+  const all = [
+    ...pool.nodes.map((node) => ({ node, labels: { url: node.url } })),
+    ...(pool.copy ? [{ node: pool.copy, labels: { url: 'copy' } }] : []),
+  ];
+  return [
+    sample(
+      'quorlite_proxy_leader',
+      'Number of the node that it follows, 0 for none.',
+      pool.leader?.id ?? 0,
+    ),
+    ...all.flatMap(({ node, labels }) => [
+      sample(
+        'quorlite_proxy_node_ready',
+        'Whether a node is ready and in reach.',
+        Number(node.health === 'ready'),
+        labels,
+      ),
+      sample(
+        'quorlite_proxy_node_requests',
+        'Requests and WebSockets that are open to a node.',
+        node.users.size,
+        labels,
+      ),
+    ]),
+  ];
+}
