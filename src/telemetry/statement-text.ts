@@ -12,7 +12,7 @@ import {
 import { decodeStep } from '../wire/transaction-steps.ts';
 
 /** Longest text, characters: a log is read by people. */
-const MAX_SQL_LENGTH = 2000;
+export const MAX_SQL_LENGTH = 2000;
 /** So much of an operation is encoded and read at most. */
 const MAX_BYTES = 64 * 1024;
 

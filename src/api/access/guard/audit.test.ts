@@ -72,3 +72,26 @@ test('a comment at the end of a statement neither hides the next one nor shows i
   auditInto(lines, false).note(WHO, 'writes', operationBytes({ op: 'txn', statements }), null);
   expect(lines).toMatchObject([{ sql: 'SELECT ?; UPDATE t SET a = ?' }]);
 });
+
+test.each([false, true])('nothing long hides the SQL behind it; values: %s', (values) => {
+  const lines: LogFields[] = [];
+  const long = 'x'.repeat(100_000);
+  const audit = auditInto(lines, values);
+  const drop = { sql: 'DROP TABLE t' };
+  for (const operation of [
+    { op: 'execute', sql: `/* ${long} */ DROP TABLE t` },
+    { op: 'batch', atomic: true, sql: `SELECT '${long}';${' '.repeat(9000)}DROP TABLE t` },
+    { op: 'txn', statements: [{ sql: 'SELECT ?', params: [long] }, drop] },
+    { op: 'txn', statements: [...Array(3000).fill({ sql: '-- nothing' }), drop] },
+  ] as const) {
+    audit.note(WHO, 'writes', operationBytes(operation), null);
+  }
+  audit.note(WHO, 'writes', { sql: `-- ${long}\nSELECT a FROM t` }, null);
+  expect(lines.map((line) => line['shape'] ?? line['sql'])).toEqual([
+    'DROP TABLE t',
+    'SELECT ?; DROP TABLE t',
+    'SELECT ?; DROP TABLE t',
+    'DROP TABLE t',
+    'SELECT a FROM t',
+  ]);
+});

@@ -8,12 +8,18 @@ import { CREATE } from '../../../modules/tokens/operations.ts';
 import type { QueryRequest } from '../../../node/contract.ts';
 import { endOfToken, skipBlank } from '../../../state-machine/sql-text.ts';
 import type { LogFields } from '../../../telemetry/logger.ts';
-import { shorten, statementOf } from '../../../telemetry/statement-text.ts';
-import { ByteReader } from '../../../wire/bytes.ts';
+import { MAX_SQL_LENGTH, shorten, statementOf } from '../../../telemetry/statement-text.ts';
+import { ByteReader, SQL_TEXT } from '../../../wire/bytes.ts';
 import type { QuorliteError } from '../../../wire/error.ts';
 import { hexOf } from '../../../wire/hex.ts';
 import { CACHED, LIVE } from '../../../wire/live.ts';
-import { decodeOperation, isStep, Op, readStatement } from '../../../wire/operation.ts';
+import {
+  decodeOperation,
+  isStep,
+  Op,
+  readOperation,
+  readStatement,
+} from '../../../wire/operation.ts';
 import { decodeStep, type Step } from '../../../wire/transaction-steps.ts';
 import { readParams } from '../../../wire/value.ts';
 import type { Holder } from '../contract.ts';
@@ -105,15 +111,14 @@ function fieldsOf(deed: Deed, values: boolean): LogFields {
 function ofWrite(operation: Uint8Array, values: boolean): LogFields {
   const code = operation[0]!;
   if (isStep(code)) return ofStep(decodeStep(operation), values);
-  const { op = 'session', sql, texts = [] } = statementOf({ operation }, true, callName) ?? {};
+  const { op = 'session', sql } = statementOf({ operation }, true, callName) ?? {};
   if (code === Op.settings) return { op, on: sql };
   const calls = callsIn(operation);
   return {
     op,
     on: shorten(calls.map(([, params]) => nameIn(params)).join()) || undefined,
     grant: code === CREATE.code ? String((calls[0]![1] as unknown[])[3]) : undefined,
-    // One by one: a comment or a literal that is open ends with its text.
-    sql: sql && (values ? sql : shorten(texts.map(withoutValues).join('; '))),
+    ...(sql !== undefined && sqlFields(sql, operation.length, () => shapeOf(operation), values)),
     params: values && !holdsSecrets(code) ? valuesOf(operation) : undefined,
   };
 }
@@ -135,8 +140,42 @@ function ofRead(
   const text = shorten(sql);
   const what = call
     ? { op: text, on: nameIn(params) }
-    : { op: 'query', sql: values ? text : withoutValues(text) };
+    : { op: 'query', ...sqlFields(text, sql.length, () => shorten(withoutValues(sql)), values) };
   return { ...what, params: values ? shown(params) : undefined };
+}
+
+/** The text of a long request may show nothing but a comment or a value, so its shape stands beside it. */
+function sqlFields(text: string, size: number, shape: () => string, values: boolean): LogFields {
+  return values
+    ? { sql: text, shape: size > MAX_SQL_LENGTH ? shape() : undefined }
+    : { sql: shape() };
+}
+
+/** The SQL of a write without values. It is cut afterwards: what is left out must hide nothing. */
+function shapeOf(operation: Uint8Array): string {
+  const shapes = new Shapes(operation);
+  try {
+    readOperation(shapes);
+  } catch {
+    // There was enough, or the bytes are no operation.
+  }
+  return shorten(shapes.found.join('; '));
+}
+
+/** Takes texts one by one: a comment or a literal that is open ends with its text. */
+class Shapes extends ByteReader {
+  readonly found: string[] = [];
+  #length = 0;
+
+  override text(given?: string): string {
+    const text = super.text();
+    if (given !== SQL_TEXT) return text;
+    const shape = withoutValues(text);
+    if (shape !== '') this.found.push(shape);
+    this.#length += shape.length;
+    if (this.#length > MAX_SQL_LENGTH) throw new RangeError('enough');
+    return text;
+  }
 }
 
 /** Of the cache, topic, counter, lock or token; somebody may have given a token in the place of its name. */
@@ -161,10 +200,10 @@ function shown(params: unknown): string | undefined {
   return json && shorten(json);
 }
 
-/** SQL with `?` for each literal, and without comments. */
+/** SQL with `?` for each literal, and without comments; no more than a line has room for. */
 export function withoutValues(sql: string): string {
   let text = '';
-  for (let at = skipBlank(sql, 0, false); at < sql.length; ) {
+  for (let at = skipBlank(sql, 0, false); at < sql.length && text.length < 3 * MAX_SQL_LENGTH; ) {
     const end = endOfToken(sql, at);
     if (!/['\d]/.test(sql[at]!)) text += sql.slice(at, end);
     else if (!text.endsWith('?')) text += '?';
