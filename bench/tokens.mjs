@@ -1,10 +1,11 @@
 /**
  * What tokens cost: a check after the first, reads and writes beside those of the API secret, and what a modest client notices of
- * wrong tokens and of a flood. One node; whoever disturbs it is a process of its own.
+ * wrong tokens and of a flood. One node; whoever disturbs it is a process of its own. Each load also goes "elsewhere", to a bare
+ * server or a second node: what the client notices then comes from sharing the machine.
  *
- *     npm run build && node bench/tokens.mjs [--seconds 3] 2>/dev/null
+ *     npm run build && node bench/tokens.mjs [--seconds 3] [--only TEXT] 2>/dev/null     TEXT: a pattern for the disturbances
  */
-import { fork } from 'node:child_process';
+import { fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -16,18 +17,24 @@ import { createNodePlatform } from '../dist/src/runtime/servers/platform.js';
 import { closedLoop, median } from './closed-loop.mjs';
 import { startNodes } from './three-nodes.mjs';
 
-const { values } = parseArgs({ options: { seconds: { type: 'string', default: '3' } } });
+const { values } = parseArgs({
+  options: { seconds: { type: 'string', default: '3' }, only: { type: 'string' } },
+});
 const SECRET = 'the-secret-of-this-bench';
 const CHECKS = 100_000;
+const ROUNDS = 5;
+const SETTLE_MS = 400;
+const BARE = `const server = http.createServer({ keepAliveTimeout: 600_000 }, (_, response) => response.writeHead(401).end());
+  server.listen({ host: '127.0.0.1', port: 0, backlog: 4096 }, () => console.log(String(server.address().port)));`;
 const read = (db) => db.query('SELECT a FROM t WHERE rowid = ?', [1]);
 const write = (db) => db.execute('INSERT INTO t VALUES (?)', [1]);
 
 function say(what, figures) {
-  process.stdout.write(`${what.padEnd(34)} ${figures}\n`);
+  process.stdout.write(`${what.padEnd(50)} ${figures}\n`);
 }
 
-function loop(outstanding, call) {
-  const until = performance.now() + 1000 * Number(values.seconds);
+function loop(outstanding, call, parts = 1) {
+  const until = performance.now() + (1000 * Number(values.seconds)) / parts;
   return closedLoop(outstanding, call, (now) => now < until);
 }
 
@@ -67,38 +74,75 @@ async function rates(urls, tokens) {
   }
 }
 
-async function beside(what, db, job) {
-  const child = fork(new URL('token-floods.mjs', import.meta.url), [JSON.stringify(job)]);
-  await once(child, 'message');
-  await sleep(job.url ? 2000 : 0);
-  child.send('count');
-  await once(child, 'message');
-  const { rate: own, p50, p99 } = await loop(1, () => write(db));
-  child.send('count');
-  const [rate] = await once(child, 'message');
-  child.kill();
-  await once(child, 'exit');
-  say(
-    `a write beside ${what}`,
-    `mean ${(1000 / own).toFixed(2)} ms, p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(2)} ms; those: ${rate}/s`,
-  );
+async function tell(child, message) {
+  child.send(message);
+  return (await once(child, 'message'))[0];
 }
 
-await checks();
-const { urls, end } = await startNodes([1], { more: ['--secret-api', SECRET] });
-const admin = connect(urls, { token: SECRET, timeoutMs: 30_000 });
+/** The disturbances take turns; of each figure the median of the rounds. */
+async function beside(db, jobs) {
+  const cases = [];
+  for (const [what, job] of Object.entries(jobs)) {
+    if (!new RegExp(values.only ?? '').test(what)) continue;
+    const child = fork(new URL('token-floods.mjs', import.meta.url), [JSON.stringify(job)]);
+    await once(child, 'message');
+    cases.push({ what, child, rounds: [] });
+  }
+  for (let round = 0; round < ROUNDS; round++) {
+    for (const { child, rounds } of cases) {
+      await tell(child, 'start');
+      await sleep(SETTLE_MS);
+      await tell(child, 'count');
+      const { p50, p99 } = await loop(1, () => write(db), ROUNDS);
+      rounds.push({ p50, p99, those: await tell(child, 'count') });
+      await tell(child, 'stop');
+    }
+  }
+  for (const { what, child, rounds } of cases) {
+    child.kill();
+    const [p50, p99, those] = ['p50', 'p99', 'those'].map((figure) =>
+      median(rounds.map((round) => round[figure])),
+    );
+    say(
+      `a write beside ${what}`,
+      `p50 ${p50.toFixed(2)} ms, p99 ${p99.toFixed(1)} ms; those: ${those}/s`,
+    );
+  }
+}
+
+if (values.only === undefined) await checks();
+const more = ['--secret-api', SECRET];
+const nodes = [await startNodes([1], { more }), await startNodes([1], { more })];
+const [url, otherUrl] = nodes.map(({ urls }) => urls[0]);
+const admins = [url, otherUrl].map((one) => connect(one, { token: SECRET, timeoutMs: 30_000 }));
+const bare = spawn(process.execPath, ['-e', BARE]);
 try {
-  await admin.execute('CREATE TABLE t (a)');
-  const { token } = await admin.tokens.create('all', { rights: ['write'] });
-  const { token: narrowed } = await admin.tokens.create('t', { rights: ['write'], tables: ['t'] });
-  await rates(urls, { 'warm-up': narrowed, secret: SECRET, token, narrowed });
-  const modest = connect(urls, { token: narrowed });
-  await beside('nothing', modest, {});
-  await beside('wrong tokens', modest, { url: urls[0], wrongPerSecond: 10_000 });
-  await beside("a token's flood", modest, { url: urls[0], token });
-  await beside("the secret's flood", modest, { url: urls[0], token: SECRET });
+  const bareUrl = `http://127.0.0.1:${Number(await once(bare.stdout, 'data'))}`;
+  const [token, otherToken] = await Promise.all(
+    admins.map(async (admin) => {
+      await admin.execute('CREATE TABLE t (a)');
+      return (await admin.tokens.create('all', { rights: ['write'] })).token;
+    }),
+  );
+  const onlyT = { rights: ['write'], tables: ['t'] };
+  const { token: narrowed } = await admins[0].tokens.create('t', onlyT);
+  await rates(url, { 'warm-up': narrowed });
+  if (values.only === undefined) await rates(url, { secret: SECRET, token, narrowed });
+  const modest = connect(url, { token: narrowed });
+  const wrong = { wrongPerSecond: 10_000, sockets: 200 };
+  await beside(modest, {
+    nothing: {},
+    'wrong tokens': { ...wrong, url },
+    'wrong tokens on 4,000 sockets': { ...wrong, url, sockets: 4000 },
+    'wrong tokens elsewhere': { ...wrong, url: bareUrl },
+    "a token's flood": { url, token },
+    "a token's flood elsewhere": { url: otherUrl, token: otherToken },
+    "a token's stale reads": { url, token, reads: true },
+    "the secret's flood": { url, token: SECRET },
+  });
   await modest.close();
 } finally {
-  await admin.close();
-  await end();
+  bare.kill('SIGKILL');
+  for (const admin of admins) await admin.close();
+  for (const { end } of nodes) await end();
 }

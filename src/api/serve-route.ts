@@ -47,7 +47,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve 
     let isTaken = false;
     try {
       if (route.access !== 'open') origin = admitOrigin(api, request);
-      const admitted = role && admit(api, route, request);
+      const admitted = role && admit(api, route, served);
       const caller = admitted instanceof Promise ? await admitted : admitted;
       caller?.needs(role!, name);
       const parent = door.traces ? (request.headers.get('traceparent') ?? undefined) : null;
@@ -77,13 +77,14 @@ export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve 
   };
 }
 
-/** A flood gets the same error again and again, whose answer is made once: a `Response` costs more than a short query. */
+/** A flood gets the same error again and again, and late. Its answer is made once: a `Response` costs more than a short query. */
 function keptAnswers(
   api: ApiContext,
   refuse: (error: QuorliteError) => Response,
 ): (error: QuorliteError) => Promise<WholeAnswer> {
   let kept: WeakMap<QuorliteError, WholeAnswer> | undefined;
   return async (error) => {
+    await api.gate.refusalTurn();
     kept ??= new WeakMap();
     let answer = kept.get(error);
     if (answer === undefined) {
@@ -118,14 +119,14 @@ export function admitOrigin(api: ApiContext, request: ApiRequest): string | null
 function admit(
   { gate }: ApiContext,
   route: AnyRoute,
-  request: ApiRequest,
+  { request, environment }: Served,
 ): Caller | Promise<Caller> {
   const token = route.token
     ? route.token(request)
     : bearerToken(request.headers.get('authorization'));
   const ticket =
     token === null && takesTicket(route) && new URL(request.url).searchParams.get(TICKET);
-  return ticket ? gate.redeem(ticket) : gate.admit(token);
+  return ticket ? gate.redeem(ticket) : gate.admit(token, environment?.client);
 }
 
 /** A door reaches the node only as its caller may, and what it asks is counted and traced. */

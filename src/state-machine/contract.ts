@@ -188,6 +188,8 @@ export interface StateMachine {
   validate(body: Uint8Array): void;
   /** The next time (in `elapsed`) at which something expires, or Infinity: the leader proposes a tick then. */
   nextExpiry(): number;
+  /** Whether a session is open. */
+  hasSession(id: number): boolean;
 
   /** Runs a read that finishes within its first slice, the fast path; null when it did not (then use `openRead`). */
   readNow(

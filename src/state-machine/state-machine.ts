@@ -340,6 +340,10 @@ class Replica implements StateMachine {
     return Math.min(this.#sessions.nextExpiry(), this.#keys.nextExpiry(), acting);
   }
 
+  hasSession(id: number): boolean {
+    return this.#sessions.has(id);
+  }
+
   readNow(request: ReadRequest): ReadResult | null {
     return this.#reads.now(request);
   }

@@ -29,6 +29,10 @@ export const TOKEN_LIMITS = {
   bytes: 'bytes of one write, and of one answer',
   timeMs: 'milliseconds that a query may run; no slow writes',
   concurrency: 'reads, and writes, that run at once',
+  connections: 'WebSockets',
+  sessions: 'sessions of clients that write',
+  liveQueries: 'live queries that are followed',
+  transactions: 'open transactions',
 } as const;
 
 /** A list that narrows. */

@@ -1,9 +1,12 @@
 /** JWTs of an identity provider. */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { jwksVerifier } from '../../src/api/access/credentials/jwks.ts';
 import type { NodeConfig } from '../../src/config/node-config.ts';
 import { connect, startNode } from '../../src/exports/index.ts';
+import type { NodeService } from '../../src/node/contract.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
+import { gateOf } from '../support/gates.ts';
 import { all, ask, codeOf, SECRET, secured } from './kit.ts';
 import { Provider } from './provider.ts';
 
@@ -58,6 +61,24 @@ test('a provider that is away is spared, and a new key is fetched', async () => 
   await eventually(async () => (await status(provider.issue())) === 200);
   provider.rotate('RS256');
   await eventually(async () => (await status(provider.issue())) === 200);
+});
+
+test('forged ones keep no valid one out, and a connection has one place in the line', async () => {
+  const provider = new Provider();
+  onTestFinished(() => provider.close());
+  const config = await provider.listen();
+  const forger = new Provider();
+  const gate = gateOf({} as NodeService, {
+    secret: SECRET,
+    jwt: { ...config, rights: ['read'], claim: 'quorlite', verify: jwksVerifier(config) },
+  });
+  const admit = async (jwt: string, connection?: object) => gate.admit(jwt, connection);
+  const forged = Array.from({ length: 600 }, () => codeOf(admit(forger.issue())));
+  const connection = {};
+  const valid = [1, 2].map(() => codeOf(admit(provider.issue(), connection)));
+  expect(await Promise.all(valid)).toEqual(['OK', 'OVERLOADED']);
+  expect(new Set(await Promise.all(forged))).toEqual(new Set(['UNAUTHENTICATED', 'RATE_LIMITED']));
+  expect(await codeOf(admit(provider.issue(), connection))).toBe('OK');
 });
 
 test('its connection ends when it expires', async () => {

@@ -67,6 +67,54 @@ test('a flood keeps its order, and waits behind itself only', async () => {
   );
 });
 
+test('a flood is paced while another token uses the node, and only then', async () => {
+  const { cluster, admin, pass } = await secured('paced');
+  const leader = cluster.leader()!;
+  const gate = gateAt(leader);
+  const [greedy, modest] = await Promise.all(
+    ['greedy', 'modest'].map(async (name) => {
+      const { token } = await admin.tokens.create(name, { rights: ['read'] });
+      return (await gate.admit(token)).service;
+    }),
+  );
+  const { clock } = leader.process.platform;
+  const request = { sql: 'SELECT 1', consistency: 'stale', timeoutMs: 5000 } as const;
+  const read = (service = greedy!): Promise<unknown> =>
+    new Promise((done) => service.query(request, done));
+  /** Virtual milliseconds. */
+  async function flood(count: number): Promise<number> {
+    const from = clock.monotonicMs();
+    const errors = await Promise.all(Array.from({ length: count }, () => read()));
+    expect(new Set(errors)).toEqual(new Set([null]));
+    return clock.monotonicMs() - from;
+  }
+  const alone = await flood(2000);
+  await read(modest);
+  expect(await flood(300)).toBeLessThanOrEqual(alone);
+  expect(await flood(2000)).toBeGreaterThan(alone + 150);
+  await pass(1000);
+  expect(await flood(2000)).toBeLessThan(alone + 10);
+});
+
+test('a flood of refusals is answered late, at a pace, and holds half of the connections at most', async () => {
+  const { cluster, pass } = await secured('holdback');
+  const member = cluster.leader()!;
+  const gate = gateAt(member);
+  const turns = Array.from({ length: 5200 }, () => gate.refusalTurn());
+  const held = turns.filter((turn) => turn !== undefined);
+  expect([turns.indexOf(held[0]), held.length]).toEqual([100, 5000]);
+  let released = 0;
+  for (const turn of held) void turn.then(() => released++);
+  await pass(240);
+  expect(released).toBe(0);
+  await pass(110);
+  expect(released).toBeGreaterThan(0);
+  expect(released).toBeLessThan(250);
+  await Promise.all(held);
+  await pass(1000);
+  expect(gate.refusalTurn()).toBeUndefined();
+});
+
 test('requests that are given up leave their places', async () => {
   const { holder, pass } = await secured('places');
   const db = await holder('app', { rights: ['write'], limits: { concurrency: 1 } });

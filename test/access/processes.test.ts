@@ -1,7 +1,9 @@
 /** Tokens on three real processes: from the command line to the disk. */
+import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import WebSocket from 'ws';
 import type { Client } from '../../src/client/contract.ts';
 import type { TokenOptions } from '../../src/modules/tokens/client.ts';
 import { keysOfRandomToken } from '../../src/wire/token-proof.ts';
@@ -86,6 +88,32 @@ test('a rate says when to come back, and a query ends at its time', async () => 
   const long = `SELECT max(i) FROM (${ENDLESS.replace('9000', '0')} LIMIT 500000)`;
   const ways = [admin.query(long), db.query(long), all(db.stream(long))];
   expect(await Promise.all(ways.map(codeOf))).toEqual(['OK', 'SQL_TIMEOUT', 'SQL_TIMEOUT']);
+});
+
+test('connections of all protocols count together, and a flood of wrong tokens keeps nobody out', async () => {
+  const { token } = await admin.tokens.create('single', {
+    rights: ['read'],
+    limits: { connections: 1 },
+  });
+  async function hello(): Promise<[string, WebSocket]> {
+    const socket = new WebSocket(url.replace('http', 'ws'), 'hrana2');
+    onTestFinished(() => socket.terminate());
+    await once(socket, 'open');
+    socket.send(JSON.stringify({ type: 'hello', jwt: token }));
+    return [String(await once(socket, 'message')), socket];
+  }
+  const [answer, socket] = await hello();
+  expect(answer).toContain('hello_ok');
+  expect((await hello())[0]).toContain('its limit connections');
+  socket.close();
+  const db = patientClient([url], { token, followLeader: false });
+  onTestFinished(() => db.close());
+  await db.query('SELECT 1');
+  expect((await hello())[0]).toContain('its limit connections');
+
+  const wrong = Array.from({ length: 400 }, () => ask(url, `qlt_${'0'.repeat(44)}`, '/v1/whoami'));
+  expect((await ask(url, token, '/v1/whoami')).status).toBe(200);
+  for (const { status } of await Promise.all(wrong)) expect([401, 429]).toContain(status);
 });
 
 test('tables hold in a write that moves to a thread', async () => {

@@ -28,6 +28,8 @@ export interface Caller {
   needs(right: Right, what?: string): void;
   /** Audits what an admin does beside the service. */
   did(what: string): void;
+  /** Counts a WebSocket; returns how to end that. Throws `RATE_LIMITED`. */
+  connect(): () => void;
   /** Calls back once when the token is revoked or expires, never before this returns; returns how to withdraw that. */
   onEnd(listener: (error: QuorliteError) => void): () => void;
 }
@@ -38,7 +40,7 @@ export interface Gate {
   readonly required: boolean;
   readonly auditsReads: boolean;
   /** Who holds `token`; a promise only when somebody has to be asked. Fails with `UNAUTHENTICATED`, `RATE_LIMITED`, `NOT_READY`. */
-  admit(token: string | null): Caller | Promise<Caller>;
+  admit(token: string | null, connection?: object): Caller | Promise<Caller>;
   /** The same in a handshake: `identity` is the id of a token or a JWT, `isProved` checks the proof. */
   prove(identity: string, isProved: (verifier: TokenVerifier) => boolean): Promise<Caller>;
   /** Who has proved the API secret; where none is asked for, everybody. */
@@ -47,6 +49,8 @@ export interface Gate {
   ticketFor(caller: Caller): { readonly token: string; readonly expiresAt: number };
   /** Who holds such a one. */
   redeem(ticket: string): Promise<Caller>;
+  /** Resolves when a request may be told `RATE_LIMITED`, which in a flood is late; undefined for now. */
+  refusalTurn(): Promise<void> | undefined;
 }
 
 /** How long a token is in force. */

@@ -17,14 +17,17 @@ import {
 } from '../../wire/token-proof.ts';
 import { TooManyFailures } from '../problem.ts';
 import type { Caller, Gate, Holder, Lifetime } from './contract.ts';
+import { Checks } from './credentials/checks.ts';
 import { holderOfClaims } from './credentials/claims.ts';
 import { FOREVER, Lifetimes } from './credentials/lifetimes.ts';
 import { isSecret } from './credentials/texts.ts';
 import { TICKET_MS, Tickets } from './credentials/tickets.ts';
 import { TokenTable } from './credentials/token-table.ts';
 import { guardedCaller } from './guard/caller.ts';
+import { Company } from './guard/company.ts';
 import type { GuardHost } from './guard/guard.ts';
 import { Share } from './guard/share.ts';
+import { Holdback } from './holdback.ts';
 import { Rate } from './rate.ts';
 
 /** Failures that are told apart and logged at once, and how fast that allowance comes back. */
@@ -32,8 +35,7 @@ const FAILURE_BURST = 50;
 const FAILURES_PER_SECOND = 5;
 /** Tokens, and JWTs, that need no second check. */
 const REMEMBERED = 10_000;
-/** JWTs that are being checked, and for how long a check holds: the provider may withdraw a key. */
-const MAX_VERIFYING = 256;
+/** For how long the check of a JWT holds: the provider may withdraw a key. */
 const JWT_MS = 600_000;
 /** The end of a JWT, in its signature, finds it among those remembered. */
 const JWT_KEY_LENGTH = 16;
@@ -73,29 +75,43 @@ export class NodeGate implements Gate {
   readonly #shown = new Map<string, Known>();
   readonly #jwts = new Map<string, Known & { readonly until: number }>();
   readonly #verifying = new Map<string, Promise<Caller>>();
+  readonly #checks: Checks;
   readonly #shares = new Map<string, Share>();
+  readonly #company = new Company();
+  readonly #holdback: Holdback;
   readonly #failures = new Rate(FAILURES_PER_SECOND, FAILURE_BURST);
   #tooMany: QuorliteError | undefined;
   #signer: Tickets | undefined;
 
   constructor(options: GateOptions) {
-    const { service, platform, secret, audit } = options;
+    const { service, platform, limits, secret, audit } = options;
     this.#options = options;
     this.required = secret !== null;
     this.auditsReads = audit?.level === 'all';
     this.#table = service.inside && new TokenTable(service, service.inside, platform);
     this.#lifetimes = new Lifetimes(platform, this.#table);
+    this.#checks = new Checks(limits.maxConnections);
+    this.#holdback = new Holdback(platform, limits.maxConnections / 2);
     const [kind, name] = this.required
       ? (['secret', 'api'] as const)
       : (['open', 'local'] as const);
     const holder: Holder = { kind, name, id: name, grant: { rights: ['admin'] }, expiresAt: null };
     this.owner = audit
       ? guardedCaller(options, holder, FOREVER, null)
-      : { name, id: name, holder, service, needs() {}, did() {}, onEnd: FOREVER.onEnd };
+      : {
+          name,
+          id: name,
+          holder,
+          service,
+          needs() {},
+          did() {},
+          connect: () => () => {},
+          onEnd: FOREVER.onEnd,
+        };
   }
 
-  admit(token: string | null): Caller | Promise<Caller> {
-    const { secret } = this.#options;
+  admit(token: string | null, connection?: object): Caller | Promise<Caller> {
+    const { secret, jwt } = this.#options;
     if (secret === null) return this.owner;
     if (token === null) throw this.#failure('a token is needed: Authorization: Bearer TOKEN');
     if (token === '') throw this.#failure('the Authorization header must be: Bearer TOKEN');
@@ -104,7 +120,7 @@ export class NodeGate implements Gate {
     if (isSecret(token, secret)) return this.owner;
     const id = tokenId(token);
     if (id !== undefined) return this.#admitToken(id, token);
-    if (this.#options.jwt && isJwt(token)) return this.#admitJwt(token, this.#options.jwt);
+    if (jwt && isJwt(token)) return this.#admitJwt(token, jwt, connection);
     throw this.#failure(NOT_VALID);
   }
 
@@ -135,6 +151,10 @@ export class NodeGate implements Gate {
     if (holder === this.owner.id) return this.owner;
     if (typeof holder === 'object') return this.#inForce(this.#meet(holder)).caller;
     return (await this.#stored(holder, () => true)).caller;
+  }
+
+  refusalTurn(): Promise<void> | undefined {
+    return this.#holdback.turn();
   }
 
   get #tickets(): Tickets {
@@ -178,13 +198,12 @@ export class NodeGate implements Gate {
     return known?.token === jwt && this.#now() < known.until ? known : undefined;
   }
 
-  #admitJwt(jwt: string, config: ResolvedJwt): Promise<Caller> {
+  #admitJwt(jwt: string, config: ResolvedJwt, connection: object = {}): Promise<Caller> {
     let verifying = this.#verifying.get(jwt);
     if (verifying !== undefined) return verifying;
-    if (this.#verifying.size >= MAX_VERIFYING) {
-      throw new QuorliteError('OVERLOADED', 'too many new JWTs are being checked');
-    }
-    verifying = this.#verify(jwt, config).finally(() => this.#verifying.delete(jwt));
+    verifying = this.#checks
+      .run(connection, () => this.#verify(jwt, config))
+      .finally(() => this.#verifying.delete(jwt));
     this.#verifying.set(jwt, verifying);
     return verifying;
   }
@@ -203,7 +222,8 @@ export class NodeGate implements Gate {
 
   #meet(holder: Holder): Known {
     const share =
-      this.#shares.get(holder.id) ?? new Share(holder.grant.limits ?? {}, this.#options.platform);
+      this.#shares.get(holder.id) ??
+      new Share(holder.grant.limits ?? {}, this.#options, this.#company);
     remember(this.#shares, holder.id, share);
     const lifetime = this.#lifetimes.of(holder);
     return { caller: guardedCaller(this.#options, holder, lifetime, share), lifetime };

@@ -51,6 +51,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   /** The token came along: there is nothing to prove. */
   readonly #admitted: Caller | null;
   #stopListening: (() => void) | undefined;
+  #disconnect: (() => void) | undefined;
   /** For one message only: the link ends with its last answer. */
   #once = false;
 
@@ -159,6 +160,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #letIn({ caller = this.context.gate?.owner, signature }: Proved): void {
     if (this.#state !== 'handshake') return;
     const { platform, logger } = this.context;
+    this.#disconnect = caller?.connect();
     this.#open(caller);
     this.#link.limitIncoming?.(null);
     platform.timers.cancel(this.#deadline);
@@ -323,6 +325,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#state = 'closed';
     if (this.#deadline !== 0) this.context.platform.timers.cancel(this.#deadline);
     this.#stopListening?.();
+    this.#disconnect?.();
     this.context.closed(this);
     this.#requests.cancelAll();
   }

@@ -83,7 +83,7 @@ export function notServed(cause: QuorliteError | null, outcome: Outcome): Quorli
     return new QuorliteError('NO_QUORUM', 'no node could be reached in time', { outcome });
   }
   const { code, hint } = cause;
-  const isAnswer = PASSING.has(code) || code === 'OVERLOADED' || code === 'CLUSTER_MISMATCH';
+  const isAnswer = PASSING.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);
   return new QuorliteError(isAnswer ? code : 'NO_QUORUM', `not served in time: ${cause.message}`, {
     outcome,
     hint,

@@ -33,6 +33,10 @@ export class Sessions implements StateModule {
     return this.#map.size;
   }
 
+  has(id: number): boolean {
+    return this.#map.get(id) !== undefined;
+  }
+
   /** Opens a session, or finds it open already (the request was sent twice). Throws `OVERLOADED` when the table is full. */
   open(id: number, now: number): void {
     if (id === 0) throw new QuorliteError('BAD_REQUEST', 'a session needs an id other than 0');

@@ -21,6 +21,10 @@ export const LIMIT_LABELS: Readonly<Record<keyof TokenLimits, string>> = {
   bytes: 'Bytes at a time',
   timeMs: 'Query time, ms',
   concurrency: 'Requests at once',
+  connections: 'WebSockets',
+  sessions: 'Sessions',
+  liveQueries: 'Live queries',
+  transactions: 'Open transactions',
 };
 
 /** The lists and limits that it has. */

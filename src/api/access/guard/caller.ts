@@ -28,6 +28,9 @@ export function guardedCaller(
     service: guardedService(guard) as NodeService,
     needs: (right, op = right) => guard.act(right, null, { op }, () => {}),
     did: (op) => guard.note('admin', { op }, null),
+    connect: () =>
+      guard.act('read', null, { op: 'connect' }, () => share?.quotas.hold('connections')) ??
+      (() => {}),
     onEnd: lifetime.onEnd,
   };
 }

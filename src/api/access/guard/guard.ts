@@ -1,8 +1,6 @@
 /** What all checks of one caller share: whether its token is in force, its tables, its turn, its audit. */
-import type { NodeLimits } from '../../../config/limits.ts';
 import { tokenEnded } from '../../../modules/tokens/state.ts';
-import type { Callback, NodeService } from '../../../node/contract.ts';
-import type { Platform } from '../../../platform/contract.ts';
+import type { Callback } from '../../../node/contract.ts';
 import { rowBytes } from '../../../state-machine/kept.ts';
 import { asQuorliteError, type Outcome, QuorliteError } from '../../../wire/error.ts';
 import { type Grant, isNarrowed, type Right, type TokenLimits } from '../../../wire/grant.ts';
@@ -11,14 +9,12 @@ import { type TableScope, tableScopeOf } from '../../../wire/scope.ts';
 import type { Holder, Lifetime } from '../contract.ts';
 import type { Audit, AuditLevel, Deed } from './audit.ts';
 import type { Job, Queue } from './queue.ts';
+import type { SharedNode } from './quotas.ts';
 import { checkRight } from './rights.ts';
 import type { Share } from './share.ts';
 
 /** The node that is guarded. */
-export interface GuardHost {
-  readonly service: NodeService;
-  readonly platform: Pick<Platform, 'clock' | 'timers'>;
-  readonly limits: Pick<NodeLimits, 'maxOpenStreams' | 'maxReadRows' | 'maxReadBytes'>;
+export interface GuardHost extends SharedNode {
   readonly audit?: Audit | undefined;
 }
 

@@ -1,12 +1,20 @@
-/** How many requests of one token may wait for their turn, and how large they may be together. Its connections take turns. */
+/**
+ * How many requests of one token may wait for their turn, and how large they may be together; from how many on they are a flood, which is
+ * paced while other tokens use the node. Its connections take turns.
+ */
 import { ClientQueues } from '../../../node/reads/client-queues.ts';
 import type { Platform, TimerHandle } from '../../../platform/contract.ts';
 import { QuorliteError } from '../../../wire/error.ts';
+import type { Company } from './company.ts';
 
 const MAX_WAITING = 4096;
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
 /** How often deadlines are looked at while something waits, milliseconds. */
 const LOOK_MS = 50;
+/** More than so many that wait, and more than so many for each place, are a flood. */
+const FLOOD = { waiting: 256, perPlace: 4 } as const;
+/** In company a flood fills this part of its places, then pauses. Else the loop would never be free when another's request comes. */
+const PACE = { part: 1 / 8, pauseMs: 1 } as const;
 
 /** A request that wants its turn. */
 export interface Job {
@@ -23,22 +31,40 @@ export interface Job {
 export class Queue {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
   readonly #waiting = new ClientQueues<object, { readonly job: Job; readonly deadline: number }>();
+  readonly #places: number;
+  readonly #company: Company;
+  readonly #owner: object;
   #free: number;
   #bytes = 0;
   #isFilling = false;
+  #isEntering = false;
+  /** Places of jobs that were over as soon as they came. */
+  #spent = 0;
   #timer: TimerHandle | null = null;
   #full: QuorliteError | undefined;
 
-  constructor(places: number, platform: Pick<Platform, 'clock' | 'timers'>) {
+  constructor(
+    places: number,
+    platform: Pick<Platform, 'clock' | 'timers'>,
+    company: Company,
+    owner: object,
+  ) {
+    this.#places = places;
     this.#free = places;
     this.#platform = platform;
+    this.#company = company;
+    this.#owner = owner;
   }
 
   enter(job: Job): void {
     const { length } = this.#waiting;
+    const now = this.#platform.clock.monotonicMs();
+    if (!this.#isFlood) this.#company.note(this.#owner, now);
     if (this.#free > 0 && length === 0) {
       this.#free--;
+      this.#isEntering = true;
       job.start(job.timeoutMs);
+      this.#isEntering = false;
     } else if (length >= MAX_WAITING || this.#bytes >= MAX_WAITING_BYTES) {
       this.#full ??= new QuorliteError('RATE_LIMITED', 'too many requests of this token wait', {
         hint: 'send fewer at once',
@@ -46,10 +72,7 @@ export class Queue {
       job.refuse(this.#full);
     } else {
       this.#bytes += job.bytes;
-      this.#waiting.add(job.client, {
-        job,
-        deadline: this.#platform.clock.monotonicMs() + job.timeoutMs,
-      });
+      this.#waiting.add(job.client, { job, deadline: now + job.timeoutMs });
       this.#lookLater();
     }
   }
@@ -61,22 +84,45 @@ export class Queue {
 
   /** A job that was started is over. The next ones start in a turn of their own: the node may be amid its answers. */
   leave(): void {
-    this.#free++;
-    if (this.#isFilling || this.#waiting.length === 0) return;
-    this.#isFilling = true;
-    this.#platform.timers.soon(() => this.#fill());
+    if (!this.#isEntering) this.#giveBack(1);
+    // It keeps its place for this turn: reads that never wait could else take the loop for as long as they come.
+    else if (this.#spent++ === 0) this.#platform.timers.soon(this.#endTurn);
   }
 
-  #fill(): void {
+  readonly #endTurn = (): void => {
+    this.#giveBack(this.#spent);
+    this.#spent = 0;
+  };
+
+  #giveBack(places: number): void {
+    this.#free += places;
+    this.#fillLater();
+  }
+
+  get #isFlood(): boolean {
+    return this.#waiting.length > Math.max(FLOOD.waiting, FLOOD.perPlace * this.#places);
+  }
+
+  #fillLater(): void {
+    if (this.#isFilling || this.#free <= 0 || this.#waiting.length === 0) return;
+    const { clock, timers } = this.#platform;
+    this.#isFilling = true;
+    if (this.#isFlood && this.#company.isBeside(this.#owner, clock.monotonicMs())) {
+      timers.after(PACE.pauseMs, () => this.#fill(Math.ceil(PACE.part * this.#places)));
+    } else timers.soon(() => this.#fill(this.#free));
+  }
+
+  #fill(count: number): void {
     this.#isFilling = false;
     const now = this.#platform.clock.monotonicMs();
-    for (let most = this.#free; most > 0 && this.#free > 0; most--) {
+    for (let left = count; left > 0 && this.#free > 0; left--) {
       const next = this.#waiting.next();
       if (next === undefined) return;
       this.#bytes -= next.job.bytes;
       this.#free--;
       next.job.start(Math.max(1, next.deadline - now));
     }
+    this.#fillLater();
   }
 
   #lookLater(): void {

@@ -2,11 +2,13 @@
  * The way of a token's read: rate, names, its turn; then it runs with the token's tables and limits. Rows are handed out only while the
  * token is in force, so a read that has seen a revocation tells nothing.
  */
+
+import { foldedName } from '../../../modules/changes/format.ts';
 import { narrowPage } from '../../../modules/changes/narrow.ts';
 import { CHANGES } from '../../../modules/changes/operations.ts';
 import { tablesIn } from '../../../modules/changes/state.ts';
-import { moduleOperation } from '../../../modules/operations.ts';
 import { tokenEnded } from '../../../modules/tokens/state.ts';
+import { EVENTS } from '../../../modules/topics/operations.ts';
 import type {
   Callback,
   NodeService,
@@ -15,10 +17,11 @@ import type {
   QueryStream,
 } from '../../../node/contract.ts';
 import { QuorliteError } from '../../../wire/error.ts';
-import { CACHED, LIVE } from '../../../wire/live.ts';
+import { CACHED, LIVE, type Rows } from '../../../wire/live.ts';
 import { mayTouch, type TableScope } from '../../../wire/scope.ts';
 import type { BoundValue } from '../../../wire/value.ts';
 import { type Guard, inTurn, thrownBy } from './guard.ts';
+import { boundedChanges, boundedEvents } from './pages.ts';
 import { checkCall, notNarrowed } from './rights.ts';
 
 type Run<T> = (request: QueryRequest, done: Callback<T>) => () => void;
@@ -28,9 +31,10 @@ export function guardedQuery(guard: Guard): NodeService['query'] {
   const { service, limits } = guard.host;
   const run: Run<QueryResult> = (request, done) =>
     service.query(request, (error, result) => {
-      const shown = result && narrowed(guard, request, result);
-      const refusal = error ?? ended(guard) ?? tooLarge(guard, request, shown!);
-      done(refusal, refusal ? null : shown);
+      let shown: QueryResult | null = null;
+      const refusal =
+        error ?? ended(guard) ?? thrownBy(() => void (shown = shownOf(guard, request, result!)));
+      done(refusal, shown);
     });
   return (request, done) => read(guard, request, limits, run, done);
 }
@@ -62,10 +66,12 @@ function read<T>(
   let isOver = false;
   let stop: (() => unknown) | undefined;
   let stopListening: (() => void) | undefined;
+  let release: (() => void) | undefined;
 
   function leave(): void {
     isOver = true;
     stopListening?.();
+    release?.();
     share?.reading.delete(given);
   }
   function answer(error: QuorliteError | null, value: T | null): void {
@@ -73,6 +79,10 @@ function read<T>(
     leave();
     guard.note('all', given, error);
     done(error, value);
+  }
+  function admit(): void {
+    params = admitRead(guard, given);
+    if (given.call && given.sql === LIVE && !isOver) release = share?.quotas.hold('liveQueries');
   }
   function start(timeoutMs: number, ran: Callback<T>): () => void {
     if (!mayWait) share?.reading.add(given);
@@ -93,7 +103,7 @@ function read<T>(
   }
 
   guard.whenAllowed('read', (error) => {
-    const refusal = error ?? thrownBy(() => void (params = admitRead(guard, given)));
+    const refusal = error ?? thrownBy(admit);
     if (refusal) answer(refusal, null);
     if (isOver) return;
     const job = {
@@ -150,23 +160,25 @@ function feedParams(scope: TableScope, params: unknown): BoundValue[] {
   throw new QuorliteError('FORBIDDEN', `this token may not read the table ${other}`);
 }
 
-function narrowed(
-  { tables }: Guard,
-  { call, sql }: QueryRequest,
-  result: QueryResult,
-): QueryResult {
-  if (!call || sql !== CHANGES.name || tables === null) return result;
-  return { ...result, rows: narrowPage(result.rows, (table) => mayTouch(tables, table, false)) };
+/** What a caller gets of a result; the node has bounded SQL while it ran. Throws `RESULT_TOO_LARGE`. */
+function shownOf(guard: Guard, request: QueryRequest, result: QueryResult): QueryResult {
+  if (isSql(request)) return result;
+  const { rows } = result;
+  if (request.sql === CHANGES.name) return { ...result, rows: changesFor(guard, request, rows) };
+  if (!guard.isBounded) return result;
+  if (request.sql === EVENTS.name) return { ...result, rows: boundedEvents(rows, guard.limits) };
+  const error = guard.tooLarge(rows, 'not-applied');
+  if (error !== null) throw error;
+  return result;
 }
 
-/** The node bounds SQL while it runs. It sizes the pages of listeners itself, who could not ask for less. */
-function tooLarge(
-  guard: Guard,
-  request: QueryRequest,
-  { rows }: QueryResult,
-): QuorliteError | null {
-  if (!guard.isBounded || isSql(request) || moduleOperation(request.sql)?.listens) return null;
-  return guard.tooLarge(rows, 'not-applied');
+/** Tables that it does not follow must not count towards its limits. */
+function changesFor({ tables, isBounded, limits }: Guard, request: QueryRequest, page: Rows): Rows {
+  const open = tables ? narrowPage(page, (table) => mayTouch(tables, table, false)) : page;
+  if (!isBounded) return open;
+  const named = tablesIn((request.params as BoundValue[] | undefined)?.[1] ?? null);
+  const followed = named ? narrowPage(open, (table) => named.has(foldedName(table))) : open;
+  return boundedChanges(followed, limits);
 }
 
 function ended({ lifetime }: Guard): QuorliteError | null {

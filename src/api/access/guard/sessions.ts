@@ -14,6 +14,12 @@ export function isAboutSession(operation: Uint8Array): boolean {
   return operation[0] === Op.openSession || operation[0] === Op.closeSession;
 }
 
+/** The session that an encoded operation opens, if it does. Throws `BAD_REQUEST`. */
+export function sessionOpenedBy(operation: Uint8Array): number | undefined {
+  const decoded = operation[0] === Op.openSession && decodeOperation(operation);
+  return decoded && 'session' in decoded ? decoded.session : undefined;
+}
+
 /** The sessions of one token. */
 export class OwnSessions {
   readonly #owner: string;

@@ -7,7 +7,9 @@ import type { Platform } from '../../../platform/contract.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 import type { TokenLimits } from '../../../wire/grant.ts';
 import { Rate } from '../rate.ts';
+import type { Company } from './company.ts';
 import { Queue } from './queue.ts';
+import { Quotas, type SharedNode } from './quotas.ts';
 
 const CONCURRENCY = 64;
 
@@ -18,6 +20,7 @@ export type Work = 'reads' | 'writes' | 'calls' | 'sessions';
 export class Share implements ReadClient {
   readonly reads: Queue;
   readonly writes: Queue;
+  readonly quotas: Quotas;
   /** Its reads that are in the node. */
   readonly reading: Set<{ readonly client?: ReadClient | undefined }> = new Set();
   /** Its streams of rows and exports that are open. */
@@ -25,10 +28,12 @@ export class Share implements ReadClient {
   readonly #clock: Platform['clock'];
   readonly #rates = new Map<Work, { readonly rate: Rate; readonly error: QuorliteError }>();
 
-  constructor(limits: TokenLimits, platform: Pick<Platform, 'clock' | 'timers'>) {
+  constructor(limits: TokenLimits, host: SharedNode, company: Company) {
+    const { platform } = host;
     const { concurrency = CONCURRENCY, readsPerSecond, writesPerSecond, callsPerSecond } = limits;
-    this.reads = new Queue(concurrency, platform);
-    this.writes = new Queue(concurrency, platform);
+    this.reads = new Queue(concurrency, platform, company, this);
+    this.writes = new Queue(concurrency, platform, company, this);
+    this.quotas = new Quotas(host, limits);
     this.#clock = platform.clock;
     this.#limit('reads', readsPerSecond);
     this.#limit('writes', writesPerSecond);

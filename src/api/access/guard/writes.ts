@@ -18,8 +18,9 @@ import { decodeStep, ownedStep } from '../../../wire/transaction-steps.ts';
 import type { AuditLevel } from './audit.ts';
 import { type Guard, inTurn, thrownBy } from './guard.ts';
 import type { Queue } from './queue.ts';
+import type { Quotas } from './quotas.ts';
 import { checkWrite, rightFor } from './rights.ts';
-import { isAboutSession, OwnSessions } from './sessions.ts';
+import { isAboutSession, OwnSessions, sessionOpenedBy } from './sessions.ts';
 
 /** What was encoded here needs no second look, which takes long from so many bytes on. */
 const LONG_BYTES = 64 * 1024;
@@ -35,24 +36,27 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
   function requestOf(given: WriteRequest, bytes: Uint8Array, timeoutMs: number): WriteRequest {
     const { session, key } = given;
     const isLong = typeof given.operation === 'function' && bytes.length > LONG_BYTES;
+    // Every field by its name: a spread costs more than all checks together.
     return {
-      ...given,
       operation: isLong ? (out) => out.raw(bytes) : bytes,
       code: bytes[0],
       session: session && sessions ? { ...session, id: sessions.idOf(session.id) } : session,
       key: key && { ...key, scope: holder.id },
+      trace: given.trace,
       scope,
       timeoutMs,
-    };
+    } satisfies WriteRequest & Record<keyof WriteRequest, unknown>;
   }
 
   return (request, done) => {
     const { operation, timeoutMs } = request;
     let bytes: Uint8Array = NOTHING;
+    let tellQuotas: ((outcome: CommandOutcome) => void) | undefined;
     function answer(error: QuorliteError | null, given: CommandOutcome | null): void {
       const outcome: CommandOutcome = given
         ? bounded(guard, given)
         : { ok: false, index: 0, error: error! };
+      tellQuotas?.(given ?? outcome);
       noteWrite(guard, bytes, outcome);
       done(outcome);
     }
@@ -63,6 +67,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       // The bytes of a frame are used again.
       if (bytes === operation) bytes = new Uint8Array(bytes);
       bytes = sessions?.renamed(bytes) ?? bytes;
+      tellQuotas = share ? takePlace(share.quotas, bytes) : undefined;
     });
     if (refusal !== null) {
       answer(refusal, null);
@@ -85,6 +90,16 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       if (!giveUp()) answer(new QuorliteError('ABORTED', 'the caller gave up'), null);
     };
   };
+}
+
+/** Counts the session or transaction that an operation opens; returns what wants its outcome. Throws `RATE_LIMITED`. */
+function takePlace(
+  quotas: Quotas,
+  operation: Uint8Array,
+): ((outcome: CommandOutcome) => void) | undefined {
+  if (isStep(operation[0]!)) return quotas.step(decodeStep(operation));
+  const session = sessionOpenedBy(operation);
+  return session === undefined ? undefined : quotas.openSession(session);
 }
 
 /** A write that was given up on its way is still applied: its place is free when the node has caught up with the log. */

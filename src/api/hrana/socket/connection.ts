@@ -42,6 +42,7 @@ class Connection implements LinkEvents, Guest {
   readonly #inbox = new Fifo<Uint8Array>();
   #caller: Caller | null = null;
   #unwatch = (): void => {};
+  #disconnect = (): void => {};
   #timer: ReturnType<typeof setTimeout>;
   /** Of messages that are not answered yet. */
   #pendingBytes = 0;
@@ -86,6 +87,7 @@ class Connection implements LinkEvents, Guest {
     this.#isClosed = true;
     clearTimeout(this.#timer);
     this.#unwatch();
+    this.#disconnect();
     this.#streams.close();
     this.#calls.hangUp();
     this.#api.guests.delete(this);
@@ -124,6 +126,8 @@ class Connection implements LinkEvents, Guest {
       requireMain(this.#database);
       if (this.#isClosed) return;
       this.#unwatch();
+      this.#disconnect();
+      this.#disconnect = caller.connect();
       this.#caller = caller;
       this.#closeWhenIdle();
       this.#unwatch = caller.onEnd((error) => this.#close(error.message));

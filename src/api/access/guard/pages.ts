@@ -1,0 +1,78 @@
+/**
+ * Where a page of a topic or of the change feed ends for a token with `rows` or `bytes`: behind the last event that fits. A listener cannot
+ * ask for less, so only an event that is too large by itself is an error.
+ */
+import { readChange, readLayouts } from '../../../modules/changes/decode.ts';
+import { LAST_ITEM } from '../../../modules/changes/format.ts';
+import type { BlockRow } from '../../../modules/changes/operations.ts';
+import { rowBytes } from '../../../state-machine/kept.ts';
+import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
+import { QuorliteError } from '../../../wire/error.ts';
+import type { TokenLimits } from '../../../wire/grant.ts';
+import type { Rows } from '../../../wire/live.ts';
+
+const EVERY_TABLE = { wants: () => true, integers: 'auto' } as const;
+
+/** The first events of a topic's page. Throws `RESULT_TOO_LARGE`. */
+export function boundedEvents(page: Rows, limits: TokenLimits): Rows {
+  const room = new Room(limits);
+  const end = page.findIndex((row) => row[1] !== null && !room.takes(row[0]!, 1, rowBytes(row)));
+  return end < 0 ? page : page.slice(0, end);
+}
+
+/** The first events of what `CHANGES` has answered; each change counts as a row. Throws `RESULT_TOO_LARGE`. */
+export function boundedChanges(page: Rows, limits: TokenLimits): Rows {
+  const room = new Room(limits);
+  const kept: BlockRow[] = [];
+  for (const block of page.slice(0, -1) as unknown as BlockRow[]) {
+    const [, index, first, had, time, more, body] = block;
+    const input = new ByteReader(body);
+    const layouts = readLayouts(input);
+    const out = new ByteWriter();
+    out.raw(body.subarray(0, input.at));
+    const headBytes = out.length;
+    let fits = true;
+    for (let part = first; fits && input.remaining > 0; part++) {
+      const start = input.at;
+      let changes = 0;
+      for (let kind = 0; kind < LAST_ITEM && input.remaining > 0; changes++) {
+        kind = input.u8();
+        readChange(input, kind % LAST_ITEM, layouts[input.u8()], EVERY_TABLE);
+      }
+      if (part <= had) continue;
+      fits = room.takes(`${index}.${part}`, changes, input.at - start);
+      if (fits) out.raw(body.subarray(start, input.at));
+    }
+    if (out.length > headBytes) {
+      kept.push([null, index, Math.max(first, had + 1), had, time, more, out.take()]);
+    }
+    if (!fits) return [...kept, page.at(-1)!.with(0, room.reached)];
+  }
+  return [...kept, page.at(-1)!];
+}
+
+/** What is left of one answer. */
+class Room {
+  /** Id of the last event that was taken. */
+  reached = '';
+  readonly #limits: TokenLimits;
+  #rows = 0;
+  #bytes = 0;
+
+  constructor(limits: TokenLimits) {
+    this.#limits = limits;
+  }
+
+  takes(id: unknown, rows: number, bytes: number): boolean {
+    const { rows: mostRows = Infinity, bytes: mostBytes = Infinity } = this.#limits;
+    this.#rows += rows;
+    this.#bytes += bytes;
+    const fits = this.#rows <= mostRows && this.#bytes <= mostBytes;
+    if (fits) this.reached = String(id);
+    if (this.reached !== '') return fits;
+    const limit = rows > mostRows ? `${mostRows} rows` : `${mostBytes} bytes`;
+    throw new QuorliteError('RESULT_TOO_LARGE', `event ${id} exceeds this token's ${limit}`, {
+      hint: `listen after ${id} to leave it out, or take a token with higher limits`,
+    });
+  }
+}
