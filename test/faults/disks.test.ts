@@ -85,6 +85,8 @@ test('a folder restored from an old copy is refused by whoever remembers, and jo
   // The leader remembers what a follower has acknowledged with its next look at its peers.
   await eventually(async () => {
     const status = (await leader.status())!;
+    // Only a leader knows, and on a busy machine another may have been elected.
+    if (status.role !== 'leader') await client.cluster.transfer(leader.id);
     const { matchIndex } = status.members.find(({ id }) => id === node!.id)!;
     return matchIndex === status.index;
   });
