@@ -1,6 +1,6 @@
 /** In which order a node ends: it hands leadership over, lets clients go, stops, and gives back what it held. */
 import type { NodeService } from '../node/contract.ts';
-import type { QuorliteError } from '../wire/error.ts';
+import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
 
 /** What a runtime does while its node ends. */
 export interface Ending {
@@ -41,7 +41,11 @@ export function lifeOf(service: NodeService, { letGo, release }: Ending): Life {
   return {
     stopped,
     shutdown() {
-      stopping ??= stop();
+      stopping ??= stop().catch((error) => {
+        // A page hears of the end of its worker's node by this alone.
+        settle(asQuorliteError(error));
+        throw error;
+      });
       return stopping;
     },
   };

@@ -9,6 +9,7 @@ import {
   type ErrorText,
   errorFrom,
   type FromWorker,
+  notHere,
   type ToWorker,
 } from './worker-messages.ts';
 
@@ -99,6 +100,7 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
     close: () => {
       links?.close();
       worker.terminate();
+      for (const answer of hashes.values()) answer(notHere());
     },
   };
 }
