@@ -19,6 +19,7 @@
  */
 import { crc32c } from '../wire/crc32c.ts';
 import type { ReplicaId } from '../wire/entry.ts';
+import { Slabs } from '../wire/slab.ts';
 
 /** Bytes before the payload. */
 export const FRAME_HEADER_BYTES = 36;
@@ -26,14 +27,7 @@ export const FRAME_HEADER_BYTES = 36;
 /** Protocol version in the header of handshake frames. */
 export const HANDSHAKE_VERSION = 0;
 
-/**
- * Small frames are cut from a slab, which costs a fifth of a buffer of their own. A place in a slab is used once, so
- * frames may be kept like any other bytes.
- */
-const SLAB_BYTES = 32 * 1024;
-const SLAB_FRAME_BYTES = 4 * 1024;
-let slab = new Uint8Array(0);
-let slabUsed = 0;
+const slabs = new Slabs();
 
 const MAGIC = 0xd9;
 const HEAD_AT = 32;
@@ -89,7 +83,7 @@ export function joinFrame(
 ): Uint8Array {
   let length = FRAME_HEADER_BYTES;
   for (let i = 0; i < parts.length; i++) length += parts[i]!.length;
-  const frame = newFrame(length);
+  const frame = slabs.take(length);
   frame.set(template);
   let at = FRAME_HEADER_BYTES;
   for (let i = 0; i < parts.length; i++) {
@@ -101,16 +95,6 @@ export function joinFrame(
   setU32(frame, HEAD_AT, head);
   setU32(frame, 4, checksum(frame, head));
   return frame;
-}
-
-function newFrame(length: number): Uint8Array {
-  if (length > SLAB_FRAME_BYTES) return new Uint8Array(length);
-  if (slabUsed + length > slab.length) {
-    slab = new Uint8Array(SLAB_BYTES);
-    slabUsed = 0;
-  }
-  slabUsed += length;
-  return slab.subarray(slabUsed - length, slabUsed);
 }
 
 /** What is wrong with a message that should be a frame, or null. Everything else may be read only after this. */

@@ -50,12 +50,13 @@ export class ByteWriter {
   /** Made when first needed: most writers never need one. */
   #view: DataView | null = null;
 
-  constructor(capacity: number = 256) {
-    this.bytes = new Uint8Array(capacity);
+  /** `room`: how many bytes it has at first, or those bytes. */
+  constructor(room: number | Uint8Array = 256) {
+    this.bytes = typeof room === 'number' ? new Uint8Array(room) : room;
   }
 
   #floats(): DataView {
-    return (this.#view ??= new DataView(this.bytes.buffer));
+    return (this.#view ??= new DataView(this.bytes.buffer, this.bytes.byteOffset));
   }
 
   /** Makes room for `count` more bytes. */

@@ -16,6 +16,7 @@
 import { ByteReader, ByteWriter, malformed } from './bytes.ts';
 import { ENTRY_HEADER_BYTES } from './entry.ts';
 import { FLAG_TEXT_ABOVE, Op } from './operation.ts';
+import type { Slabs } from './slab.ts';
 import { TextAbove } from './text-above.ts';
 
 /** Bytes of an entry's seed. */
@@ -73,8 +74,9 @@ export class BatchBuilder {
   #bodyAt = 0;
 
   /** `capacity`: expected bytes; it grows when needed. */
-  constructor(capacity: number = 4096) {
-    this.writer = new ByteWriter(Math.max(capacity, FIRST_COMMAND + 256));
+  constructor(capacity: number = 4096, slabs?: Slabs) {
+    const room = Math.max(capacity, FIRST_COMMAND + 256);
+    this.writer = new ByteWriter(slabs?.take(room) ?? room);
     this.writer.length = FIRST_COMMAND;
     this.writer.above = this.#above;
   }

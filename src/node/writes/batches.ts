@@ -4,6 +4,7 @@
  */
 import type { NodeLimits } from '../../config/limits.ts';
 import { BatchBuilder } from '../../wire/command.ts';
+import { Slabs } from '../../wire/slab.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 /** Room of the first builder; later ones are as large as what was proposed before them. */
@@ -33,6 +34,7 @@ export interface Manner {
 export class Batches {
   readonly #limits: Pick<NodeLimits, 'maxBatchBytes' | 'maxBatchCommands'>;
   #batches: Batch[] = [];
+  readonly #slabs = new Slabs();
   #lastBytes = FIRST_BYTES;
   #spare: BatchBuilder | null = null;
   /** Some write was given up before it was proposed: it must not be. */
@@ -62,7 +64,7 @@ export class Batches {
   }
 
   #add(): Batch {
-    const builder = this.#spare ?? new BatchBuilder(this.#lastBytes);
+    const builder = this.#spare ?? new BatchBuilder(this.#lastBytes, this.#slabs);
     this.#spare = null;
     const batch: Batch = { builder, writes: [], leftOut: 0, slow: false, sealed: false };
     this.#batches.push(batch);
