@@ -283,3 +283,8 @@ test('WebRTC: a candidate without a session is passed over', () => {
   expect(() => receive.mock.calls[0]![0](JSON.stringify(said))).not.toThrow();
   room.close();
 });
+
+test('the shell does not cut a trigger into pieces behind a vertical tab, which SQLite takes for space', () => {
+  const trigger = 'CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;';
+  expect(splitStatements(` \v${trigger}`).statements).toEqual([trigger]);
+});

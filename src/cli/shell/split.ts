@@ -39,8 +39,8 @@ const WORDS: ReadonlyMap<string, number> = new Map([
   ['end', Token.end],
 ]);
 
-/** SQLite's white space; a byte-order mark stands where files were put together. */
-const SPACE = ' \t\n\f\r\ufeff';
+/** SQLite's white space (`\v` behind other space); a byte-order mark stands where files were put together. */
+const SPACE = ' \t\n\v\f\r\ufeff';
 const WORD = /[\w$\u0080-\ufefe\uff00-\uffff]+/y;
 
 /** Complete statements, and what is left behind the last one. */
