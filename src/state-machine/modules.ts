@@ -38,7 +38,7 @@ import type {
 } from './module.ts';
 import { ModuleRecords } from './module-records.ts';
 import type { Sliced } from './pace.ts';
-import type { PendingRead } from './pending-read.ts';
+import { type PendingRead, waiting } from './pending-read.ts';
 import { enforceScope } from './scope/enforce.ts';
 import type { Settings } from './settings-module.ts';
 import { runImport } from './staging/run-import.ts';
@@ -310,23 +310,7 @@ export class Modules {
         ...result,
         scan: andThen(long, (found) => run({ ...seen, list: () => found }, moment)),
       };
-    const { waitMs, waitsFor, isOver } = result;
-    if (waitMs === undefined) return result;
-    const changed = records.watch(waitsFor);
-    const pending: PendingRead = {
-      waitMs,
-      subject: `${module.section} ${waitsFor ?? ''}`,
-      subjectChanged: records.watch(waitsFor),
-      hasChanged: () => changed() && isOver?.() !== false,
-    };
-    // Not spread, which is slow: a listener comes here for each delivery.
-    return {
-      rowsAffected: 0,
-      lastInsertRowid: 0,
-      columns: result.columns,
-      rows: result.rows,
-      pending,
-    };
+    return result.waitMs === undefined ? result : waiting(module.section, records, result);
   }
 
   /** The value below a key of a durable cache, without the detour of rows; null when there is none. */

@@ -34,6 +34,9 @@ export function positionIn(after: BoundValue): Position | null {
 
 /** The events behind a position, with their ids. Throws `INDEX_GONE` when some of them are not kept any more. */
 export function pageBehind(records: Records, topic: string, from: Position): SqlValue[][] {
+  const head = headOf(records, topic);
+  // Who has had everything asks once for each delivery.
+  if (head !== undefined && !isBehind(head, from)) return [];
   let number = firstBehind(records, topic, from);
   let event = eventOf(records, topic, number);
   if (hasMissed(records, topic, from, event)) throw missed(topic, from, event);
