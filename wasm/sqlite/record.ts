@@ -14,9 +14,12 @@ import {
 
 /** Up to so many bytes are copied faster one by one. */
 const SHORT = 32;
-/** Types in a record. Those between NULL and REAL are integers; from `bytes` on they hold a length, and the odd ones are texts. */
-const TYPE = { null: 0, real: 7, one: 9, bytes: 12 } as const;
-/** Bytes of the values below `TYPE.bytes`. */
+/** Types in a record. Those between `NULL` and `REAL` are integers; from `BYTES` on they hold a length, and the odd ones are texts. */
+const NULL = 0;
+const REAL = 7;
+const ONE = 9;
+const BYTES = 12;
+/** Bytes of the values below `BYTES`. */
 const WIDTHS = [0, 1, 2, 3, 4, 6, 8, 8, 0, 0];
 
 /** A column whose values are in the table's pages. */
@@ -50,14 +53,14 @@ export function writeRecord(
     do type = (type << 7) | (memory[at]! & 127);
     while (memory[at++]! > 127);
     if (at > headerEnd) return false;
-    const width = type < TYPE.bytes ? WIDTHS[type]! : (type - TYPE.bytes) >> 1;
-    if (type >= TYPE.bytes) writeBytes(out, type & 1 ? TAG_TEXT : TAG_BLOB, memory, value, width);
-    else if (type === TYPE.real) {
+    const width = type < BYTES ? WIDTHS[type]! : (type - BYTES) >> 1;
+    if (type >= BYTES) writeBytes(out, type & 1 ? TAG_TEXT : TAG_BLOB, memory, value, width);
+    else if (type === REAL) {
       out.u8(TAG_REAL);
       for (let byte = width; byte-- > 0; ) out.u8(memory[value + byte]!);
-    } else if (type === TYPE.null && id !== alias) out.u8(TAG_NULL);
+    } else if (type === NULL && id !== alias) out.u8(TAG_NULL);
     else {
-      let number = width > 0 ? (memory[value]! << 24) >> 24 : Number(type === TYPE.one);
+      let number = width > 0 ? (memory[value]! << 24) >> 24 : Number(type === ONE);
       for (let byte = 1; byte < width; byte++) number = number * 256 + memory[value + byte]!;
       if (!writeInteger(out, id === alias ? rowid : number, isReal)) return false;
     }

@@ -17,7 +17,10 @@ import type { WriterConnection } from './writer.ts';
 /** Where things stand in the block that the trampoline `preupdate` is given, in bytes. */
 const BLOCK = { callback: 0, value: 4, oldRowid: 8, newRowid: 16, bytes: 24 } as const;
 /** SQLite's types of values. */
-const TYPE = { integer: 1, real: 2, text: 3, blob: 4 } as const;
+const INTEGER = 1;
+const REAL = 2;
+const TEXT = 3;
+const BLOB = 4;
 /** Offsets in a `sqlite3_value`, which begins with its integer, and what its flags say. Tests of the feed fail where a build has others. */
 const VALUE = { bytes: 8, length: 12, flags: 16, connection: 20, size: 40 } as const;
 const FLAGS = { types: 0x43f, text: 2, integer: 4, blob: 16 } as const;
@@ -210,13 +213,13 @@ export class RowHook {
   #writeOther(out: ByteWriter, value: Pointer, isReal: boolean): void {
     const { x } = this.#instance;
     const type = x.sqlite3_value_type(value);
-    if (type === TYPE.integer && !isReal) {
+    if (type === INTEGER && !isReal) {
       this.#writeInteger(out, value);
-    } else if (type === TYPE.integer || type === TYPE.real) {
+    } else if (type === INTEGER || type === REAL) {
       out.u8(TAG_REAL);
       out.f64(x.sqlite3_value_double(value));
-    } else if (type === TYPE.text || type === TYPE.blob) {
-      const tag = type === TYPE.text ? TAG_TEXT : TAG_BLOB;
+    } else if (type === TEXT || type === BLOB) {
+      const tag = type === TEXT ? TAG_TEXT : TAG_BLOB;
       // It may grow the memory.
       const from = x.sqlite3_value_blob(value);
       writeBytes(out, tag, this.#instance.u8, from, x.sqlite3_value_bytes(value));
