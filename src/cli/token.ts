@@ -30,7 +30,7 @@ const GRANT_FLAGS: FlagSpecs = {
     help: 'how long it is in force: 12h, 30d',
     fallback: 'until revoked',
   },
-  limits: { type: 'text', shape: 'NAME=N,…', help: Object.keys(TOKEN_LIMITS).join(', ') },
+  limits: { type: 'text', shape: 'NAME=N,…', help: TOKEN_LIMITS.join(', ') },
 };
 
 const COMMON = {

@@ -20,26 +20,26 @@ export const SCOPES = {
   locks: 'locks that it may use',
 } as const;
 
-/** The limits of a token, with what each means. Each node counts for itself. */
-export const TOKEN_LIMITS = {
-  readsPerSecond: 'queries a second',
-  writesPerSecond: 'writes of SQL a second',
-  callsPerSecond: 'calls of caches, topics, counters, locks and the change feed a second',
-  rows: 'rows of one answer',
-  bytes: 'bytes of one write, and of one answer',
-  timeMs: 'milliseconds that a query may run; no slow writes',
-  concurrency: 'reads, and writes, that run at once',
-  connections: 'WebSockets',
-  sessions: 'sessions of clients that write',
-  liveQueries: 'live queries that are followed',
-  transactions: 'open transactions',
-} as const;
+/** The limits of a token. Each node counts for itself. */
+export const TOKEN_LIMITS = [
+  'readsPerSecond',
+  'writesPerSecond',
+  'callsPerSecond',
+  'rows',
+  'bytes',
+  'timeMs',
+  'concurrency',
+  'connections',
+  'sessions',
+  'liveQueries',
+  'transactions',
+] as const;
 
 /** A list that narrows. */
 export type ScopeName = keyof typeof SCOPES;
 
 /** Limits by their names. */
-export type TokenLimits = { readonly [name in keyof typeof TOKEN_LIMITS]?: number | undefined };
+export type TokenLimits = { readonly [name in (typeof TOKEN_LIMITS)[number]]?: number | undefined };
 
 /** With any list, a token gets nothing but what its lists name. A name that ends in `*` stands for all that begin so. */
 export interface Grant extends Readonly<Partial<Record<ScopeName, readonly string[] | undefined>>> {
@@ -114,7 +114,7 @@ function checkNames(list: ScopeName, names: unknown = []): void {
 }
 
 function checkLimits(given: unknown): void {
-  const limits = withFields<TokenLimits>(given, 'limits', Object.keys(TOKEN_LIMITS));
+  const limits = withFields<TokenLimits>(given, 'limits', TOKEN_LIMITS);
   for (const [name, value = 1] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 1) {
       throw badRequest(`limits.${name} is a whole number from 1 on`);

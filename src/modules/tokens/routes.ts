@@ -22,10 +22,25 @@ import {
   text,
 } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
-import { RIGHTS, SCOPES, TOKEN_LIMITS, type TokenLimits } from '../../wire/grant.ts';
+import { RIGHTS, SCOPES, type TokenLimits } from '../../wire/grant.ts';
 import { listAnswer } from '../list-query.ts';
 import type { TokenOptions, Tokens } from './client.ts';
 import { tokenCalls } from './late.ts';
+
+/** What each limit means. */
+const LIMIT_TEXTS: Readonly<Record<keyof TokenLimits, string>> = {
+  readsPerSecond: 'queries a second',
+  writesPerSecond: 'writes of SQL a second',
+  callsPerSecond: 'calls of caches, topics, counters, locks and the change feed a second',
+  rows: 'rows of one answer',
+  bytes: 'bytes of one write, and of one answer',
+  timeMs: 'milliseconds that a query may run; no slow writes',
+  concurrency: 'reads, and writes, that run at once',
+  connections: 'WebSockets',
+  sessions: 'sessions of clients that write',
+  liveQueries: 'live queries that are followed',
+  transactions: 'open transactions',
+};
 
 const query = { timeoutMs: 'how long to wait, milliseconds' };
 const name = text('for people: in lists and in the audit');
@@ -37,7 +52,7 @@ const wanted = object<TokenOptions & { readonly name: string }>(
     rights,
     ...shapesOf(SCOPES, (help) => list(text('a name, or PREFIX*'), help)),
     limits: object<TokenLimits>(
-      shapesOf(TOKEN_LIMITS, (help) => integer(help, 1)),
+      shapesOf(LIMIT_TEXTS, (help) => integer(help, 1)),
       [],
     ),
     ttlMs: integer('how long it is in force; until revoked unless given', 1),
