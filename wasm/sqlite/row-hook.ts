@@ -16,7 +16,7 @@ import type { WriterConnection } from './writer.ts';
 
 /** Where things stand in the block that the trampoline `preupdate` is given, in bytes. */
 const BLOCK = { callback: 0, value: 4, oldRowid: 8, newRowid: 16, bytes: 24 } as const;
-/** SQLite's types of values. */
+/** SQLite's types of values; NULL is the last. */
 const INTEGER = 1;
 const REAL = 2;
 const TEXT = 3;
@@ -213,12 +213,11 @@ export class RowHook {
   #writeOther(out: ByteWriter, value: Pointer, isReal: boolean): void {
     const { x } = this.#instance;
     const type = x.sqlite3_value_type(value);
-    if (type === INTEGER && !isReal) {
-      this.#writeInteger(out, value);
-    } else if (type === INTEGER || type === REAL) {
+    if (type === INTEGER && !isReal) this.#writeInteger(out, value);
+    else if (type <= REAL) {
       out.u8(TAG_REAL);
       out.f64(x.sqlite3_value_double(value));
-    } else if (type === TEXT || type === BLOB) {
+    } else if (type <= BLOB) {
       const tag = type === TEXT ? TAG_TEXT : TAG_BLOB;
       // It may grow the memory.
       const from = x.sqlite3_value_blob(value);

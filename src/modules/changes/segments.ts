@@ -79,9 +79,9 @@ export function writeBlock(
   out.uint(events);
   out.u8(Number(more));
   out.uint(tables.length);
-  for (let i = 0; i < tables.length; i++) out.text(tables[i]!.folded);
+  for (const { folded } of tables) out.text(folded);
   out.uint(tables.length);
-  for (let i = 0; i < tables.length; i++) out.raw(tables[i]!.bytes);
+  for (const { bytes } of tables) out.raw(bytes);
   out.raw(items);
   out.u32At(start, out.length);
 }

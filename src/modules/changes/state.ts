@@ -2,6 +2,7 @@
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
+import { waitIn } from '../arguments.ts';
 import { positionIn } from '../topics/pages.ts';
 import { foldedName } from './format.ts';
 import { type BlockRow, CHANGES } from './operations.ts';
@@ -27,8 +28,7 @@ const COLUMNS: ModuleAnswer['columns'] = [
 const read: Operate<Segment> = ([after = null, named = null, given]) => {
   const from = positionIn(after);
   const tables = tablesIn(named);
-  const waitMs = (given ?? 0) as number;
-  if (!Number.isSafeInteger(waitMs) || waitMs < 0) throw badRequest('waitMs is 0 or more');
+  const waitMs = waitIn(given);
   return (records, { index, settings: { changeMs, changeBytes } }) => {
     if (changeMs === 0) throw feedIsOff();
     const view = new FeedView(records, tables);

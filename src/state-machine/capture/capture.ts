@@ -119,13 +119,10 @@ export class Capture extends Items {
   }
 
   override give(keep: KeepBlock): void {
-    const { fromThread } = this;
+    if (this.fromThread !== undefined) this.clear();
+    this.fromThread?.forEach(keep);
     this.fromThread = undefined;
-    if (fromThread === undefined) super.give(keep);
-    else {
-      this.clear();
-      fromThread.forEach(keep);
-    }
+    super.give(keep);
   }
 
   #row(name: string, hasBefore: boolean, hasAfter: boolean): void {
