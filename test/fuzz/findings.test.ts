@@ -33,7 +33,13 @@ import { withHead } from '../../src/wire/live.ts';
 import { readLongOutcome } from '../../src/wire/long-result.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import { decodeOutcome, encodeOutcome } from '../../src/wire/result.ts';
-import { MemoryCheckpoint, openTestMachine } from '../kit/entries.ts';
+import {
+  applyOne,
+  execute,
+  MemoryCheckpoint,
+  openTestMachine,
+  raiseLevel,
+} from '../kit/entries.ts';
 import { RowDatabase } from '../kit/row-storage.ts';
 import { concat, utf8 } from './harness/mutate.ts';
 import { written } from './harness/oracles.ts';
@@ -287,4 +293,16 @@ test('WebRTC: a candidate without a session is passed over', () => {
 test('the shell does not cut a trigger into pieces behind a vertical tab, which SQLite takes for space', () => {
   const trigger = 'CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; END;';
   expect(splitStatements(` \v${trigger}`).statements).toEqual([trigger]);
+});
+
+test('a vertical tab hides no generated columns from their limit, from feature level 2 on', () => {
+  const columns = Array.from({ length: 40 }, (_, i) => `, c${i} AS \v(a)`).join('');
+  const machine = openTestMachine();
+  expect(applyOne(machine, execute(`CREATE TABLE old (a${columns})`)).ok).toBe(true);
+  raiseLevel(machine);
+  const sql = `CREATE TABLE g (a${columns})`;
+  for (const operation of [execute(sql), { op: 'batch', sql: `SELECT 1; ${sql}`, atomic: true } as const])
+    expect(applyOne(machine, operation)).toMatchObject({ error: { code: 'SQL_NOT_ALLOWED' } });
+  expect(applyOne(machine, execute("INSERT INTO old (a) VALUES (' \v')")).ok).toBe(true);
+  machine.close();
 });

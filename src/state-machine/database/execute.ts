@@ -13,6 +13,7 @@ import type { CommandContext } from './context.ts';
 import { bindEncoded, type RefReader } from './params.ts';
 import { refuseDanglingKeys } from './savepoint.ts';
 import type { SqlText } from './texts.ts';
+import { refuseVerticalTab } from './vertical-tab.ts';
 
 /** Characters of a statement that is compiled in a thread, where there is one: it would take some 20 ms. */
 const LONG_TEXT = 131_072;
@@ -73,11 +74,14 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
 }
 
 /**
- * Refuses a statement beyond `sqlBytes`; below feature level 2 SQLite does. One that takes long to compile is stopped like one that
- * takes long to run, where a thread can do it.
+ * Refuses a statement beyond `sqlBytes` (below feature level 2 SQLite does), or that would pass the limits of compiling. One that
+ * takes long to compile is stopped like one that takes long to run, where a thread can do it.
  */
 export function refuseLong(context: CommandContext, sql: string, from: number): void {
-  if (context.level > 1) refuseLongStatement(sql, from, context.settings.sqlBytes);
+  if (context.level > 1) {
+    refuseLongStatement(sql, from, context.settings.sqlBytes);
+    refuseVerticalTab(sql, from);
+  }
   if (!context.mayLeave || context.canonical || !isLongerThan(sql, from, LONG_TEXT)) return;
   throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'compiling takes long');
 }
