@@ -125,14 +125,13 @@ export function statementsFromJson(results: unknown): (StatementResult | Stateme
 }
 
 /** The error of a problem. A code that only newer releases know is `NOT_SUPPORTED`. */
-export function errorFromProblem({ cause: _, ...problem }: JsonObject): QuorliteError {
-  const code = String(problem['code']) as ErrorCode;
-  const { outcome } = problem;
+export function errorFromProblem(problem: JsonObject): QuorliteError {
+  const { code, detail, outcome } = problem;
   const isKnown = outcome === 'applied' || outcome === 'not-applied';
   return new QuorliteError(
-    Object.hasOwn(ERROR_STATUS, code) ? code : 'NOT_SUPPORTED',
-    String(problem['detail']),
-    { ...problem, outcome: isKnown ? outcome : 'unknown' } as ErrorDetails,
+    Object.hasOwn(ERROR_STATUS, `${code}`) ? (`${code}` as ErrorCode) : 'NOT_SUPPORTED',
+    `${detail}`,
+    { ...problem, cause: undefined, outcome: isKnown ? outcome : 'unknown' } as ErrorDetails,
   );
 }
 

@@ -97,8 +97,8 @@ export function connectSql(
     const position = floor > 0 ? { minIndex: floor, history: exchange.history || undefined } : {};
     const body = { sql, params, consistency, ...position };
     return exchange.json({ path: '/v1/query', body, limits, key: null }, (answer) => {
-      const { columns, rows, index, lagMs } = answer as unknown as DriverResult;
-      return { columns: columnsFromJson(columns), rows: rowsFromJson(rows), index, lagMs };
+      const read = answer as unknown as DriverResult;
+      return { ...read, columns: columnsFromJson(read.columns), rows: rowsFromJson(read.rows) };
     });
   }
 
