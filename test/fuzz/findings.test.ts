@@ -301,7 +301,10 @@ test('a vertical tab hides no generated columns from their limit, from feature l
   expect(applyOne(machine, execute(`CREATE TABLE old (a${columns})`)).ok).toBe(true);
   raiseLevel(machine);
   const sql = `CREATE TABLE g (a${columns})`;
-  for (const operation of [execute(sql), { op: 'batch', sql: `SELECT 1; ${sql}`, atomic: true } as const])
+  for (const operation of [
+    execute(sql),
+    { op: 'batch', sql: `SELECT 1; ${sql}`, atomic: true } as const,
+  ])
     expect(applyOne(machine, operation)).toMatchObject({ error: { code: 'SQL_NOT_ALLOWED' } });
   expect(applyOne(machine, execute("INSERT INTO old (a) VALUES (' \v')")).ok).toBe(true);
   machine.close();
