@@ -302,26 +302,16 @@ export class ByteReader {
   }
 
   uint(): number {
-    const { bytes, end } = this;
-    let { at } = this;
     let value = 0;
-    for (let shift = 0; shift < 28 && at < end; shift += 7) {
-      const byte = bytes[at++]!;
+    for (let shift = 0; shift < 28; shift += 7) {
+      const byte = this.u8();
       value |= (byte & 127) << shift;
-      if (byte > 127) continue;
-      this.at = at;
-      return value;
+      if (byte < 128) return value;
     }
-    this.at = at;
-    return this.#highBits(value);
-  }
-
-  #highBits(low: number): number {
-    for (let value = low, scale = TWO_28; ; scale *= 128) {
+    for (let scale = TWO_28; ; scale *= 128) {
       const byte = this.u8();
       value += (byte & 127) * scale;
-      // Endless zeros end here, too: an infinite scale makes NaN of them.
-      if (!(value <= Number.MAX_SAFE_INTEGER)) throw malformed('an integer exceeds 2^53 - 1');
+      if (!Number.isSafeInteger(value)) throw malformed('an integer exceeds 2^53 - 1');
       if (byte < 128) return value;
     }
   }

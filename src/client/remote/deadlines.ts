@@ -9,7 +9,7 @@ export class Deadlines {
   readonly #calls: ReadonlyMap<number, Call>;
   readonly #expire: (call: Call) => void;
   #timer: TimerHandle | null = null;
-  #at = Number.POSITIVE_INFINITY;
+  #at = Infinity;
 
   constructor(
     runtime: ClientRuntime,
@@ -34,19 +34,18 @@ export class Deadlines {
   stop(): void {
     if (this.#timer !== null) this.#runtime.timers.cancel(this.#timer);
     this.#timer = null;
-    this.#at = Number.POSITIVE_INFINITY;
+    this.#at = Infinity;
   }
 
   /** The earliest deadline may belong to a call that is long over: look at all, and at the next one later. */
   #sweep(): void {
-    this.#timer = null;
-    this.#at = Number.POSITIVE_INFINITY;
+    this.stop();
     const now = this.#runtime.monotonicMs();
-    let next = Number.POSITIVE_INFINITY;
+    let next = Infinity;
     for (const call of [...this.#calls.values()]) {
       if (call.deadline <= now) this.#expire(call);
       else next = Math.min(next, call.deadline);
     }
-    if (next < Number.POSITIVE_INFINITY) this.watch(next);
+    this.watch(next);
   }
 }

@@ -52,9 +52,9 @@ export class HttpExchange {
   /** What `read` makes of the parsed answer. Throws what the cluster says, or that it cannot be reached. */
   async json<T>(call: HttpCall, read: (answer: Answer) => T): Promise<T> {
     const answer = await this.#send(call);
-    const outcome = call.key === null ? 'not-applied' : 'applied';
-    if (typeof answer.history === 'string' && answer.history !== '') {
-      if (this.history !== '' && this.history !== answer.history) {
+    const outcome = call.key ? 'applied' : 'not-applied';
+    if (typeof answer.history === 'string' && answer.history) {
+      if (this.history && this.history !== answer.history) {
         throw new QuorliteError('CLUSTER_MISMATCH', 'the answer is of another cluster', {
           outcome,
           hint: 'make a new client',
@@ -89,7 +89,7 @@ export class HttpExchange {
       const unknown = call.key !== null && error.outcome === 'unknown';
       const outcome = inDoubt && !decided ? 'unknown' : error.outcome;
       inDoubt ||= unknown && !decided;
-      if (signal?.aborted) throw aborted(signal, call.key === null ? 'not-applied' : 'unknown');
+      if (signal?.aborted) throw aborted(signal, call.key ? 'unknown' : 'not-applied');
       if (decided || !PASSING.has(error.code)) throw withOutcome(error, outcome);
       // Another call may have gone on to the next node already.
       if (this.#first === asked) this.#first = (asked + 1) % this.#options.urls.length;
@@ -109,7 +109,7 @@ export class HttpExchange {
     const timeoutMs = Math.max(1, Math.floor(left - Math.min(MARGIN_MS, left / 4)));
     const headers: Record<string, string> = { 'content-type': 'application/json' };
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
-    if (key !== null) headers['idempotency-key'] = key;
+    if (key) headers['idempotency-key'] = key;
     const timer = AbortSignal.timeout(Math.ceil(left));
     const signal = limits.signal ? AbortSignal.any([limits.signal, timer]) : timer;
     const url = this.#options.urls[asked]!;
@@ -117,12 +117,12 @@ export class HttpExchange {
     let text: string;
     try {
       const sent = body && jsonText({ ...body, timeoutMs });
-      const method = sent === null ? 'GET' : 'POST';
+      const method = body ? 'POST' : 'GET';
       response = await send(url + path, { method, headers, signal, body: sent });
       text = await response.text();
     } catch (cause) {
       if (cause instanceof QuorliteError) throw cause;
-      const outcome = key === null ? 'not-applied' : 'unknown';
+      const outcome = key ? 'unknown' : 'not-applied';
       if (timer.aborted) {
         throw new QuorliteError('TIMEOUT', 'no answer came in time', { outcome, cause });
       }

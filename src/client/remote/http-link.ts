@@ -154,7 +154,7 @@ class HttpLink implements ClientLink {
     if (first < frames.length) this.#post(frames.slice(first));
   }
 
-  #post(frames: readonly Outgoing[], credit: number = Number.POSITIVE_INFINITY): void {
+  #post(frames: readonly Outgoing[], credit: number = Infinity): void {
     if (this.#closed) return;
     const post: Post = { life: new AbortController(), waiting: new Set(), credit, granted() {} };
     let length = 0;

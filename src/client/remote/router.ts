@@ -66,7 +66,7 @@ export class Router implements ConnectionEvents {
   #followFailures = 0;
   #followBlockedUntil = 0;
   #followPending = false;
-  #avoidedAt = Number.NEGATIVE_INFINITY;
+  #avoidedAt = -Infinity;
   #closed = false;
 
   constructor(options: RouterOptions) {

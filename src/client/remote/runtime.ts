@@ -48,9 +48,5 @@ export function randomFraction(entropy: Entropy): number {
 
 /** 53 random bits, never 0. */
 export function randomId(entropy: Entropy): number {
-  return Math.floor(randomFraction(entropy) * 2 ** 21) * 2 ** 32 + randomUint32(entropy) || 1;
-}
-
-function randomUint32(entropy: Entropy): number {
-  return randomFraction(entropy) * 2 ** 32;
+  return (Math.floor(randomFraction(entropy) * 2 ** 21) + randomFraction(entropy)) * 2 ** 32 || 1;
 }

@@ -58,7 +58,7 @@ abstract class PartsCall<T> extends Call {
 
   protected begun(): void {
     this.started = true;
-    this.deadline = Number.POSITIVE_INFINITY;
+    this.deadline = Infinity;
   }
 
   protected arrived(part: T, bytes: number): void {
