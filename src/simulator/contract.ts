@@ -5,6 +5,7 @@
  */
 import type { Client } from '../client/contract.ts';
 import type { ConnectOptions } from '../client/remote/connect.ts';
+import type { Message } from '../modules/webhooks/post.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlInput } from '../wire/value.ts';
@@ -46,6 +47,9 @@ export interface PostedWrite {
   readonly timeoutMs: number;
 }
 
+/** Takes a request of a webhook; false for a status that is no success. */
+export type Receiver = (message: Message) => Promise<boolean>;
+
 /** What may befall this run, for oracles whose promise depends on it. What was acknowledged is never lost in any run. */
 export interface Conditions {
   /** Wall clocks of nodes may jump, by hours and both ways. */
@@ -81,6 +85,8 @@ export interface WorkloadContext {
    * applied; when it does not answer, `TIMEOUT`, unknown.
    */
   post(node: number, write: PostedWrite): Promise<CommandOutcome>;
+  /** The URL at which leaders reach `receiver`. Absent where nodes are processes. */
+  serve?(receiver: Receiver): string;
   /** Adds to a figure of the summary, such as `writes` or `unknown`; it is shown behind the workload's name. */
   count(what: string, by?: number): void;
 }

@@ -97,6 +97,7 @@ export class Load {
       sleep: (ms) => run.sleep(ms),
       connect: (options) => this.connect(orders, options),
       post: (node, write) => post(run, this.#cluster.machines[node - 1]!, write),
+      serve: (receiver) => this.#cluster.receivers.add(receiver),
       count: (what, by) => run.count(`${name} ${what}`, by),
     };
   }

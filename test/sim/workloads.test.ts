@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Client, Transaction } from '../../src/client/contract.ts';
 import type { Cache } from '../../src/modules/cache/client.ts';
+import type { WebhookTarget } from '../../src/modules/webhooks/client.ts';
 import type { Workload } from '../../src/simulator/contract.ts';
 import type { RunResult } from '../../src/simulator/result.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
@@ -29,7 +30,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   consistency: ['writes', 'linearizable', 'session', 'maxLagMs', 'stale'],
   counters: ['gets', 'adds', 'sets', 'deletes', 'numbers', 'limiters', 'failed'],
   eviction: ['sets', 'full looks'],
-  feed: ['writes', 'transactions', 'readings', 'heard', 'failed'],
+  feed: ['writes', 'transactions', 'readings', 'heard', 'posts', 'failed'],
   guards: ['commits', 'reruns', 'in steps', 'txns'],
   ids: ['ids', 'ids in steps', 'deletions'],
   interactive: ['deferred', 'immediate', 'readonly', 'savepoints', 'txns', 'failed'],
@@ -205,6 +206,17 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
     /not linearizable/,
   ],
   ['eviction', 'a key that goes out of turn', withoutFirstKey, /is gone/],
+  [
+    'feed',
+    'a webhook that begins too late',
+    (db) => ({
+      webhooks: {
+        set: (name: string, target: WebhookTarget) =>
+          db.webhooks.set(name, { ...target, after: Number(target.after) + 20 }),
+      },
+    }),
+    /the webhook got event/,
+  ],
   [
     'feed',
     'a gap',

@@ -14,7 +14,7 @@ import { CHANGES } from '../changes/operations.ts';
 import { HEAD } from '../changes/segments.ts';
 import { changes } from '../changes/state.ts';
 import { TRIED } from './operations.ts';
-import { type Message, post } from './post.ts';
+import { type Message, type Post, post } from './post.ts';
 import { type Webhook, webhooks } from './state.ts';
 
 /** The pause after a failure doubles from the first to the second, milliseconds. */
@@ -31,11 +31,13 @@ export class Delivery {
   readonly #node: NodeParts;
   readonly #name: string;
   readonly #setAt: number;
+  readonly #send: Post;
   readonly #reads: ModuleReads;
   readonly #stop = new AbortController();
 
-  constructor(node: NodeParts, name: string, setAt: number) {
+  constructor(node: NodeParts, name: string, setAt: number, send: Post = post) {
     this.#node = node;
+    this.#send = send;
     this.#name = name;
     this.#setAt = setAt;
     const { replica, watchers, options } = node;
@@ -77,7 +79,12 @@ export class Delivery {
       if (this.#hasPassedOthers(webhook)) await this.#report(webhook, batch.reached, null);
       return;
     }
-    const error = await post(webhook, this.#message(webhook, batch), platform, this.#stop.signal);
+    const error = await this.#send(
+      webhook,
+      this.#message(webhook, batch),
+      platform,
+      this.#stop.signal,
+    );
     await this.#report(webhook, error === null ? batch.reached : webhook.after, error);
     if (error === null) return;
     const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** webhook.failures, LAST_PAUSE_MS);

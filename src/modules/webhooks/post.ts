@@ -17,6 +17,9 @@ export interface Message {
   readonly body: string;
 }
 
+/** How a request is made. */
+export type Post = typeof post;
+
 /** Null when the receiver has taken it, else what went wrong: in words of our own, since a runtime's may hold the URL. */
 export async function post(
   { url, secret }: Pick<Webhook, 'url' | 'secret'>,

@@ -7,7 +7,11 @@ import { MAX_WEBHOOKS, webhooks } from './state.ts';
 const sending = new WeakMap<NodeParts, Set<string>>();
 
 /** For a leader, again and again: begins to send the webhooks that it does not send yet. */
-export function sendWebhooks(node: NodeParts): void {
+export function sendWebhooks(
+  node: NodeParts,
+  deliver: (name: string, setAt: number) => Promise<void> = (name, setAt) =>
+    import('./delivery.ts').then(({ Delivery }) => new Delivery(node, name, setAt).run()),
+): void {
   const records = node.replica.stateMachine.acting?.recordsIfAny(webhooks);
   if (records === undefined) return;
   const names = sending.get(node) ?? new Set();
@@ -15,8 +19,7 @@ export function sendWebhooks(node: NodeParts): void {
   for (const [name, { setAt }] of records.list('', '', MAX_WEBHOOKS, 0)) {
     if (names.has(name)) continue;
     names.add(name);
-    import('./delivery.ts')
-      .then(({ Delivery }) => new Delivery(node, name, setAt).run())
+    deliver(name, setAt)
       .catch((thrown) => {
         const { code } = asQuorliteError(thrown);
         node.options.logger.warn('webhook interrupted', { webhook: name, code });

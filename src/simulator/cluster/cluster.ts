@@ -6,6 +6,7 @@ import { type Logger, silentLogger } from '../../telemetry/logger.ts';
 import type { Run } from '../run.ts';
 import type { Swarm } from '../swarm.ts';
 import { Machine, type MachineHost, type Release } from './machine.ts';
+import { Receivers } from './receivers.ts';
 import type { VirtualNode, VirtualNodeOptions } from './virtual-node.ts';
 
 /** Heartbeats within an election timeout. */
@@ -26,6 +27,7 @@ export class Cluster implements MachineHost {
   readonly machines: Machine[] = [];
   /** The machines that it was founded with: clients know these. */
   readonly founders: readonly Machine[];
+  readonly receivers: Receivers;
   /** What new machines run. */
   release: Release;
   readonly #parts: ClusterParts;
@@ -37,6 +39,7 @@ export class Cluster implements MachineHost {
     this.swarm = swarm;
     this.release = parts.release;
     this.#parts = parts;
+    this.receivers = new Receivers(run);
     this.founders = Array.from({ length: swarm.voters + swarm.learners }, (_, at) =>
       this.add(at < swarm.voters ? 'voter' : 'learner'),
     );
@@ -123,6 +126,7 @@ export class Cluster implements MachineHost {
         heartbeatMs: electionMs / HEARTBEATS,
         electionMs,
         checkpoint,
+        sendWebhooks: this.receivers.sendWebhooks,
         limits: { ...DEFAULT_LIMITS, ...limits },
         logger: loggerOf(name, this.run.log),
         openBackups: this.#parts.openBackups,

@@ -1,6 +1,6 @@
 /**
  * Rows change in all ways that the change feed tells, in transactions that may be large or fail, while listeners come and go on where
- * they were. Oracle: all listeners get one sequence, and its replay equals the table at every index at which somebody read it.
+ * they were. Oracle: all listeners and a webhook get one sequence, and its replay equals the table at every index at which somebody read it.
  */
 import type { Client } from '../../client/contract.ts';
 import type { ChangeEvent } from '../../modules/changes/client.ts';
@@ -10,11 +10,13 @@ import type { ErrorCode } from '../../wire/error.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { attempt, eventually, unlessTooOld } from './kit/attempt.ts';
+import { Hook } from './kit/hook.ts';
 import { endsOfSteps, inSteps } from './kit/in-steps.ts';
 import { demand, demandEqual } from './kit/oracles.ts';
 import { Sequence } from './kit/sequence.ts';
 
 const TABLES = ['goods'];
+const SECRET = 'that nobody checks here';
 const IDS = 12;
 /** More changes than one event holds. */
 const MANY = 300;
@@ -55,6 +57,8 @@ function anyChange(random: Random): string {
 function create(context: WorkloadContext): WorkloadRun {
   const sequence = new Sequence<ChangeEvent<Good>>();
   const readings: Reading[] = [];
+  const hook = new Hook(context);
+  const url = context.serve?.(hook.receive);
   /** The feed is followed from this index on. */
   let start = 0;
 
@@ -116,6 +120,8 @@ function create(context: WorkloadContext): WorkloadRun {
         CREATE TRIGGER discounting AFTER INSERT ON discounts
           BEGIN UPDATE goods SET price = price / 2 WHERE id = new.good; END`);
       start = index;
+      if (url)
+        await db.webhooks.set('goods', { url, secret: SECRET, tables: TABLES, after: start });
     },
     actors: [
       ...actors(context, 'writer', 3, (actor) =>
@@ -133,6 +139,7 @@ function create(context: WorkloadContext): WorkloadRun {
         db.execute(`REPLACE INTO goods VALUES (${LAST}, 0)`),
       );
       await replay(db);
+      if (url) await hook.check(sequence.events);
     },
   };
 }

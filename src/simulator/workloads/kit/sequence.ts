@@ -12,11 +12,11 @@ export interface Listening<Event> {
 
 /** The events that anybody has heard, in their order. */
 export class Sequence<Event extends { readonly id: string }> {
-  readonly #events: Event[] = [];
+  readonly events: Event[] = [];
 
   /** A listener that goes on behind one of the last events; without `random`, one that begins at the first. */
   resume(random?: Random): Listening<Event> {
-    const events = this.#events;
+    const { events } = this;
     let next = random ? Math.max(0, events.length - random.below(10)) : 0;
     return {
       after: events[next - 1]?.id ?? 0,
