@@ -92,7 +92,7 @@ test('nothing is gathered where somebody waits', () => {
 test.each([
   ['a change of the membership', { kind: EntryKind.membership }],
   ['a slow command', { flags: ENTRY_SLOW }],
-  ['many bytes', { bytes: 4 * 1024 }],
+  ['many bytes', { bytes: 64 * 1024 }],
 ])('%s does not wait, nor does what stands before it', (_, entry) => {
   commit();
   commit(entry);

@@ -12,9 +12,9 @@ import { Fifo } from '../../wire/fifo.ts';
 
 /** Applying yields after so many milliseconds. */
 const SLICE_MS = 10;
-/** Gathered entries and bytes that wait no longer. The next acknowledgement waits for them: 4 KiB of INSERTs take about as long as a sync. */
+/** Gathered entries and bytes that wait no longer. */
 const GATHERED_ENTRIES = 64;
-const GATHERED_BYTES = 4 * 1024;
+const GATHERED_BYTES = 64 * 1024;
 
 /** What the queue needs of its replica. */
 export interface ApplyHost {
