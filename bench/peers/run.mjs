@@ -1,16 +1,17 @@
 /**
  * Quorlite beside its prototype, hiqlite, rqlite and a bare HTTP server, in alternating rounds: one table of medians.
  *
- *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500] [--warm-ms 6000] [--against OTHER]…
+ *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500] [--warm-ms 6000] [--against OTHER]… [--profile]
  *
  * Sections: inserts, transactions, cache, http, rqlite, websocket, follower, cores. `--ms`: how long one side runs in a round. `--against`: another
- * checkout, built, is one more side. `README.md` beside this file says what is needed and what is measured.
+ * checkout, built, is one more side. `--profile`: processor time by layer instead. `README.md` beside this file says what is needed and what is measured.
  */
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { median } from '../closed-loop.mjs';
 import { endAll, Missing } from './processes.mjs';
+import { LAYERS, prepareProfiles, profile, sum } from './profile.mjs';
 import { SECTIONS } from './sections.mjs';
 
 const ROOT = resolve(import.meta.dirname, '../..');
@@ -28,6 +29,7 @@ const COLUMNS = [
   'p50 / p99, ms',
   'ratio (range)',
 ];
+const PROFILE_COLUMNS = ['load', 'outstanding', 'side', 'per s', 'µs per call', ...LAYERS];
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
@@ -36,8 +38,10 @@ const { values: flags, positionals } = parseArgs({
     ms: { type: 'string', default: '500' },
     'warm-ms': { type: 'string', default: '6000' },
     against: { type: 'string', multiple: true, default: [] },
+    profile: { type: 'boolean' },
   },
 });
+const checkouts = flags.against.map((root) => resolve(root));
 const missing = new Set();
 
 async function main() {
@@ -47,9 +51,11 @@ async function main() {
   for (const name of ['rounds', 'ms', 'warm-ms']) {
     if (!/^[1-9]\d*$/.test(flags[name])) throw new Error(`--${name} takes a whole number from 1`);
   }
-  printRow(COLUMNS);
-  printRow(COLUMNS.map(() => '---'));
+  const columns = flags.profile ? PROFILE_COLUMNS : COLUMNS;
+  printRow(columns);
+  printRow(columns.map(() => '---'));
   for (const name of positionals.length > 0 ? positionals : known) {
+    if (flags.profile) prepareProfiles();
     await compare(name, SECTIONS[name]);
     endAll();
   }
@@ -63,11 +69,14 @@ async function compare(name, { ours, others, lines }) {
     ...Object.entries(others).map(([other, begin]) =>
       start(other, () => begin(ROOT, first.measure)),
     ),
-    ...flags.against.map((root) => start(root, () => ours(resolve(root)))),
+    ...checkouts.map((root) => start(root, () => ours(root))),
   ]);
   const sides = [first, ...rest.filter(Boolean)];
   for (const { measure } of sides) await warmUp(lines, measure);
-  for (const line of lines) printLine(line, await measureInTurns(line, sides));
+  for (const line of lines) {
+    if (flags.profile) await printProfiles(line, sides);
+    else printLine(line, await measureInTurns(line, sides));
+  }
 }
 
 async function start(name, begin) {
@@ -114,6 +123,18 @@ function printLine({ what, outstanding, perCall = 1 }, [ours, ...others]) {
     const ratios = ours.rounds.map(({ rate }, round) => rate / other.rounds[round].rate);
     const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
     printRow([...own, other.name, ...cells(other), `${median(ratios).toFixed(2)} (${range})`]);
+  }
+}
+
+/** A row for each busy process. Lines of single calls have none. */
+async function printProfiles({ what, load, outstanding, ms = Number(flags.ms) }, sides) {
+  if (ms === 0) return;
+  for (const { name, measure } of sides) {
+    const { rate, processes } = await profile((ms) => measure(load, outstanding, ms), ms);
+    for (const layers of processes) {
+      const times = [sum(layers), ...layers].map((us) => us.toFixed(1));
+      printRow([what, outstanding, name, short(rate, 3), ...times]);
+    }
   }
 }
 

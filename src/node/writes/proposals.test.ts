@@ -9,8 +9,10 @@ import { type EntryKind, entryPayload, stampEntry } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { readOperation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import type { NodeInside } from '../inside.ts';
 import { encodeCommand } from './encode-command.ts';
 import { NO_SESSION } from './no-session.ts';
+import { NodeSession } from './node-session.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { Proposals } from './proposals.ts';
 import { Stamper } from './stamps.ts';
@@ -343,4 +345,32 @@ test('forwarded writes leave out a repeated text, too', () => {
   leader.write(10_000, 4);
   leader.pass(1);
   expect(leader.texts).toEqual(['xxx', null, null, 'xxxx', null, 'xxx', 'xxxx']);
+});
+
+test("a write that meets the end of the node's session waits for the next one, but not for ever", () => {
+  const stage = new Stage();
+  const session = new NodeSession({
+    now: () => stage.now,
+    options: {
+      limits: DEFAULT_LIMITS,
+      platform: { entropy: { fill: (out: Uint8Array) => out.fill(1) } },
+    },
+    replica: { proposals: stage.proposals, stateMachine: { settings: () => ({}) } },
+  } as unknown as NodeInside);
+  function apply(outcome: CommandOutcome): void {
+    stage.flush();
+    stage.proposals.answer(stage.proposals.takeWaiters(outcome.index, 1)![0]!, outcome);
+  }
+  const heard: CommandOutcome[] = [];
+  stage.lead();
+  session.write(
+    { operation: (out) => writeOperation(out, { op: 'execute', sql: 'x' }), timeoutMs: 100 },
+    (outcome) => heard.push(outcome),
+  );
+  apply({ ok: true, index: 1, result: { type: 'done' } });
+  apply({ ok: false, index: 2, error: new QuorliteError('SESSION_EXPIRED', 'gone') });
+  expect(heard).toEqual([]);
+  stage.now = 100;
+  session.expire(true);
+  expect(heard).toMatchObject([{ error: { code: 'TIMEOUT', outcome: 'not-applied' } }]);
 });
