@@ -49,7 +49,7 @@ export interface Gate {
   ticketFor(caller: Caller): { readonly token: string; readonly expiresAt: number };
   /** Who holds such a one. */
   redeem(ticket: string): Promise<Caller>;
-  /** Resolves when a request may be told `RATE_LIMITED`, which in a flood is late; undefined for now. */
+  /** Resolves when a request may be told `RATE_LIMITED`, which in a flood is late; undefined when it may at once. */
   refusalTurn(): Promise<void> | undefined;
 }
 

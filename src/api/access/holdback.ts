@@ -26,7 +26,7 @@ export class Holdback {
     this.#most = most;
   }
 
-  /** Resolves when a refusal may be sent; undefined for now. */
+  /** Resolves when a refusal may be sent; undefined when it may at once. */
   turn(): Promise<void> | undefined {
     const { clock, timers } = this.#platform;
     if (this.#prompt.take(clock.monotonicMs()) || this.#held >= this.#most) return undefined;
