@@ -178,8 +178,8 @@ export interface SnapshotReceiver {
   /** Where the next chunk must start; null when everything is there. */
   next(): { file: number; offset: number } | null;
   write(file: number, offset: number, bytes: Uint8Array): void;
-  /** Verifies everything, then switches atomically (rule S4). The received checkpoint is the newest one now. */
-  finish(done: (error: Error | null) => void): void;
+  /** Verifies everything, then switches atomically (rule S4). The received checkpoint is the newest one now. Fails instead if it `isGivenUp` by then. */
+  finish(done: (error: Error | null) => void, isGivenUp?: () => boolean): void;
   abort(): void;
 }
 
@@ -194,6 +194,8 @@ export interface SnapshotStore {
   open(): { content: CheckpointContent; fellBack: boolean; damage?: string | undefined } | null;
   /** Index of the previous checkpoint: the log must be kept from there (rule S6). 0 when there is none. */
   readonly previousIndex: LogIndex;
+  /** Set when it is unknown which checkpoint a start would find. It takes no other one then: the node must stop (rule D3). */
+  readonly failure: QuorliteError | null;
   readonly newest: CheckpointMeta | null;
   /**
    * Writes a checkpoint in slices: `slice` schedules the next piece of work. Switches atomically at the end. The cut's

@@ -41,8 +41,8 @@ function expectRows(cluster: VirtualCluster, id: number, count: number): void {
   expect(cluster.rows(id, 'SELECT count(*) FROM t', 'stale')).toEqual([[count]]);
 }
 
-/** A follower that was away until it needed a snapshot, and got it. */
-function installed(seed: number): { cluster: VirtualCluster; member: VirtualMember } {
+/** A follower that is away, and will need a snapshot. */
+function behind(seed: number): { cluster: VirtualCluster; member: VirtualMember } {
   const cluster = founded(seed, ON_DEMAND);
   const leader = cluster.leader()!;
   const member = cluster.member(others(cluster, leader.id)[0]!);
@@ -52,6 +52,12 @@ function installed(seed: number): { cluster: VirtualCluster; member: VirtualMemb
     checkpoint(cluster, leader);
     cluster.world.run(3000);
   }
+  return { cluster, member };
+}
+
+/** A follower that was away until it needed a snapshot, and got it. */
+function installed(seed: number): { cluster: VirtualCluster; member: VirtualMember } {
+  const { cluster, member } = behind(seed);
   member.process.restart();
   cluster.converge();
   const received = member.service.metrics().find(({ name }) => name.includes('snapshot_received'));
@@ -194,5 +200,44 @@ test('whoever adds a node without room for the snapshot is told', () => {
   expect(administer(cluster, leader.id, add)).toMatchObject({
     code: 'TIMEOUT',
     message: expect.stringMatching(/^node 4 did not catch up .* it cannot take the snapshot/),
+  });
+});
+
+describe('a follower that is about to install a snapshot', () => {
+  test('stops when it cannot tell whether the manifest is in place, and is filled after a restart (rule D3)', () => {
+    const { cluster, member } = behind(12);
+    const { process } = member;
+    process.disk.plan = ({ kind, file }) =>
+      kind === 'rename' && file.endsWith('.manifest.tmp') ? { type: 'error', kind: 'io' } : null;
+    process.restart();
+    cluster.opened(member.id);
+    cluster.until(() => !member.service.live().ok, 10_000, 'it does not stop');
+    process.disk.plan = null;
+    process.kill();
+    process.restart();
+    cluster.converge(100_000);
+    expectRows(cluster, member.id, 30);
+  });
+
+  test('and is shut down meanwhile leaves its folder as it is', () => {
+    const { cluster, member } = behind(13);
+    const { process } = member;
+    let syncs = 0;
+    process.disk.syncMs = [500, 500];
+    process.disk.plan = ({ kind, file }) => {
+      if (kind === 'sync' && file.endsWith('.part')) syncs++;
+      return null;
+    };
+    process.restart();
+    cluster.until(() => syncs > 0, 30_000, 'no snapshot comes');
+    let isDown = false;
+    member.service.shutdown(() => (isDown = true));
+    cluster.world.run(10_000);
+    expect([isDown, filesOf(process)]).toEqual([true, []]);
+    process.disk.syncMs = [0, 0];
+    process.kill();
+    process.restart();
+    cluster.converge(100_000);
+    expectRows(cluster, member.id, 30);
   });
 });

@@ -390,3 +390,20 @@ describe('streams', () => {
     expect(next(cluster, openStream(cluster, 1), 100)).toEqual({ rows: 50, done: true });
   });
 });
+
+test('a founder whose requests cannot be sent asks again later, not at once', () => {
+  let isCut = true;
+  let tries = 0;
+  const cluster = new VirtualCluster('unsent', {
+    transport(link, id) {
+      const send = link.send.bind(link);
+      if (id === 1) link.send = (...given) => (isCut ? ++tries < 0 : send(...given));
+      return link;
+    },
+  });
+  cluster.world.run(2000);
+  expect(tries).toBeGreaterThan(0);
+  expect(tries).toBeLessThan(200);
+  isCut = false;
+  cluster.elect();
+});

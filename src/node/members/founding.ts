@@ -135,7 +135,8 @@ export class Founding {
         if (!error) this.#promised.add(peer.hello.replica);
         if (--open > 0) return;
         this.#asking = false;
-        this.step();
+        // Who has not promised is asked again with the next tick: a refusal may come before `ask` returns.
+        if (missing.every(({ hello }) => this.#promised.has(hello.replica))) this.step();
       });
     }
   }

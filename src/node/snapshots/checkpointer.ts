@@ -69,10 +69,14 @@ export class Checkpointer {
     return this.#running;
   }
 
-  /** Takes one when log or time say so. Called on every tick. */
+  /** Takes one when log or time say so; stops a node that can never take one again. Called on every tick. */
   consider(): void {
     const { storage, checkpoint } = this.#node.options;
     const { log, snapshots } = storage;
+    if (snapshots.failure) {
+      this.#node.replica.fail(snapshots.failure);
+      return;
+    }
     const { replay, appliedMs, stateMachine, installing } = this.#node.replica;
     const applied = stateMachine.applied.index;
     if (replay === null) this.#upkeep.check();

@@ -104,15 +104,20 @@ export class SnapshotInstaller {
       this.#acknowledge(receiving.from, receiving.transfer, null);
       return;
     }
-    receiving.receiver.finish((error) => {
-      if (error) {
-        replica.installFailed();
-        this.#receiving = null;
-        this.#refuse(receiving.from, receiving.transfer, error);
-      } else {
-        this.#switch(receiving);
-      }
-    });
+    // The folder of a node that has stopped may be somebody else's.
+    receiving.receiver.finish(
+      (error) => {
+        if (replica.stopped) return;
+        if (error) {
+          replica.installFailed();
+          this.#receiving = null;
+          this.#refuse(receiving.from, receiving.transfer, error);
+        } else {
+          this.#switch(receiving);
+        }
+      },
+      () => replica.stopped,
+    );
   }
 
   /** The checkpoint is the newest one on disk: from here on every failure stops the node, and a restart finishes. */
@@ -122,6 +127,7 @@ export class SnapshotInstaller {
     const { raft } = replica;
     const keepsSuffix = raft.lastIndex >= index && raft.termAt(index) === term;
     const reopen = (error: Error | null): void => {
+      if (replica.stopped) return;
       if (error) {
         replica.fail(error);
         return;

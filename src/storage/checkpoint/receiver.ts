@@ -40,6 +40,7 @@ export class Receiver implements SnapshotReceiver {
   readonly #install: Install;
   readonly #parts: Part[] = [];
   #state: 'open' | 'finishing' | 'ended' = 'open';
+  #isGivenUp: (() => boolean) | undefined;
 
   constructor(files: CheckpointFiles, bytes: Uint8Array, manifest: Manifest, install: Install) {
     this.meta = manifest.meta;
@@ -99,12 +100,13 @@ export class Receiver implements SnapshotReceiver {
     }
   }
 
-  finish(done: Done): void {
+  finish(done: Done, isGivenUp?: () => boolean): void {
     assert(
       this.#state === 'open' && this.next() === null,
       'a snapshot is finished once, when whole',
     );
     this.#state = 'finishing';
+    this.#isGivenUp = isGivenUp;
     this.#install(this, done);
   }
 
@@ -123,6 +125,7 @@ export class Receiver implements SnapshotReceiver {
   /** Syncs the parts, checks that they are a checkpoint, and gives them their names. Returns the files. */
   *prepare(): Generator<FileHandle | void, GenerationFile[]> {
     for (const part of this.#parts) yield part.handle;
+    if (this.#isGivenUp?.()) throw new QuorliteError('SHUTTING_DOWN', 'this node has stopped');
     const names = new Map(this.#parts.map(({ file, name }) => [file, name]));
     const nameOf = (file: GenerationFile): string => names.get(file)!;
     const content = openContent(this.#files.folder, this.#manifest, { check: false, nameOf });

@@ -81,6 +81,10 @@ class FileSnapshotStore implements SnapshotStore {
     return this.#kept.previous?.meta.index ?? 0;
   }
 
+  get failure(): QuorliteError | null {
+    return this.#kept.error;
+  }
+
   get bytes(): number {
     return this.#kept.bytes;
   }
