@@ -225,8 +225,8 @@ export interface SnapshotStore {
   doubt?(): void;
   /** Where the pages of the newest checkpoint are; a store whose pages cannot be read one by one has none of it. */
   images?(): CheckpointImages | null;
-  /** Pins the newest checkpoint for streaming. */
-  read(): SnapshotReader | null;
+  /** Pins the newest checkpoint for streaming. With `check`, reading what has rotted throws `CORRUPT`. */
+  read(check?: boolean): SnapshotReader | null;
   /** Starts or resumes receiving; `manifest` comes from a `SnapshotReader`. Null: the newest checkpoint here is newer. */
   receive(manifest: Uint8Array): SnapshotReceiver | null;
   readonly bytes: number;

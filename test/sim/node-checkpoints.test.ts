@@ -1,7 +1,10 @@
 /** Damaged checkpoints under whole nodes: what there is to fall back to, and what there is not (rule S6, decision 0012). */
 import { describe, expect, test } from 'vitest';
+import { cutCheckpoint } from '../../src/backup/shipping/copy.ts';
+import type { NodeParts } from '../../src/node/parts.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
 import { administer, founded, others } from '../kit/founded.ts';
+import { drive } from '../kit/virtual-clients.ts';
 import { urlOf, type VirtualCluster, type VirtualMember } from '../kit/virtual-cluster.ts';
 
 /** Checkpoints are taken when a test asks for them. */
@@ -240,4 +243,18 @@ describe('a follower that is about to install a snapshot', () => {
     cluster.converge(100_000);
     expectRows(cluster, member.id, 30);
   });
+});
+
+test('a backup does not copy what has rotted in a checkpoint', async () => {
+  let parts: NodeParts | undefined;
+  const cluster = founded(14, { ...ON_DEMAND, leading: (node) => (parts = node) });
+  insert(cluster, 0, 20);
+  cluster.until(() => parts !== undefined, 5000, 'nobody leads');
+  const { process } = cluster.leader()!;
+  const { snapshot } = await drive(cluster.world, cutCheckpoint(parts!));
+  spoil(process, snapshot.files[0]!.name);
+  expect(() => snapshot.read(0, 0, snapshot.files[0]!.bytes)).toThrow(
+    expect.objectContaining({ code: 'CORRUPT' }),
+  );
+  snapshot.close();
 });

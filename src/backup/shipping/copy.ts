@@ -56,7 +56,8 @@ export function cutCheckpoint({
         checkpointer.take((error, taken) => {
           unwatch();
           const moment = taken && moments.get(taken.index);
-          if (moment) resolve({ ...moment, snapshot: must(options.storage.snapshots.read()) });
+          // Nobody checks a copy on its arrival.
+          if (moment) resolve({ ...moment, snapshot: must(options.storage.snapshots.read(true)) });
           else reject(error ?? new QuorliteError('NOT_READY', 'the state was replaced meanwhile'));
         }),
     );

@@ -12,7 +12,7 @@ import {
 /** Up to so many bytes a look at each is quicker than a call that checks UTF-8. */
 const SHORT_BYTES = 256;
 /** As many as `SET` takes, which has most. */
-const MOST_ARGUMENTS = 7;
+export const MOST_ARGUMENTS = 7;
 
 /** A text or bytes as `writeValue` wrote them to `bytes[start, end)`. */
 export class EncodedContent {

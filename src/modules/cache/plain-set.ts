@@ -4,13 +4,12 @@
  */
 import type { ByteReader } from '../../wire/bytes.ts';
 import { PARAMS_POSITIONAL, TAG_NULL, TAG_POSITIVE, TAG_TEXT } from '../../wire/value.ts';
-import { isContent, isShortAscii, readName, skipContent } from './encoded.ts';
+import { isContent, isShortAscii, MOST_ARGUMENTS, readName, skipContent } from './encoded.ts';
 import { type CacheMoment, mostValueBytes, nameIn } from './rules.ts';
 import type { Store } from './store/store.ts';
 
-/** Arguments without options, and with them. */
+/** Arguments without options. */
 const FEWEST = 3;
-const MOST = 7;
 /** What follows the time to live: no condition, no `keepTtl`, no `previous`. */
 const NO_MORE = [TAG_NULL, TAG_POSITIVE, 0, TAG_POSITIVE, 0];
 
@@ -18,14 +17,14 @@ const NO_MORE = [TAG_NULL, TAG_POSITIVE, 0, TAG_POSITIVE, 0];
 export function setPlain(store: Store, input: ByteReader, at: CacheMoment): number {
   const { bytes } = input;
   const count = input.u8() === PARAMS_POSITIONAL ? input.uint() : 0;
-  if (count !== FEWEST && count !== MOST) return 0;
+  if (count !== FEWEST && count !== MOST_ARGUMENTS) return 0;
   const cache = readName(input);
   const start = input.at + 1;
   if (!skipShortKey(input) || !isContent(bytes[input.at])) return 0;
   const keyEnd = input.at;
   if (skipContent(input) > mostValueBytes(at)) return 0;
   const end = input.at;
-  const ttlMs = count === MOST ? ttlAlone(input) : Infinity;
+  const ttlMs = count === MOST_ARGUMENTS ? ttlAlone(input) : Infinity;
   if (ttlMs === 0 || input.remaining > 0) return 0;
   return store.putBody(nameIn(cache), bytes, start, keyEnd, end, at.elapsed + ttlMs);
 }

@@ -3,13 +3,19 @@ import { FileError, type FileHandle } from '../../platform/files.ts';
 import { assert } from '../../wire/assert.ts';
 import type { SnapshotReader } from '../contract.ts';
 import { readFully, storageFailed } from '../file-io.ts';
+import { BlockReader } from './block-file.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
 import { encodeManifest, type Manifest } from './manifest.ts';
 
-/** Pins the checkpoint of `manifest`. `read` throws `STORAGE_FAILED` when the disk does. */
-export function openReader(files: CheckpointFiles, manifest: Manifest): SnapshotReader {
+/** Pins the checkpoint of `manifest`. `read` throws `STORAGE_FAILED` when the disk does, and with `check` `CORRUPT` for rot. */
+export function openReader(
+  files: CheckpointFiles,
+  manifest: Manifest,
+  check: boolean,
+): SnapshotReader {
   const unpin = files.pin(manifest);
   const handles: (FileHandle | undefined)[] = [];
+  const checked: (BlockReader | undefined)[] = [];
   return {
     meta: manifest.meta,
     files: manifest.files.map(({ name, bytes }) => ({ name, bytes })),
@@ -20,6 +26,16 @@ export function openReader(files: CheckpointFiles, manifest: Manifest): Snapshot
       const out = new Uint8Array(length);
       try {
         handles[file] ??= files.folder.open(name, { create: false });
+        if (check) {
+          checked[file] ??= new BlockReader(
+            handles[file],
+            manifest.files[file]!,
+            `${files.label}/${name}`,
+            true,
+          );
+          checked[file].read(out, offset);
+          return out;
+        }
         const count = readFully(handles[file], out, offset);
         if (count < length) throw new FileError('io', `${name} ends too early`);
         return out;

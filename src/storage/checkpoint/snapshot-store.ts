@@ -185,9 +185,9 @@ class FileSnapshotStore implements SnapshotStore {
     this.#files.setDoubted(true);
   }
 
-  read(): SnapshotReader | null {
+  read(check: boolean = false): SnapshotReader | null {
     const manifest = this.#kept.newest;
-    return manifest === null ? null : openReader(this.#files, manifest);
+    return manifest === null ? null : openReader(this.#files, manifest, check);
   }
 
   images(): CheckpointImages | null {
