@@ -22,7 +22,7 @@ export async function openIdbSnapshots(database: IdbDatabase): Promise<SnapshotS
       meta: receiver.meta,
       next: () => receiver.next(),
       write: (file, offset, bytes) => receiver.write(file, offset, bytes),
-      finish: (done) => receiver.finish(durably(done)),
+      finish: (done, isGivenUp) => receiver.finish(durably(done), isGivenUp),
       abort: () => receiver.abort(),
     };
   }
@@ -34,13 +34,16 @@ export async function openIdbSnapshots(database: IdbDatabase): Promise<SnapshotS
     get newest() {
       return store.newest;
     },
+    get failure() {
+      return store.failure;
+    },
     get bytes() {
       return store.bytes;
     },
     open: () => store.open(),
     write: (cut, slice, done, mergeBytes) => store.write(cut, slice, durably(done), mergeBytes),
     merge: (slice, done) => store.merge?.(slice, durably(done)) ?? null,
-    read: () => store.read(),
+    read: (check) => store.read(check),
     receive(manifest) {
       const receiver = store.receive(manifest);
       return receiver && durableReceiver(receiver);
