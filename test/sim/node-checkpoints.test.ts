@@ -1,11 +1,10 @@
 /** Damaged checkpoints under whole nodes: what there is to fall back to, and what there is not (rule S6, decision 0012). */
 import { describe, expect, test } from 'vitest';
-import { cutCheckpoint } from '../../src/backup/shipping/copy.ts';
-import type { NodeParts } from '../../src/node/parts.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
+import { Bucket } from '../../src/simulator/backups/bucket.ts';
 import { administer, founded, others } from '../kit/founded.ts';
 import { drive } from '../kit/virtual-clients.ts';
-import { urlOf, type VirtualCluster, type VirtualMember } from '../kit/virtual-cluster.ts';
+import { urlOf, VirtualCluster, type VirtualMember } from '../kit/virtual-cluster.ts';
 
 /** Checkpoints are taken when a test asks for them. */
 const ON_DEMAND = { checkpoint: { bytes: 1e9, ms: 1e9 } };
@@ -245,16 +244,30 @@ describe('a follower that is about to install a snapshot', () => {
   });
 });
 
-test('a backup does not copy what has rotted in a checkpoint', async () => {
-  let parts: NodeParts | undefined;
-  const cluster = founded(14, { ...ON_DEMAND, leading: (node) => (parts = node) });
-  insert(cluster, 0, 20);
-  cluster.until(() => parts !== undefined, 5000, 'nobody leads');
-  const { process } = cluster.leader()!;
-  const { snapshot } = await drive(cluster.world, cutCheckpoint(parts!));
-  spoil(process, snapshot.files[0]!.name);
-  expect(() => snapshot.read(0, 0, snapshot.files[0]!.bytes)).toThrow(
-    expect.objectContaining({ code: 'CORRUPT' }),
-  );
-  snapshot.close();
+test('a leader copies nothing that has rotted into a backup, and hands over to one that takes it', async () => {
+  let bucket: Bucket | undefined;
+  const cluster = new VirtualCluster(14, {
+    ...ON_DEMAND,
+    started: [],
+    openBackups: (node) => bucket!.openBackups(node),
+  });
+  bucket = new Bucket(cluster);
+  for (const id of [1, 2, 3]) cluster.start(id);
+  const leader = cluster.elect();
+  const create = () =>
+    drive(cluster.world, leader.service.backups!.ask({ op: 'create' }, 20_000, false));
+  cluster.execute(leader.id, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
+  insert(cluster, 0, 100);
+  await create();
+  for (const file of filesOf(leader.process)) spoil(leader.process, file);
+  insert(cluster, 100, 101);
+
+  await expect(create()).rejects.toMatchObject({ code: 'CORRUPT' });
+  await create();
+  expect(cluster.leader()).not.toBe(leader);
+  const verified = leader.service.backups!.ask({ op: 'verify' }, 20_000, false);
+  await expect(drive(cluster.world, verified)).resolves.toMatchObject({
+    hash: leader.service.databaseHash().hash,
+  });
+  expectRows(cluster, leader.id, 101);
 });

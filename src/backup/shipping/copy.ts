@@ -99,6 +99,8 @@ export async function writeCopy(
   } catch (error) {
     // On a full disk the log needs the room. What stays is removed with old backups.
     await deleteBase(store, chain, name).catch(() => {});
+    // The next leader copies a checkpoint of its own (rule S12).
+    if ((error as QuorliteError).code === 'CORRUPT') node.company?.sender.handOver();
     throw error;
   }
 }

@@ -63,9 +63,9 @@ export class PeerRequests {
   }
 
   #fail(which: (open: Open) => boolean, code: ErrorCode, message: string): void {
-    for (const [id, open] of this.#open) {
-      if (!which(open)) continue;
-      this.#open.delete(id);
+    // Not those that are asked meanwhile: whoever asks again at each failure would never let this end.
+    for (const [id, open] of [...this.#open]) {
+      if (!which(open) || !this.#open.delete(id)) continue;
       open.done(new QuorliteError(code, message, { outcome: 'unknown' }), null);
     }
   }

@@ -148,11 +148,11 @@ export class SnapshotSender {
     const ownFaults = (this.#pauses.get(transfer.to)?.ownFaults ?? 0) + 1;
     const reason = `the leader cannot read it (${why}); check its disk`;
     this.#pause(transfer, 'snapshot cannot be read', reason, ownFaults);
-    if (ownFaults >= MAX_OWN_FAULTS) this.#handOver();
+    if (ownFaults >= MAX_OWN_FAULTS) this.handOver();
   }
 
-  /** To any voter that holds all that is committed: by a fixed choice two with bad disks would take turns for ever. */
-  #handOver(): void {
+  /** This node's checkpoint is at fault: any voter that holds all that is committed is to lead. By a fixed choice two with bad disks would take turns for ever. */
+  handOver(): void {
     const { replica, self, options } = this.#node;
     const { raft } = replica;
     const now = this.#node.now();
