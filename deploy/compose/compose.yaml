@@ -12,12 +12,12 @@ x-container: &container
 x-node: &node
   <<: *container
   healthcheck:
-    # On loopback and without a secret, so the certificate does not matter.
+    # On loopback and without a secret, so the certificate does not matter. No spaces: Podman splits the command at them.
     test:
       - CMD
       - node
       - -e
-      - "https.get('https://localhost:4001/readyz', { rejectUnauthorized: false }, (r) => process.exit(r.statusCode === 200 ? 0 : 1))"
+      - "https.get('https://localhost:4001/readyz',{rejectUnauthorized:false},r=>process.exit(r.statusCode===200?0:1))"
     interval: 5s
     timeout: 5s
     start_period: 10m
@@ -26,6 +26,7 @@ x-cluster: &cluster
   # The founders. Further nodes join through them, so this stays as it is.
   QUORLITE_NODES: 1=https://node1:4001,2=https://node2:4001,3=https://node3:4001
   QUORLITE_TLS: auto
+  QUORLITE_EXPECT_EXISTING: ${QUORLITE_EXPECT_EXISTING:-false}
   QUORLITE_SECRET_RAFT: ${QUORLITE_SECRET_RAFT:?write it into .env}
   QUORLITE_SECRET_API: ${QUORLITE_SECRET_API:?write it into .env}
 

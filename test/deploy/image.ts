@@ -51,6 +51,6 @@ export function buildImage(checkout: string, root: string): Image {
 }
 
 /** Reads `A=1 B=2`. */
-export function variablesOf(line: string): Environment {
+function variablesOf(line: string): Environment {
   return Object.fromEntries(line.split(' ').map((pair) => pair.split('=')));
 }

@@ -1,6 +1,6 @@
 /** What Kubernetes, Compose and systemd would make of the files in `deploy`: commands, variables, volumes and probes. */
 import { parse, parseAllDocuments } from 'yaml';
-import { deployFile, type Environment, type Image, variablesOf } from './image.ts';
+import { deployFile, type Environment, type Image } from './image.ts';
 
 /** A request from outside, or a command inside. */
 export type Probe = { scheme: string; port: number; path: string } | readonly string[];
@@ -62,17 +62,19 @@ export const kubernetes: Platform = (id, image) => {
 /** A service of the Compose file; `dotEnv` is what stands in `.env`. */
 export function composeService(name: string, image: Image, dotEnv: Environment): Workload {
   const text = deployFile('compose/compose.yaml').replace(
-    /\$\{(\w+):.*?\}/g,
-    (_, key) => dotEnv[key] ?? '',
+    /\$\{(\w+):(?:-(.*?)|\?.*?)\}/g,
+    (_, key, otherwise = '') => dotEnv[key] ?? otherwise,
   );
   const service = parse(text, { merge: true }).services[name];
+  const variables = Object.entries(service.environment).map(([key, value]) => [key, `${value}`]);
   return {
     name,
     command: [...image.entrypoint, ...(service.command ?? image.cmd)],
-    env: { ...image.env, ...service.environment },
+    env: { ...image.env, ...Object.fromEntries(variables) },
     workdir: image.workdir,
     volume: service.volumes?.[0].split(':')[1] ?? image.workdir,
-    probes: service.healthcheck ? [service.healthcheck.test.slice(1)] : [],
+    // Podman splits the command at every space, also within an argument.
+    probes: service.healthcheck ? [service.healthcheck.test.slice(1).join(' ').split(' ')] : [],
     graceSeconds: Number.parseInt(service.stop_grace_period, 10),
   };
 }
@@ -89,7 +91,7 @@ export function unitSetting(name: string): string {
 export const systemd: Platform = (id) => ({
   name: `db${id}.example.com`,
   command: unitSetting('ExecStart').split(' '),
-  env: { PATH: '/usr/bin', ...variablesOf(unitSetting('Environment')) },
+  env: { PATH: '/usr/bin' },
   workdir: unitSetting('WorkingDirectory'),
   volume: `/var/lib/${unitSetting('StateDirectory')}`,
   files: {
