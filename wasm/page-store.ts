@@ -37,7 +37,7 @@ export interface PageStore {
   /** Hash of the newest commit: 16 hex digits, XOR of all page hashes. Equal content gives an equal hash. */
   hash(): string;
 
-  /** Copies bytes `[offset, offset + out.length)` as of `epoch` (or of the open transaction: `Infinity`). False past the end (zero-filled). */
+  /** Copies bytes `[offset, offset + out.length)` as of `epoch` (or of the open transaction: `Infinity`). What is not stored reads as zeros, and gives false: past the end, or a page that is all zero. */
   read(epoch: number, offset: number, out: Uint8Array): boolean;
   /** Writes one whole page in the open transaction (begun implicitly). Throws `PageStoreFull` beyond `maxBytes`. */
   write(page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number): void;

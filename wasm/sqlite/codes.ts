@@ -20,6 +20,5 @@ export const SQLITE = {
   DONE: 101,
   CORRUPT_VTAB: 267,
   CORRUPT_SEQUENCE: 523,
-  IOERR_SHORT_READ: 522,
   IOERR_NOMEM: 3082,
 } as const;

@@ -109,7 +109,9 @@ export class PageFiles {
 
   #read(to: Pointer, bytes: number, offset: number, epoch: number): number {
     const out = this.#instance.u8.subarray(to, to + bytes);
-    return this.#store.read(epoch, offset, out) ? SQLITE.OK : SQLITE.IOERR_SHORT_READ;
+    // Never a short read: a page of zeros need not be stored, and SQLite fails at one when it reads an overflow page past its cache.
+    this.#store.read(epoch, offset, out);
+    return SQLITE.OK;
   }
 
   #write(from: Pointer, bytes: number, offset: number, lo: number, hi: number): number {
