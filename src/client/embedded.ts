@@ -210,7 +210,7 @@ function withTables(
 ): void {
   let tables: readonly string[];
   try {
-    tables = service.tablesRead(sql);
+    tables = result.tables ?? service.tablesRead(sql);
   } catch (error) {
     done(asQuorliteError(error, 'not-applied'), null);
     return;
@@ -219,8 +219,8 @@ function withTables(
 }
 
 function nodeQuery(query: DriverQuery, { timeoutMs }: CallLimits): QueryRequest {
-  const { sql, call, params, consistency, minIndex } = query;
-  return { sql, call, params, consistency, minIndex, timeoutMs };
+  const { sql, call, params, consistency, minIndex, tables } = query;
+  return { sql, call, params, consistency, minIndex, tables, timeoutMs };
 }
 
 /** Gives up when the signal fires first. */

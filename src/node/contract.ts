@@ -63,6 +63,8 @@ export interface QueryRequest extends FreshRequest {
   readonly params?: Params<SqlInput> | undefined;
   /** It is an operation of a module. */
   readonly call?: boolean | undefined;
+  /** The tables that it reads are wanted, too. */
+  readonly tables?: boolean | undefined;
   /** As of a write. */
   readonly trace?: string | undefined;
   /** Defaults from the node's limits; `Infinity` for streams. */
@@ -82,6 +84,8 @@ export interface QueryResult {
   readonly index: LogIndex;
   /** How far behind the leader the rows may be, milliseconds; null when unknown. */
   readonly lagMs: number | null;
+  /** Where they were wanted, and `tablesRead` cannot tell: another node has answered, whose schema may be newer. */
+  readonly tables?: readonly string[] | undefined;
 }
 
 /** Rows as they come. `next` is called again only after the callback. */

@@ -1,9 +1,11 @@
 /** The way from an observer to the cluster: writes, reads that must be linearizable, and what concerns the members. */
 import {
+  type Answered,
   type Call,
   JsonCall,
   type ReadBody,
   ReadCall,
+  type SawIndex,
   type SendContext,
   WriteCall,
 } from '../client/remote/calls.ts';
@@ -16,7 +18,8 @@ import type {
   QueryStream,
   WriteRequest,
 } from '../node/contract.ts';
-import { ByteWriter } from '../wire/bytes.ts';
+import { type ByteReader, ByteWriter } from '../wire/bytes.ts';
+import type { LogIndex } from '../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
@@ -30,21 +33,42 @@ import type { SqlValue } from '../wire/value.ts';
 
 type ClientSession = NonNullable<WriteRequest['session']>;
 
-/** A write under the session of somebody who is connected here: its own sequence makes it exactly-once. */
+/**
+ * A write on its way to the cluster. Under the session of somebody who is connected here, that one's own sequence makes it
+ * exactly-once. A failure keeps the index of its entry, by which clients know that the log has decided.
+ */
 class ForwardedWrite extends WriteCall {
   readonly #bytes: Uint8Array;
-  readonly #client: ClientSession;
+  readonly #client: ClientSession | undefined;
+  #index: LogIndex = 0;
 
-  constructor(bytes: Uint8Array, client: ClientSession, done: (outcome: CommandOutcome) => void) {
-    super(bytes, false, done);
+  constructor(
+    bytes: Uint8Array,
+    client: ClientSession | undefined,
+    done: (outcome: CommandOutcome) => void,
+  ) {
+    super(bytes, !client && bytes[0] !== STEP_CODE, (outcome) =>
+      done(
+        outcome.ok ? outcome : { ok: false, index: this.#index, error: forClients(outcome.error) },
+      ),
+    );
     this.#bytes = bytes;
     this.#client = client;
   }
 
-  override send({ out }: FrameWriter, { timeoutMs, trace }: SendContext): void {
+  override send(frames: FrameWriter, context: SendContext): void {
+    this.#index = 0;
+    if (!this.#client) {
+      super.send(frames, context);
+      return;
+    }
     const { id, sequence, acknowledged } = this.#client;
-    writeWriteHeader(out, id, sequence, acknowledged, timeoutMs, trace);
-    out.raw(this.#bytes);
+    writeWriteHeader(frames.out, id, sequence, acknowledged, context.timeoutMs, context.trace);
+    frames.out.raw(this.#bytes);
+  }
+
+  override answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered {
+    return super.answer(type, input, end, (index) => saw((this.#index = index)));
   }
 }
 
@@ -69,13 +93,7 @@ export class ClusterWay {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
       return () => {};
     }
-    const answer = (outcome: CommandOutcome): void => {
-      done(outcome.ok ? outcome : { ...outcome, error: forClients(outcome.error) });
-    };
-    const call = session
-      ? new ForwardedWrite(bytes, session, answer)
-      : new WriteCall(bytes, bytes[0] !== STEP_CODE, answer);
-    return this.#submit(call, timeoutMs, request.trace);
+    return this.#submit(new ForwardedWrite(bytes, session, done), timeoutMs, request.trace);
   }
 
   /** Runs a read at the cluster. */
@@ -161,7 +179,7 @@ function readBody(request: QueryRequest, stream: boolean): ReadBody {
   const statement = encode((out) => writeQueryStatement(out, sql, params));
   const query = {
     stream,
-    tables: false,
+    tables: request.tables === true,
     call,
     consistency,
     minIndex,

@@ -176,6 +176,7 @@ export class Requests implements OpenRequests {
       sql: query.sql,
       params: query.params,
       call: query.call,
+      tables: query.tables,
       trace: query.trace,
       consistency: query.consistency,
       minIndex: query.minIndex || undefined,
@@ -203,7 +204,8 @@ export class Requests implements OpenRequests {
         this.fail(request, asQuorliteError(error, 'not-applied'));
         return;
       }
-      const tables = () => (query.tables ? service.tablesRead(query.sql) : undefined);
+      const tables = () =>
+        result.tables ?? (query.tables ? service.tablesRead(query.sql) : undefined);
       if (areLong(result.rows)) {
         this.#answerLong(request, StreamFrame.result, function* (out) {
           writeResultHead(out, { ...result, tables: tables() });
