@@ -301,7 +301,7 @@ export class NodeBackups implements BackupPart {
     }
     within(this.#timers, LAST_MS, shipper.flush(), () => new Error(`not finished in ${LAST_MS} ms`))
       .catch(({ message }: Error) => {
-        const fields = { behind: this.#safe, error: message };
+        const fields = { shippedTo: this.#safe, error: message };
         this.#node.options.logger.warn('the last entries are in no backup yet', fields);
       })
       .finally(done);

@@ -56,15 +56,20 @@ export function replaceFile(folder: FileFolder, name: string, bytes: Uint8Array)
 
 /** Turns a failure of the file layer into the error that the node shows. */
 export function storageFailed(label: string, error: FileError, outcome: Outcome): QuorliteError {
-  const hint =
-    error.kind === 'no-space'
-      ? 'free space on this disk, then start the node again; nothing acknowledged is lost'
-      : 'check the disk and its file system, then start the node again';
   return new QuorliteError('STORAGE_FAILED', `${label}: ${error.message}`, {
     outcome,
-    hint,
+    hint: remedyFor(error),
     cause: error,
   });
+}
+
+function remedyFor({ kind, message }: FileError): string {
+  if (kind === 'no-space')
+    return 'free space on this disk, then start the node again; nothing acknowledged is lost';
+  const remedy = message.includes('EACCES')
+    ? "give the folder and its files to the node's user (chown -R)"
+    : 'check the disk and its file system';
+  return `${remedy}, then start the node again`;
 }
 
 /** Runs `commit` unless there was an error; returns the error that the caller is told. */

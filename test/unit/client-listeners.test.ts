@@ -1,4 +1,5 @@
 /** What keeps a crowd of listeners from holding each other up, and how those who wait for good outlast what is cut off. */
+import { getEventListeners } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { afterPatience } from '../../src/client/remote/patience.ts';
 import { plainHashing } from '../../src/client/remote/plain-hashing.ts';
@@ -104,6 +105,18 @@ test('who leads and is cut off is told before another one leads, and stands agai
   onTestFinished(keepDriving(nodes.world));
   await Promise.all([a, b]);
   expect(story).toEqual(['a leads', 'a LOCK_LOST', 'b leads', 'b ABORTED', 'a leads']);
+});
+
+test('a candidate that fails to reach the cluster leaves no listeners on its signal', async () => {
+  const { nodes, pass } = founded('candidate');
+  const resign = new AbortController();
+  for (const { process } of nodes.members) process.kill();
+  const client = nodes.connect([1], { timeoutMs: 100 });
+  const led = client.lead('chief', () => {}, { signal: resign.signal }).catch(({ code }) => code);
+  await pass(3000);
+  expect(getEventListeners(resign.signal, 'abort')).toHaveLength(1);
+  resign.abort();
+  expect(await drive(nodes.world, led)).toBe('ABORTED');
 });
 
 test('a client that closes does not hand its lock to its own waiter', async () => {

@@ -81,11 +81,9 @@ function unlessAborted<T>(
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(aborted(signal));
     signal.addEventListener('abort', abort, { once: true });
-    answer.then((value) => {
-      signal.removeEventListener('abort', abort);
-      if (signal.aborted) late(value);
-      else resolve(value);
-    }, reject);
+    answer
+      .finally(() => signal.removeEventListener('abort', abort))
+      .then((value) => (signal.aborted ? late(value) : resolve(value)), reject);
   });
 }
 
