@@ -5,6 +5,7 @@
  */
 import type { Client } from '../client/contract.ts';
 import type { ConnectOptions } from '../client/remote/connect.ts';
+import type { TokenOptions } from '../modules/tokens/client.ts';
 import type { Message } from '../modules/webhooks/post.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { CommandOutcome } from '../wire/result.ts';
@@ -16,6 +17,8 @@ export interface Workload {
   readonly name: string;
   /** The feature level that it needs. In a run that upgrades, it is set up when the cluster has got there. */
   readonly level: 1 | 2;
+  /** It needs nodes that ask for tokens, and `createToken`. */
+  readonly needsSecret?: boolean;
   create(context: WorkloadContext): WorkloadRun;
 }
 
@@ -33,7 +36,7 @@ export interface WorkloadRun {
 }
 
 /** How a workload's client is made. */
-export interface SimulatedClientOptions extends Omit<ConnectOptions, 'runtime' | 'token'> {
+export interface SimulatedClientOptions extends Omit<ConnectOptions, 'runtime'> {
   /** The nodes whose URLs it is given; default all of `context.nodes`, in an order of its own. */
   readonly nodes?: readonly number[] | undefined;
 }
@@ -71,6 +74,8 @@ export interface WorkloadContext {
   readonly conditions: Conditions;
   /** Numbers of the nodes that clients know. Some may be learners, down or removed at times; all serve in the end. */
   readonly nodes: readonly number[];
+  /** What stands among `nodes` of `connect` for an observer; absent where there is none. */
+  readonly observer?: number | undefined;
   /** False from the end of the faults on. */
   readonly running: boolean;
   /** True time, milliseconds since the world began. */
@@ -85,6 +90,8 @@ export interface WorkloadContext {
    * applied; when it does not answer, `TIMEOUT`, unknown.
    */
   post(node: number, write: PostedWrite): Promise<CommandOutcome>;
+  /** Makes a token as `POST /v1/tokens` does at node `node`, of bytes that follow from the seed. Absent where nodes are processes. */
+  createToken?(node: number, name: string, options: TokenOptions): Promise<string>;
   /** The URL at which leaders reach `receiver`. Absent where nodes are processes. */
   serve?(receiver: Receiver): string;
   /** Adds to a figure of the summary, such as `writes` or `unknown`; it is shown behind the workload's name. */

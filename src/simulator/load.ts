@@ -3,7 +3,8 @@ import type { Client } from '../client/contract.ts';
 import { connect } from '../client/remote/connect.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { Cluster } from './cluster/cluster.ts';
-import { post } from './cluster/post.ts';
+import { atObserver, OBSERVER } from './cluster/observer.ts';
+import { post, postToken } from './cluster/post.ts';
 import { clientRuntime } from './cluster/virtual-clients.ts';
 import { urlOf } from './cluster/virtual-node.ts';
 import type {
@@ -26,6 +27,8 @@ export class Load {
   /** Names of the actors that have not ended. */
   readonly #acting = new Set<string>();
   readonly #clients: Client[] = [];
+  /** What clients of members show instead of the API secret. */
+  #token: string | undefined;
   #running = true;
   #stamp = 0;
 
@@ -39,6 +42,12 @@ export class Load {
   /** Who has not ended, in words. */
   get acting(): string {
     return [...this.#acting].join(', ');
+  }
+
+  /** Clients show a token from now on, so that all they do passes the checks and queues of one. */
+  async useToken(): Promise<void> {
+    const { leader } = this.#cluster;
+    this.#token = await postToken(this.#run, leader!, 'workloads', { rights: ['admin'] });
   }
 
   /** Sets `workloads` up, then lets their actors begin. */
@@ -76,7 +85,12 @@ export class Load {
     const { world } = this.#run;
     const runtime = clientRuntime(world.createProcess(`c${world.processes.length}`));
     const urls = (nodes ?? random.shuffle(this.#nodes)).map(urlOf);
-    const client = connect(urls, { ...options, runtime });
+    const { secret } = this.#cluster;
+    // An observer knows no tokens.
+    const way = nodes?.includes(OBSERVER)
+      ? { token: secret, runtime: atObserver(runtime) }
+      : { token: this.#token ?? secret, runtime };
+    const client = connect(urls, { ...way, ...options });
     this.#clients.push(client);
     return client;
   }
@@ -89,6 +103,7 @@ export class Load {
       random: run.world.random.split(`workload ${name}`),
       conditions: this.#conditions,
       nodes: this.#nodes,
+      observer: this.#cluster.swarm.observer ? OBSERVER : undefined,
       get running() {
         return isRunning();
       },
@@ -97,6 +112,7 @@ export class Load {
       sleep: (ms) => run.sleep(ms),
       connect: (options) => this.connect(orders, options),
       post: (node, write) => post(run, this.#cluster.machines[node - 1]!, write),
+      createToken: (node, ...what) => postToken(run, this.#cluster.machines[node - 1]!, ...what),
       serve: (receiver) => this.#cluster.receivers.add(receiver),
       count: (what, by) => run.count(`${name} ${what}`, by),
     };

@@ -8,6 +8,7 @@ import { Bucket } from './backups/bucket.ts';
 import { RestoreDrill } from './backups/drill.ts';
 import { Cluster } from './cluster/cluster.ts';
 import { type Release, thisRelease } from './cluster/machine.ts';
+import { ObserverMachine } from './cluster/observer.ts';
 import { makeWhole } from './cluster/operator.ts';
 import { Violation, type Workload } from './contract.ts';
 import { clockJump } from './faults/clocks.ts';
@@ -84,6 +85,7 @@ class Story {
   readonly #load: Load;
   readonly #invariants: Invariants;
   readonly #bucket: Bucket | null;
+  readonly #observer: ObserverMachine | null;
 
   constructor(run: Run, swarm: Swarm, cast: Cast) {
     this.#run = run;
@@ -95,6 +97,9 @@ class Story {
       openBackups: this.#bucket?.openBackups,
     });
     this.#invariants = new Invariants(this.#cluster);
+    this.#observer = swarm.observer
+      ? new ObserverMachine(this.#cluster, this.#invariants, cast.engine)
+      : null;
     watchDurability(this.#cluster);
     watchAdmission(this.#cluster);
     this.#load = new Load(this.#cluster, {
@@ -117,6 +122,7 @@ class Story {
       await this.#suffer('upgrade', swarm.faultsMs / 2, upgrade);
     }
     await this.#reach('the feature level does not rise', () => this.#level === 2);
+    if (swarm.access === 'token') await this.#demand('no token is made', load.useToken());
     const late = workloads.filter((workload) => !early.includes(workload));
     await this.#demand('the setup does not end', load.begin(late));
     await this.#suffer('faults', swarm.faultsMs / (swarm.upgrade ? 2 : 1));
@@ -124,6 +130,7 @@ class Story {
     await this.#demand('the checks do not end', load.check());
     if (swarm.backups) await this.#restore();
     await this.#demand('not every node serves', this.#serve());
+    await this.#reach('the observer stays behind', () => this.#observer?.isCaughtUp ?? true);
     await this.#compare();
   }
 
@@ -132,9 +139,9 @@ class Story {
     const cluster = this.#cluster;
     const random = this.#run.world.random.split(act);
     const nemesis = new Nemesis(cluster, random, this.#cast.faults);
-    const bucket = this.#bucket;
     if (work) nemesis.alongside(work);
-    if (bucket && this.#cast.faults.length > 0) nemesis.alongside((scene) => bucket.trouble(scene));
+    for (const beside of this.#cast.faults.length > 0 ? [this.#bucket, this.#observer] : [])
+      if (beside) nemesis.alongside((scene) => beside.trouble(scene));
     await this.#run.sleep(ms);
     await this.#demand('the healed cluster does not become whole', nemesis.heal());
     recallFounders(cluster);
@@ -210,6 +217,7 @@ class Story {
   }
 
   #lack(lacking: string): string {
-    return `${lacking}${this.#cluster.describe()}`;
+    const observer = this.#observer ? `\n  ${this.#observer.describe()}` : '';
+    return `${lacking}${this.#cluster.describe()}${observer}`;
   }
 }

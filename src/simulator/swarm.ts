@@ -25,6 +25,10 @@ export interface Swarm {
   readonly upgrade: boolean;
   /** The leader ships backups; in the end one is verified, and restored into the cluster. */
   readonly backups: boolean;
+  /** What clients show: nothing, the API secret, or from feature level 2 on a token. */
+  readonly access: 'open' | 'secret' | 'token';
+  /** An observer follows the cluster, and some clients ask it. */
+  readonly observer: boolean;
   readonly electionMs: number;
   readonly latencyMs: Range;
   readonly syncMs: Range;
@@ -37,6 +41,7 @@ export interface Swarm {
 
 interface Named {
   readonly name: string;
+  readonly needsSecret?: boolean;
 }
 
 /** Small values of limits, each taken in a third of the runs. */
@@ -68,10 +73,13 @@ export function drawSwarm(
     random.chance(1 / 3) ? [[name, random.pick(values)]] : [],
   );
   const electionMs = random.pick([300, 300, 300, 600, 1000]);
+  const names = some('workloads', workloads, [1, 2, 2, 3]);
+  const needsSecret = workloads.some((one) => one.needsSecret && names.includes(one.name));
+  const access = random.split('access').pick<Swarm['access']>(['open', 'open', 'open', 'token']);
   return {
     voters: random.pick([1, 2, 3, 3, 3, 3, 3, 3, 4, 5]),
     learners: random.pick([0, 0, 0, 1]),
-    workloads: some('workloads', workloads, [1, 2, 2, 3]),
+    workloads: names,
     faults: some('faults', faults, [1, 2, 3, 4, 6, 8, 12, faults.length]),
     strands: random.between(1, 3),
     restMs: electionMs * random.pick([1, 2, 4]),
@@ -79,6 +87,8 @@ export function drawSwarm(
     roughFounding: random.chance(0.2),
     upgrade: random.chance(0.15),
     backups: random.chance(0.15),
+    access: needsSecret && access === 'open' ? 'secret' : access,
+    observer: random.split('observer').chance(0.25),
     electionMs,
     latencyMs: [0.1, random.pick([0.5, 2, 10, electionMs / 20])],
     syncMs: [0.05, random.pick([0.2, 2, 10, 30])],

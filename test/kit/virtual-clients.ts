@@ -9,10 +9,9 @@ import type { VirtualWorld } from '../../src/runtime/virtual/contract.ts';
 import {
   clientRuntime,
   explained,
-  type ServingOptions,
   serveClients,
+  servingWith,
 } from '../../src/simulator/cluster/virtual-clients.ts';
-import { createTokenVerifier } from '../../src/wire/token-proof.ts';
 import { urlOf, VirtualCluster, type VirtualClusterOptions } from './virtual-cluster.ts';
 
 export { clientRuntime };
@@ -30,11 +29,11 @@ export class ServedCluster extends VirtualCluster {
 
   constructor(seed: number | string, options: ServedClusterOptions = {}) {
     const servers = new Map<number, StreamServer>();
-    const token = options.token === undefined ? undefined : tokenOf(options.token);
+    const serving = { ...servingWith(options.token), limits: options.streamLimits };
     super(seed, {
       ...options,
       opened(id, service, runtime) {
-        servers.set(id, serveClients(runtime, service, { token, limits: options.streamLimits }));
+        servers.set(id, serveClients(runtime, service, serving));
       },
     });
     this.servers = servers;
@@ -52,10 +51,6 @@ export class ServedCluster extends VirtualCluster {
     const { service, process } = this.opened(id);
     return createEmbeddedClient(explained(service, process), { platform: process.platform });
   }
-}
-
-function tokenOf(secret: string): ServingOptions['token'] {
-  return { secret, verifier: createTokenVerifier(secret, new Uint8Array(16).fill(7)) };
 }
 
 /** Lets promises that can go on do so: a chain of any length, but only one. */

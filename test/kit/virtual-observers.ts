@@ -2,14 +2,10 @@
 
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { QueryResult } from '../../src/node/contract.ts';
-import { TrackedReads } from '../../src/node/live/tracked-reads.ts';
 import type { ObserverService } from '../../src/observer/contract.ts';
-import { openObserver } from '../../src/observer/service.ts';
 import type { Link, LinkEvents } from '../../src/platform/links.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
-import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
-import { createIdentityStore } from '../../src/storage/identity.ts';
-import { openFileBacking } from '../../src/storage/page-backing/file.ts';
+import { openVirtualObserver } from '../../src/simulator/cluster/observer.ts';
 import { type Logger, silentLogger } from '../../src/telemetry/logger.ts';
 import type { QuorliteError } from '../../src/wire/error.ts';
 import { type Operation, writeOperation } from '../../src/wire/operation.ts';
@@ -116,24 +112,15 @@ export class VirtualObserver {
 
 function open(runtime: VirtualProcess, options: VirtualObserverOptions): ObserverService {
   const { nodes = [1, 2, 3], token = null, wakeMs = 0, checkpointMs = 60_000 } = options;
-  const folder = runtime.folder('data');
-  folder.lock();
   const client = clientRuntime(runtime);
-  return openObserver({
-    live: { TrackedReads },
+  return openVirtualObserver(runtime, {
     urls: nodes.map(urlOf),
     token,
-    platform: runtime.platform,
     runtime: {
       ...client,
       dial: (url, events) => client.dial(url, watched(events, options.onMessage)) as Link,
     },
     engine: engineUnderTest(),
-    storage: {
-      identity: createIdentityStore(folder),
-      snapshots: createSnapshotStore({ folder }),
-      openPages: () => openFileBacking(folder),
-    },
     limits: { ...DEFAULT_LIMITS, pageCacheBytes: options.pageCacheBytes ?? 0 },
     logger: options.logger ?? silentLogger,
     checkpoint: { bytes: 8 * 1024 * 1024, ms: checkpointMs },

@@ -3,9 +3,11 @@ import { CORE } from './fields/core.ts';
 import { LOG } from './fields/log.ts';
 import { MEMBERSHIP } from './fields/membership.ts';
 import { MODULES } from './fields/modules.ts';
+import { OBSERVERS } from './fields/observers.ts';
 import { READS } from './fields/reads.ts';
 import { SESSIONS } from './fields/sessions.ts';
 import { SNAPSHOTS } from './fields/snapshots.ts';
+import { TOKENS } from './fields/tokens.ts';
 import { TRANSACTIONS } from './fields/transactions.ts';
 import { UPGRADES } from './fields/upgrades.ts';
 import type { Mutant } from './mutant.ts';
@@ -20,6 +22,8 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   membership: MEMBERSHIP,
   modules: MODULES,
   transactions: TRANSACTIONS,
+  tokens: TOKENS,
+  observers: OBSERVERS,
   upgrades: UPGRADES,
 };
 

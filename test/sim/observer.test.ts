@@ -1,7 +1,11 @@
 /** Observers of virtual clusters: real nodes, real feeds, virtual time. */
 import { describe, expect, test } from 'vitest';
+import { createEmbeddedClient } from '../../src/client/embedded.ts';
+import { provideLateCode } from '../../src/simulator/late-code.ts';
+import type { ByteWriter } from '../../src/wire/bytes.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
-import { ServedCluster, type ServedClusterOptions } from '../kit/virtual-clients.ts';
+import { writeOperation } from '../../src/wire/operation.ts';
+import { drive, ServedCluster, type ServedClusterOptions } from '../kit/virtual-clients.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
 
 const CREATE = 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT, r INT DEFAULT (random()))';
@@ -234,6 +238,48 @@ describe('trouble', () => {
     observer.restart();
     observer.converge();
     expect(counters(observer).snapshots).toBe(0);
+  });
+
+  test('a value that ends in a page of zeros, which no snapshot brings, is read and changed', () => {
+    const cluster = started(31, ON_DEMAND);
+    cluster.execute(1, 'INSERT INTO t (id, r) VALUES (1000, zeroblob(20000))');
+    compact(cluster);
+    const observer = new VirtualObserver(cluster);
+    observer.converge();
+    expect(counters(observer).snapshots).toBe(1);
+    expect(observer.rows('SELECT r FROM t WHERE id = 1000')).toEqual([[new Uint8Array(20_000)]]);
+    cluster.execute(1, "UPDATE t SET v = 'changed' WHERE id = 1000");
+    observer.converge();
+  });
+
+  test('a transaction reads, and is guarded by, a table that the copy does not have yet', async () => {
+    const cluster = started(32);
+    cluster.converge();
+    const observer = new VirtualObserver(cluster, { wakeMs: 60_000 });
+    observer.rows('SELECT * FROM t', 'session');
+    cluster.execute(1, 'CREATE TABLE late (n)');
+    expect(observer.query('SELECT * FROM late')).toMatchObject({ code: 'SQL_ERROR' });
+    const db = createEmbeddedClient(observer.service, { platform: observer.process.platform });
+    const read: unknown[] = [];
+    const done = db.transaction(async (tx) => {
+      read.push((await tx.queryOne('SELECT count(*) AS n FROM late'))['n']);
+      if (read.length === 1) await db.execute('INSERT INTO late VALUES (1)');
+      tx.execute("INSERT INTO t (v) VALUES ('last')");
+    });
+    await drive(cluster.world, done);
+    expect(read).toEqual([0, 1]);
+  });
+
+  test('a write that the log has failed keeps the index of its entry', async () => {
+    provideLateCode();
+    const cluster = started(33);
+    const observer = new VirtualObserver(cluster, { wakeMs: 60_000 });
+    const sql = 'INSERT OR FAIL INTO t (id) VALUES (1), (1)';
+    const operation = (out: ByteWriter) => writeOperation(out, { op: 'execute', sql });
+    const { service } = observer;
+    const answer = new Promise((done) => service.write({ operation, timeoutMs: 10_000 }, done));
+    const outcome = await drive(cluster.world, answer);
+    expect(outcome).toMatchObject({ ok: false, index: cluster.converge().index });
   });
 
   test('a setting that was reset and a table that was dropped are gone after a snapshot', () => {

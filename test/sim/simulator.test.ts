@@ -68,14 +68,21 @@ test.each(FAULTS)('$name strikes, and is survived', LONG, async (fault) => {
 });
 
 test(
-  'a seed repeats, also with its story told, an upgrade and backups; another differs',
+  'a seed repeats, also with its story told, an upgrade, backups, a token and an observer; another differs',
   LONG,
   async () => {
-    const swarm = { upgrade: true, backups: true, faultsMs: 3000 };
+    const swarm = {
+      upgrade: true,
+      backups: true,
+      faultsMs: 3000,
+      access: 'token',
+      observer: true,
+    } as const;
     const options = { ...small({ swarm }), faults: undefined, workloads: undefined };
     const lines: string[] = [];
     const first = await simulate(1, options);
     expect(first).toMatchObject({ failure: null, counts: { 'backups verified': 2 } });
+    expect(first.counts['observer states compared']).toBeGreaterThan(0);
     expect(await simulate(1, { ...options, log: (line) => lines.push(line) })).toEqual(first);
     expect(lines.join('\n')).toMatch(/FAULT upgrade n3/);
     expect((await simulate(3, options)).traceHash).not.toBe(first.traceHash);

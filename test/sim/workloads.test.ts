@@ -43,6 +43,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   retention: ['published', 'heard', 'gaps'],
   retries: ['in sessions', 'posted', 'keyed', 'failed'],
   sets: ['adds', 'removals', 'reads'],
+  tokens: ['made', 'revoked', 'writes', 'linearizable reads', 'refused', 'forbidden'],
   topics: ['published', 'heard', 'rows found', 'handled'],
   volatile: ['gets', 'swaps', 'takes', 'ballast', 'runs without a loss'],
 };
@@ -246,6 +247,12 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
   ['retention', 'a silent gap', withGap, /the event after/],
   ['retries', 'a doubled write', (db) => ({ execute: twice(db.execute) }), /twice|not-applied/],
   ['sets', 'old answers', (db) => ({ queryColumn: remembered(db.queryColumn) }), /element \d+ was/],
+  [
+    'tokens',
+    'a revocation that does nothing',
+    (db) => ({ tokens: { ...db.tokens, revoke: async () => true } }),
+    /revoked at/,
+  ],
   ['topics', 'a gap', withGap, /event number|lost/],
   [
     'topics',

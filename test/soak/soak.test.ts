@@ -25,7 +25,10 @@ const ROUND_MS = 15 * 60_000;
 const given = process.env['SOAK'];
 const plan: Plan = given === undefined ? ONE_ROUND : JSON.parse(given);
 const faults = chosen(FAULTS, plan.faults);
-const workloads = chosen(WORKLOADS, plan.workloads);
+const workloads = chosen(
+  WORKLOADS.filter(({ needsSecret }) => !needsSecret),
+  plan.workloads,
+);
 /** Faults and runtimes that were part of a round. */
 const seen = new Set<string>();
 

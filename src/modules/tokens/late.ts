@@ -13,8 +13,11 @@ const RANDOM_BYTES = 22;
 
 type Write = (call: ModuleCall, options?: CallOptions) => Promise<Pick<StatementResult, 'rows'>>;
 
-/** See `Tokens`. */
-export function tokenCalls(write: Write): Tokens {
+/** See `Tokens`. `fill` gives the bytes of new ones. */
+export function tokenCalls(
+  write: Write,
+  fill: (bytes: Uint8Array<ArrayBuffer>) => unknown = (bytes) => crypto.getRandomValues(bytes),
+): Tokens {
   async function ask<T>(call: ModuleCall, options: CallOptions | undefined): Promise<T> {
     const { rows } = await write(call, options);
     return JSON.parse(rows![0]![0] as string);
@@ -22,7 +25,9 @@ export function tokenCalls(write: Write): Tokens {
   return {
     async create(name, what, options) {
       const { ttlMs = null, ...grant } = { ...what };
-      const token = `qlt_${hexOf(crypto.getRandomValues(new Uint8Array(RANDOM_BYTES)))}`;
+      const random = new Uint8Array(RANDOM_BYTES);
+      fill(random);
+      const token = `qlt_${hexOf(random)}`;
       const { storedKey, serverKey } = keysOfRandomToken(token);
       const verifier = Uint8Array.of(...storedKey, ...serverKey);
       const params = [name, tokenId(token)!, verifier, JSON.stringify(grant), ttlMs];

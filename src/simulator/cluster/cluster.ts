@@ -11,6 +11,7 @@ import type { VirtualNode, VirtualNodeOptions } from './virtual-node.ts';
 
 /** Heartbeats within an election timeout. */
 const HEARTBEATS = 5;
+const SECRET_API = 'a secret that opens everything';
 
 /** What the nodes of a run are made of. */
 export interface ClusterParts {
@@ -54,6 +55,11 @@ export class Cluster implements MachineHost {
     const machine = new Machine(this, this.machines.length + 1, wanted, this.release);
     this.machines.push(machine);
     return machine;
+  }
+
+  /** The API secret, if nodes ask for one. */
+  get secret(): string | undefined {
+    return this.swarm.access === 'open' ? undefined : SECRET_API;
   }
 
   /** The machines that shall be members. */
@@ -121,6 +127,7 @@ export class Cluster implements MachineHost {
       engine: this.#parts.engine,
       sync,
       segmentBytes,
+      secretApi: this.secret,
       options: {
         role: wanted === 'learner' ? 'learner' : 'voter',
         heartbeatMs: electionMs / HEARTBEATS,
@@ -145,7 +152,8 @@ function describe({ name, wanted, node, process }: Machine): string {
   return `${name} (${wanted}) ${replica}: ${raft.role} in term ${raft.term}, ${log}; knows ${known.join(', ')}${joint}; ${waiting}`;
 }
 
-function loggerOf(name: string, log: Run['log']): Logger {
+/** Writes into the story of a run, behind `name`. */
+export function loggerOf(name: string, log: Run['log']): Logger {
   if (log === undefined) return silentLogger;
   const write: Logger['info'] = (event, fields) =>
     log(`${name} ${event} ${JSON.stringify(fields ?? {})}`);

@@ -8,7 +8,7 @@ import { DamagedStorage } from '../../node/recovery/remedy.ts';
 import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
 import type { Run } from '../run.ts';
-import { serveClients } from './virtual-clients.ts';
+import { serveClients, servingWith } from './virtual-clients.ts';
 import {
   openVirtualNode,
   openVirtualTransport,
@@ -28,7 +28,7 @@ export type Release = (runtime: VirtualRuntime, options: VirtualNodeOptions) => 
 /** This release. */
 export const thisRelease: Release = (runtime, options) => {
   const node = openVirtualNode(runtime, options);
-  serveClients(runtime, node.service);
+  serveClients(runtime, node.service, servingWith(options.secretApi));
   return node;
 };
 

@@ -1,6 +1,10 @@
 /** A write that comes to one node as one over HTTP does: without a session, perhaps with an idempotency key. */
 import { sha256 } from '@noble/hashes/sha2.js';
-import { ByteWriter } from '../../wire/bytes.ts';
+import { statementOf } from '../../client/results.ts';
+import type { TokenOptions } from '../../modules/tokens/client.ts';
+import { tokenCalls } from '../../modules/tokens/late.ts';
+import type { WriteRequest } from '../../node/contract.ts';
+import { operationBytes } from '../../node/writes/encode-command.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -10,15 +14,38 @@ import type { Machine } from './machine.ts';
 
 /** How much longer than its timeout the caller waits for a node. */
 const GRACE_MS = 1000;
+/** How long a node has to make a token. */
+const TOKEN_MS = 5000;
 
 /** See `WorkloadContext.post`. */
 export function post(run: Run, machine: Machine, write: PostedWrite): Promise<CommandOutcome> {
   const { sql, params, timeoutMs } = write;
-  const out = new ByteWriter();
-  writeOperation(out, { op: 'execute', sql, params });
-  const operation = out.take();
+  const operation = operationBytes((out) => writeOperation(out, { op: 'execute', sql, params }));
   const hash = sha256(operation).slice(0, 16);
   const key = write.key === undefined ? undefined : { scope: '', key: write.key, hash };
+  return deliver(run, machine, { operation, key, timeoutMs });
+}
+
+/** See `WorkloadContext.createToken`. */
+export async function postToken(
+  run: Run,
+  machine: Machine,
+  name: string,
+  options: TokenOptions,
+): Promise<string> {
+  const calls = tokenCalls(
+    async ({ operation: { code }, params }) => {
+      const operation = operationBytes((out) => writeOperation(out, { op: 'call', code, params }));
+      const outcome = await deliver(run, machine, { operation, timeoutMs: TOKEN_MS });
+      if (!outcome.ok) throw outcome.error;
+      return statementOf(outcome.result);
+    },
+    (bytes) => run.world.random.split(`token ${name}`).fill(bytes),
+  );
+  return (await calls.create(name, options)).token;
+}
+
+function deliver(run: Run, machine: Machine, request: WriteRequest): Promise<CommandOutcome> {
   return new Promise((resolve) => {
     const refuse = (error: QuorliteError): void => resolve({ ok: false, index: 0, error });
     const { node, id } = machine;
@@ -26,12 +53,12 @@ export function post(run: Run, machine: Machine, write: PostedWrite): Promise<Co
       refuse(new QuorliteError('NO_QUORUM', `node ${id} is down`, { outcome: 'not-applied' }));
       return;
     }
-    const cancel = run.world.after(timeoutMs + GRACE_MS, () =>
+    const cancel = run.world.after(request.timeoutMs + GRACE_MS, () =>
       refuse(new QuorliteError('TIMEOUT', `node ${id} is silent`, { outcome: 'unknown' })),
     );
     // In the node's own turn: one that is paused takes it when it goes on.
     machine.process.platform.timers.soon(() =>
-      node.service.write({ operation, key, timeoutMs }, (outcome) => {
+      node.service.write(request, (outcome) => {
         if (machine.node !== node) return;
         cancel();
         resolve(outcome);

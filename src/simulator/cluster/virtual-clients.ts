@@ -5,6 +5,7 @@ import { type StreamLimits, streamLimits } from '../../api/stream/limits.ts';
 import { rareRequests } from '../../api/stream/rare-requests.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { TokenProofs } from '../../api/stream/token-proofs.ts';
+import type { Hashing } from '../../client/remote/hashing.ts';
 import { plainHashing } from '../../client/remote/plain-hashing.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
@@ -14,20 +15,46 @@ import { Explaining } from '../../node/reports/late-explanations.ts';
 import { withStatementLog } from '../../node/reports/statement-log.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
-import type { TokenVerifier } from '../../wire/token-proof.ts';
+import { createTokenVerifier, SALT_BYTES, type TokenVerifier } from '../../wire/token-proof.ts';
 import { urlOf } from './virtual-node.ts';
 
 /** What a node asks of its clients. */
 export interface ServingOptions {
   readonly token?: { readonly secret: string; readonly verifier: TokenVerifier } | undefined;
   readonly limits?: Partial<StreamLimits> | undefined;
+  /** The number in its address; default its own. */
+  readonly node?: number | undefined;
+}
+
+const verifiers = new Map<string, TokenVerifier>();
+const stretched = new Map<string, ReturnType<Hashing['pbkdf2']>>();
+
+/** Stretches a secret once for all runs: each client would spend as long on that as on its calls. */
+const hashing: Hashing = {
+  ...plainHashing,
+  pbkdf2(secret, salt, iterations) {
+    const stretch = () => plainHashing.pbkdf2(secret, salt, iterations);
+    return iterations === 1 ? stretch() : kept(stretched, `${[secret, salt, iterations]}`, stretch);
+  },
+};
+
+function kept<T>(all: Map<string, T>, key: string, make: () => T): T {
+  if (!all.has(key)) all.set(key, make());
+  return all.get(key)!;
+}
+
+/** Asks for `secret`, if there is one. */
+export function servingWith(secret: string | undefined): ServingOptions {
+  if (secret === undefined) return {};
+  const make = (): TokenVerifier => createTokenVerifier(secret, new Uint8Array(SALT_BYTES));
+  return { token: { secret, verifier: kept(verifiers, secret, make) } };
 }
 
 /** Lets a node listen for clients. */
 export function serveClients(
   runtime: VirtualRuntime,
   node: NodeService,
-  { token, limits }: ServingOptions = {},
+  { token, limits, node: number = node.id }: ServingOptions = {},
 ): StreamServer {
   const { platform } = runtime;
   const service = explained(node, runtime);
@@ -45,7 +72,7 @@ export function serveClients(
     }),
     rare: rareRequests,
   });
-  const url = `${urlOf(node.id).replace(/^http/, 'ws')}/v1/stream`;
+  const url = `${urlOf(number).replace(/^http/, 'ws')}/v1/stream`;
   runtime.listen(url, (link, remote) => server.accept(link, remote));
   return server;
 }
@@ -68,6 +95,6 @@ export function clientRuntime(runtime: VirtualRuntime): ClientRuntime {
     timers: platform.timers,
     entropy: platform.entropy,
     dial: (url, events) => runtime.dialer.dial(url, events),
-    findHashing: async () => plainHashing,
+    findHashing: async () => hashing,
   };
 }

@@ -33,6 +33,8 @@ export interface VirtualNodeOptions {
   readonly sync: SyncMode;
   readonly segmentBytes: number;
   readonly secret?: string | undefined;
+  /** What its clients are asked for. */
+  readonly secretApi?: string | undefined;
   /** What the node has in the place of its transport: it wraps the real one. */
   readonly transport?: ((transport: Transport) => Transport) | undefined;
   readonly options: Partial<NodeOptions>;

@@ -236,6 +236,7 @@ export class VirtualReplica {
   /** Puts a peer's checkpoint in the place of log and state. */
   install(checkpoint: Checkpoint): void {
     const { raft } = this;
+    this.#settle();
     this.sync();
     if (checkpoint.index > this.applied) {
       raft.setInstalling(true);
@@ -256,7 +257,7 @@ export class VirtualReplica {
     this.drain();
   }
 
-  /** Acts on the messages taken in before, which come before ticks and whatever is applied (rule T1). */
+  /** Acts on the messages taken in before, which come before ticks, snapshots and whatever is applied (rule T1). */
   #settle(): void {
     if (this.raft.hasEffects()) this.drain();
   }

@@ -128,7 +128,7 @@ function create(context: WorkloadContext): WorkloadRun {
     actors: [
       ...actors(context, 'writer', 4, writeAndReadBack),
       ...actors(context, 'reader', 3, readAnyhow),
-      ...context.nodes.map((node) => () => poll(node)),
+      ...context.nodes.concat(context.observer ?? []).map((node) => () => poll(node)),
     ],
     async check() {},
   };

@@ -18,6 +18,7 @@ import { register } from './register.ts';
 import { retention } from './retention.ts';
 import { retries } from './retries.ts';
 import { sets } from './sets.ts';
+import { tokens } from './tokens.ts';
 import { topics } from './topics.ts';
 import { volatile } from './volatile.ts';
 
@@ -39,6 +40,7 @@ export const WORKLOADS: readonly Workload[] = [
   register,
   retries,
   sets,
+  tokens,
   either(topics, retention),
   volatile,
 ];

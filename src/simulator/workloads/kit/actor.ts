@@ -15,7 +15,7 @@ const SETTLE_MS = 2000;
 const TIMEOUTS_MS = [250, 1000, 3000, 10_000];
 const LEVELS: readonly Consistency[] = ['linearizable', 'session', 'stale', { maxLagMs: 500 }];
 
-/** One client with a stream of chance of its own. Some stay at one node: they are the ones that ask a deposed leader. */
+/** One client with a stream of chance of its own. Some stay at one node or the observer: they are the ones that ask a deposed leader. */
 export class Actor {
   readonly db: Client;
   readonly random: Random;
@@ -24,7 +24,7 @@ export class Actor {
   /** Without `db` it connects in a way of its own. */
   constructor(context: WorkloadContext, name: string, db?: Client) {
     const random = context.random.split(name);
-    const nodes = random.chance(0.4) ? [random.pick(context.nodes)] : undefined;
+    const nodes = random.chance(0.4) ? [random.pick(placesOf(context))] : undefined;
     const followLeader = nodes === undefined && random.chance(0.6);
     this.db = db ?? context.connect({ nodes, followLeader, timeoutMs: random.pick(TIMEOUTS_MS) });
     this.random = random;
@@ -79,6 +79,11 @@ export class Actor {
     const toBeat = BEAT_MS - (this.#context.nowMs() % BEAT_MS) + this.random.below(3);
     return this.#context.sleep(this.random.pick([1, toBeat, toBeat, this.random.below(BEAT_MS)]));
   }
+}
+
+/** The nodes, and the observer as often as all of them together. */
+function placesOf({ nodes, observer }: WorkloadContext): readonly number[] {
+  return observer === undefined ? nodes : [...nodes, ...nodes.map(() => observer)];
 }
 
 /** So many actors, each of which takes steps while the faults last and one more afterwards. */

@@ -1,0 +1,136 @@
+/** The observer of a run: a copy beside the members that serves clients too, what befalls it, and that it has the cluster's state. */
+import type { Engine } from '../../../wasm/engine.ts';
+import type { ClientRuntime } from '../../client/remote/runtime.ts';
+import { DEFAULT_LIMITS } from '../../config/limits.ts';
+import { TrackedReads } from '../../node/live/tracked-reads.ts';
+import type { ObserverOptions, ObserverService } from '../../observer/contract.ts';
+import { openObserver } from '../../observer/service.ts';
+import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
+import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
+import { createIdentityStore } from '../../storage/identity.ts';
+import { openFileBacking } from '../../storage/page-backing/file.ts';
+import { silentLogger } from '../../telemetry/logger.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { Violation } from '../contract.ts';
+import type { Scene } from '../faults/contract.ts';
+import type { Invariants } from '../invariants/running.ts';
+import { type Cluster, loggerOf } from './cluster.ts';
+import { clientRuntime, serveClients, servingWith } from './virtual-clients.ts';
+import { DATA_FOLDER, urlOf } from './virtual-node.ts';
+
+/** What stands for the observer among the numbers of nodes. */
+export const OBSERVER = 100;
+
+/** For a client that reaches the observer alone: it would learn of the members, and leave for good at the first failure. */
+export function atObserver(runtime: ClientRuntime): ClientRuntime {
+  const dial: ClientRuntime['dial'] = (url, events) =>
+    runtime.dial(url.replace(/\/n\d+:/, `/n${OBSERVER}:`), events);
+  return { ...runtime, dial };
+}
+
+/** An observer on the disk and the network of a virtual process. Throws what `openObserver` throws. */
+export function openVirtualObserver(
+  runtime: VirtualRuntime,
+  given: Pick<ObserverOptions, 'urls' | 'engine'> & Partial<ObserverOptions>,
+): ObserverService {
+  const folder = runtime.folder(DATA_FOLDER);
+  folder.lock();
+  return openObserver({
+    live: { TrackedReads },
+    token: null,
+    platform: runtime.platform,
+    runtime: clientRuntime(runtime),
+    storage: {
+      identity: createIdentityStore(folder),
+      snapshots: createSnapshotStore({ folder }),
+      openPages: () => openFileBacking(folder),
+    },
+    limits: DEFAULT_LIMITS,
+    logger: silentLogger,
+    checkpoint: { bytes: 8 * 1024 * 1024, ms: 60_000 },
+    wakeMs: 0,
+    ...given,
+  });
+}
+
+/** See the file's comment. */
+export class ObserverMachine {
+  readonly #cluster: Cluster;
+  readonly #invariants: Invariants;
+  readonly #process: VirtualProcess;
+  #service: ObserverService | null = null;
+  /** How far this life was when it was looked at last. */
+  #index: LogIndex = 0;
+
+  constructor(cluster: Cluster, invariants: Invariants, engine: Engine) {
+    const { run } = cluster;
+    this.#cluster = cluster;
+    this.#invariants = invariants;
+    this.#process = run.world.createProcess(`n${OBSERVER}`, (runtime) =>
+      this.#open(runtime, engine),
+    );
+    run.always(() => this.#look());
+  }
+
+  /** It has applied all that the leader has logged. */
+  get isCaughtUp(): boolean {
+    const last = this.#cluster.leader?.node?.inside.replica.raft.lastIndex;
+    return this.#service !== null && this.#index === last;
+  }
+
+  /** A line for the message of a failure. */
+  describe(): string {
+    return `the observer: ${JSON.stringify(this.#service?.observing() ?? 'down')}`;
+  }
+
+  /** A strand of faults: it is paused, killed, loses power or its disk. Those of the network reach it as they reach clients. */
+  async trouble(scene: Scene): Promise<void> {
+    for (await scene.linger(); !scene.isOver; await scene.linger()) {
+      const fate = scene.random.pick(['pause', 'kill', 'power-cut', 'power-cut', 'wipe']);
+      scene.say(`${fate} of the observer`);
+      if (fate === 'pause') this.#process.pause();
+      else this.#end(fate);
+      await scene.linger();
+      if (this.#process.paused) this.#process.resume();
+      else this.#process.restart();
+      this.#cluster.run.count('observer faults');
+      await scene.linger();
+    }
+  }
+
+  #end(fate: string): void {
+    this.#service = null;
+    if (fate === 'power-cut') this.#process.crash({ silent: true });
+    else this.#process.kill();
+    if (fate === 'wipe') this.#process.wipe();
+  }
+
+  #open(runtime: VirtualRuntime, engine: Engine): void {
+    const { run, swarm, founders, secret } = this.#cluster;
+    const service = openVirtualObserver(runtime, {
+      urls: founders.map(({ id }) => urlOf(id)),
+      engine,
+      token: secret ?? null,
+      limits: { ...DEFAULT_LIMITS, ...swarm.limits },
+      checkpoint: swarm.checkpoint,
+      logger: loggerOf(`n${OBSERVER}`, run.log),
+    });
+    serveClients(runtime, service, { ...servingWith(secret), node: OBSERVER });
+    this.#service = service;
+    this.#index = 0;
+  }
+
+  #look(): void {
+    if (this.#service === null) return;
+    const { index, counters } = this.#service.observing();
+    const { ok, reasons } = this.#service.live();
+    if (!ok) throw new Error(`nothing was done to its disk, and ${reasons}`);
+    if (counters.repairs > 0) throw new Violation(`the observer differed at index ${index}`);
+    if (index === this.#index) return;
+    if (index < this.#index) throw new Violation(`the observer goes back to index ${index}`);
+    this.#index = index;
+    const [{ hash }, had] = [this.#service.databaseHash(), this.#invariants.hashAt(index)];
+    if (hash !== had) throw new Violation(`the observer has ${hash} at index ${index}, not ${had}`);
+    this.#cluster.run.count('observer states compared');
+  }
+}
