@@ -221,6 +221,37 @@ describe('a follower that is about to install a snapshot', () => {
     expectRows(cluster, member.id, 30);
   });
 
+  test('of a term that its log has not stored yet starts after a power cut (rule S13)', () => {
+    const cluster = founded(15, ON_DEMAND);
+    const { id } = cluster.leader()!;
+    const [late, heir] = others(cluster, id) as [number, number];
+    const { process } = cluster.member(late);
+    // Syncs of a slow disk go on beside the loop.
+    process.disk.syncMs = [30, 30];
+    insert(cluster, 0, 20);
+    cluster.converge();
+    cluster.world.network.isolate(process.name);
+    expect(administer(cluster, id, { op: 'transfer', to: heir })).toBeNull();
+    for (let round = 2; round < 5; round++) {
+      insert(cluster, round * 10, round * 10 + 10);
+      checkpoint(cluster, cluster.member(heir));
+      cluster.world.run(3000);
+    }
+    let isReceiving = false;
+    process.disk.plan = ({ kind, file }) => {
+      isReceiving ||= file.endsWith('.part');
+      return kind === 'sync' && file.startsWith('log') ? { type: 'hang' } : null;
+    };
+    cluster.world.network.healAll();
+    cluster.until(() => isReceiving, 30_000, 'no snapshot comes');
+    cluster.world.run(1000);
+    process.crash({ survives: () => false });
+    process.disk.plan = null;
+    process.restart();
+    cluster.converge(100_000);
+    expectRows(cluster, late, 50);
+  });
+
   test('and is shut down meanwhile leaves its folder as it is', () => {
     const { cluster, member } = behind(13);
     const { process } = member;

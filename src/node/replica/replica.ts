@@ -58,6 +58,8 @@ export class Replica {
   readonly #idle: IdleTime;
   #leader: ReplicaId = 0;
   #term = 0;
+  /** The term that a start would find. */
+  #storedTerm: number;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
@@ -69,6 +71,7 @@ export class Replica {
     this.#idle = new IdleTime(timing.electionMs);
     this.stateMachine = options.stateMachine;
     this.raft = createRaft(options.start);
+    this.#storedTerm = options.start.hardState.term;
     this.applyWaiters = new ApplyWaiters(this.stateMachine.applied.index, () => {
       if (this.#toApply.length > 0) this.wake();
     });
@@ -291,7 +294,7 @@ export class Replica {
   }
 
   #write(write: StorageWrite): void {
-    const { token } = write;
+    const { token, hardState } = write;
     this.#mark?.('appended', write.entries);
     this.#idle.appended(write.entries);
     this.#options.log.append(write, (error) => {
@@ -301,6 +304,7 @@ export class Replica {
       }
       this.#mark?.('stored', write.entries);
       this.#written.push(token);
+      if (hardState) this.#storedTerm = hardState.term;
       // A turn that is under way takes it up itself.
       if (!this.#running) this.wake();
     });
@@ -385,9 +389,10 @@ export class Replica {
     if (!this.#running) this.wake();
   }
 
-  /** Stops applying until `installed` or `installFailed` (rule S11). */
-  beginInstall(): boolean {
+  /** Stops applying until `installed` or `installFailed` (rule S11); not before the snapshot's `term` is stored (rule S13). */
+  beginInstall(term: number): boolean {
     if (this.#toApply.paused || this.#toApply.applying || this.#stopped) return false;
+    if (this.#storedTerm < term) return false;
     this.#toApply.paused = true;
     this.raft.setInstalling(true);
     return true;

@@ -92,7 +92,7 @@ export class SnapshotInstaller {
     const { platform } = this.#node.options;
     const replica = this.#node.replica;
     if (replica.stopped) return;
-    if (this.#node.checkpointer.running || !replica.beginInstall()) {
+    if (this.#node.checkpointer.running || !replica.beginInstall(receiving.receiver.meta.term)) {
       platform.timers.after(BUSY_MS, () => this.#install(receiving));
       return;
     }
