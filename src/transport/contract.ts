@@ -1,6 +1,6 @@
 /**
- * The contract of a transport: unreliable frames to authenticated peers, on lanes. Frames to a peer may be lost and may
- * be delivered late; correctness assumes nothing else.
+ * The contract of a transport: unreliable frames to authenticated peers, on lanes. Frames to a peer may be lost, and may
+ * be delivered late or twice; correctness assumes nothing else.
  */
 import type { Link, LinkEvents } from '../platform/links.ts';
 import type { ReplicaId } from '../wire/entry.ts';

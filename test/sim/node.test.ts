@@ -407,3 +407,18 @@ test('a founder whose requests cannot be sent asks again later, not at once', ()
   isCut = false;
   cluster.elect();
 });
+
+test('a forwarded write whose frame comes twice is not refused for its own copy (rule C2)', () => {
+  const cluster = new VirtualCluster('twice', {
+    limits: { maxPendingWrites: 1 },
+    transport(link) {
+      const send = link.send.bind(link);
+      link.send = (...given) => send(...given) && send(...given);
+      return link;
+    },
+  });
+  const { id } = cluster.elect();
+  cluster.world.run(2000);
+  const outcome = cluster.write((id % 3) + 1, { op: 'execute', sql: 'CREATE TABLE once (a)' });
+  expect(outcome).toMatchObject({ ok: true });
+});

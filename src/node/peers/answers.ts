@@ -9,6 +9,7 @@ import { isLongOutcome, type Steps } from '../../wire/long-result.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { inTurns } from '../in-turns.ts';
 import { longOutcomeFrame, outcomesFrames, readOutcomes } from './frames.ts';
+import { TakenFrames } from './taken-frames.ts';
 
 /** How often a full connection is tried again, milliseconds. */
 const ROOM_MS = 10;
@@ -63,6 +64,8 @@ export interface AnswerLink {
 
 /** The answers of one connection, in both directions. */
 export class Answers {
+  /** What has asked for answers. */
+  readonly taken: TakenFrames = new TakenFrames();
   readonly #loop: Loop;
   readonly #link: AnswerLink;
   readonly #writing: Line;

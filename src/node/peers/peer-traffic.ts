@@ -109,7 +109,8 @@ export class PeerTraffic {
         this.#consensus(from, frame, bytes);
         return;
       case 'writes':
-        for (const { id, command } of frame.writes) this.#forwarded(peer, id, command);
+        for (const { id, command } of this.#answersOf(peer).taken.admit(frame.writes))
+          this.#forwarded(peer, id, command);
         return;
       case 'outcomes':
         for (const { id, outcome } of frame.outcomes) this.#answersOf(peer).take(id, outcome);

@@ -32,7 +32,7 @@ export class Forwarded {
     else if (frame.kind === 'outcomes') {
       for (const { id, outcome } of frame.outcomes) answers.take(id, outcome);
     } else if (frame.kind === 'writes') {
-      for (const { id, command } of frame.writes) {
+      for (const { id, command } of answers.taken.admit(frame.writes)) {
         this.#host.proposals.submitForwarded(command, (outcome) => answers.give(id, outcome));
       }
     }

@@ -57,7 +57,7 @@ export function openVirtualObserver(
 export class ObserverMachine {
   readonly #cluster: Cluster;
   readonly #invariants: Invariants;
-  readonly #process: VirtualProcess;
+  readonly #runtime: VirtualProcess;
   #service: ObserverService | null = null;
   /** How far this life was when it was looked at last. */
   #index: LogIndex = 0;
@@ -66,7 +66,7 @@ export class ObserverMachine {
     const { run } = cluster;
     this.#cluster = cluster;
     this.#invariants = invariants;
-    this.#process = run.world.createProcess(`n${OBSERVER}`, (runtime) =>
+    this.#runtime = run.world.createProcess(`n${OBSERVER}`, (runtime) =>
       this.#open(runtime, engine),
     );
     run.always(() => this.#look());
@@ -88,11 +88,11 @@ export class ObserverMachine {
     for (await scene.linger(); !scene.isOver; await scene.linger()) {
       const fate = scene.random.pick(['pause', 'kill', 'power-cut', 'power-cut', 'wipe']);
       scene.say(`${fate} of the observer`);
-      if (fate === 'pause') this.#process.pause();
+      if (fate === 'pause') this.#runtime.pause();
       else this.#end(fate);
       await scene.linger();
-      if (this.#process.paused) this.#process.resume();
-      else this.#process.restart();
+      if (this.#runtime.paused) this.#runtime.resume();
+      else this.#runtime.restart();
       this.#cluster.run.count('observer faults');
       await scene.linger();
     }
@@ -100,9 +100,9 @@ export class ObserverMachine {
 
   #end(fate: string): void {
     this.#service = null;
-    if (fate === 'power-cut') this.#process.crash({ silent: true });
-    else this.#process.kill();
-    if (fate === 'wipe') this.#process.wipe();
+    if (fate === 'power-cut') this.#runtime.crash({ silent: true });
+    else this.#runtime.kill();
+    if (fate === 'wipe') this.#runtime.wipe();
   }
 
   #open(runtime: VirtualRuntime, engine: Engine): void {

@@ -1,0 +1,11 @@
+import { expect, test } from 'vitest';
+import { TakenFrames } from './taken-frames.ts';
+
+test('a frame is let in once, also when it was overtaken, and however late its copy comes', () => {
+  const taken = new TakenFrames();
+  const admitted = (...ids: number[]) => ids.flatMap((id) => taken.admit([{ id }]));
+  expect(admitted(2, 1, 2, 1, 3)).toEqual([{ id: 2 }, { id: 1 }, { id: 3 }]);
+  const many = Array.from({ length: 1000 }, (_, at) => 4 + at);
+  expect(admitted(...many)).toHaveLength(1000);
+  expect(admitted(1, 2, 3, ...many)).toEqual([]);
+});
