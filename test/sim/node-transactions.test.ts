@@ -317,6 +317,21 @@ test('a statement that waited for the lock has no earlier time than the writes b
   await expectTimeInOrder();
 });
 
+test('a commit that a deposed leader could not log does not bring its times to the next one', async () => {
+  await open();
+  const { name } = cluster.leader()!.process;
+  const tx = await db.begin({ mode: 'immediate' });
+  await tx.execute("INSERT INTO t VALUES (2, unixepoch('subsec'))");
+  cluster.world.network.isolate(name);
+  const committed = tx.commit({ timeoutMs: 30_000 });
+  await follower.execute(INSERT_TIME);
+  cluster.world.network.healAll();
+  await expect(committed).rejects.toMatchObject({
+    code: 'TRANSACTION_ENDED',
+    outcome: 'not-applied',
+  });
+});
+
 test('time does not go back behind a transaction when the calendar of the leader does', async () => {
   await open();
   const tx = await db.begin();

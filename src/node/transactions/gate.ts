@@ -40,6 +40,8 @@ export class TransactionGate implements WriteGate {
   readonly #open: OpenTransactions;
   readonly #byId = new Map<string, Transaction>();
   readonly #ends = new Map<string, { ticket: number; why: QuorliteError | null }>();
+  /** Commits whose transcripts are on their way into the log, as their clients sent them. */
+  readonly #commits = new Map<PendingWrite, Uint8Array>();
   #timer: TimerHandle;
   #usedAt: number;
   /** When the first step of this turn of the loop came; null before. */
@@ -194,6 +196,7 @@ export class TransactionGate implements WriteGate {
   #commit(write: PendingWrite, command: Command, step: Step, transaction?: Transaction): void {
     const mayLog = command.body[0] === COMMIT_CODE;
     const propose = (operation: Uint8Array): void => {
+      this.#commits.set(write, commandBytes(write));
       write.command = encodeCommand(command, operation, command.scope);
       this.#node.replica.proposals.enqueue(write);
     };
@@ -256,6 +259,7 @@ export class TransactionGate implements WriteGate {
       this.#open.end(transaction, why);
     }
     this.#open.lock.prune();
+    for (const write of this.#commits.keys()) if (write.done === null) this.#commits.delete(write);
     this.#timer = options.platform.timers.after(LOOK_MS, () => this.#look());
     if (this.#byId.size === 0 && now - this.#usedAt > LINGER_MS) replica.proposals.closeGate();
   }
@@ -276,6 +280,8 @@ export class TransactionGate implements WriteGate {
   }
 
   close(): PendingWrite[] {
+    // The next leader only asks the log. Given the transcript, it would put the times of this one among its own.
+    for (const [write, command] of this.#commits) write.command = command;
     this.#node.options.platform.timers.cancel(this.#timer);
     const writes = this.#open.lock.close();
     for (const transaction of [...this.#byId.values()]) {
