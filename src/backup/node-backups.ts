@@ -295,7 +295,9 @@ export class NodeBackups implements BackupPart {
 
   last(done: () => void): void {
     const shipper = this.#setup.config.continuous ? this.#shipper() : null;
-    if (shipper === null || this.#stop.signal.aborted) {
+    // Else the next leader begins a chain of its own, which this one would overlap.
+    const isDue = shipper?.isFound || this.#node.replica.raft.role === 'leader';
+    if (shipper === null || !isDue || this.#stop.signal.aborted) {
       done();
       return;
     }

@@ -68,6 +68,11 @@ export class Shipper {
     return this.#chain?.base ? this.#chain : this.#before;
   }
 
+  /** Whether the next leader finds the chain that is written, and goes on with it. */
+  get isFound(): boolean {
+    return this.#chain?.base != null;
+  }
+
   get failure(): QuorliteError | null {
     return this.log.failure ?? this.copy.failure ?? this.#pruning.failure;
   }
