@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
 import { Bucket } from '../../src/simulator/backups/bucket.ts';
 import { administer, founded, others } from '../kit/founded.ts';
-import { drive } from '../kit/virtual-clients.ts';
+import { drive, keepDriving } from '../kit/virtual-clients.ts';
 import { urlOf, VirtualCluster, type VirtualMember } from '../kit/virtual-cluster.ts';
 
 /** Checkpoints are taken when a test asks for them. */
@@ -301,4 +301,25 @@ test('a leader copies nothing that has rotted into a backup, and hands over to o
     hash: leader.service.databaseHash().hash,
   });
   expectRows(cluster, leader.id, 101);
+});
+
+test('a leader that stops amid its first copy leaves the backup to the next one', async () => {
+  let bucket: Bucket | undefined;
+  const cluster = new VirtualCluster(16, {
+    started: [],
+    openBackups: (node) => bucket!.openBackups(node),
+  });
+  bucket = new Bucket(cluster);
+  for (const id of [1, 2, 3]) cluster.start(id);
+  const { id, service, process } = cluster.elect();
+  cluster.execute(id, 'CREATE TABLE t AS SELECT randomblob(2000000)');
+  const stop = keepDriving(cluster.world);
+  const pass = (ms: number) => new Promise<void>((done) => cluster.world.after(ms, done));
+  while (!service.backups!.status().copying) await pass(1);
+  await new Promise((done) => service.shutdown(done));
+  process.kill();
+  await pass(20_000);
+  const listed = await cluster.leader()!.service.backups!.ask({ op: 'list' }, 20_000, false);
+  await stop();
+  expect(listed).toHaveLength(1);
 });
