@@ -66,7 +66,10 @@ export function composeService(name: string, image: Image, dotEnv: Environment):
     (_, key, otherwise = '') => dotEnv[key] ?? otherwise,
   );
   const service = parse(text, { merge: true }).services[name];
-  const variables = Object.entries(service.environment).map(([key, value]) => [key, `${value}`]);
+  const variables = Object.entries(service.environment).map(([key, value]) => [
+    key,
+    `${value ?? ''}`,
+  ]);
   return {
     name,
     command: [...image.entrypoint, ...(service.command ?? image.cmd)],
