@@ -96,7 +96,7 @@ test('59 the leader is cut off amid a transaction → nothing of it stays, those
   await waiting;
   expect(cluster.leader()).not.toBe(leader);
   cluster.world.network.healAll();
-  expect((await expectCode(tx.commit(), 'CONFLICT')).outcome).toBe('not-applied');
+  expect((await expectCode(tx.commit(), 'TRANSACTION_ENDED')).outcome).toBe('not-applied');
   const next = await db.begin({ mode: 'immediate' });
   await next.execute("INSERT INTO t (v) VALUES ('next')");
   await next.commit();
