@@ -5,6 +5,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
+import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { RELEASES } from '../kit/released.ts';
 import { releasedNode } from '../kit/released-node.ts';
@@ -23,7 +24,9 @@ describe.each(RELEASES)('from %s', (commit) => {
     const { failure, counts } = await simulate(seed, {
       engine: loadSqliteEngine(),
       kind: 'node',
-      swarm: { upgrade: true },
+      // The node of the release asks for no token here.
+      workloads: WORKLOADS.filter(({ needsSecret }) => !needsSecret),
+      swarm: { upgrade: true, access: 'open' },
       earlierRelease(...given) {
         starts++;
         return earlierRelease(...given);
