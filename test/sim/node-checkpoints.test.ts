@@ -4,7 +4,12 @@ import type { VirtualProcess } from '../../src/runtime/virtual/contract.ts';
 import { Bucket } from '../../src/simulator/backups/bucket.ts';
 import { administer, founded, others } from '../kit/founded.ts';
 import { drive, keepDriving } from '../kit/virtual-clients.ts';
-import { urlOf, VirtualCluster, type VirtualMember } from '../kit/virtual-cluster.ts';
+import {
+  urlOf,
+  VirtualCluster,
+  type VirtualClusterOptions,
+  type VirtualMember,
+} from '../kit/virtual-cluster.ts';
 
 /** Checkpoints are taken when a test asks for them. */
 const ON_DEMAND = { checkpoint: { bytes: 1e9, ms: 1e9 } };
@@ -275,15 +280,19 @@ describe('a follower that is about to install a snapshot', () => {
   });
 });
 
-test('a leader copies nothing that has rotted into a backup, and hands over to one that takes it', async () => {
-  let bucket: Bucket | undefined;
-  const cluster = new VirtualCluster(14, {
-    ...ON_DEMAND,
+function withBackups(seed: number, options: VirtualClusterOptions = {}): VirtualCluster {
+  const cluster: VirtualCluster = new VirtualCluster(seed, {
+    ...options,
     started: [],
-    openBackups: (node) => bucket!.openBackups(node),
+    openBackups: (node) => bucket.openBackups(node),
   });
-  bucket = new Bucket(cluster);
-  for (const id of [1, 2, 3]) cluster.start(id);
+  const bucket = new Bucket(cluster);
+  for (let id = 1; id <= (options.size ?? 3); id++) cluster.start(id);
+  return cluster;
+}
+
+test('a leader copies nothing that has rotted into a backup, and hands over to one that takes it', async () => {
+  const cluster = withBackups(14, ON_DEMAND);
   const leader = cluster.elect();
   const create = () =>
     drive(cluster.world, leader.service.backups!.ask({ op: 'create' }, 20_000, false));
@@ -303,14 +312,23 @@ test('a leader copies nothing that has rotted into a backup, and hands over to o
   expectRows(cluster, leader.id, 101);
 });
 
+test('a node alone whose checkpoint has rotted takes no backup, and goes on serving', async () => {
+  const cluster = withBackups(17, { ...ON_DEMAND, size: 1 });
+  const { id, service, process } = cluster.elect();
+  const create = () => drive(cluster.world, service.backups!.ask({ op: 'create' }, 20_000, false));
+  cluster.execute(id, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)');
+  insert(cluster, 0, 100);
+  await create();
+  for (const file of filesOf(process)) spoil(process, file);
+  for (const row of [100, 101]) {
+    insert(cluster, row, row + 1);
+    await expect(create()).rejects.toMatchObject({ code: 'CORRUPT' });
+  }
+  expectRows(cluster, id, 102);
+});
+
 test('a leader that stops amid its first copy leaves the backup to the next one', async () => {
-  let bucket: Bucket | undefined;
-  const cluster = new VirtualCluster(16, {
-    started: [],
-    openBackups: (node) => bucket!.openBackups(node),
-  });
-  bucket = new Bucket(cluster);
-  for (const id of [1, 2, 3]) cluster.start(id);
+  const cluster = withBackups(16);
   const { id, service, process } = cluster.elect();
   cluster.execute(id, 'CREATE TABLE t AS SELECT randomblob(2000000)');
   const stop = keepDriving(cluster.world);

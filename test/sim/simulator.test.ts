@@ -89,6 +89,17 @@ test(
   },
 );
 
+test('in a run with a token its clients show it', LONG, async () => {
+  let refusal: unknown;
+  const revoking = trickle(async (context) => {
+    const db = context.connect();
+    await db.tokens.revoke('workloads').catch(() => {});
+    refusal = await db.query('SELECT 1').catch((error) => error);
+  });
+  await simulate(1, small({ workloads: [revoking], swarm: { access: 'token' } }));
+  expect(refusal).toMatchObject({ code: 'UNAUTHENTICATED' });
+});
+
 describe('failures are told apart', () => {
   const failureOf = async (options: Partial<SimulateOptions>) =>
     (await simulate(1, small(options))).failure;

@@ -65,7 +65,7 @@ export class Shipper {
 
   /** The newest chain that can be restored. */
   get newest(): ChainWriter | null {
-    return this.#chain?.base ? this.#chain : this.#before;
+    return this.isFound ? this.#chain : this.#before;
   }
 
   /** Whether the next leader finds the chain that is written, and goes on with it. */

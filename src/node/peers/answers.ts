@@ -64,7 +64,7 @@ export interface AnswerLink {
 
 /** The answers of one connection, in both directions. */
 export class Answers {
-  /** What has asked for answers. */
+  /** The frames of writes that came over it. */
   readonly taken: TakenFrames = new TakenFrames();
   readonly #loop: Loop;
   readonly #link: AnswerLink;

@@ -151,7 +151,10 @@ export class SnapshotSender {
     if (ownFaults >= MAX_OWN_FAULTS) this.handOver();
   }
 
-  /** This node's checkpoint is at fault: any voter that holds all that is committed is to lead. By a fixed choice two with bad disks would take turns for ever. */
+  /**
+   * For a leader whose checkpoint is at fault. To any voter that holds all that is committed: by a fixed choice two with bad disks
+   * would take turns for ever.
+   */
   handOver(): void {
     const { replica, self, options } = this.#node;
     const { raft } = replica;
