@@ -1,12 +1,13 @@
 /**
- * What the documents show works: blocks marked with `<!-- run -->` are run as they stand, in a folder where the package
- * is installed and beside a running cluster, whose addresses take the place of 127.0.0.1:4001 to 4003. All other code
- * must at least be code, and import what there is.
+ * Runs the samples marked `<!-- run -->` and compares their output. Each page gets a new three-node
+ * cluster, whose addresses replace 127.0.0.1:4001 to 4003, and a directory with the package installed.
+ * All other samples must parse, and import only names that the package exports.
  */
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { promisify } from 'node:util';
 import { transform } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import * as entry from '../../src/exports/index.ts';
@@ -14,10 +15,10 @@ import { ProcessCluster } from '../kit/process-cluster.ts';
 import { COMMAND } from '../support/cli.ts';
 import { listFiles, ROOT } from '../tidy/source.ts';
 import { type Block, commentExamples, documents, fencedBlocks } from './blocks.ts';
+import { isShell, outputMismatch } from './expected-output.ts';
 
 const FIRST_PORT = 4001;
 const SCRIPTS = ['ts', 'js'];
-const SHELLS = ['sh', 'bash'];
 
 const blocks = documents().flatMap(fencedBlocks);
 const runnable = blocks.filter((block) => block.run);
@@ -28,7 +29,7 @@ function nameOf({ file, line, language }: Block): string {
   return `${file}:${line} (${language})`;
 }
 
-describe('blocks that are run', () => {
+describe.each([...new Set(runnable.map(({ file }) => file))])('samples of %s', (page) => {
   let cluster: ProcessCluster;
   let folder = '';
 
@@ -42,7 +43,7 @@ describe('blocks that are run', () => {
       symlinkSync(join(ROOT, 'node_modules', orm), join(folder, 'node_modules', orm));
     }
     writeFileSync(join(folder, 'package.json'), '{"private": true, "type": "module"}');
-    // Else curl is content with any answer.
+    // Makes curl exit with an error on HTTP 4xx and 5xx.
     writeFileSync(join(folder, '.curlrc'), 'fail\n');
     const command = join(bin, 'quorlite');
     writeFileSync(command, `#!/bin/sh\nexec "${process.execPath}" "${COMMAND}" "$@"\n`);
@@ -64,37 +65,35 @@ describe('blocks that are run', () => {
 
   async function program(block: Block): Promise<readonly [string, readonly string[]]> {
     const code = addressed(block.code);
-    if (SHELLS.includes(block.language)) return ['sh', ['-e', '-c', code]];
+    if (isShell(block)) return ['sh', ['-e', '-c', code]];
     const loader = block.language as 'ts' | 'js';
     const file = join(folder, `block-${block.line}.mjs`);
     writeFileSync(file, (await transform(code, { loader, format: 'esm' })).code);
     return [process.execPath, [file]];
   }
 
-  test.each(runnable.map((block) => [nameOf(block), block] as const))(
-    '%s',
-    async (_name, block) => {
-      const [command, args] = await program(block);
-      const path = [join(folder, 'node_modules', '.bin'), process.env['PATH']].join(delimiter);
-      const env = { ...process.env, PATH: path, NO_COLOR: '1', CURL_HOME: folder };
-      const failed = await new Promise<string | null>((resolve) => {
-        execFile(command, args, { cwd: folder, env, timeout: 25_000 }, (error, stdout, stderr) => {
-          resolve(error === null ? null : `${error.message}\n${stdout}${stderr}`);
-        });
-      });
-      expect(failed).toBe(null);
-    },
-  );
-
-  test('the README has some to run', () => {
-    const languages = runnable.filter(({ file }) => file === 'README.md');
-    expect(languages.some(({ language }) => SCRIPTS.includes(language))).toBe(true);
+  const samples = runnable.filter(({ file }) => file === page);
+  test.each(samples.map((block) => [nameOf(block), block] as const))('%s', async (_name, block) => {
+    const [command, args] = await program(block);
+    const path = [join(folder, 'node_modules', '.bin'), process.env['PATH']].join(delimiter);
+    const env = { ...process.env, PATH: path, NO_COLOR: '1', CURL_HOME: folder };
+    const { stdout } = await promisify(execFile)(command, args, {
+      cwd: folder,
+      env,
+      timeout: 25_000,
+    });
+    expect(outputMismatch({ ...block, code: addressed(block.code) }, stdout)).toBe(null);
   });
+});
+
+test('the README has a runnable script', () => {
+  const samples = runnable.filter(({ file }) => file === 'README.md');
+  expect(samples.some(({ language }) => SCRIPTS.includes(language))).toBe(true);
 });
 
 /** Parses as TypeScript with `await` at the top; null, or what is wrong. */
 async function defect(code: string): Promise<string | null> {
-  // What a document leaves out stands for any expression or statement.
+  // An ellipsis replaces an omitted expression or statement.
   const whole = code.replaceAll('…', '_');
   try {
     await transform(whole, { loader: 'ts', format: 'esm', logLevel: 'silent' });
@@ -104,8 +103,8 @@ async function defect(code: string): Promise<string | null> {
   }
 }
 
-describe('other code', () => {
-  test('of documents is code', async () => {
+describe('samples that are not run', () => {
+  test('samples in pages parse', async () => {
     const wrong = [];
     for (const block of scripts) {
       const problem = await defect(block.code);
@@ -115,7 +114,7 @@ describe('other code', () => {
     expect(scripts.length).toBeGreaterThan(0);
   });
 
-  test('of documents imports what the package has', () => {
+  test('samples in pages import names that exist', () => {
     const wrong = scripts.flatMap((block) => {
       const imports = [...block.code.matchAll(/import \{([^}]*)\} from 'quorlite'/g)];
       const names = imports.flatMap(([, list]) => list!.split(','));
@@ -127,7 +126,7 @@ describe('other code', () => {
     expect(wrong).toEqual([]);
   });
 
-  test('of doc comments is code', async () => {
+  test('examples in doc comments parse', async () => {
     const wrong = [];
     for (const example of examples) {
       const problem = await defect(example.code);

@@ -121,7 +121,7 @@ test.skipIf(!existsSync(MINIFLARE))(
 test.skipIf(!existsSync(join(ROOT, 'dist/src/exports/drizzle.d.ts')))(
   'the programs of the guides pass the type checker',
   async () => {
-    const files = ['guides/drizzle', 'guides/kysely', 'coming-from-d1'].map((page) =>
+    const files = ['guides/drizzle', 'guides/kysely', 'migrating-from-d1'].map((page) =>
       project.write(`${page}.ts`, fencedBlocks(`docs/${page}.md`).find((block) => block.run)!.code),
     );
     const flags = ['--noEmit', '--strict', '--skipLibCheck', '--module', 'nodenext'];

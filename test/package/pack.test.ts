@@ -224,7 +224,7 @@ describe('installed by npm in another folder', () => {
         return new QuorliteError('TIMEOUT', node.url).code;
       }`;
     writeFileSync(join(user, 'types.ts'), file);
-    const guide = fencedBlocks('docs/guides/app.md').find(({ run }) => run)!;
+    const guide = fencedBlocks('docs/guides/tutorial.md').find(({ run }) => run)!;
     writeFileSync(join(user, 'guide.ts'), guide.code);
     const options = {
       module: 'nodenext',

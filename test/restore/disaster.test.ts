@@ -19,7 +19,7 @@ import { runHere } from '../support/cli.ts';
 import { numbers } from './kit.ts';
 
 const unused = new Set(
-  fencedBlocks('docs/guides/when-all-is-lost.md').filter(({ language }) => language !== 'text'),
+  fencedBlocks('docs/guides/disaster-recovery.md').filter(({ language }) => language !== 'text'),
 );
 
 describe.skipIf(NO_PYTHON)('when all is lost', { timeout: 90_000 }, () => {

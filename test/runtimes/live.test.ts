@@ -17,7 +17,7 @@ const TABLE = 'CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, text TE
 const timeout = 120_000;
 
 function sample(words: string): string {
-  return fencedBlocks('docs/guides/live.md').find(({ code }) => code.includes(words))!.code;
+  return fencedBlocks('docs/guides/live-queries.md').find(({ code }) => code.includes(words))!.code;
 }
 
 async function browser(): Promise<(url: string) => Promise<BrowserPage>> {

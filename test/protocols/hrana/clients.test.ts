@@ -314,7 +314,7 @@ describe('Hrana 3 over a WebSocket', () => {
 test("the guide's first sample", async () => {
   const { code } = documents()
     .flatMap(fencedBlocks)
-    .find(({ file }) => file === 'docs/coming-from-libsql.md')!;
+    .find(({ file }) => file === 'docs/migrating-from-libsql.md')!;
   const args = ['--input-type=module', '-e', code.replace('http://127.0.0.1:4001', node.url)];
   const options = { cwd: import.meta.dirname, env: { QUORLITE_TOKEN: TOKEN } };
   expect((await promisify(execFile)(process.execPath, args, options)).stdout).toBe('1\n');
