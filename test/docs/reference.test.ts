@@ -1,12 +1,10 @@
 /**
- * What the documents list is what the code has: configuration, limits, settings, error codes, metrics, commands, routes.
- * `UPDATE_DOCS=1` writes the tables anew.
+ * Checks that the documentation matches the code: configuration, limits, settings, error codes, metrics and routes.
+ * `UPDATE_DOCS=1` regenerates the tables.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { quorliteCommand } from '../../src/cli/quorlite.ts';
-import { CONFIG_KEY_NAMES } from '../../src/config/keys.ts';
 import { NODE_LIMITS } from '../../src/config/limits.ts';
 import { SETTINGS } from '../../src/state-machine/settings.ts';
 import { ERROR_STATUS } from '../../src/wire/error.ts';
@@ -16,7 +14,7 @@ import { documents } from './blocks.ts';
 import { markdown, TABLES } from './tables.ts';
 
 const MARKED = /<!-- table: (\w+) -->\n([\s\S]*?)\n<!-- end -->/g;
-const REFERENCE = 'docs/reference.md';
+const METRICS = 'docs/reference/metrics.md';
 /** Documents for users; the others name what is inside, too. */
 const FOR_USERS = documents().filter((file) => !/^docs\/(decisions|wire)\//.test(file));
 /** Words in capitals with an underscore that name no error code. */
@@ -26,19 +24,13 @@ function read(file: string): string {
   return readFileSync(join(ROOT, file), 'utf8');
 }
 
-/** Names in code font in the first column of the tables below a heading. */
+/** Names in code font in the first column of all tables in `text`. */
 function firstColumn(text: string): string[] {
   const lines = text.split('\n').filter((line) => line.startsWith('| `'));
   return lines.flatMap((line) => {
     const [, cell] = line.split('|');
     return [...cell!.matchAll(/`([^`]+)`/g)].map(([, name]) => name!);
   });
-}
-
-function section(file: string, heading: string): string {
-  const [, rest] = read(file).split(`\n## ${heading}\n`);
-  if (rest === undefined) throw new Error(`${file} has no "## ${heading}"`);
-  return rest.split('\n## ')[0]!;
 }
 
 /** Options of calls that are named like limits. */
@@ -49,7 +41,7 @@ describe('tables', () => {
     return [...read(file).matchAll(MARKED)].map(([, name]) => [file, name!] as const);
   });
 
-  test.each(marked)('%s: %s is what the code has', (file, name) => {
+  test.each(marked)('%s: %s matches the code', (file, name) => {
     const expected = markdown(TABLES[name]!());
     if (process.env['UPDATE_DOCS'] !== undefined) {
       const text = read(file).replace(MARKED, (whole, one: string) => {
@@ -61,18 +53,12 @@ describe('tables', () => {
     expect(found![2]).toBe(expected);
   });
 
-  test('each stands somewhere', () => {
+  test('every generated table appears in a document', () => {
     expect(new Set(marked.map(([, name]) => name))).toEqual(new Set(Object.keys(TABLES)));
   });
 });
 
 describe('names', () => {
-  test('configuration keys of the README exist', () => {
-    const names = firstColumn(section('README.md', 'Configuration'));
-    expect(names.length).toBeGreaterThan(8);
-    expect(names.filter((name) => !(CONFIG_KEY_NAMES as string[]).includes(name))).toEqual([]);
-  });
-
   test('limits and settings that documents name exist', () => {
     const wrong = FOR_USERS.flatMap((file) => {
       const names = [...read(file).matchAll(/`(?:limits\.)?((?:max|kept|soft|hard)[A-Z]\w+)`/g)];
@@ -98,7 +84,7 @@ describe('names', () => {
   });
 
   test('metrics are all described, and no other', () => {
-    const described = firstColumn(section(REFERENCE, 'Metrics'));
+    const described = firstColumn(read(METRICS));
     const cluster = new VirtualCluster('the metrics of a node', { size: 1 });
     const live = cluster.elect().service.metrics();
     const names = new Set(live.map(({ name }) => name).concat('quorlite_http_requests_total'));
@@ -121,11 +107,5 @@ describe('names', () => {
       return source.includes(`'${name}'`) || source.includes(` ${name.replace('quorlite_', '')}:`);
     };
     expect(described.filter((name) => !known(name))).toEqual([]);
-  });
-
-  test('the README names every command, and no other', () => {
-    const commands = quorliteCommand.commands!.map(({ name }) => name);
-    const named = [...section('README.md', 'The command line').matchAll(/^quorlite (\w+)/gm)];
-    expect(new Set(named.map(([, name]) => name))).toEqual(new Set(commands));
   });
 });

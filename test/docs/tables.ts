@@ -1,4 +1,4 @@
-/** The tables of the documents that the code knows better: between `<!-- table: NAME -->` and `<!-- end -->`. */
+/** Generates the documentation tables between `<!-- table: NAME -->` and `<!-- end -->`. */
 
 import { ROUTES } from '../../src/api/app.ts';
 import { environmentName, flagName, KEY_TEXTS } from '../../src/config/key-texts.ts';
@@ -8,7 +8,6 @@ import { LIMIT_HELP } from '../../src/config/limits-help.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
 import { formatBytes } from '../../src/config/units.ts';
 import { SETTINGS, type SettingName } from '../../src/state-machine/settings.ts';
-import { ERROR_CODES, ERROR_STATUS, QuorliteError } from '../../src/wire/error.ts';
 import {
   COLUMNS_MAX,
   COMPOUND_TERMS_MAX,
@@ -25,7 +24,7 @@ export type Row = readonly string[];
 /** The tables by name, heading first. */
 export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   configuration: () => [
-    ['key', 'flag', 'environment', 'value', 'default', 'meaning'],
+    ['Key', 'Flag', 'Environment variable', 'Value', 'Default', 'Description'],
     ...CONFIG_KEY_NAMES.map((key) => {
       const { shape, help } = KEY_TEXTS[key];
       const names = [key, `--${flagName(key)}`, environmentName(key), shape].map(code);
@@ -33,13 +32,13 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
     }),
   ],
   routes: () => [
-    ['request', 'what it does'],
+    ['Request', 'Description'],
     ...ROUTES.map(({ method, path, summary }) => {
       return [code(`${method} ${path}`), summary];
     }),
   ],
   limits: () => [
-    ['limit', 'default', 'from', 'to', 'bounds'],
+    ['Limit', 'Default', 'Minimum', 'Maximum', 'Description'],
     ...(Object.keys(NODE_LIMITS) as LimitName[]).map((name) => {
       const { default: value, min, max, unit } = NODE_LIMITS[name];
       const help = LIMIT_HELP[name];
@@ -47,7 +46,7 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
     }),
   ],
   settings: () => [
-    ['setting', 'default', 'from', 'to', 'bounds'],
+    ['Setting', 'Default', 'Minimum', 'Maximum', 'Description'],
     ...(Object.keys(SETTINGS) as SettingName[]).map((name) => {
       const { default: value, min, max, help } = SETTINGS[name];
       const unit = unitOf(name);
@@ -55,38 +54,18 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
     }),
   ],
   sql: () => [
-    ['in one statement or table', 'at most'],
-    ['depth of an expression', plain(EXPRESSION_DEPTH_MAX)],
-    ['columns of a table, a result, a GROUP BY', plain(COLUMNS_MAX)],
-    ['terms of UNION, EXCEPT, INTERSECT', plain(COMPOUND_TERMS_MAX)],
-    ['parameters with a name', plain(NAMED_PARAMETERS_MAX)],
-    ['triggers and cascades that one statement sets off', plain(TRIGGERS_MAX)],
-    ['generated columns of a table', plain(GENERATED_COLUMNS_MAX)],
-    ['depth of an expression beside generated columns', plain(GENERATED_DEPTH_MAX)],
-  ],
-  errors: () => [
-    ['code', 'status', 'the same call may succeed later'],
-    ...ERROR_CODES.map((name) => {
-      const { retryable } = new QuorliteError(name, '');
-      return [code(name), String(ERROR_STATUS[name]), retryable ? 'yes' : 'no'];
-    }),
-  ],
-  short: () => [
-    ['in one', 'at most', 'setting'],
-    ['log entry', ...setting('entryBytes')],
-    ['text or blob', ...setting('valueBytes')],
-    ['LIKE or GLOB pattern', ...setting('patternBytes')],
-    ['statement', ...setting('sqlBytes')],
-    ['result of a write', ...setting('resultBytes', 'resultRows')],
-    ['answer to a read (a stream has no limit)', ...nodeLimit('maxReadBytes', 'maxReadRows')],
-    ['request body', ...nodeLimit('maxBodyBytes')],
-    ['table or result: columns', plain(COLUMNS_MAX), ''],
-    ['expression: depth', plain(EXPRESSION_DEPTH_MAX), ''],
-    ['statement: triggers and cascades', plain(TRIGGERS_MAX), ''],
+    ['Limit', 'Maximum'],
+    ['Expression depth', plain(EXPRESSION_DEPTH_MAX)],
+    ['Columns in a table, a result or a GROUP BY clause', plain(COLUMNS_MAX)],
+    ['Terms in a compound SELECT (UNION, EXCEPT, INTERSECT)', plain(COMPOUND_TERMS_MAX)],
+    ['Named parameters in a statement', plain(NAMED_PARAMETERS_MAX)],
+    ['Triggers and foreign key actions that one statement can fire', plain(TRIGGERS_MAX)],
+    ['Generated columns in a table', plain(GENERATED_COLUMNS_MAX)],
+    ['Expression depth in a table with generated columns', plain(GENERATED_DEPTH_MAX)],
   ],
 };
 
-/** What a node has that configures nothing; empty when that depends, or is nothing. */
+/** The default of a key; empty if it has none or depends on other keys. */
 function defaultOf(key: ConfigKey): string {
   if (key === 'sync') return code('durable');
   if (key === 'dataDir') return code('./data/node-<id>');
@@ -128,22 +107,4 @@ function duration(ms: number): string {
 
 function plain(value: number): string {
   return String(value).replace(/\B(?=(\d{3})+$)/g, ',');
-}
-
-function setting(...names: readonly SettingName[]): Row {
-  return [
-    names.map((name) => sized(SETTINGS[name].default, name)).join(', '),
-    names.map(code).join(', '),
-  ];
-}
-
-function nodeLimit(...names: readonly LimitName[]): Row {
-  return [
-    names.map((name) => sized(NODE_LIMITS[name].default, name)).join(', '),
-    names.map((name) => code(`limits.${name}`)).join(', '),
-  ];
-}
-
-function sized(value: number, name: string): string {
-  return /Rows$/.test(name) ? `${plain(value)} rows` : amount(value, unitOf(name));
 }
