@@ -38,7 +38,7 @@ describe.skipIf(!INSTALLED)(
 
     test('locks: holders and who waits; a release lets the next one in', async () => {
       const db = served.client;
-      await shows('Nobody holds a lock');
+      await shows('No locks are held');
       const ttlMs = 600_000;
       await db.lock(ODD, { owner: '<b>billing</b>', ttlMs });
       const next = db.lock(ODD, { owner: 'reports', waitMs: Infinity, ttlMs });
@@ -46,14 +46,14 @@ describe.skipIf(!INSTALLED)(
         await db.semaphore('imports', 2, { owner, ttlMs });
       await db.lock('long'.repeat(60), { ttlMs });
       await column('Holder').toEqual(['<b>billing</b>', 'worker-1', 'worker-2', 'unnamed']);
-      await column('Waiting').toEqual(['reports', 'nobody', 'nobody', 'nobody']);
+      await column('Waiting').toEqual(['reports', 'none', 'none', 'none']);
       const moments = [0, 1].map((i) => page.locator('time').nth(i).getAttribute('datetime'));
       const [since, until] = (await Promise.all(moments)).map((text) => Date.parse(text!));
       expect([Math.abs(Date.now() - since!) < ttlMs, Math.round((until! - since!) / 1000)]).toEqual(
         [true, 600],
       );
       await looksGood(page, 'locks');
-      await named('searchbox', 'Locks that begin with').fill('a/b?');
+      await named('searchbox', 'Filter locks by prefix').fill('a/b?');
       await column('Key').toEqual([ODD]);
       await remove('Release', ODD);
       await next;
@@ -98,23 +98,23 @@ describe.skipIf(!INSTALLED)(
       const member = db.consume('orders', 'shipping', { ttlMs: 600_000 });
       await member.next();
       await follow('Topics');
-      await column('Events kept').toEqual(['2', '1,500']);
+      await column('Events retained').toEqual(['2', '1,500']);
       await column('Waiting').toEqual(['1,499']);
       await looksGood(page, 'topics');
       await member.return!();
       await remove('Delete', 'orders/shipping');
-      await shows('There is no group');
+      await shows('No consumer groups');
       await follow('orders');
       await column('Value').toEqual(Array.from({ length: 100 }, (_, i) => String(1499 - i)));
       await follow('All topics');
-      await enter('Any topic', ODD);
+      await enter('Topic name', ODD);
       await column('Value').toEqual(['2', '1']);
       await press('Pause');
       await db.notify(ODD, '<b>\u2028');
-      await enter('New event, as JSON', '{');
+      await enter('New event (JSON)', '{');
       await shows('BAD_REQUEST');
       await press('Resume');
-      await enter('New event, as JSON', '{"id": 7}');
+      await enter('New event (JSON)', '{"id": 7}');
       await column('Value').toEqual(['{"id": 7}', '"<b>\u2028"', '2', '1']);
       await looksGood(page, 'topic');
     });
@@ -138,7 +138,7 @@ describe.skipIf(!INSTALLED)(
       await once(receiver, 'listening');
       const url = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/hook`;
       await db.webhooks.set('search', { url, secret: 'a secret of this test, and a long one' });
-      await enter('Tables, with commas between them', 'books');
+      await enter('Tables (comma-separated)', 'books');
       await shows('Nothing has changed yet');
       await db.batch(`INSERT INTO books VALUES (1, '<i>Emma', 9); INSERT INTO other VALUES (1);
       UPDATE books SET pages = 474; DELETE FROM books`);

@@ -86,7 +86,7 @@ describe.skipIf(!INSTALLED)(
       await type('n', '9223372036854775808');
       await texts('.cell-field p').toEqual([
         expect.stringContaining('hexadecimal'),
-        'This exceeds 64 bits.',
+        'The integer exceeds 64 bits.',
       ]);
       expect(await named('button', 'Show statement').isDisabled()).toBe(true);
       expect(await named('textbox', 'Value of half').count()).toBe(0);
@@ -104,7 +104,7 @@ describe.skipIf(!INSTALLED)(
       expect(await stored(all)).toEqual([
         ['00FF', '9223372036854775807', '', '5.0', '4611686018427387903'],
       ]);
-      await press('Row 1, whole', 'Edit');
+      await press('Open row 1', 'Edit');
       await choose("Type of it's ?", 'null');
       await type('n', '-9223372036854775808');
       await type('__proto__', '6');
@@ -112,7 +112,7 @@ describe.skipIf(!INSTALLED)(
       expect(await stored(all)).toEqual([
         ['00FF', '-9223372036854775808', null, '6.0', '-4611686018427387904'],
       ]);
-      await run('Row 1, whole', 'Delete', 'Run');
+      await run('Open row 1', 'Delete', 'Run');
       await shows('No rows.');
     });
 
@@ -120,7 +120,7 @@ describe.skipIf(!INSTALLED)(
       const other = (set: string) => served.client.execute(`UPDATE books SET ${set} WHERE id = 1`);
       const first = 'SELECT title, pages FROM books WHERE id = 1';
       await open('books');
-      await press('Row 1, whole', 'Edit');
+      await press('Open row 1', 'Edit');
       await type('title', "Emma's");
       await other("title = 'BOOK 1'");
       await press('Show statement', 'Run');
@@ -131,7 +131,7 @@ describe.skipIf(!INSTALLED)(
       await run('Show statement', 'Run');
       expect(await stored(first)).toEqual([["Emma's", 77]]);
       await other('pages = 76');
-      await press('Row 1, whole', 'Delete');
+      await press('Open row 1', 'Delete');
       await shows('pages is now: 76');
       await looksGood(page, 'row statement');
       await other('pages = 78');
@@ -139,7 +139,7 @@ describe.skipIf(!INSTALLED)(
       await shows('pages is now: 78');
       await served.client.execute('DELETE FROM books WHERE id = 1');
       await press('Run');
-      await shows('This row is gone');
+      await shows('This row no longer exists');
       await run('Close');
     });
 
@@ -159,7 +159,7 @@ describe.skipIf(!INSTALLED)(
         };
         undefined;
       }`);
-      await run('Show statement', 'Run', 'Ask again');
+      await run('Show statement', 'Run', 'Retry');
       expect(await stored("SELECT note FROM books WHERE title = 'Once'")).toEqual([['new']]);
     });
 
@@ -167,7 +167,7 @@ describe.skipIf(!INSTALLED)(
       const rest = 'SELECT rowid, hex(bad), hex(nul), length(large), r, inf, empty FROM raw';
       const before = await stored(rest);
       await open('raw');
-      await press('Row 1, whole', 'Edit');
+      await press('Open row 1', 'Edit');
       await type('lines', 'a\nb');
       await texts('role=alert').toEqual([]);
       await run('Show statement', 'Run');
@@ -182,12 +182,12 @@ describe.skipIf(!INSTALLED)(
       ] as const) {
         await open(table, kind);
         await run('Add a row', 'Show statement', 'Run');
-        await run('Row 1, whole', 'Delete', 'Run');
+        await run('Open row 1', 'Delete', 'Run');
         await shows('No rows.');
       }
       await open('titles', ' view');
       expect(await named('button', 'Add a row').count()).toBe(0);
-      await press('Row 1, whole');
+      await press('Open row 1');
       await texts('dialog button').toEqual(['']);
     });
   },

@@ -47,16 +47,16 @@ describe.skipIf(!INSTALLED)(
       await enter('root', { rights: ['admin'] }, 'tokens');
       await press('New token');
       await named('textbox', 'Name').fill('root');
-      await press('Make token');
+      await press('Create token');
       await shows('a token named root already');
       await named('textbox', 'Name').fill('billing');
       await named('combobox', 'Rights').selectOption('write');
-      await page.locator('text="Narrow it to names"').click();
+      await page.locator('text="Restrict to names"').click();
       await named('textbox', 'Tables').fill('shop_*\n a, b\n');
       await page.locator('text="Limits"').click();
-      await named('spinbutton', 'Rows of an answer').fill('500');
+      await named('spinbutton', 'Rows per response').fill('500');
       await looksGood(page, 'new token');
-      await press('Make token');
+      await press('Create token');
       const token = (await named('status', 'Token').textContent())!;
       await press('Copy', 'Done');
       await texts('td[data-heading="Name"]').toEqual(['billing', 'root']);
@@ -73,7 +73,7 @@ describe.skipIf(!INSTALLED)(
       await shows('your own token');
       await press('Revoke');
       await signIn(page, token);
-      await shows('Your token does not open this view');
+      await shows('Your token has no access to this view');
       await press('Signed in as billing');
       await texts('dialog dd').toEqual([
         'billing',
@@ -98,7 +98,7 @@ describe.skipIf(!INSTALLED)(
       await texts('.card h2').toEqual(['Export']);
       await visit('Changes', 'Listening');
       await served.client.tokens.revoke('reader');
-      await shows('The token is not valid any more');
+      await shows('The token was revoked or has expired');
       expect(await page.evaluate('sessionStorage.length')).toBe(0);
     });
 
@@ -127,7 +127,7 @@ describe.skipIf(!INSTALLED)(
       await visit('Locks', 'shop/a', 'Release other');
       await follow('Caches');
       await visit('carts', 'ada');
-      await visit('Topics', 'There is no group');
+      await visit('Topics', 'No consumer groups');
       await visit('orders', 'Listening');
     });
   },

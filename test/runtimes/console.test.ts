@@ -47,7 +47,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await looksGood(page, 'sign-in');
     await signIn(page, TOKEN);
     await page.locator('.member').nth(2).waitFor();
-    expect(await textOf(page, '.fact-lead')).toBe('1 voter may fail while writes go on.');
+    expect(await textOf(page, '.fact-lead')).toBe('The cluster tolerates 1 voter failure.');
     await looksGood(page, 'cluster');
     await page.reload();
     await page.locator('.member').first().waitFor();
@@ -78,7 +78,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     expect(await textOf(page, '.place mark')).toBe('paegs');
     await page.locator('#sql-text').fill('DELETE FROM books WHERE pages > 1');
     await page.locator(button('Explain')).click();
-    expect(await textOf(page, '.plan')).toContain('SCAN books reads all rows');
+    expect(await textOf(page, '.plan')).toContain('SCAN books full scan');
     await runSql(page, 'SELECT count(*) AS n FROM books');
     await page.locator('.result td >> text="250"').waitFor();
     await page.close();
@@ -103,7 +103,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     await page.locator('text="rows 201 to 250"').waitFor();
     expect(await page.locator(button('Next page')).isDisabled()).toBe(true);
     await looksGood(page, 'tables');
-    await page.locator(button('Row 1, whole')).click();
+    await page.locator(button('Open row 1')).click();
     expect(await textOf(page, 'role=dialog')).toContain('title');
     await page.keyboard.press('Escape');
     await page.locator(button('Structure')).click();
@@ -117,8 +117,8 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     const page = await served.open('log');
     const written = page.locator('.entry-title >> text="INSERT INTO notes VALUES (?, ?)"');
     await written.click();
-    expect(await textOf(page, '.entry[open] .params')).toBe('1: text of 8, 2: integer');
-    await page.locator('role=checkbox[name="values of parameters"]').click();
+    expect(await textOf(page, '.entry[open] .params')).toBe('1: text (length 8), 2: integer');
+    await page.locator('role=checkbox[name="show parameter values"]').click();
     await written.click();
     expect(await textOf(page, '.entry[open] .params')).toBe('1 = "a secret", 2 = 9');
     await looksGood(page, 'log');
@@ -166,7 +166,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
 
   test('copies: a snapshot on the disk, a file that SQLite opens', async () => {
     const page = await served.open('backup');
-    await page.locator(button('Take a snapshot')).click();
+    await page.locator(button('Write a checkpoint')).click();
     await page.locator('text=/written at index \\d+/').waitFor();
     const download = page.waitForEvent('download');
     await page.locator(button('Export')).click();
@@ -186,17 +186,17 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
     const id = /\d/.exec((await next.getAttribute('aria-label')) ?? '')![0];
     await next.click();
     await page.locator(`role=dialog >> ${button(`Make node ${id} the leader`)}`).click();
-    await page.locator(`.summary >> text="node ${id} leads"`).waitFor();
+    await page.locator(`.summary >> text="leader: node ${id}"`).waitFor();
 
     const gone = id === '3' ? '2' : '3';
     await page.locator(button(`Remove node ${gone}`)).click();
     const sure = page.locator(`role=dialog >> ${button(`Remove node ${gone}`)}`);
-    expect(await textOf(page, 'role=dialog')).toContain('afterwards no voter may fail');
+    expect(await textOf(page, 'role=dialog')).toContain('will tolerate no voter failure');
     await looksGood(page, 'removal');
     expect(await sure.isDisabled()).toBe(true);
     await page.locator('role=dialog >> role=textbox').fill(`remove node ${gone}`);
     await sure.click();
-    await page.locator('.fact-lead >> text="No voter may fail."').waitFor();
+    await page.locator('.fact-lead >> text="Writes stop if any voter fails."').waitFor();
     expect(await page.locator('.member').count()).toBe(2);
 
     // The page outlives its node, and knows where to go on.

@@ -58,12 +58,12 @@ describe('quorum', () => {
 
   test('what is bad about a change is said', () => {
     expect(ahead('VVV', { type: 'remove', id: 1 }).warnings).toEqual([
-      'It leads: another node takes over first.',
-      'It serves this page, which then shows what it had.',
-      'Fault tolerance goes down: afterwards no voter may fail, or writes stop.',
+      'The node is the leader. It transfers leadership first.',
+      'The node serves this console, which will show stale data.',
+      'Fault tolerance decreases: the cluster will tolerate no voter failure.',
     ]);
     expect(ahead('VVV', { type: 'add', id: 4, voter: true }).warnings).toEqual([
-      '4 voters can lose no more of them than 3 can.',
+      '4 voters tolerate no more failures than 3.',
     ]);
     expect(ahead('VVVL', { type: 'remove', id: 4 }).warnings).toEqual([]);
   });

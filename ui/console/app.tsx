@@ -89,7 +89,7 @@ function Main(): JSX.Element {
         (isOffered(view) ? (
           <Shown view={view} />
         ) : (
-          <p class="view soft">Your token does not open this view.</p>
+          <p class="view soft">Your token has no access to this view.</p>
         ))}
     </main>
   );
@@ -123,12 +123,12 @@ function Away({ view }: { readonly view: View }): JSX.Element {
   return (
     <div class="notice-box doubt away" role="alert">
       <p>
-        This node does not answer. It is asked again every second; what is shown is what it said
-        last.
+        This node is not responding. The console retries every second and shows the last known
+        state.
       </p>
       {others.length > 0 && (
         <p>
-          Go on at{' '}
+          Continue on{' '}
           {others.map(({ id, url }, i) => (
             <span key={id}>
               {i > 0 && ' or '}
@@ -148,7 +148,12 @@ function Head(): JSX.Element {
       <h1>Quorlite</h1>
       <Summary />
       <div class="row push head-buttons">
-        <button type="button" class="button icon" aria-label="Dark or light" onClick={switchTheme}>
+        <button
+          type="button"
+          class="button icon"
+          aria-label="Toggle dark mode"
+          onClick={switchTheme}
+        >
           <Icon name="theme" />
         </button>
         <OwnToken />
@@ -165,13 +170,13 @@ function Head(): JSX.Element {
 /** One line about the cluster. */
 function Summary(): JSX.Element {
   const status = cluster.value;
-  if (status === null) return <p class="soft summary">asking…</p>;
+  if (status === null) return <p class="soft summary">loading…</p>;
   const { leader, term, index, waiting } = status;
   if (!answering.value) {
     return (
       <p class="summary">
         <span class="chip doubt-text" style={termStyle(0)}>
-          no answer
+          not responding
         </span>
       </p>
     );
@@ -182,7 +187,7 @@ function Summary(): JSX.Element {
         class={leader === null ? 'chip doubt-text' : 'chip'}
         style={termStyle(leader === null ? 0 : term)}
       >
-        {leader === null ? waiting || 'no leader' : `node ${leader} leads`}
+        {leader === null ? waiting || 'no leader' : `leader: node ${leader}`}
       </span>
       <span class="soft roomy" aria-live="off">
         {`term ${term} · index `}

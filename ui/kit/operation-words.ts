@@ -12,7 +12,7 @@ export interface ShownOperation {
 const WITHOUT_TEXT: { readonly [op: string]: string } = {
   openSession: 'a client opens a session',
   closeSession: 'a client closes its session',
-  tick: 'what is due expires',
+  tick: 'expiry tick',
 };
 
 /** See the file's comment. Modules' operations have their names as `sql`. */

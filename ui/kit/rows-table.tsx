@@ -36,7 +36,7 @@ export function RowsTable(props: RowsTableProps): JSX.Element {
           <tr>
             {open && (
               <th scope="col">
-                <span class="hidden">Whole row</span>
+                <span class="hidden">Row details</span>
               </th>
             )}
             {columns.map((name, column) => (
@@ -59,7 +59,7 @@ export function RowsTable(props: RowsTableProps): JSX.Element {
                   <button
                     type="button"
                     class="row-number"
-                    aria-label={`Row ${i + 1}, whole`}
+                    aria-label={`Open row ${i + 1}`}
                     onClick={() => open(i)}
                   >
                     {i + 1}
@@ -75,7 +75,7 @@ export function RowsTable(props: RowsTableProps): JSX.Element {
       </table>
       {left > 0 && (
         <button type="button" class="button plain" onClick={() => setDrawn(drawn + 5 * ROWS)}>
-          Show more, {left} are left
+          Show more ({left} remaining)
         </button>
       )}
     </div>
@@ -90,7 +90,7 @@ function Cell(props: { readonly value: JsonValue; readonly numeric: boolean }): 
   return (
     <td
       class={numeric && kind === 'null' ? 'none number' : style}
-      title={cut ? 'cut: open the row' : undefined}
+      title={cut ? 'Truncated. Open the row to see the full value' : undefined}
     >
       {text}
     </td>

@@ -42,12 +42,12 @@ export function storedCell(kind: ValueKind, value: JsonValue): Cell {
 export function faultOf({ kind, text }: Cell): string {
   const bare = text.trim();
   if (kind === 'integer') {
-    if (!INTEGER.test(bare)) return 'Type a whole number, or choose another type.';
-    return BigInt.asIntN(64, BigInt(bare)) === BigInt(bare) ? '' : 'This exceeds 64 bits.';
+    if (!INTEGER.test(bare)) return 'Enter an integer, or choose another type.';
+    return BigInt.asIntN(64, BigInt(bare)) === BigInt(bare) ? '' : 'The integer exceeds 64 bits.';
   }
-  if (kind === 'real' && !REAL.test(bare)) return 'Type a number such as 1.5 or 2e10.';
+  if (kind === 'real' && !REAL.test(bare)) return 'Enter a number such as 1.5 or 2e10.';
   if (kind === 'blob' && bare.replace(/[\da-f]{2}|\s/gi, '') !== '') {
-    return 'Type two hexadecimal digits for each byte.';
+    return 'Enter two hexadecimal digits for each byte.';
   }
   return '';
 }

@@ -6,8 +6,8 @@ import type { LoggedCommand, LoggedEntry, LoggedParams, LoggedStatement } from '
 /** One line. */
 export function entryTitle(entry: LoggedEntry): string {
   const { kind, membership, commands = [], commandCount = 0 } = entry;
-  if (kind === 'empty') return 'a leader begins its term';
-  if (kind === 'level') return `the cluster has feature level ${entry.level}`;
+  if (kind === 'empty') return 'new leader term';
+  if (kind === 'level') return `feature level set to ${entry.level}`;
   if (membership !== undefined) return membershipText(membership);
   const first = commands[0];
   if (first === undefined) return 'no commands';
@@ -20,13 +20,13 @@ function membershipText({
   members = [],
   changes = [],
 }: NonNullable<LoggedEntry['membership']>): string {
-  if (type === 'found') return `the cluster is founded with ${nodes(members)}`;
-  if (type === 'leave') return 'the change of the members is complete';
+  if (type === 'found') return `cluster bootstrapped with ${nodes(members)}`;
+  if (type === 'leave') return 'membership change complete';
   const parts = changes.map((change) => {
-    if (change.type === 'remove') return `replica ${change.replica} leaves`;
+    if (change.type === 'remove') return `replica ${change.replica} is removed`;
     return `node ${change.id} becomes a ${change.type}`;
   });
-  return `a change of the members: ${parts.join(', ')}`;
+  return `membership change: ${parts.join(', ')}`;
 }
 
 function nodes(members: readonly { readonly id: number }[]): string {
@@ -38,9 +38,9 @@ function nodes(members: readonly { readonly id: number }[]): string {
 /** One line about a command. */
 export function commandTitle(command: LoggedCommand): string {
   const { op, statementCount } = command;
-  if (op === null) return 'bytes that nobody could read';
+  if (op === null) return 'undecodable command';
   const words = operationWords({ ...command, op });
-  if (op === 'txn') return `transaction of ${statementCount}: ${words}`;
+  if (op === 'txn') return `transaction (${statementCount}): ${words}`;
   return op === 'batch' ? `batch: ${words}` : words;
 }
 
@@ -61,7 +61,7 @@ export function paramsText(params: LoggedParams): string {
     .map(([name, { type, length, value }]) => {
       if (value !== undefined)
         return `${name} = ${typeof value === 'string' ? JSON.stringify(value) : fullText(value)}`;
-      return length === undefined ? `${name}: ${type}` : `${name}: ${type} of ${length}`;
+      return length === undefined ? `${name}: ${type}` : `${name}: ${type} (length ${length})`;
     })
     .join(', ');
 }

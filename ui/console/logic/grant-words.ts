@@ -14,13 +14,13 @@ export const SCOPE_LABELS: Readonly<Record<ScopeName, string>> = {
 
 /** Limits. */
 export const LIMIT_LABELS: Readonly<Record<keyof TokenLimits, string>> = {
-  readsPerSecond: 'Reads a second',
-  writesPerSecond: 'Writes a second',
-  callsPerSecond: 'Calls a second',
-  rows: 'Rows of an answer',
-  bytes: 'Bytes at a time',
-  timeMs: 'Query time, ms',
-  concurrency: 'Requests at once',
+  readsPerSecond: 'Reads per second',
+  writesPerSecond: 'Writes per second',
+  callsPerSecond: 'Calls per second',
+  rows: 'Rows per response',
+  bytes: 'Maximum bytes',
+  timeMs: 'Query time (ms)',
+  concurrency: 'Concurrent requests',
   connections: 'WebSockets',
   sessions: 'Sessions',
   liveQueries: 'Live queries',

@@ -87,13 +87,13 @@ export const CHARTS: readonly ChartSpec[] = [
     lines: [{ label: 'requests', metrics: ['http_requests_total'], rate: true }],
   },
   {
-    title: 'Behind the leader',
+    title: 'Replication lag',
     unit: 'ms',
-    per: 'at most',
+    per: 'upper bound',
     lines: [{ label: 'lag', metrics: ['replica_lag_ms'] }],
   },
   {
-    title: 'Waiting',
+    title: 'Pending requests',
     unit: 'count',
     per: 'now',
     lines: [
@@ -102,7 +102,7 @@ export const CHARTS: readonly ChartSpec[] = [
     ],
   },
   {
-    title: 'Between nodes',
+    title: 'Peer traffic',
     unit: 'bytes',
     per: 'per second',
     lines: [
@@ -111,7 +111,7 @@ export const CHARTS: readonly ChartSpec[] = [
     ],
   },
   {
-    title: 'On the disk',
+    title: 'Disk usage',
     unit: 'bytes',
     per: '',
     lines: [
@@ -120,13 +120,13 @@ export const CHARTS: readonly ChartSpec[] = [
     ],
   },
   {
-    title: 'Database',
+    title: 'Database size',
     unit: 'bytes',
     per: '',
     lines: [{ label: 'pages', metrics: ['pages'], factor: PAGE_BYTES }],
   },
   {
-    title: 'Memory of the engine',
+    title: 'SQLite memory',
     unit: 'bytes',
     per: '',
     lines: [

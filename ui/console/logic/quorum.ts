@@ -57,24 +57,29 @@ export function forecast(
       break;
     case 'promote':
       after = count(before.voters + 1, before.up + (member?.reachable ? 1 : 0));
-      if (!member?.reachable)
-        warnings.push('It is not reachable: it cannot take part in votes now.');
+      if (!member?.reachable) warnings.push('The node is unreachable and cannot vote.');
       break;
     case 'remove':
       if (member?.voter) after = count(before.voters - 1, before.up - (member.reachable ? 1 : 0));
-      if (change.id === leader) warnings.push('It leads: another node takes over first.');
-      if (change.id === self) warnings.push('It serves this page, which then shows what it had.');
+      if (change.id === leader)
+        warnings.push('The node is the leader. It transfers leadership first.');
+      if (change.id === self)
+        warnings.push('The node serves this console, which will show stale data.');
       break;
     case 'transfer':
       break;
   }
   if (after.voters > before.voters && after.spare === before.spare) {
-    warnings.push(`${after.voters} voters can lose no more of them than ${before.voters} can.`);
+    warnings.push(`${after.voters} voters tolerate no more failures than ${before.voters}.`);
   }
   if (after.spare < before.spare) {
     const left =
-      after.spare === 0 ? 'no voter' : after.spare === 1 ? 'one voter' : `${after.spare} voters`;
-    warnings.push(`Fault tolerance goes down: afterwards ${left} may fail, or writes stop.`);
+      after.spare === 0
+        ? 'no voter failure'
+        : after.spare === 1
+          ? '1 voter failure'
+          : `${after.spare} voter failures`;
+    warnings.push(`Fault tolerance decreases: the cluster will tolerate ${left}.`);
   }
   if (after.up < after.needed) {
     warnings.push(

@@ -65,7 +65,7 @@ export async function sendImport(
     for await (const lines of blocksIn(response.body!, '\n')) {
       for (const line of lines) if (line !== '') show(JSON.parse(line));
     }
-    if (!state.result && !state.error) throw new Error('the answer broke off');
+    if (!state.result && !state.error) throw new Error('the response was cut short');
   } catch (error) {
     show({ error: problemIn(error) });
   }

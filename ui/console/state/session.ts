@@ -96,10 +96,10 @@ export class ApiError extends Error {
 }
 
 const NO_ANSWER: Problem = {
-  title: 'No answer',
+  title: 'No response',
   status: 0,
   code: 'NO_ANSWER',
-  detail: 'this node does not answer',
+  detail: 'this node is not responding',
   outcome: 'unknown',
   retryable: true,
 };
@@ -147,8 +147,8 @@ async function problemOf(response: Response): Promise<Problem> {
   } catch {
     // Something in between answered, in its own words.
   }
-  const detail = `the answer was ${status} ${statusText}, not from a node`;
-  return { ...NO_ANSWER, title: 'Strange answer', status, code: 'STRANGE_ANSWER', detail };
+  const detail = `received ${status} ${statusText} from a server that is not a Quorlite node`;
+  return { ...NO_ANSWER, title: 'Unexpected response', status, code: 'STRANGE_ANSWER', detail };
 }
 
 /** A request with the token in use. A refused one leads back to the sign-in. */
@@ -160,8 +160,7 @@ export async function call(path: string, init: RequestInit = {}): Promise<Respon
     } catch (error) {
       if (!(error instanceof ApiError) || used !== token.peek()) throw error;
       const { status, code } = error.problem;
-      if (status === 401)
-        signOut('The token is not valid any more: it was revoked or has expired.');
+      if (status === 401) signOut('The token was revoked or has expired.');
       if (code !== 'RATE_LIMITED' || retries === RATE_RETRIES) throw error;
       await new Promise((resolve) => setTimeout(resolve, RATE_PAUSE_MS));
       if (used !== token.peek()) throw error;
@@ -200,6 +199,11 @@ export function problemIn(error: unknown): Problem {
   const aborted = error instanceof DOMException && error.name === 'AbortError';
   const detail = error instanceof Error ? error.message : String(error);
   return aborted
-    ? { ...NO_ANSWER, title: 'Cancelled', code: 'ABORTED', detail: 'cancelled here' }
+    ? {
+        ...NO_ANSWER,
+        title: 'Cancelled',
+        code: 'ABORTED',
+        detail: 'the request was cancelled in the browser',
+      }
     : { ...NO_ANSWER, title: 'Failed', code: 'FAILED', detail };
 }

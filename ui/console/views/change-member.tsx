@@ -19,11 +19,11 @@ const TITLES: { readonly [type in Change['type']]: (id: number) => string } = {
 };
 
 const MEANINGS: { readonly [type in Change['type']]: string } = {
-  add: 'It gets a copy of everything, then takes part.',
-  promote: 'It takes part in votes from then on: writes wait for a majority of one voter more.',
+  add: 'The node replicates all data, then joins the cluster.',
+  promote: 'The node becomes a voter and counts toward the quorum for writes and elections.',
   remove:
-    'It gets no further entries. Its disk keeps what it has; as a member it can only come back with a new one.',
-  transfer: 'The leader hands over once that node has everything. Writes wait for a moment.',
+    'The node stops receiving log entries. Its data stays on disk, but it can rejoin only with an empty data directory.',
+  transfer: 'The leader transfers leadership once that node has caught up. Writes pause briefly.',
 };
 
 interface DialogProps {
@@ -61,12 +61,12 @@ export function AddMember({ status, close }: DialogProps): JSX.Element {
   return (
     <Dialog title="Add a node" close={close}>
       <p>
-        Start it first, with the same <code class="mono">nodes</code> and secret as the others. It
-        gets a copy of everything, then takes part.
+        Start the node first, with the same <code class="mono">nodes</code> and secret as the
+        others. It replicates all data, then joins the cluster.
       </p>
       <div class="add-fields">
         <label class="labelled">
-          <span>Number</span>
+          <span>Node ID</span>
           <input
             class="field mono"
             type="number"
@@ -91,9 +91,9 @@ export function AddMember({ status, close }: DialogProps): JSX.Element {
           />
         </label>
       </div>
-      {isTaken && <p class="doubt-text">There is a member with this number.</p>}
+      {isTaken && <p class="doubt-text">A member with this ID already exists.</p>}
       <fieldset class="choices">
-        <legend class="hidden">Part</legend>
+        <legend class="hidden">Role</legend>
         <label class="choice">
           <input
             type="radio"
@@ -101,7 +101,7 @@ export function AddMember({ status, close }: DialogProps): JSX.Element {
             checked={voter.value}
             onChange={() => (voter.value = true)}
           />
-          Voter: counts for a quorum
+          Voter: counts toward the quorum
         </label>
         <label class="choice">
           <input
@@ -110,7 +110,7 @@ export function AddMember({ status, close }: DialogProps): JSX.Element {
             checked={!voter.value}
             onChange={() => (voter.value = false)}
           />
-          Learner: follows and serves reads
+          Learner: replicates and serves reads, does not vote
         </label>
       </fieldset>
       <Decide
@@ -191,7 +191,7 @@ function Decide(props: {
       {ahead.phrase !== '' && (
         <label class="labelled">
           <span>
-            Type <code class="mono">{ahead.phrase}</code> to go on
+            Type <code class="mono">{ahead.phrase}</code> to confirm
           </span>
           <input
             class="field mono"
@@ -226,8 +226,8 @@ function BeforeAfter({ ahead }: { readonly ahead: Forecast }): JSX.Element | nul
   if (before.voters === after.voters) return null;
   const lines: readonly (readonly [name: string, value: (quorum: Quorum) => string])[] = [
     ['Voters', ({ voters }) => String(voters)],
-    ['A write needs', ({ needed }) => plural(needed, 'voter')],
-    ['May fail', ({ spare }) => (spare === 0 ? 'none' : plural(spare, 'voter'))],
+    ['Quorum', ({ needed }) => plural(needed, 'voter')],
+    ['Failures tolerated', ({ spare }) => (spare === 0 ? 'none' : String(spare))],
     ['Reachable', ({ up }) => String(up)],
   ];
   return (
@@ -235,8 +235,8 @@ function BeforeAfter({ ahead }: { readonly ahead: Forecast }): JSX.Element | nul
       <thead>
         <tr>
           <td />
-          <th scope="col">now</th>
-          <th scope="col">then</th>
+          <th scope="col">Before</th>
+          <th scope="col">After</th>
         </tr>
       </thead>
       <tbody>

@@ -82,7 +82,7 @@ function MapNode(props: {
         n{id}
       </text>
       <text class="map-role" y="13">
-        {reachable ? role : 'away'}
+        {reachable ? role : 'down'}
       </text>
       <text class="map-fact" y={DISC + 18}>
         {matchIndex === null ? '' : `entry ${count(matchIndex)}`}

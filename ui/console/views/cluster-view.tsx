@@ -30,7 +30,7 @@ export function ClusterView(): JSX.Element {
   return (
     <section class="view cluster" aria-label="Cluster">
       {status === null ? (
-        <p class="soft">Asking the node…</p>
+        <p class="soft">Loading…</p>
       ) : (
         <>
           <div class="cluster-top">
@@ -52,14 +52,16 @@ export function ClusterView(): JSX.Element {
 function safetyOf({ voters, needed, spare, up }: Quorum): string {
   const down = voters - up;
   const left = up - needed;
-  if (left < 0) return 'No quorum: writes wait until more voters are back.';
+  if (left < 0) return 'No quorum: writes wait until more voters are reachable.';
   if (left > 0) {
     const more = down > 0 ? 'more ' : '';
-    return `${plural(left, `${more}voter`)} may fail while writes go on.`;
+    return `The cluster tolerates ${plural(left, `${more}voter failure`)}.`;
   }
   if (spare === 0)
-    return voters === 1 ? 'One voter: when it fails, writes stop.' : 'No voter may fail.';
-  return `${plural(down, 'voter is', 'voters are')} away: no other may fail.`;
+    return voters === 1
+      ? 'Single voter: writes stop if it fails.'
+      : 'Writes stop if any voter fails.';
+  return `${plural(down, 'voter is', 'voters are')} unreachable: writes stop if another fails.`;
 }
 
 function Facts({ status }: { readonly status: ClusterStatus }): JSX.Element {
@@ -85,7 +87,7 @@ function Facts({ status }: { readonly status: ClusterStatus }): JSX.Element {
         <dt>Leader</dt>
         <dd>
           {leader === null ? (
-            <span class="doubt-text">{waiting || 'none is known'}</span>
+            <span class="doubt-text">{waiting || 'unknown'}</span>
           ) : (
             `node ${leader}`
           )}
@@ -96,10 +98,10 @@ function Facts({ status }: { readonly status: ClusterStatus }): JSX.Element {
         <dd class="mono">{count(index)}</dd>
         <dt>Voters</dt>
         <dd>
-          {up} of {voters} reachable; a write needs {needed}
+          {up} of {voters} reachable; quorum is {needed}
         </dd>
-        <dt>Cluster id</dt>
-        <dd class="mono">{clusterId === '' ? 'not founded yet' : clusterId}</dd>
+        <dt>Cluster ID</dt>
+        <dd class="mono">{clusterId === '' ? 'not bootstrapped yet' : clusterId}</dd>
         {features !== undefined && (
           <>
             <dt>Feature level</dt>
@@ -107,21 +109,21 @@ function Facts({ status }: { readonly status: ClusterStatus }): JSX.Element {
               {features.level}
               {features.level < features.newest && (
                 <span class="doubt-text">
-                  {` (${features.newest} ${features.waiting || 'comes soon'})`}
+                  {` (level ${features.newest}: ${features.waiting || 'pending'})`}
                 </span>
               )}
             </dd>
           </>
         )}
-        <dt>As seen by</dt>
+        <dt>Reported by</dt>
         <dd>
           node {node}
-          {node === leader ? ', the leader' : ', which does not lead'}
+          {node === leader ? ' (leader)' : ' (not the leader)'}
         </dd>
       </dl>
       {waiting !== '' && leader !== null && (
         <p class="doubt-text">
-          Node {node} waits: {waiting}.
+          Node {node} is not ready: {waiting}.
         </p>
       )}
     </div>
@@ -167,25 +169,25 @@ function Member(props: {
       <span class="member-name">
         <strong>node {id}</strong>
         {self.value === id && <span class="soft"> serves this page</span>}
-        <span class="soft mono member-replica" title="replica">
+        <span class="soft mono member-replica" title="Replica ID">
           {replica}
         </span>
       </span>
       <span class={reachable ? (leads ? 'strong' : '') : 'doubt-text'}>
         {word}
-        {!voter && role !== 'learner' ? ', no vote' : ''}
+        {!voter && role !== 'learner' ? ', non-voting' : ''}
       </span>
       <span class="member-fact">
-        <span class="soft">log to </span>
+        <span class="soft">log index </span>
         <span class="mono">{matchIndex === null ? '—' : count(matchIndex)}</span>
       </span>
       <span class="member-fact">
-        <span class="soft">{leads ? 'confirmed ' : 'heard '}</span>
+        <span class="soft">{leads ? 'confirmed ' : 'last seen '}</span>
         <span class="mono">{lagMs === null || !reachable ? '—' : `${duration(lagMs)} ago`}</span>
       </span>
       <span class="member-url">
         {url === '' ? (
-          <span class="soft">cannot be dialled</span>
+          <span class="soft">no URL</span>
         ) : (
           <a href={`${url}/`} rel="noreferrer" class="mono">
             {url.replace(/^https?:\/\//, '')}

@@ -67,11 +67,11 @@ export function CountersView(): JSX.Element {
       <article class="card">
         <h2>Counters</h2>
         <p>
-          Integers by name, kept beside the tables.{' '}
-          {all !== null && `There ${all === 1 ? 'is 1' : `are ${count(all)}`} on this node.`}
+          Named integers, stored separately from tables.{' '}
+          {all !== null && `This node has ${count(all)}.`}
         </p>
         {!mayList('counters') && (
-          <p class="soft">Your token has {granted('counters').join(', ')}.</p>
+          <p class="soft">Your token can access {granted('counters').join(', ')}.</p>
         )}
         <form
           class="row"

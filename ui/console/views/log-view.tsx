@@ -91,7 +91,7 @@ function Controls({ answer }: { readonly answer: LogAnswer | null }): JSX.Elemen
           Go
         </button>
       </form>
-      <label class="choice push" title="Values are data of users: look only when you must">
+      <label class="choice push" title="Parameter values can contain sensitive user data">
         <input
           type="checkbox"
           checked={values.value}
@@ -99,7 +99,7 @@ function Controls({ answer }: { readonly answer: LogAnswer | null }): JSX.Elemen
             values.value = event.currentTarget.checked;
           }}
         />
-        values of parameters
+        show parameter values
       </label>
     </header>
   );
@@ -109,11 +109,11 @@ function Range({ answer }: { readonly answer: LogAnswer }): JSX.Element {
   const { first, last, commit, applied } = answer;
   return (
     <p class="soft log-range">
-      The log of this node holds <span class="mono">{count(first)}</span> to{' '}
-      <span class="mono">{count(last)}</span>; committed to{' '}
-      <span class="mono">{count(commit)}</span>, applied to{' '}
+      This node's log holds entries <span class="mono">{count(first)}</span> to{' '}
+      <span class="mono">{count(last)}</span>; committed up to{' '}
+      <span class="mono">{count(commit)}</span>, applied up to{' '}
       <span class="mono">{count(applied)}</span>.
-      {first > 1 && ' What is older is in its checkpoints.'}
+      {first > 1 && ' Older entries were compacted into checkpoints.'}
       <span class="legend" aria-hidden="true">
         <i class="entry-cell open" /> written <i class="entry-cell full" /> committed{' '}
         <i class="entry-cell dot" /> applied
@@ -146,7 +146,7 @@ function Entry(props: { readonly entry: LoggedEntry; readonly answer: LogAnswer 
         <div class="entry-body">
           <p class="soft">
             {word} · term {count(term)} · {bytes(entry.bytes)}
-            {wallMs !== undefined && ` · SQL saw ${new Date(wallMs).toISOString()}`}
+            {wallMs !== undefined && ` · SQL time ${new Date(wallMs).toISOString()}`}
           </p>
           {commands.map((command, i) => (
             <Command key={String(i)} command={command} />
@@ -182,7 +182,7 @@ function Command({ command }: { readonly command: LoggedCommand }): JSX.Element 
           <pre class="mono">
             {sql}
             {sqlLength !== undefined && (
-              <span class="soft"> … {count(sqlLength)} characters in all</span>
+              <span class="soft"> … {count(sqlLength)} characters in total</span>
             )}
           </pre>
           {params !== undefined && (

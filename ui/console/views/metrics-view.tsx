@@ -12,8 +12,8 @@ export function MetricsView(): JSX.Element {
   return (
     <section class="view metrics" aria-label="Metrics">
       <p class="soft">
-        Of node {self.value ?? '…'}, read every two seconds while this page is looked at; kept in it
-        for ten minutes. <code class="mono">/metrics</code> has them for Prometheus.
+        Metrics of node {self.value ?? '…'} for the last ten minutes, sampled every two seconds
+        while this tab is visible. Prometheus can scrape them at <code class="mono">/metrics</code>.
       </p>
       <div class="charts">
         {CHARTS.map((spec) => (
@@ -35,21 +35,21 @@ function All(): JSX.Element | null {
   return (
     <section aria-labelledby="all-title" class="all-metrics">
       <header class="view-head">
-        <h2 id="all-title">All of them</h2>
+        <h2 id="all-title">All metrics</h2>
         <label class="choice push">
-          <span class="soft">with</span>
+          <span class="soft">filter</span>
           <input
             class="field"
             type="search"
             value={filter.value}
-            aria-label="Only metrics with this in their name or help"
+            aria-label="Filter metrics by name or description"
             onInput={(event) => {
               filter.value = event.currentTarget.value;
             }}
           />
         </label>
       </header>
-      <div class="grid-box all-box" role="region" aria-label="All metrics" tabIndex={0}>
+      <div class="grid-box all-box" role="region" aria-label="Metric values" tabIndex={0}>
         <table class="grid">
           <thead>
             <tr>
@@ -57,7 +57,7 @@ function All(): JSX.Element | null {
               <th scope="col" class="number">
                 value
               </th>
-              <th scope="col">what it is</th>
+              <th scope="col">description</th>
             </tr>
           </thead>
           <tbody>
@@ -67,7 +67,7 @@ function All(): JSX.Element | null {
           </tbody>
         </table>
       </div>
-      {shown.length === 0 && <p class="soft">None has that.</p>}
+      {shown.length === 0 && <p class="soft">No metric matches.</p>}
     </section>
   );
 }

@@ -4,13 +4,13 @@ import type { Problem } from '../logic/api-types.ts';
 
 const FATE = {
   'not-applied': '',
-  applied: 'The write happened.',
-  unknown: 'Whether the write happened is not known.',
+  applied: 'The write was applied.',
+  unknown: 'The write may or may not have been applied.',
 };
 
 /** What to do where the API leaves it to who reads the code. */
 const ADVICE: { readonly [code: string]: string } = {
-  NO_QUORUM: 'Start more nodes. Until then stale reads are answered, and nothing is written.',
+  NO_QUORUM: 'Start more nodes. Without a quorum, stale reads work but writes fail.',
 };
 
 /** The error; `write` when it was one, so that its fate matters. */

@@ -23,8 +23,8 @@ export function Results(): JSX.Element {
     <div class="results" aria-live="polite" aria-busy={running.value !== null}>
       {shown.length === 0 && running.value === null && (
         <p class="soft results-empty">
-          Results stand here.
-          <span class="keys-only"> Control and Enter runs what is typed.</span>
+          Results appear here.
+          <span class="keys-only"> Press Ctrl+Enter to run.</span>
         </p>
       )}
       {shown.map((outcome, i) => (
@@ -47,7 +47,8 @@ function Result(props: { readonly outcome: Outcome; readonly named: boolean }): 
         <Failure outcome={outcome} />
       ) : (
         <>
-          {plan !== null && (plan.length === 0 ? <p>Nothing to plan.</p> : <Plan steps={plan} />)}
+          {plan !== null &&
+            (plan.length === 0 ? <p>This statement has no query plan.</p> : <Plan steps={plan} />)}
           {columns.length > 0 && (
             <RowsTable label="Rows" columns={names} rows={rows} open={setOpen} />
           )}
@@ -128,10 +129,10 @@ function Failure({ outcome }: { readonly outcome: Outcome }): JSX.Element {
       {again !== null && (
         <p class="row">
           <button type="button" class="button" onClick={again}>
-            Ask again
+            Retry
           </button>
           <span class="soft">
-            Under the same key: if it happened, this tells so and changes nothing.
+            The retry uses the same idempotency key, so the write is applied at most once.
           </span>
         </p>
       )}
@@ -163,7 +164,7 @@ function Plan({ steps }: { readonly steps: readonly PlanStep[] }): JSX.Element {
       {steps.map(({ id, text, scan, steps: inner }) => (
         <li key={id}>
           <span class={scan ? 'doubt-text' : ''}>{text}</span>
-          {scan && <span class="soft plan-note"> reads all rows</span>}
+          {scan && <span class="soft plan-note"> full scan</span>}
           {inner.length > 0 && <Plan steps={inner} />}
         </li>
       ))}

@@ -21,11 +21,11 @@ export function SchemaTree({ insert }: { readonly insert: (text: string) => void
   return (
     <div class="schema">
       <div class="row schema-head">
-        <span class="soft">{schemaKnown.value ? counted(tables.value) : 'reading…'}</span>
+        <span class="soft">{schemaKnown.value ? counted(tables.value) : 'loading…'}</span>
         <button
           type="button"
           class="button icon plain push"
-          aria-label="Read the schema again"
+          aria-label="Refresh schema"
           onClick={() => void refreshSchema()}
         >
           <Icon name="again" />
@@ -37,7 +37,7 @@ export function SchemaTree({ insert }: { readonly insert: (text: string) => void
           No tables yet.{' '}
           {mayChangeSchema() && (
             <button type="button" class="link" onClick={offerFirstTable}>
-              Begin with an example
+              Start with an example
             </button>
           )}
         </p>

@@ -40,7 +40,7 @@ export function SignIn(): JSX.Element {
         }}
       >
         <h1>Quorlite</h1>
-        <p class="soft">The console of the node at {location.host}.</p>
+        <p class="soft">Web console of the node at {location.host}.</p>
         {refusal.value !== '' && problem.value === null && <p role="status">{refusal.value}</p>}
         <label class="labelled">
           <span>API token</span>
@@ -59,8 +59,8 @@ export function SignIn(): JSX.Element {
         </label>
         {problem.value !== null && <ProblemNote problem={problem.value} />}
         <p id="token-help" class="soft">
-          A token of this cluster, a JWT, or its <code class="mono">secretApi</code>. It stays in
-          this tab and is sent to this node alone.
+          Enter a token, a JWT or the cluster's <code class="mono">secretApi</code>. It stays in
+          this tab and is sent only to this node.
         </p>
         <label class="choice">
           <input
@@ -70,10 +70,10 @@ export function SignIn(): JSX.Element {
               keep.value = event.currentTarget.checked;
             }}
           />
-          Keep it when the page is loaded again, until the tab is closed
+          Stay signed in until this tab is closed
         </label>
         <button type="submit" class="button primary" disabled={busy.value}>
-          {busy.value ? 'Asking…' : 'Sign in'}
+          {busy.value ? 'Signing in…' : 'Sign in'}
         </button>
       </form>
     </main>

@@ -21,10 +21,10 @@ import { Results } from './results.tsx';
 import { SchemaTree } from './schema-tree.tsx';
 
 const LEVELS: readonly (readonly [level: Level, means: string])[] = [
-  ['linearizable', 'the newest, a quorum is asked'],
-  ['session', 'at least what this page wrote'],
-  ['stale', 'what this node has, at once'],
-  ['bounded', 'this node, if it is not too far behind'],
+  ['linearizable', 'latest data, confirmed by a quorum'],
+  ['session', 'includes writes made in this tab'],
+  ['stale', 'local data, possibly out of date'],
+  ['bounded', 'local data, within a maximum lag'],
 ];
 
 const several = computed(() => statementsIn(sqlText.value).length > 1);
@@ -35,7 +35,7 @@ export function SqlView(): JSX.Element {
   return (
     <section class="view sql" aria-label="SQL">
       <div class="sql-side">
-        <div class="group" role="group" aria-label="Beside the editor">
+        <div class="group" role="group" aria-label="Sidebar">
           {(['schema', 'history'] as const).map((one) => (
             <button
               key={one}
@@ -66,7 +66,7 @@ export function SqlView(): JSX.Element {
         <SqlEditor
           value={sqlText}
           schema={completion}
-          label="SQL; Control and Enter runs it"
+          label="SQL editor. Press Control+Enter to run"
           onRun={(text) => void run(text)}
         />
         <Controls />
@@ -98,7 +98,7 @@ function Controls(): JSX.Element {
         Explain
       </button>
       <label class="choice">
-        <span class="soft">reads</span>
+        <span class="soft">consistency</span>
         <select
           class="field"
           value={level.value}
@@ -115,7 +115,7 @@ function Controls(): JSX.Element {
       </label>
       {level.value === 'bounded' && (
         <label class="choice">
-          <span class="soft">by at most</span>
+          <span class="soft">max lag</span>
           <input
             class="field mono lag-field"
             type="number"
@@ -138,7 +138,7 @@ function Controls(): JSX.Element {
               together.value = event.currentTarget.checked;
             }}
           />
-          all or nothing
+          as one transaction
         </label>
       )}
     </div>
@@ -147,7 +147,11 @@ function Controls(): JSX.Element {
 
 function History(): JSX.Element {
   if (past.value.length === 0) {
-    return <p class="soft side-empty">What you run is listed here until you leave the page.</p>;
+    return (
+      <p class="soft side-empty">
+        Statements that you run are listed here until you leave the page.
+      </p>
+    );
   }
   return (
     <ul class="history">

@@ -55,18 +55,18 @@ function Snapshot(): JSX.Element {
   const log = number('quorlite_log_bytes');
   return (
     <article class="card">
-      <h2>Snapshot</h2>
+      <h2>Checkpoint</h2>
       <p>
-        A checkpoint on the disk of node {self.value ?? '…'}: it starts from there, then replays the
-        log behind it. Nodes take them by themselves; taking one now makes the next start quicker
-        and frees log. It is not a backup, since it stays on that disk.
+        At startup, node {self.value ?? '…'} loads its latest checkpoint and replays the log after
+        it. Nodes write checkpoints automatically. Writing one now speeds up the next start and
+        allows log compaction. A checkpoint is not a backup: it stays on the node's disk.
       </p>
       <dl class="fact-list">
-        <dt>Newest at index</dt>
+        <dt>Latest index</dt>
         <dd class="mono">{index === null ? '—' : index === 0 ? 'none yet' : count(index)}</dd>
-        <dt>Checkpoints</dt>
+        <dt>Checkpoint size</dt>
         <dd class="mono">{size === null ? '—' : bytes(size)}</dd>
-        <dt>Log</dt>
+        <dt>Log size</dt>
         <dd class="mono">{log === null ? '—' : bytes(log)}</dd>
       </dl>
       {snapshotProblem.value !== null && <ProblemNote problem={snapshotProblem.value} />}
@@ -77,7 +77,7 @@ function Snapshot(): JSX.Element {
           disabled={taking.value}
           onClick={() => void takeSnapshot()}
         >
-          <Icon name="disk" /> {taking.value ? 'Writing…' : 'Take a snapshot'}
+          <Icon name="disk" /> {taking.value ? 'Writing…' : 'Write a checkpoint'}
         </button>
         {taken.value !== null && (
           <span class="soft" role="status">

@@ -39,8 +39,8 @@ export function BackupsCard(): JSX.Element {
       {status && <Stored {...status} />}
       {cluster.value && !status && (
         <p>
-          None are configured on this node. Set <code class="mono">backup</code> to a folder or an
-          S3 bucket in the configuration of each node.
+          Backups are not configured on this node. Set <code class="mono">backup</code> to a
+          directory or an S3 bucket in the configuration of each node.
         </p>
       )}
     </article>
@@ -61,18 +61,18 @@ function State(status: BackupStatus): JSX.Element {
       <dl class="fact-list">
         <dt>State</dt>
         <dd>{name === null ? 'no backup yet' : `backed up to index ${count(index)}, ${lag}`}</dd>
-        <dt>Place</dt>
+        <dt>Destination</dt>
         <dd class="mono">{to}</dd>
-        <dt>Written</dt>
+        <dt>Mode</dt>
         <dd>
-          {continuous ? 'continuously' : 'as full copies only'}
-          {node !== null && `, by node ${node}`}
+          {continuous ? 'continuous' : 'full backups only'}
+          {node !== null && `, written by node ${node}`}
         </dd>
-        <dt>Key</dt>
+        <dt>Encryption key</dt>
         <dd>{keys.join(', ') || 'not encrypted'}</dd>
-        <dt>Last copy</dt>
+        <dt>Last full backup</dt>
         <dd>{moment(copiedAt)}</dd>
-        <dt>Next copy</dt>
+        <dt>Next full backup</dt>
         <dd>{moment(nextCopyAt)}</dd>
         {provenMs !== null && (
           <>
@@ -93,16 +93,16 @@ function Stored({ copiedAt, copying }: BackupStatus): JSX.Element {
     <>
       <Table<BackupEntry>
         label="Backups"
-        none="There is none yet."
+        none="No backups yet."
         value={value && [...value.backups].reverse()}
         problem={problem}
         keyOf={({ name }) => name}
         columns={{
           Name: ({ name }) => <span class="mono name">{name}</span>,
-          'Restores from': ({ from }) => moment(from.time),
+          'Restorable from': ({ from }) => moment(from.time),
           Until: ({ to }) => moment(to.time),
-          Copies: ({ copies }) => copies.length,
-          Newest: ({ copies }) => bytes(copies.at(-1)?.bytes ?? 0),
+          'Full backups': ({ copies }) => copies.length,
+          'Latest size': ({ copies }) => bytes(copies.at(-1)?.bytes ?? 0),
           '': ({ name }) => (
             <button
               type="button"
@@ -120,7 +120,7 @@ function Stored({ copiedAt, copying }: BackupStatus): JSX.Element {
       {failure.value && <ProblemNote problem={failure.value} />}
       <DownloadRow of={archives}>
         <button type="button" class="button" disabled={isBusy} onClick={() => void backUp()}>
-          <Icon name="disk" /> {isBusy ? 'Copying…' : 'Back up now'}
+          <Icon name="disk" /> {isBusy ? 'Backing up…' : 'Back up now'}
         </button>
       </DownloadRow>
     </>

@@ -10,11 +10,14 @@ import { tables } from '../../state/schema.ts';
 import { Choice, DownloadRow } from './parts.tsx';
 
 const FORMS = {
-  sqlite: ['SQLite file', 'Any SQLite opens it.'],
-  sql: ['SQL', 'A dump, as sqlite3 writes and reads it.'],
-  csv: ['CSV', 'It comes back equal, NULL and empty texts too. Not for spreadsheets.'],
-  spreadsheet: ['CSV for spreadsheets', 'An apostrophe keeps texts from becoming formulas.'],
-  jsonl: ['JSON lines', 'An object for each row.'],
+  sqlite: ['SQLite file', 'A standard SQLite database file.'],
+  sql: ['SQL', 'A SQL dump that the sqlite3 shell can read.'],
+  csv: ['CSV', 'Distinguishes NULL from empty strings, for re-import. Not for spreadsheets.'],
+  spreadsheet: [
+    'CSV for spreadsheets',
+    'Prefixes strings that look like formulas with an apostrophe.',
+  ],
+  jsonl: ['JSON lines', 'One JSON object per row.'],
 } as const;
 
 const exports = new Download();
@@ -37,7 +40,7 @@ export function ExportCard(): JSX.Element {
   return (
     <article class="card">
       <h2>Export</h2>
-      <p>The database or a table as it is at one moment, while writes go on.</p>
+      <p>Download a consistent copy of the database or of one table. Writes continue meanwhile.</p>
       <div class="fields">
         <Choice
           label="Format"

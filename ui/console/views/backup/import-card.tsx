@@ -14,30 +14,26 @@ import { Choice, UnderWay } from './parts.tsx';
 type Option = readonly [name: string, label: string, values: string | { [value: string]: string }];
 
 const CSV_OPTIONS: readonly Option[] = [
-  ['table', 'Into the table', 'named as the file'],
-  ['existing', 'If it is there', { '': 'Append', replace: 'Replace it' }],
-  ['header', 'Header', { '': 'Find out', true: 'The first line', false: 'No header' }],
+  ['table', 'Target table', 'the file name'],
+  ['existing', 'If the table exists', { '': 'Append', replace: 'Replace' }],
+  ['header', 'Header', { '': 'Detect', true: 'First line', false: 'No header' }],
   ['skipLines', 'Skip lines', '0'],
-  ['types', 'Types', 'guessed, or zip=TEXT,…'],
-  ['null', 'NULL is', 'an empty field'],
+  ['types', 'Types', 'inferred, or zip=TEXT,…'],
+  ['null', 'NULL value', 'an empty field'],
   [
     'delimiter',
     'Delimiter',
-    { '': 'Find out', ',': 'Comma', ';': 'Semicolon', '\t': 'Tab', '|': 'Bar' },
+    { '': 'Detect', ',': 'Comma', ';': 'Semicolon', '\t': 'Tab', '|': 'Pipe' },
   ],
   ['decimal', 'Decimal mark', { '': '1234.5', '.': '1,234.5', ',': '1.234,5' }],
   ['encoding', 'Encoding', 'utf-8'],
-  ['quotes', 'Quotes', { '': 'Enclose fields', false: 'Mean nothing' }],
+  ['quotes', 'Quotes', { '': 'Enclose fields', false: 'Are literal' }],
 ];
 const SQL_OPTIONS: readonly Option[] = [
-  ['existing', 'Existing tables', { '': 'Refuse', append: 'Append', replace: 'Replace them' }],
-  ['allowDangling', 'Dangling foreign keys', { '': 'Refuse', true: 'Allow' }],
+  ['existing', 'Existing tables', { '': 'Reject', append: 'Append', replace: 'Replace' }],
+  ['allowDangling', 'Dangling foreign keys', { '': 'Reject', true: 'Allow' }],
 ];
-const RESTART: Option = [
-  'restart',
-  'An unfinished import',
-  { '': 'Go on with it', true: 'Restart' },
-];
+const RESTART: Option = ['restart', 'Unfinished import', { '': 'Resume', true: 'Restart' }];
 
 /** The card. */
 export function ImportCard(): JSX.Element {
@@ -49,7 +45,7 @@ export function ImportCard(): JSX.Element {
     <article class="card broad">
       <h2>Import</h2>
       <p>
-        A SQLite file, a dump or other SQL, CSV or TSV. You see what it holds before anything is
+        Import a SQLite file, a SQL dump or script, CSV or TSV. You see a preview before anything is
         written.
       </p>
       <div class="row">
@@ -140,7 +136,7 @@ function Outcome({ file, choices, dryRun, progress, result, error }: ImportState
         total={progress?.totalRows ?? 0}
         cancel={cancelImport}
       >
-        {progress ? `${progress.phase}, ${plural(progress.rows, 'row')}` : 'sending'}
+        {progress ? `${progress.phase}, ${plural(progress.rows, 'row')}` : 'uploading'}
       </UnderWay>
     );
   }
@@ -186,7 +182,7 @@ function Plan({ tables, limits, notes, preview, index }: ImportResult): JSX.Elem
   return (
     <>
       <Table<ImportTable>
-        label="Tables of the file"
+        label="Tables in the file"
         none="The file has no tables."
         value={tables}
         problem={null}
@@ -200,7 +196,7 @@ function Plan({ tables, limits, notes, preview, index }: ImportResult): JSX.Elem
       />
       {preview && index === null && (
         <RowsTable
-          label="The first rows"
+          label="First rows"
           columns={preview.columns.map(({ name }) => name)}
           rows={preview.rows}
           head={(name, i) => (

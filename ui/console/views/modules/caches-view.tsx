@@ -15,10 +15,10 @@ import { List } from './lists.tsx';
 import { Granted, Head, LineForm, useRemovals } from './parts.tsx';
 
 const KINDS = {
-  durable: { label: 'Durable', about: 'Kept on disk with the tables.', metrics: 'cache' },
+  durable: { label: 'Durable', about: 'Stored on disk with the tables.', metrics: 'cache' },
   volatile: {
     label: 'Volatile',
-    about: 'Kept in the memory of the nodes alone.',
+    about: 'Stored only in memory.',
     metrics: 'volatile',
   },
 } as const;
@@ -64,7 +64,7 @@ function AllCaches({ kind }: { readonly kind: Kind }): JSX.Element {
   return (
     <>
       <Head title={`${label} caches`} figures={figures}>
-        {about} Hits and misses are those of this node.
+        {about} Hits and misses are counted on this node.
       </Head>
       <div class="group">
         {Object.entries(KINDS).map(([one, { label }]) => (
@@ -109,7 +109,7 @@ function AllCaches({ kind }: { readonly kind: Kind }): JSX.Element {
               button({
                 action: 'Clear',
                 name: cache,
-                consequence: 'All its entries go, on all nodes.',
+                consequence: 'Deletes all entries of this cache on all nodes.',
                 path: pathOf(kind, cache),
               }),
           }}
@@ -146,7 +146,7 @@ function OneCache({ kind, cache }: { readonly kind: Kind; readonly cache: string
             button({
               action: 'Delete',
               name: key,
-              consequence: 'The entry goes, on all nodes.',
+              consequence: 'Deletes the entry on all nodes.',
               path: pathOf(kind, cache, key),
             }),
         }}
@@ -172,7 +172,7 @@ function Value(props: {
   if (!entry) {
     return (
       <Dialog title="Entry" close={close}>
-        {problem ? <ProblemNote problem={problem} /> : <p>It has expired, or was removed.</p>}
+        {problem ? <ProblemNote problem={problem} /> : <p>The entry has expired or was deleted.</p>}
       </Dialog>
     );
   }

@@ -34,7 +34,7 @@ const GAP: Line = {
   op: 'gap',
   table: '',
   key: '',
-  values: 'Earlier changes went before they were shown.',
+  values: 'Earlier changes expired before they could be shown.',
 };
 
 interface Webhook {
@@ -54,11 +54,11 @@ export function ChangesView(): JSX.Element {
     setFilter({ tables: text.trim().replaceAll(/\s*,\s*/g, ','), asked: asked + 1 });
   return (
     <div class="view module changes">
-      <Head title="Change feed" figures={{ kept: 'change_bytes' }}>
-        What transactions change from now on: the latest {PAGE} rows, newest first.
+      <Head title="Change feed" figures={{ retained: 'change_bytes' }}>
+        Row changes as they are committed. Shows the latest {PAGE}, newest first.
       </Head>
       <LineForm
-        label="Tables, with commas between them"
+        label="Tables (comma-separated)"
         action="Follow"
         example="all tables"
         optional
@@ -114,7 +114,7 @@ function Webhooks(): JSX.Element {
         value={value?.webhooks ?? null}
         problem={problem}
         label="Webhooks"
-        none="There is no webhook. db.webhooks.set(name, { url, secret }) makes one."
+        none="No webhooks. Create one with db.webhooks.set(name, { url, secret })."
         keyOf={({ name }) => name}
         columns={{
           Name: ({ name }) => <span class="mono strong name">{name}</span>,

@@ -30,7 +30,7 @@ export function Table<T>(props: TableProps<T> & Watched<readonly T[]>): JSX.Elem
   return (
     <>
       {problem && <ProblemNote problem={problem} />}
-      {!problem && !value?.length && <p class="soft no-entries">{value ? none : 'asking…'}</p>}
+      {!problem && !value?.length && <p class="soft no-entries">{value ? none : 'loading…'}</p>}
       {value !== null && value.length > 0 && (
         <table class="listing" aria-label={label}>
           <thead>
@@ -96,7 +96,7 @@ export function List<T>(props: ListProps<T>): JSX.Element {
   const entries = value?.[field] ?? null;
   const isFull = entries !== null && entries.length >= size;
   const none =
-    trail.length > 0 ? 'There are no more.' : prefix ? 'None begins with that.' : props.none;
+    trail.length > 0 ? 'No more results.' : prefix ? 'Nothing matches this prefix.' : props.none;
   return (
     <div class="part">
       <div class="view-head">
@@ -104,7 +104,7 @@ export function List<T>(props: ListProps<T>): JSX.Element {
         {within !== '' && (
           <select
             class="field"
-            aria-label={`${label} of your token`}
+            aria-label={`${label} that your token can access`}
             onChange={(event) => {
               setWithin(event.currentTarget.value);
               setTrail([]);
@@ -120,8 +120,8 @@ export function List<T>(props: ListProps<T>): JSX.Element {
         <input
           type="search"
           class="field push"
-          aria-label={`${label} that begin with`}
-          placeholder="begins with…"
+          aria-label={`Filter ${field} by prefix`}
+          placeholder="prefix…"
           value={prefix}
           onInput={(event) => {
             setPrefix(event.currentTarget.value);

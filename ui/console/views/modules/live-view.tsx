@@ -34,7 +34,9 @@ export function LiveView(): JSX.Element {
   const [{ sql, asked }, setQuery] = useState({ sql: '', asked: 0 });
   return (
     <div class="view module live">
-      <Head title="Live query">It runs again whenever a table that it reads has changed.</Head>
+      <Head title="Live query">
+        The result updates whenever a table that the query reads changes.
+      </Head>
       <LineForm
         label="Query"
         action="Watch"
@@ -58,7 +60,7 @@ function Watching({ sql }: { readonly sql: string }): JSX.Element {
   const columns = value?.columns.map(({ name }) => name) ?? [];
   return (
     <div class="part">
-      {problem ? <ProblemNote problem={problem} /> : !value && <p class="soft">asking…</p>}
+      {problem ? <ProblemNote problem={problem} /> : !value && <p class="soft">loading…</p>}
       {value && (
         <>
           <div class="view-head">

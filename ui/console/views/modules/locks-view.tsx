@@ -20,8 +20,8 @@ export function LocksView(): JSX.Element {
   const { version, dialog, button } = useRemovals();
   return (
     <div class="view module locks">
-      <Head title="Who holds what">
-        A holder renews its lease while it lives. A semaphore has a row for each holder.
+      <Head title="Distributed locks">
+        A holder renews its lease while it runs. A semaphore has one row per holder.
       </Head>
       <List<Holder>
         label="Locks"
@@ -29,21 +29,21 @@ export function LocksView(): JSX.Element {
         path="v1/locks?consistency=stale&"
         version={version}
         everyMs={1000}
-        none="Nobody holds a lock. Take one with db.lock(key), or with .lock KEY in the shell."
+        none="No locks are held. Acquire one with db.lock(key), or with .lock KEY in the shell."
         keyOf={({ token }) => token}
         nameOf={({ key }) => key}
         columns={{
           Key: ({ key }) => <span class="mono strong name">{key}</span>,
           Holder: ({ owner }) => <span class={owner ? 'name' : 'soft'}>{owner || 'unnamed'}</span>,
-          Token: ({ token }) => token,
+          'Fencing token': ({ token }) => token,
           Since: ({ since }) => momentOf(since),
-          'Lease until': ({ since, heldMs, leftMs }) => momentOf(since + heldMs + leftMs),
+          'Lease expires': ({ since, heldMs, leftMs }) => momentOf(since + heldMs + leftMs),
           Waiting: waitersOf,
           '': ({ key, token }) =>
             button({
               action: 'Release',
               name: key,
-              consequence: `The next in the queue gets the lock. The holder of token ${token} works on until its next renewal, but transactions that name the lock fail at once.`,
+              consequence: `The next waiter acquires the lock. The holder of fencing token ${token} keeps running until its next renewal, but its transactions that require the lock fail immediately.`,
               path: `v1/locks/${encodeURIComponent(key)}?token=${token}`,
             }),
         }}
@@ -62,7 +62,7 @@ function momentOf(wallMs: number): JSX.Element {
 }
 
 function waitersOf({ waiting, waiters }: Holder): JSX.Element {
-  if (waiting === 0) return <span class="soft">nobody</span>;
+  if (waiting === 0) return <span class="soft">none</span>;
   const more = waiting - waiters.length;
   return (
     <span class="name doubt-text">

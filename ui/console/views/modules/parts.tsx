@@ -53,7 +53,7 @@ export function Granted(props: {
 }): JSX.Element {
   return (
     <p class="name">
-      Your token has{' '}
+      Your token can access{' '}
       {granted(props.list).map((name, i) => (
         <span key={name} class="mono">
           {i > 0 && ', '}

@@ -51,8 +51,8 @@ function AllTopics(): JSX.Element {
   const canList = prefixesOf('topics').length > 0;
   return (
     <>
-      <Head title="Topics and groups" figures={FIGURES}>
-        Every listener gets every event; of a group, one member does.
+      <Head title="Topics and consumer groups" figures={FIGURES}>
+        Every listener receives every event. In a consumer group, each event goes to one member.
       </Head>
       {!mayList('topics') && <Granted list="topics" linkOf={(name) => linkTo('topics', name)} />}
       {canList && (
@@ -62,18 +62,18 @@ function AllTopics(): JSX.Element {
           path="v1/topics?consistency=stale&"
           version={0}
           everyMs={EVERY_MS}
-          none={`No topic has events.${may('write') ? ' Open one below and publish the first.' : ''}`}
+          none={`No topic has events.${may('write') ? ' Open one below to publish an event.' : ''}`}
           keyOf={({ topic }) => topic}
           columns={{
             Topic: linkOf,
-            'Events kept': ({ events }) => count(events),
+            'Events retained': ({ events }) => count(events),
             'Oldest index': ({ oldest }) => count(oldest),
             'Newest index': ({ newest }) => count(newest),
           }}
         />
       )}
       <LineForm
-        label="Any topic"
+        label="Topic name"
         action="Open"
         example="orders"
         submit={(name) => go('topics', name)}
@@ -85,20 +85,20 @@ function AllTopics(): JSX.Element {
           path="v1/groups?consistency=stale&"
           version={version}
           everyMs={EVERY_MS}
-          none="There is no group. One begins with db.consume(topic, group)."
+          none="No consumer groups. Create one with db.consume(topic, group)."
           keyOf={({ topic, group }) => `${topic}/${group}`}
           columns={{
             Topic: linkOf,
             Group: ({ group }) => <span class="mono name">{group}</span>,
             Waiting: ({ waiting }) => count(waiting),
-            Taken: ({ taken }) => count(taken),
+            'In progress': ({ taken }) => count(taken),
             Gaps: ({ gaps }) => <span class={gaps > 0 ? 'doubt-text' : ''}>{count(gaps)}</span>,
             '': ({ topic, group }) =>
               button({
                 action: 'Delete',
                 name: `${topic}/${group}`,
                 consequence:
-                  'The cluster forgets which events the group has handled. A member that still runs begins it anew, and may get all of them again.',
+                  'Deletes the group and its progress. A member that is still running recreates the group and may receive all retained events again.',
                 path: `${pathOf(topic)}/groups/${encodeURIComponent(group)}`,
               }),
           }}
@@ -122,15 +122,10 @@ function OneTopic({ topic }: { readonly topic: string }): JSX.Element {
   return (
     <>
       <Head title={topic}>
-        Its latest events as they come, newest first. <a href={linkTo('topics')}>All topics</a>
+        The latest events as they arrive, newest first. <a href={linkTo('topics')}>All topics</a>
       </Head>
       {may('write') && (
-        <LineForm
-          label="New event, as JSON"
-          action="Publish"
-          example='{"id": 7}'
-          submit={publish}
-        />
+        <LineForm label="New event (JSON)" action="Publish" example='{"id": 7}' submit={publish} />
       )}
       {refusal && <ProblemNote problem={refusal} write />}
       {mayList('topics', topic) ? (
@@ -170,13 +165,15 @@ function Events({
       <Table<StreamEvent>
         {...events}
         label="Events"
-        none="Listening. This topic keeps no events."
+        none="Listening. This topic has no retained events."
         keyOf={({ id }) => id!}
         columns={{
-          Id: ({ id, event }) => event ?? id,
+          ID: ({ id, event }) => event ?? id,
           Value: ({ data, event }) =>
             event ? (
-              <span class="doubt-text name">Earlier events went before they were shown.</span>
+              <span class="doubt-text name">
+                Earlier events expired before they could be shown.
+              </span>
             ) : (
               <span class="mono name wide">{data}</span>
             ),

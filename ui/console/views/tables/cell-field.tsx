@@ -72,7 +72,7 @@ function placeholderOf(
   { fallback, key, required }: SchemaColumn,
   { kind, longBytes }: Cell,
 ): string {
-  if (longBytes) return `${bytes(longBytes)}, kept unless you type`;
+  if (longBytes) return `${bytes(longBytes)}, unchanged unless you type`;
   if (kind === 'default') return fallback ?? (key > 0 ? 'key' : required ? 'required' : 'NULL');
-  return { null: 'NULL', text: 'empty text', blob: 'no bytes', integer: '', real: '' }[kind];
+  return { null: 'NULL', text: 'empty string', blob: 'empty blob', integer: '', real: '' }[kind];
 }

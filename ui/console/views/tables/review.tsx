@@ -46,11 +46,11 @@ export function Review(props: {
       >{`${withLiterals(statement)};`}</pre>
       {problem ? (
         <ProblemNote problem={problem} write>
-          {isInDoubt && <p>Ask again: it happens only once.</p>}
+          {isInDoubt && <p>It is safe to retry: the change is applied at most once.</p>}
         </ProblemNote>
       ) : (
         <p class="soft">
-          It applies to one row. Triggers, foreign keys and conflict clauses act as usual.
+          The statement changes one row. Triggers, foreign keys and conflict clauses apply as usual.
         </p>
       )}
       <div class="dialog-foot">
@@ -64,7 +64,7 @@ export function Review(props: {
           // The second half of a double click was meant for the button that stood here.
           onClick={(event) => event.detail < 2 && void run()}
         >
-          {isInDoubt ? 'Ask again' : 'Run'}
+          {isInDoubt ? 'Retry' : 'Run'}
         </button>
       </div>
     </>

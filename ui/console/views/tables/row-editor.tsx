@@ -34,7 +34,8 @@ export type RowChange =
     };
 
 const DEFAULT: Cell = { kind: 'default', text: '' };
-const GONE = 'This row is gone: somebody deleted it or changed its key. Nothing was written.';
+const GONE =
+  'This row no longer exists: another client deleted it or changed its key. Nothing was written.';
 const IGNORED = 'Nothing was written: a trigger or a conflict clause may have ignored the change.';
 
 /** The window; `close` gets the answer when something was written. */
@@ -90,7 +91,7 @@ export function RowEditor(props: {
   }
 
   return (
-    <Dialog title={`${change.verb} a row of ${table.name}`} close={() => close()} wide holdsWork>
+    <Dialog title={`${change.verb} a row in ${table.name}`} close={() => close()} wide holdsWork>
       {note !== '' && (
         <p class="notice-box doubt conflict" role="alert">
           {note}
@@ -100,12 +101,12 @@ export function RowEditor(props: {
         <ProblemNote problem={problem}>
           <p>
             <button type="button" class="link" onClick={() => void read()}>
-              Read the row again
+              Reload the row
             </button>
           </p>
         </ProblemNote>
       )}
-      {step === 'reading' && !problem && <p class="soft">reading…</p>}
+      {step === 'reading' && !problem && <p class="soft">loading…</p>}
       {(step === 'form' || (step === 'gone' && edits.size > 0)) && (
         <>
           <div>
@@ -173,5 +174,5 @@ function newsOf(
     return [`${columns[i]!.name} is now: ${words || 'empty'}`];
   });
   if (lines.length === 0) return '';
-  return ['Somebody changed this row meanwhile. Nothing was written.', ...lines].join('\n');
+  return ['Another client changed this row. Nothing was written.', ...lines].join('\n');
 }

@@ -11,7 +11,7 @@ export function Structure({ table }: { readonly table: SchemaTable }): JSX.Eleme
         <table class="grid mono">
           <thead>
             <tr>
-              {['column', 'type', 'key', 'null', 'default'].map((name) => (
+              {['column', 'type', 'key', 'nullable', 'default'].map((name) => (
                 <th key={name} scope="col">
                   {name}
                 </th>

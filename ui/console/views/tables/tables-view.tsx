@@ -76,12 +76,12 @@ export function TablesView(): JSX.Element {
             <p>
               {hasAllTables()
                 ? 'This database has no tables yet.'
-                : 'None of the tables of your token exists.'}
+                : 'None of the tables that your token can access exists.'}
             </p>
             {mayChangeSchema() && (
               <p>
                 <a href={linkTo('sql')} onClick={offerFirstTable}>
-                  Make one with SQL
+                  Create one with SQL
                 </a>{' '}
                 {may('admin') && (
                   <>
@@ -125,7 +125,7 @@ function Table({ table }: { readonly table: SchemaTable }): JSX.Element {
     <div class="table-main">
       <header class="view-head">
         <h2 class="mono">{name}</h2>
-        <div class="group" role="group" aria-label="What is shown">
+        <div class="group" role="group" aria-label="Table view">
           {(['rows', 'structure'] as const).map((one) => (
             <button
               key={one}
@@ -179,9 +179,8 @@ function Table({ table }: { readonly table: SchemaTable }): JSX.Element {
             <span role="status" class="strong">
               {written}
             </span>
-            {kind === 'view' && 'A view has no key: pages are counted, and later ones cost more. '}
-            What this node has now, without waiting.{' '}
-            {isWritable && 'Open a row by its number to edit or delete it.'}
+            {kind === 'view' && 'Views are paginated with OFFSET, so later pages are slower. '}
+            Stale read from this node. {isWritable && 'Click a row number to edit or delete it.'}
           </p>
           {change && <RowEditor table={table} change={change} close={finish} />}
         </>
@@ -220,7 +219,7 @@ function Pager({ shown }: { readonly shown: Page | null }): JSX.Element {
         <button
           type="button"
           class="button icon"
-          aria-label="Page before"
+          aria-label="Previous page"
           disabled={first}
           onClick={() => turnTo('back')}
         >
@@ -236,12 +235,7 @@ function Pager({ shown }: { readonly shown: Page | null }): JSX.Element {
           <Icon name="next" />
         </button>
       </div>
-      <button
-        type="button"
-        class="button icon"
-        aria-label="Read again"
-        onClick={() => turnTo('stay')}
-      >
+      <button type="button" class="button icon" aria-label="Refresh" onClick={() => turnTo('stay')}>
         <Icon name="again" />
       </button>
     </div>
@@ -283,7 +277,7 @@ function Rows(props: {
       />
       {open !== null && (
         <RowDialog
-          title={`A row of ${table.name}`}
+          title={`Row in ${table.name}`}
           columns={table.columns}
           types={types}
           row={open.row}

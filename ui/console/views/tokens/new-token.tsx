@@ -18,11 +18,12 @@ const LIFETIMES = [
   ['', 'never'],
 ] as const;
 const RIGHTS: Readonly<Record<string, string>> = {
-  read: 'It reads, and changes nothing.',
-  write: 'It reads and writes. Unless narrowed, it also changes the schema.',
-  observe: 'It reads, and feeds an observer with a copy of the whole database.',
-  'observe, write': 'It feeds an observer with a copy of the whole database, and writes.',
-  admin: 'It may do everything: also tokens, members, imports, backups and restores.',
+  read: 'Read-only access.',
+  write: 'Read and write access. Includes schema changes unless the token is restricted to names.',
+  observe: 'Read access, and replication of the whole database to an observer (read replica).',
+  'observe, write':
+    'Read and write access, and replication of the whole database to an observer (read replica).',
+  admin: 'Full access, including tokens, membership, imports, backups and restores.',
 };
 
 /** The window; `sent` is called whenever the list may have changed. */
@@ -89,7 +90,7 @@ export function NewToken({
           {problem && (
             <ProblemNote problem={problem} write>
               {problem.outcome === 'unknown' && (
-                <p>If the list has it, revoke it and make another.</p>
+                <p>If the token appears in the list, revoke it and create another.</p>
               )}
             </ProblemNote>
           )}
@@ -98,7 +99,7 @@ export function NewToken({
               Cancel
             </button>
             <button type="submit" class="button primary" disabled={isBusy}>
-              Make token
+              Create token
             </button>
           </div>
         </form>
@@ -114,10 +115,10 @@ function Bounds({ canNarrow }: { readonly canNarrow: boolean }): JSX.Element {
   return (
     <>
       <details class="more" hidden={!canNarrow}>
-        <summary>Narrow it to names</summary>
+        <summary>Restrict to names</summary>
         <p class="soft">
-          One name a line; <code class="mono">shop_*</code> stands for all that begin so. With any
-          name, the token gets only what is named here.
+          One name per line; <code class="mono">shop_*</code> matches all names with that prefix. If
+          you enter any name, the token can access only the names listed here.
         </p>
         <fieldset class="fields" disabled={!canNarrow}>
           {Object.entries(SCOPE_LABELS).map(([name, label]) => (
@@ -181,12 +182,12 @@ function ShownOnce({
     } catch {
       // A page without TLS has no clipboard.
       getSelection()?.selectAllChildren(box.current!);
-      setNote('Selected: copy it yourself.');
+      setNote('The token is selected. Copy it manually.');
     }
   }
   return (
     <>
-      <p>Copy it now. It is shown only once: the cluster keeps only what checks it.</p>
+      <p>Copy the token now. It is shown only once, because the cluster does not store it.</p>
       <output ref={box} class="mono definition" aria-label="Token">
         {token}
       </output>

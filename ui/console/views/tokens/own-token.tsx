@@ -38,7 +38,7 @@ export function OwnToken(): JSX.Element | null {
               </Fragment>
             ))}
           </dl>
-          <p class="soft">The console offers only what this token may do.</p>
+          <p class="soft">The console shows only the views and actions that this token allows.</p>
         </Dialog>
       )}
     </>

@@ -19,10 +19,10 @@ export function TokensView(): JSX.Element {
   const own = holder.value;
   return (
     <div class="view module tokens">
-      <Head title="Who may do what">
+      <Head title="Access tokens">
         {own?.kind === 'open'
-          ? 'This node has no secretApi and lets everybody in. Tokens count once it has one.'
-          : 'Give each program and each person a token that opens only what they need.'}
+          ? 'This node has no secretApi and does not require authentication. Tokens take effect once secretApi is set.'
+          : 'Give each application and each user a token with only the access they need.'}
       </Head>
       <div class="row">
         <button type="button" class="button primary" onClick={() => setMaking(true)}>
@@ -33,13 +33,13 @@ export function TokensView(): JSX.Element {
         label="Tokens"
         path="v1/tokens?"
         version={version + attempts}
-        none="There is no token yet."
+        none="No tokens yet."
         keyOf={({ name }) => name}
         columns={{
           Name: ({ name }) => <span class="mono strong name">{name}</span>,
           Rights: ({ rights }) => rights.join(', '),
           'Limited to': Bounds,
-          Made: ({ createdAt }) => <span class="name">{dateOf(createdAt)}</span>,
+          Created: ({ createdAt }) => <span class="name">{dateOf(createdAt)}</span>,
           Expires: ({ expiresAt }) => <span class="name">{dateOf(expiresAt)}</span>,
           '': ({ name }) =>
             button({
@@ -47,8 +47,8 @@ export function TokensView(): JSX.Element {
               name,
               consequence:
                 own?.kind === 'token' && own.name === name
-                  ? 'This is your own token: you will be signed out. It cannot be brought back.'
-                  : 'It ends at all nodes, with its connections and streams. It cannot be brought back.',
+                  ? 'This is your own token: you will be signed out. This cannot be undone.'
+                  : 'Revokes the token on all nodes and closes its connections and streams. This cannot be undone.',
               path: `v1/tokens/${encodeURIComponent(name)}`,
             }),
         }}
