@@ -24,7 +24,7 @@ const STATES: readonly {
     name: 'in a scenario, with a failed node',
     async go(page) {
       await page.locator('text="×4"').first().click();
-      await page.locator('.scenario-menu select').selectOption('a bit rots');
+      await page.locator('.scenario-menu select').selectOption('log corruption');
       // Back at that moment the time stands still, as the list does under the pointer.
       await page.locator('.event >> text=/refuses to start/').first().click();
       await page.locator('.node.failed').click();

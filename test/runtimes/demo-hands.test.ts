@@ -34,9 +34,9 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
   afterAll(() => demo?.close());
 
   test.each([
-    ['Lose it', /a message from n\d to n\d is lost/],
-    ['Delay it', /a message from n\d to n\d is delayed by 1.5 s/],
-    ['Double it', /a message from n\d to n\d is doubled/],
+    ['Drop', /a message from n\d to n\d is dropped/],
+    ['Delay', /a message from n\d to n\d is delayed by 1.5 s/],
+    ['Duplicate', /a message from n\d to n\d is duplicated/],
   ] as const)(
     'one message: %s',
     async (name, told) => {
@@ -87,13 +87,13 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
       );
       await page.locator('.scenario-menu select').selectOption('writes on both sides');
       expect(await page.locator('#scenario-title').textContent()).toBe('writes on both sides');
-      await until(page, tells(/the network splits/));
+      await until(page, tells(/network partition/));
       expect(await page.locator('.seed input').inputValue()).toBe('writes on both sides');
       await page.locator('text="Writes"').click();
-      await page.locator('.notice >> text=/The run is yours from here on/').waitFor();
-      await page.locator('.tour >> text="Again"').click();
+      await page.locator('.notice >> text=/You took over/').waitFor();
+      await page.locator('.tour >> text="Replay"').click();
       await until(page, "document.querySelectorAll('.event.fault').length === 0");
-      await until(page, tells(/the network splits/));
+      await until(page, tells(/network partition/));
       await page.close();
     },
     WAIT_MS,
@@ -107,10 +107,10 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
       await page.locator('text="×4"').first().click();
       await until(page, tells(/connection refused/));
       await page.locator('.tour >> text="Close"').click();
-      await page.locator('.node-menu >> text="The others refuse n2"').waitFor();
+      await page.locator('.node-menu >> text="The cluster rejects n2"').waitFor();
       await page.locator('text="Repair everything"').click();
       await until(page, tells(/n2 has an empty disk.*/));
-      await until(page, tells(/members at \d+: 5 voters$/));
+      await until(page, tells(/membership at \d+: 5 voters$/));
       const told = await page.locator('.event >> text=/connection refused/').count();
       expect(told).toBe(1);
       await page.close();
@@ -127,10 +127,10 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
       await page.mouse.down();
       await page.mouse.move(x + width - 20, y + height * 0.62, { steps: 4 });
       await page.mouse.up();
-      await until(page, tells(/the network splits: n1 n2 n5 \| n3 n4/));
-      await page.locator('.node-menu >> text="The network is split"').waitFor();
+      await until(page, tells(/network partition: n1 n2 n5 \| n3 n4/));
+      await page.locator('.node-menu >> text="The network is partitioned"').waitFor();
       await page.locator('text="Repair everything"').click();
-      await until(page, tells(/the network is whole again/));
+      await until(page, tells(/the network is healed/));
       await listStandsStill(page);
       await page.close();
     },
@@ -186,7 +186,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
       );
       expect(await picture(again)).toBe(shown);
       await drop(again, 'no run at all');
-      await again.locator('.notice >> text=/This file holds no run/').waitFor();
+      await again.locator('.notice >> text=/This file is not a saved run/').waitFor();
       await again.close();
     },
     WAIT_MS,
@@ -205,7 +205,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
       const other = await demo.openLed({}, '#run=bad');
       expect(await other.locator('.notice').textContent()).toContain('it is damaged');
       await other.evaluate(`location.hash = ${JSON.stringify(hash)}`);
-      await other.locator('.notice >> text=/came with the link/').waitFor();
+      await other.locator('.notice >> text=/loaded from the link/').waitFor();
       await until(other, 'document.querySelector(\'[aria-label="Play"]\') !== null');
       await until(other, "document.querySelector('.node.leader') !== null");
       expect(await picture(other)).toBe(shown);
@@ -259,7 +259,7 @@ describe.skipIf(!INSTALLED)('the demo in hand (needs the packages of test/runtim
       await until(page, tells(/n5 is paused/));
       await page.locator('.node.paused').waitFor();
       await keyboard.press('p');
-      await until(page, tells(/n5 goes on/));
+      await until(page, tells(/n5 resumes/));
       await page.waitForFunction("document.querySelector('.node.paused') === null");
       await keyboard.press('k');
       await until(page, tells(/n5 was killed/));
@@ -302,7 +302,7 @@ async function runSlowly(page: Page): Promise<void> {
   await page.locator('#sql-text').fill("INSERT INTO notes (text) VALUES ('on its way')");
   await page.locator('.sql >> text="Run"').click();
   await page.waitForFunction(
-    "document.querySelector('.answer').textContent.includes('time has to pass')",
+    "document.querySelector('.answer').textContent.includes('Waiting for n')",
   );
 }
 

@@ -111,7 +111,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
   async function write(page: BrowserPage, text: string): Promise<void> {
     await page.locator('.write .field').fill(text);
     await page.locator('text="Write a row"').click();
-    await until(page, "document.querySelector('.written').textContent.startsWith('Safe at')");
+    await until(page, "document.querySelector('.written').textContent.startsWith('Committed at')");
   }
 
   /** Waits for the answer to a statement. */
@@ -130,7 +130,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
     return until(
       page,
       `shown.checks.includes('databases equal on ${nodes} nodes at ' + shown.facts.applied) &&
-       shown.checks.includes('is there ${rows} of ${rows}')`,
+       shown.checks.includes('rows present ${rows} of ${rows}')`,
     );
   }
 
@@ -151,7 +151,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
       );
       const gone = (await show(leader)).number;
       await leader.close();
-      await until(rest[0]!, "shown.situation.startsWith('2 of 3 nodes are here')");
+      await until(rest[0]!, "shown.situation.startsWith('2 of 3 nodes are up')");
       await formed(rest);
       await write(rest[0]!, 'written by two');
 
@@ -212,7 +212,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
       await tabs[1]!.locator('text="Stop this node"').click();
       await until(tabs[1]!, "shown.situation.startsWith('Node 2 is stopped')");
       await tabs[2]!.close();
-      await until(tabs[0]!, "shown.situation.startsWith('1 of 3 nodes is here')");
+      await until(tabs[0]!, "shown.situation.startsWith('1 of 3 nodes is up')");
       expect((await show(tabs[0]!)).situation).toContain('Node 2 is stopped');
       expect(
         await run(tabs[0]!, "INSERT INTO notes VALUES (9, '', '', '', 9, '')", 'stale'),
@@ -224,10 +224,10 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
       await allWell(tabs[1]!, 2, 2);
 
       await tabs[0]!.locator('text="Start over"').click();
-      await tabs[0]!.locator('text="Remove everything"').click();
+      await tabs[0]!.locator('text="Delete everything"').click();
       await until(tabs[0]!, "shown.situation.startsWith('Open one more tab')");
       await formed([tabs[0]!, tabs[1]!, await openTab()]);
-      await until(tabs[0]!, "shown.checks.includes('is there none yet')");
+      await until(tabs[0]!, "shown.checks.includes('rows present none yet')");
       expect((await show(tabs[0]!)).rows).toEqual([]);
     },
     WAIT_MS,

@@ -7,34 +7,34 @@ const CHAPTERS: readonly {
   readonly title: string;
   readonly steps: readonly [string, RegExp?][];
 }[] = [
-  { title: 'A row travels', steps: [['Insert a row']] },
-  { title: 'Who leads', steps: [['Hand it over']] },
+  { title: 'Log replication', steps: [['Insert a row']] },
+  { title: 'Leader election', steps: [['Transfer leadership']] },
   {
-    title: 'The leader dies',
+    title: 'Failover',
     steps: [
-      ['Write a row', /still here.*answered/],
-      ['Kill the leader', /leads term/],
+      ['Write a row', /still here.*ok at index/],
+      ['Kill the leader', /elected leader/],
       ['Read it'],
     ],
   },
   {
-    title: 'Two sides',
+    title: 'Network partition',
     steps: [
-      ['Split 2 | 3', /splits/],
-      ['Write on the small side', /who hears me.*(NO_QUORUM|TIMEOUT|LEADER)/],
+      ['Split 2 | 3', /network partition/],
+      ['Write on the minority', /no quorum here.*(NO_QUORUM|TIMEOUT|LEADER)/],
     ],
   },
   {
-    title: 'Stale or sure',
+    title: 'Read consistency',
     steps: [
-      ['Cut one off', /splits/],
-      ['Write elsewhere', /news.*answered/],
-      ['Read there, stale', /SELECT.*answered/],
-      ['And linearizable', /SELECT.*(NO_QUORUM|TIMEOUT|LEADER)/],
+      ['Isolate one', /network partition/],
+      ['Write elsewhere', /news.*ok at index/],
+      ['Stale read', /SELECT.*ok at index/],
+      ['Linearizable read', /SELECT.*(NO_QUORUM|TIMEOUT|LEADER)/],
     ],
   },
   {
-    title: 'Disks forget',
+    title: 'Durability',
     steps: [
       ['Slow disk', /slow disk/],
       ['Write', /synced somewhere/],
@@ -43,17 +43,20 @@ const CHAPTERS: readonly {
     ],
   },
   {
-    title: 'Catching up',
+    title: 'Replacing a lost disk',
     steps: [
       ['Kill one', /was killed/],
-      ['Snapshot', /took a snapshot/],
-      ['Write', /since then.*answered/],
-      ['Another one', /took a snapshot/],
+      ['Checkpoint', /wrote a checkpoint/],
+      ['Write', /since then.*ok at index/],
+      ['Another one', /wrote a checkpoint/],
       ['Wipe its disk', /empty disk/],
       ['Start it'],
     ],
   },
-  { title: 'Growing', steps: [['Write on'], ['Add node 6', /1 learning/], ['Promote it']] },
+  {
+    title: 'Membership changes',
+    steps: [['Start writes'], ['Add node 6', /1 learner/], ['Promote it']],
+  },
 ];
 
 describe.skipIf(!INSTALLED)('the tour (needs the packages of test/runtimes)', () => {
@@ -73,7 +76,7 @@ describe.skipIf(!INSTALLED)('the tour (needs the packages of test/runtimes)', ()
     '$title: begins undone, ends done',
     async ({ title, steps }) => {
       expect(await page.locator('#tour-title').textContent()).toBe(title);
-      await page.locator('.tour-now >> text="Now you."').waitFor();
+      await page.locator('.tour-now >> text="Try it."').waitFor();
       // A chapter begins with a whole cluster: somebody leads, and nobody is down.
       await page.locator('.node.leader.running').first().waitFor();
       await page.waitForFunction(

@@ -145,8 +145,8 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
       const page = await demo.openLed();
       const leader = await leaderName(page);
       await page.locator('.node.leader').click();
-      await page.locator('text="Cut off"').click();
-      await page.locator('.event >> text=the network splits').first().waitFor();
+      await page.locator('text="Isolate"').click();
+      await page.locator('.event >> text=network partition').first().waitFor();
       const answer = await runSql(page, 'SELECT count(*) FROM notes', leader);
       expect(answer).toMatch(/NO_QUORUM|LEADER_CHANGED|TIMEOUT|NOT_LEADER/);
       const range = page.locator('.timeline-range');
@@ -167,7 +167,7 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
       await runSql(page, "INSERT INTO notes (text) VALUES ('first')");
       await page.locator('.timeline-range').fill('900');
       await page.locator('text="Kill the leader"').click();
-      await page.locator('.notice >> text=The run goes on from').waitFor();
+      await page.locator('.notice >> text=The run continues from').waitFor();
       await page.locator('.event >> text=was killed').first().waitFor();
       expect(await page.locator('.event >> text=INSERT').count()).toBe(0);
       await page.locator('[aria-label="Pause"]').first().click();

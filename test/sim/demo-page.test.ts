@@ -55,18 +55,24 @@ function between(side: readonly number[], other: readonly number[]): number[] {
 
 test.each([
   ['whole', nodes(), [], 1, /^Five nodes, one database/],
-  ['a dead leader, another one leads', nodes({ 1: 'dead' }), [], 3, /^n1 is down, n3 leads$/],
+  [
+    'a dead leader, another one leads',
+    nodes({ 1: 'dead' }),
+    [],
+    3,
+    /^n1 is down, n3 is the leader$/,
+  ],
   ['two that sleep', nodes({ 1: 'paused', 2: 'paused' }), [], 3, /^n1 and n2 are paused/],
-  ['an election', nodes({ 1: 'dead' }), [], 0, /^Nobody leads$/],
+  ['an election', nodes({ 1: 'dead' }), [], 0, /^No leader$/],
   [
     'too few',
     nodes({ 1: 'dead', 2: 'paused', 3: 'failed' }),
     [],
     0,
-    /^2 of 5 nodes run: no majority$/,
+    /^2 of 5 nodes running: no majority$/,
   ],
-  ['two sides', nodes(), between([1, 2], [3, 4, 5]), 3, /^The network is split$/],
-  ['one way closed', nodes(), [1 * 16 + 2], 3, /^Not every node reaches every other$/],
+  ['two sides', nodes(), between([1, 2], [3, 4, 5]), 3, /^The network is partitioned$/],
+  ['one way closed', nodes(), [1 * 16 + 2], 3, /^Some network links are down$/],
 ] as const)('the situation in words: %s', (_, members, cuts, leader, title) => {
   expect(situationOf(members, cuts, leader).title).toMatch(title);
 });

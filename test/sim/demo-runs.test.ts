@@ -61,7 +61,7 @@ test('in chaos, with a bank, no rule breaks; the same run again is the same to t
   player.forward(3000);
   const checks = player.simulation.checks();
   expect(checks.filter(({ broken }) => broken !== '')).toEqual([]);
-  expect(checks.map(({ name }) => name)).toContain('bank holds 1000');
+  expect(checks.map(({ name }) => name)).toContain('bank total is 1000');
   const again = playerOf('chaos', player.run.inputs);
   again.boot(player.now);
   expect(again.simulation.world.traceHash()).toBe(player.simulation.world.traceHash());

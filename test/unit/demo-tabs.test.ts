@@ -89,7 +89,7 @@ describe('what is going on', () => {
       taken: [1, 2],
     });
     expect(said).toMatchObject({ tone: 'doubt', remedy: 'open' });
-    expect(said.title).toBe('1 of 3 nodes is here: that is no majority');
+    expect(said.title).toBe('1 of 3 nodes is up: no majority');
     expect(said.text).toContain('Node 3 has no tab');
     expect(said.text).toContain('Node 2 is stopped');
   });
@@ -106,7 +106,7 @@ describe('what is going on', () => {
 
   test('wiping is a risk when the rest is no majority', () => {
     expect(wipeRisk(3, [], 1)).toBe('');
-    expect(wipeRisk(3, [2], 1)).toContain('Only 1 of the other 2 nodes is here');
+    expect(wipeRisk(3, [2], 1)).toContain('Only 1 of the other 2 nodes is up');
     expect(wipeRisk(5, [2], 1)).toBe('');
   });
 

@@ -125,8 +125,8 @@ function toldBy(): string {
 function KeysHint(): JSX.Element {
   return (
     <span class="wide-only">
-      Keys: space plays and pauses, arrows move in time, 1 to 5 select a node, k kills it, p pauses
-      it, / goes to SQL. Act in the past and the run goes on from there.
+      Keys: Space plays or pauses, arrows move in time, 1 to 5 select a node, K kills it, P pauses
+      it, / focuses SQL. An action in the past continues the run from there.
     </span>
   );
 }

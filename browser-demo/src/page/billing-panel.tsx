@@ -84,12 +84,12 @@ function Biller({ biller }: { readonly biller: BillerView }): JSX.Element {
 }
 
 function wordsOf(biller: BillerView, state: NodeState, holds: boolean): string {
-  if (state !== 'running') return holds ? `${state}, its lease runs out` : state;
+  if (state !== 'running') return holds ? `${state}, lease expiring` : state;
   if (holds) return 'holds the lock';
   return {
-    waits: 'waits in line',
+    waits: 'waits for the lock',
     holds: 'believes it holds the lock',
-    refused: 'refused: LOCK_LOST',
+    refused: 'rejected: LOCK_LOST',
   }[biller.state];
 }
 
@@ -99,7 +99,7 @@ function LiveRows({ live }: { readonly live: LiveView | undefined }): JSX.Elemen
       <header class="panel-head">
         <h2>Live query</h2>
         <span class="soft live-place">
-          {live?.index ? `on n${live.node}, at entry ${live.index}` : 'begins soon'}
+          {live?.index ? `on n${live.node}, at entry ${live.index}` : 'starting'}
         </span>
         <SourceBadge path={SOURCES.live} of="live queries" />
       </header>

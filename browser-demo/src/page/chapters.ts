@@ -51,37 +51,38 @@ function said(state: TourState, pattern: RegExp): boolean {
 /** All chapters, in order. */
 export const CHAPTERS: readonly Chapter[] = [
   {
-    title: 'A row travels',
-    text: 'A write goes to the leader, which puts it in its log as one entry and sends it to the others. Once a quorum, three of five, has it synced on disk, it is committed: the outlined cell fills in. Then each node applies it to its own SQLite.',
-    now: 'Insert a row. Time runs at a quarter of its pace in this chapter: watch the dots, and the new cell in the log.',
-    seen: 'Three disks had your row before you were told that it is safe.',
+    title: 'Log replication',
+    text: 'The leader appends each write to its log and sends the entry to the followers. The entry is committed once a quorum, three of five, has synced it to disk: its cell fills in. Each node then applies it to its own SQLite database.',
+    now: 'Insert a row. This chapter runs at quarter speed: watch the messages (dots) and the new cell in the log.',
+    seen: 'Your row was on three disks before the write was acknowledged.',
     rate: 0.25,
     show: [
       {
         name: 'Insert a row',
-        input: ({ follower }) => sql(follower, "INSERT INTO notes (text) VALUES ('a row travels')"),
+        input: ({ follower }) =>
+          sql(follower, "INSERT INTO notes (text) VALUES ('a replicated row')"),
       },
     ],
     done: ({ answers }) => answers.some(({ sql: text, error }) => /insert/i.test(text) && !error),
   },
   {
-    title: 'Who leads',
-    text: 'The leader sends heartbeats. Each follower has an arc: its patience. A heartbeat empties the arc; when it closes, the follower asks for votes. A term is one period of leadership, with at most one leader; it has a colour here.',
-    now: 'Hand leadership to another node and see the term, and the colour, change.',
-    seen: 'A majority voted, a new term began, and the others follow.',
+    title: 'Leader election',
+    text: 'The arc around a follower is its election timeout. Each heartbeat from the leader resets it. If the arc closes, the follower requests votes. Each election starts a term, which has at most one leader and its own colour here.',
+    now: 'Transfer leadership to another node and watch the term and colour change.',
+    seen: 'A majority elected a new leader in a new term.',
     show: [
       {
-        name: 'Hand it over',
+        name: 'Transfer leadership',
         input: ({ follower }) => ({ type: 'transfer', node: follower }),
       },
     ],
-    done: (state) => said(state, /leads term/),
+    done: (state) => said(state, /elected leader/),
   },
   {
-    title: 'The leader dies',
-    text: 'What was acknowledged is on three disks. Whoever wins the next election got a vote from at least one of them, and nobody votes for a log older than its own. So the new leader has your row.',
-    now: 'Write a row, kill the leader, and read the row from the next one.',
-    seen: 'The leader is gone, and your row is not.',
+    title: 'Failover',
+    text: 'An acknowledged write is on three nodes. The next leader needs a vote from at least one of them, and no node votes for a candidate with an older log. So the new leader has your row.',
+    now: 'Write a row, kill the leader, and read the row from the new leader.',
+    seen: 'Your row survived the loss of the leader.',
     show: [
       {
         name: 'Write a row',
@@ -95,14 +96,14 @@ export const CHAPTERS: readonly Chapter[] = [
     ],
     done: (state) =>
       said(state, /was killed|lost power/) &&
-      said(state, /leads term/) &&
+      said(state, /elected leader/) &&
       state.answers.some(({ sql: text, error }) => /select/i.test(text) && !error),
   },
   {
-    title: 'Two sides',
-    text: 'When the network splits, only the side with a majority can commit. The other side cannot know what happens over there, so it refuses honestly instead of guessing.',
-    now: 'Draw a line across the ring, write on the smaller side, and wait: after four seconds it refuses.',
-    seen: 'The smaller side could promise nothing, and said so. Heal the network, and it catches up.',
+    title: 'Network partition',
+    text: 'In a network partition, only the side with a majority can commit. Writes on the minority side fail, which prevents split brain.',
+    now: 'Draw a line across the ring, write on the minority side, and wait. The write fails within four seconds.',
+    seen: 'The minority side returned an error. Heal the network, and it catches up.',
     show: [
       {
         name: 'Split 2 | 3',
@@ -115,8 +116,9 @@ export const CHAPTERS: readonly Chapter[] = [
         }),
       },
       {
-        name: 'Write on the small side',
-        input: ({ follower }) => sql(follower, "INSERT INTO notes (text) VALUES ('who hears me')"),
+        name: 'Write on the minority',
+        input: ({ follower }) =>
+          sql(follower, "INSERT INTO notes (text) VALUES ('no quorum here')"),
       },
       {
         name: 'Heal',
@@ -125,16 +127,16 @@ export const CHAPTERS: readonly Chapter[] = [
       },
     ],
     done: (state) =>
-      said(state, /network splits/) && state.answers.some(({ error }) => error !== ''),
+      said(state, /network partition/) && state.answers.some(({ error }) => error !== ''),
   },
   {
-    title: 'Stale or sure',
-    text: 'A linearizable read asks a quorum whether the leader still leads: it shows the newest data, or nothing. A stale read shows at once what its node has, which may be old, and says by how much.',
-    now: 'Cut a follower off, write elsewhere, then read on it, stale and linearizable.',
-    seen: 'Stale answered at once, without your news. Linearizable waits for a majority, or refuses.',
+    title: 'Read consistency',
+    text: 'A linearizable read confirms the leader with a quorum, so it returns the latest data or fails. A stale read immediately returns local data, which may be out of date, and reports the lag.',
+    now: 'Isolate a follower, write elsewhere, then run both kinds of read on the follower.',
+    seen: 'The stale read returned without your new row. A linearizable read fails without a majority.',
     show: [
       {
-        name: 'Cut one off',
+        name: 'Isolate one',
         input: ({ follower }) => ({
           type: 'partition',
           groups: [[follower], [1, 2, 3, 4, 5].filter((id) => id !== follower)],
@@ -145,11 +147,11 @@ export const CHAPTERS: readonly Chapter[] = [
         input: ({ leader }) => sql(leader, "INSERT INTO notes (text) VALUES ('news')"),
       },
       {
-        name: 'Read there, stale',
+        name: 'Stale read',
         input: ({ follower }) => sql(follower, 'SELECT count(*) FROM notes', 'stale'),
       },
       {
-        name: 'And linearizable',
+        name: 'Linearizable read',
         input: ({ follower }) => sql(follower, 'SELECT count(*) FROM notes'),
       },
       { name: 'Heal', input: () => ({ type: 'healAll' }) },
@@ -165,10 +167,10 @@ export const CHAPTERS: readonly Chapter[] = [
       ),
   },
   {
-    title: 'Disks forget',
-    text: 'A disk says “synced” when data is safe; before that, a power cut may lose it. In the durable mode a node acknowledges only what is synced, so a crash costs time, never an acknowledged row. A dashed cell is not synced yet.',
+    title: 'Durability',
+    text: 'A power failure can lose data that is not yet synced to disk (a dashed cell). In durable mode a node acknowledges only synced entries, so a crash never loses an acknowledged row.',
     now: 'Make a disk slow, write, and cut the power of that node. Then start it.',
-    seen: 'What its disk forgot came back from the others: a majority had it synced.',
+    seen: 'The node recovered its unsynced entries from the others: a majority had synced them.',
     show: [
       {
         name: 'Slow disk',
@@ -184,13 +186,13 @@ export const CHAPTERS: readonly Chapter[] = [
     done: (state) => said(state, /lost power/) && said(state, / starts$/),
   },
   {
-    title: 'Catching up',
-    text: 'A node with an empty disk is a new replica: it may have voted before and must not vote twice. It joins as a learner, gets the whole log, or a snapshot where the log was dropped: everything before the last snapshot but one. Then it replaces the lost one in a single change.',
-    now: 'Kill a follower, wipe its disk, start it, and watch its lane fill.',
-    seen: 'It has all the data again, and votes as a new replica.',
+    title: 'Replacing a lost disk',
+    text: 'A node with an empty disk could vote twice in a term, so it rejoins as a new replica: a learner. It receives the log, or a snapshot if checkpoints have compacted the log. One membership change then replaces the lost replica with it.',
+    now: 'Kill a follower, wipe its disk, start it, and watch its log fill.',
+    seen: 'The node has all the data again and votes as a new replica.',
     show: [
       { name: 'Kill one', input: ({ follower }) => ({ type: 'kill', node: follower }) },
-      { name: 'Snapshot', input: ({ leader }) => ({ type: 'snapshot', node: leader }) },
+      { name: 'Checkpoint', input: ({ leader }) => ({ type: 'snapshot', node: leader }) },
       {
         name: 'Write',
         input: ({ leader }) => sql(leader, "INSERT INTO notes (text) VALUES ('since then')"),
@@ -199,18 +201,18 @@ export const CHAPTERS: readonly Chapter[] = [
       { name: 'Wipe its disk', input: ({ follower }) => ({ type: 'wipe', node: follower }) },
       { name: 'Start it', input: ({ follower }) => ({ type: 'restart', node: follower }) },
     ],
-    done: (state) => said(state, /empty disk/) && said(state, /members at/),
+    done: (state) => said(state, /empty disk/) && said(state, /membership at/),
   },
   {
-    title: 'Growing',
-    text: 'A change of members happens in two steps: for a moment both the old and the new majority must agree, so there are never two leaders. Writes go on meanwhile.',
+    title: 'Membership changes',
+    text: 'A membership change uses joint consensus: for a moment both the old and the new majority must agree, so a term never has two leaders. Writes continue meanwhile.',
     now: 'Switch Writes on, add node 6, and promote it when it has caught up.',
     seen: 'Six nodes vote now, and no write had to wait for the change.',
     show: [
-      { name: 'Write on', input: () => ({ type: 'load', perSecond: 20 }) },
+      { name: 'Start writes', input: () => ({ type: 'load', perSecond: 20 }) },
       { name: 'Add node 6', input: () => ({ type: 'add', node: 6 }) },
       { name: 'Promote it', input: () => ({ type: 'promote', node: 6 }) },
     ],
-    done: (state) => said(state, /members at \d+: 6 voters/),
+    done: (state) => said(state, /membership at \d+: 6 voters/),
   },
 ];

@@ -8,7 +8,7 @@ import { checks } from './store.ts';
 /** One line of rules. */
 export function Checks(): JSX.Element {
   return (
-    <section class="checks" aria-label="Rules, checked at every step">
+    <section class="checks" aria-label="Invariants, checked at every step">
       <ul>
         {checks.value.map(({ name, broken, detail }) => (
           <li key={name} class={broken === '' ? '' : 'broken'} title={broken || detail}>
@@ -21,7 +21,7 @@ export function Checks(): JSX.Element {
           </li>
         ))}
       </ul>
-      <SourceBadge path={SOURCES.rules} of="the rules" />
+      <SourceBadge path={SOURCES.rules} of="invariant checks" />
     </section>
   );
 }

@@ -74,8 +74,8 @@ export function EventList(): JSX.Element {
   return (
     <section class="panel events" aria-labelledby="events-title">
       <header class="panel-head">
-        <h2 id="events-title">What happened</h2>
-        <SourceBadge path={SOURCES.events} of="who puts it into words" />
+        <h2 id="events-title">Events</h2>
+        <SourceBadge path={SOURCES.events} of="event descriptions" />
         {end < past && (
           <button
             type="button"
@@ -89,7 +89,7 @@ export function EventList(): JSX.Element {
           </button>
         )}
         <label class="push">
-          <span class="hidden">Only events of</span>
+          <span class="hidden">Filter events by node</span>
           <select
             class="field"
             value={only.value}
@@ -134,7 +134,7 @@ function Line(props: {
 }): JSX.Element {
   const { event, later, first } = props;
   const { kind, text } = event;
-  const leads = / leads term /.test(text) ? 'leads' : '';
+  const leads = / elected leader /.test(text) ? 'leads' : '';
   return (
     <li>
       <button

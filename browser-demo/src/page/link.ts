@@ -9,7 +9,7 @@ export const LONGEST_LINK = 16_384;
 /** Longer runs are not recorded, virtual milliseconds. */
 export const LONGEST_RUN_MS = 3_600_000;
 /** What is said of a run that this page cannot play. */
-export const OTHER_VERSION = 'it was made by another version';
+export const OTHER_VERSION = 'it was created by another version';
 const PREFIX = '#run=';
 
 /** What a link carries. */

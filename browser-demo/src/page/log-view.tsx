@@ -46,9 +46,9 @@ function isDown({ state }: NodeView): boolean {
 
 /** What one node holds at an index, in words. */
 function stateOf(node: NodeView, index: number): string {
-  if (index > node.last) return isDown(node) ? 'down' : 'not there';
-  if (termOf(node, index) < 0) return 'in a snapshot';
-  if (isDown(node)) return 'on its disk';
+  if (index > node.last) return isDown(node) ? 'down' : 'missing';
+  if (termOf(node, index) < 0) return 'compacted';
+  if (isDown(node)) return 'on disk';
   if (index <= node.applied) return 'applied';
   if (index <= node.commit) return 'committed';
   return index <= node.durable ? 'synced' : 'not synced';
@@ -189,7 +189,7 @@ export function LogView(): JSX.Element {
           {isDropped.value && (
             <>
               {' '}
-              <i class="cell dropped" /> in a snapshot
+              <i class="cell dropped" /> compacted
             </>
           )}
         </span>
@@ -240,7 +240,7 @@ function EntryText({ cursor }: { readonly cursor: ReadonlySignal<number> }): JSX
     if (synced !== '') who.push(`synced: ${synced}`);
     const text =
       holder === undefined
-        ? 'dropped from every log'
+        ? 'compacted on every node'
         : `term ${entry?.term ?? 0} · ${entry?.text ?? ''}`;
     return { text: `${index} · ${text}`, who: who.join(' · ') };
   });

@@ -24,10 +24,8 @@ export function MessageList(): JSX.Element | null {
   const messages = history.travelling(at.value);
   messages.sort((a, b) => ORDER.indexOf(a.kind) - ORDER.indexOf(b.kind) || a.id - b.id);
   return (
-    <div class="row messages" role="group" aria-label="Messages on their way">
-      <span class="soft">
-        {messages.length === 0 ? 'No message is on its way.' : 'On their way:'}
-      </span>
+    <div class="row messages" role="group" aria-label="Messages in flight">
+      <span class="soft">{messages.length === 0 ? 'No messages in flight.' : 'In flight:'}</span>
       {messages.slice(0, MOST).map((message) => (
         <MessageButton key={message.id} message={message} />
       ))}

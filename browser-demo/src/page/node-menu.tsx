@@ -60,7 +60,7 @@ function Cluster({ count }: { readonly count: number }): JSX.Element {
           type="button"
           class="button"
           disabled={isWhole()}
-          title="Heals the network, starts who is down, lets the paused go on"
+          title="Heals the network, restarts stopped nodes and resumes paused ones"
           onClick={repair}
         >
           Repair everything
@@ -81,7 +81,7 @@ function Cluster({ count }: { readonly count: number }): JSX.Element {
             name={`Add node ${count + 1}`}
             off={count === 0}
             input={{ type: 'add', node: count + 1 }}
-            title="It learns the data first; then it can be promoted, and votes"
+            title="The node joins as a learner. Promote it to make it a voter"
           />
         )}
       </div>
@@ -96,12 +96,13 @@ function Stopped(): JSX.Element {
       <div class="row">
         <h2>
           {live.value
-            ? 'Time stands still'
-            : 'A moment of the past: do something, and the run goes on from here'}
+            ? 'The simulation is paused'
+            : 'Viewing the past: any action continues the run from here'}
         </h2>
         {live.value && (
           <button type="button" class="button primary small" onClick={() => setPlaying(true)}>
-            Go on
+            {' '}
+            Resume{' '}
           </button>
         )}
       </div>
@@ -141,7 +142,7 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
           )}
           {!isSpoilt && why !== '' && ` · ${why}`}
         </span>
-        <SourceBadge path={SOURCES.faults} of="what happens to a process" />
+        <SourceBadge path={SOURCES.faults} of="process faults" />
         <button
           type="button"
           class="button plain push"
@@ -155,9 +156,9 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
       {isSpoilt && (
         <p>
           {refused
-            ? 'The others refuse it: its disk is an old copy. Kill it, wipe'
+            ? 'The other nodes reject this node because its disk is an old copy. Kill it, wipe'
             : `${why}. Wipe`}{' '}
-          its disk, and start it: it gets everything anew from the others, as a new replica.
+          its disk, and start it. It then rejoins as a new replica.
         </p>
       )}
       <div class="row">
@@ -166,17 +167,19 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
             <Action
               name="Kill"
               input={{ type: 'kill', node: id }}
-              title="The process dies, its disk stays"
+              title="Kills the process and keeps its disk"
             />
             <Action
               name="Cut the power"
               input={{ type: 'crash', node: id }}
-              title="Unsynced writes may be gone"
+              title="Unsynced writes may be lost"
             />
             <Action
-              name={running ? 'Pause' : 'Go on'}
+              name={running ? 'Pause' : 'Resume'}
               input={{ type: running ? 'pause' : 'resume', node: id }}
-              title={running ? 'It stands still, as a machine that falls asleep' : 'It wakes up'}
+              title={
+                running ? 'Freezes the process, like a suspended machine' : 'Resumes the process'
+              }
             />
           </>
         ) : (
@@ -184,18 +187,18 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
             <Action
               name="Start"
               input={{ type: 'restart', node: id }}
-              title="With what is on its disk"
+              title="Starts the node from the data on its disk"
             />
             <Action
               name="Wipe the disk"
               input={{ type: 'wipe', node: id }}
-              title="It comes back as a new replica, and gets everything from the others"
+              title="The node rejoins as a new replica and receives all data from the others"
             />
             {node.copied && (
               <Action
                 name="Old disk"
                 input={{ type: 'oldDisk', node: id }}
-                title="Puts the copy of its disk back"
+                title="Restores the saved copy of the disk"
               />
             )}
           </>
@@ -207,66 +210,70 @@ function OneNode({ node }: { readonly node: NodeView }): JSX.Element {
             node: id,
             ms: syncMs > FAST_DISK_MS ? FAST_DISK_MS : SLOW_DISK_MS,
           }}
-          title="How long it takes until a write is safe"
+          title="Changes how long a disk sync takes"
         />
         <Action
           name="Copy disk"
           input={{ type: 'copyDisk', node: id }}
-          title="Keeps a copy, to be put back when the node is down"
+          title="Saves a copy that you can restore while the node is down"
         />
         <Action
           name="Flip a bit"
           input={{ type: 'flipBit', node: id }}
-          title="In its log, on the disk; its checksum tells at the next start"
+          title="Corrupts the log on disk. A checksum detects it at the next start"
         />
-        <Action name="Cut off" input={cutOff(id)} title="Nothing gets to it or from it" />
+        <Action
+          name="Isolate"
+          input={cutOff(id)}
+          title="Blocks all messages to and from the node"
+        />
         {running && (
           <>
             <Action
               name="Fast clock"
               input={{ type: 'drift', node: id, ppm: 100_000 }}
-              title="Its clock runs a tenth faster"
+              title="Makes the clock run 10% fast"
             />
             <Action
-              name="Snapshot"
+              name="Checkpoint"
               input={{ type: 'snapshot', node: id }}
-              title="Writes its state to its disk, and drops the log before the last one"
+              title="Writes a checkpoint and compacts the log up to the previous one"
             />
           </>
         )}
         {running && role === 'follower' && (
           <Action
-            name="Make it lead"
+            name="Make leader"
             input={{ type: 'transfer', node: id }}
-            title="The leader hands over"
+            title="Transfers leadership to this node"
           />
         )}
         {role === 'learner' && (
           <Action
             name="Promote"
             input={{ type: 'promote', node: id }}
-            title="From then on it votes"
+            title="Makes the learner a voter"
           />
         )}
         {(role === 'removed' || role === 'joining') && (
           <Action
-            name="Let in again"
+            name="Add again"
             input={{ type: 'add', node: id }}
-            title="Who was removed stays out until it is added; it learns the data first"
+            title="Adds the removed node back as a learner"
           />
         )}
         {role !== 'removed' && role !== 'joining' && (
           <Action
             name="Remove"
             input={{ type: 'remove', node: id }}
-            title="Takes it out of the cluster, until it is let in again"
+            title="Removes the node from the cluster"
           />
         )}
         {alive && (
           <button
             type="button"
             class="button"
-            title="Its database as a file that any SQLite opens"
+            title="Downloads the database as a SQLite file"
             onClick={() => exportDatabase(id)}
           >
             Export
@@ -283,7 +290,7 @@ function OneWay({ id }: { readonly id: number }): JSX.Element {
   const others = (moment.value?.nodes ?? []).filter((node) => node.id !== id);
   const cuts = new Set(moment.value?.cuts ?? []);
   return (
-    <div class="row one-way" role="group" aria-label={`Ways from n${id}`}>
+    <div class="row one-way" role="group" aria-label={`Network links from n${id}`}>
       <span class="soft">n{id} reaches</span>
       {others.map((other) => {
         const cut = cuts.has(id * 16 + other.id);
@@ -294,7 +301,7 @@ function OneWay({ id }: { readonly id: number }): JSX.Element {
             class="button"
             aria-pressed={!cut}
             aria-label={`n${id} reaches n${other.id}`}
-            title={cut ? 'Let messages through again' : 'Stop all messages of this direction'}
+            title={cut ? 'Unblock messages in this direction' : 'Block messages in this direction'}
             onClick={() => act({ type: cut ? 'heal' : 'cut', from: id, to: other.id })}
           >
             n{other.id}

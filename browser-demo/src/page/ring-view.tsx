@@ -137,13 +137,13 @@ export function RingView(): JSX.Element {
       )}
       <p class="ring-sources">
         <SourceBadge path={SOURCES.node} of="a node" />
-        <SourceBadge path={SOURCES.elections} of="elections, the arcs" />
-        <SourceBadge path={SOURCES.wires} of="messages, the dots" />
+        <SourceBadge path={SOURCES.elections} of="elections (the arcs)" />
+        <SourceBadge path={SOURCES.wires} of="messages (the dots)" />
       </p>
       <p class="ring-empty soft" role="status">
         {progress.value !== null
-          ? `The run is executed again: ${Math.round(progress.value * 100)} %`
-          : nodes.length === 0 && 'Five databases are starting…'}
+          ? `Replaying the run: ${Math.round(progress.value * 100)} %`
+          : nodes.length === 0 && 'Starting five nodes…'}
       </p>
     </div>
   );
@@ -188,14 +188,17 @@ function NodeButton({
       )}
       <span class="node-facts">
         {down ? (
-          <span>{node.why === '' ? 'its disk is kept' : 'stopped'}</span>
+          <span>{node.why === '' ? 'disk intact' : 'stopped'}</span>
         ) : (
           <>
-            <span title="The newest entry that is committed, as far as it knows">
+            <span title="Commit index: the latest entry that this node knows is committed">
               <span class="node-term">term {term} · </span>entry {commit}
             </span>
             {hash !== '' && (
-              <span class="node-hash" title="A hash of its database: equal data, equal hash">
+              <span
+                class="node-hash"
+                title="Database hash: nodes with the same data have the same hash"
+              >
                 data <span class="mono">{hash.slice(0, 4)}</span>
               </span>
             )}
@@ -233,16 +236,16 @@ function MessageMenu(props: {
         </span>{' '}
         “{text}”
       </p>
-      <SourceBadge path={MESSAGE_SOURCES[kind]} of="who makes such messages" />
+      <SourceBadge path={MESSAGE_SOURCES[kind]} of="source of this message" />
       <div class="row">
         <button type="button" class="button" onClick={() => choose('drop')}>
-          Lose it
+          Drop
         </button>
         <button type="button" class="button" onClick={() => choose('delay')}>
-          Delay it
+          Delay
         </button>
         <button type="button" class="button" onClick={() => choose('duplicate')}>
-          Double it
+          Duplicate
         </button>
         <button type="button" class="button plain" onClick={close}>
           Close

@@ -24,7 +24,7 @@ export function ScenarioMenu(): JSX.Element {
       <select
         class="field"
         value={scenario.value?.name ?? ''}
-        title="Ready-made situations, the same every time"
+        title="Scripted scenarios that run the same way every time"
         onChange={(event) => {
           const { value } = event.currentTarget;
           const chosen = SCENARIOS.find(({ name }) => name === value);
@@ -70,12 +70,13 @@ export function ScenarioCard(): JSX.Element | null {
       </p>
       <div class="row roomy-card">
         <button type="button" class="button" onClick={() => play(shown)}>
-          Again
+          {' '}
+          Replay{' '}
         </button>
         <span class="soft" role="status">
           {over
-            ? 'That was it. Drag the time line to look again, or go on as you like.'
-            : 'It goes by itself. If you act, the run is yours from there on.'}
+            ? 'Finished. Drag the timeline to review it, or continue on your own.'
+            : 'The scenario runs automatically. Any action of yours ends it.'}
         </span>
       </div>
     </aside>

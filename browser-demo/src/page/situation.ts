@@ -30,13 +30,13 @@ export function situationOf(
   const refused = nodes.find(isRefused);
   if (refused !== undefined) {
     return {
-      title: `The others refuse n${refused.id}`,
-      text: 'Its disk is an old copy: it has forgotten how it voted and what it promised. Repair it, and it joins anew with an empty disk.',
+      title: `The cluster rejects n${refused.id}`,
+      text: 'Its disk is an old copy that lacks recent votes and acknowledged entries. Repair it, and it rejoins with an empty disk.',
     };
   }
   return {
     title: `${NUMBERS[nodes.length]} nodes, one database, all in this tab`,
-    text: 'Break them: kill the leader, click a node for more, or draw a line across the ring to split the network. No acknowledged row is lost.',
+    text: 'Kill the leader, click a node for more faults, or draw a line across the ring to partition the network. No acknowledged row is lost.',
   };
 }
 
@@ -45,29 +45,29 @@ function leaderless(nodes: readonly NodeView[], cuts: readonly number[]): Situat
   const running = voters.filter(({ state }) => state === 'running').length;
   if (running * 2 <= voters.length) {
     return {
-      title: `${running} of ${voters.length} nodes run: no majority`,
-      text: 'So nobody may lead, and nothing is written: they refuse rather than guess. Repair them, and they go on with every row.',
+      title: `${running} of ${voters.length} nodes running: no majority`,
+      text: 'Without a majority there is no leader and writes fail. Repair the nodes, and the cluster resumes with every row.',
     };
   }
   return {
-    title: 'Nobody leads',
+    title: 'No leader',
     text:
       cuts.length === 0
-        ? 'The others notice that the leader is silent, and elect a new one. It takes about a second.'
-        : 'An election takes about a second. It can be won only where a majority is in reach.',
+        ? 'The followers notice the missing heartbeats and elect a new leader. This takes about a second.'
+        : 'An election takes about a second. Only a node that reaches a majority can win it.',
   };
 }
 
 function cutOff(nodes: readonly NodeView[], cuts: readonly number[]): Situation {
   if (reached(nodes, cuts) < nodes.length) {
     return {
-      title: 'The network is split',
-      text: 'The side with a majority goes on. The other cannot know what happens there, so it refuses. Run SQL on a node of each.',
+      title: 'The network is partitioned',
+      text: 'The majority side keeps working. On the minority side, writes and linearizable reads fail. Run SQL on each side.',
     };
   }
   return {
-    title: 'Not every node reaches every other',
-    text: 'The cluster goes on as long as a leader and a majority hear each other.',
+    title: 'Some network links are down',
+    text: 'The cluster keeps working as long as a leader can communicate with a majority.',
   };
 }
 
@@ -88,7 +88,7 @@ function silenced(silent: readonly NodeView[], leader: number): Situation {
   const paused = silent.every(({ state }) => state === 'paused');
   const state = paused ? 'paused' : 'down';
   return {
-    title: `${names} ${silent.length === 1 ? 'is' : 'are'} ${state}, n${leader} leads`,
-    text: 'Every row is still there: run SQL on another node. Who comes back gets what it missed.',
+    title: `${names} ${silent.length === 1 ? 'is' : 'are'} ${state}, n${leader} is the leader`,
+    text: 'Every row is still there: run SQL on another node. A node that returns catches up automatically.',
   };
 }

@@ -22,9 +22,9 @@ import {
 export const sqlEditor: { current: EditorControl | null } = { current: null };
 
 const LEVELS: readonly { readonly level: ReadLevel; readonly means: string }[] = [
-  { level: 'linearizable', means: 'the newest: a quorum is asked' },
-  { level: 'session', means: 'at least what you wrote' },
-  { level: 'stale', means: 'what this node has, at once' },
+  { level: 'linearizable', means: 'latest data, confirmed by a quorum' },
+  { level: 'session', means: 'includes your own writes' },
+  { level: 'stale', means: 'local data, possibly out of date' },
 ];
 
 /** Errors of a node that cannot find, or keep, a leader with a majority behind it. */
@@ -34,16 +34,16 @@ const EXAMPLES: readonly { readonly name: string; readonly sql: string }[] = [
   { name: 'read the notes', sql: 'SELECT * FROM notes ORDER BY id DESC' },
   { name: 'write a note', sql: "INSERT INTO notes (text) VALUES ('I was here')" },
   {
-    name: 'what chance gives',
+    name: 'random values',
     sql: 'INSERT INTO notes (text) VALUES (hex(randomblob(8))) RETURNING *',
   },
   { name: 'count', sql: 'SELECT count(*) AS notes, max(at) AS newest FROM notes' },
   {
-    name: 'search text',
+    name: 'full-text search',
     sql: 'CREATE VIRTUAL TABLE search USING fts5(text);\nINSERT INTO search SELECT text FROM notes;',
   },
   { name: 'add to a counter', sql: '.counter visits add 1 max=100' },
-  { name: 'the bank', sql: 'SELECT id, money FROM bank' },
+  { name: 'bank accounts', sql: 'SELECT id, money FROM bank' },
   { name: 'the schema', sql: 'SELECT name, sql FROM sqlite_schema' },
 ];
 
@@ -53,7 +53,7 @@ export function SqlPanel(): JSX.Element {
     <section class="panel sql" aria-labelledby="sql-title">
       <header class="panel-head">
         <h2 id="sql-title">SQL</h2>
-        <SourceBadge path={SOURCES.sql} of="what applies it on each node" />
+        <SourceBadge path={SOURCES.sql} of="the state machine" />
         <NodeChoice />
         <label>
           <span class="soft">reads</span>{' '}
@@ -98,7 +98,7 @@ export function SqlPanel(): JSX.Element {
         value={sqlText}
         schema={schema}
         onRun={runSql}
-        label="SQL; Control and Enter runs it"
+        label="SQL editor. Press Control+Enter to run"
         control={sqlEditor}
       />
       <Answer />
@@ -115,7 +115,7 @@ function run(): void {
 const nodeNames: ReadonlySignal<string> = computed(() => {
   const nodes = moment.value?.nodes ?? [];
   const more = ({ id, state }: NodeView): string => {
-    if (id === leader.value) return ' (leads)';
+    if (id === leader.value) return ' (leader)';
     return state === 'running' ? '' : ` (${state})`;
   };
   return nodes.map((node) => `n${node.id}${more(node)}`).join();
@@ -152,7 +152,8 @@ function Answer(): JSX.Element {
     <div class="answer" role="region" aria-label="Result" tabIndex={0}>
       {answer === undefined ? (
         <p class="soft">
-          Press Run: n{sqlNode.value} answers from its own SQLite. Any node takes writes, too.
+          Press Run to query the SQLite database of n{sqlNode.value}. Every node also accepts
+          writes.
         </p>
       ) : (
         <AnswerText answer={answer} />
@@ -182,7 +183,7 @@ function AnswerText({ answer }: { readonly answer: AnswerView }): JSX.Element {
     return (
       <>
         <AskedText answer={answer} />
-        <p class="soft">n{node} works on it; time has to pass.</p>
+        <p class="soft">Waiting for n{node}…</p>
       </>
     );
   }
@@ -202,8 +203,8 @@ function AnswerText({ answer }: { readonly answer: AnswerView }): JSX.Element {
           <p class="answer-error">{error}</p>
           {NO_MAJORITY.test(error) && (
             <p class="soft">
-              Without a majority nobody may promise anything. Ask a node on the larger side, read
-              stale, or repair the cluster.
+              This request needs a majority. Use a node on the majority side, use a stale read, or
+              repair the cluster.
             </p>
           )}
         </>

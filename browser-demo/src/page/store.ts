@@ -141,12 +141,13 @@ function stopWhenHidden(): void {
 async function linkedRun(): Promise<LinkedRun | null> {
   try {
     const link = await readLink(location.hash);
-    if (link !== null) notice.value = 'This run came with the link. Play, and it goes on.';
+    if (link !== null)
+      notice.value = 'This run was loaded from the link. Press Play to continue it.';
     return link;
   } catch (error) {
     const { message } = error as Error;
-    const what = message === OTHER_VERSION ? message : 'it is damaged, or a part is missing';
-    notice.value = `This link holds no run that can be read: ${what}. Here is a new one.`;
+    const what = message === OTHER_VERSION ? message : 'it is damaged or incomplete';
+    notice.value = `The link cannot be loaded: ${what}. A new run was started.`;
     return null;
   }
 }
@@ -162,7 +163,7 @@ async function follow(): Promise<void> {
 
 async function compile(url: string): Promise<WebAssembly.Module> {
   const answer = await fetch(url);
-  if (!answer.ok) throw new Error(`${url} answered ${answer.status}`);
+  if (!answer.ok) throw new Error(`${url} returned ${answer.status}`);
   return WebAssembly.compile(await answer.arrayBuffer());
 }
 
@@ -179,7 +180,7 @@ function hear(news: News): void {
     case 'forked':
       history.cut(news.at);
       forkedAt.value = news.at;
-      notice.value = `The run goes on from ${seconds(news.at)}; it was executed again in ${Math.round(news.tookMs)} ms.`;
+      notice.value = `The run continues from ${seconds(news.at)}; it was replayed in ${Math.round(news.tookMs)} ms.`;
       break;
     case 'export':
       download(news.name, new Blob([news.bytes], { type: 'application/vnd.sqlite3' }));
@@ -214,7 +215,7 @@ function take(news: Extract<News, { type: 'news' }>): void {
   if (news.playing && news.now >= LONGEST_RUN_MS) {
     setPlaying(false);
     notice.value =
-      'An hour is recorded, which is all that is kept. Act in its past, or start another run.';
+      'The recording has reached its limit of one hour. Continue from an earlier moment, or start a new run.';
   }
 }
 
@@ -241,7 +242,7 @@ export function act(input: Input): void {
   const moment = live.value ? Number.MAX_SAFE_INTEGER : Math.floor(shownAt);
   const past = !live.value;
   notice.value = inputs.value.some((one) => one.at > shownAt && one.at > now.value)
-    ? 'The run is yours from here on: the rest of the scenario does not happen.'
+    ? 'You took over: the rest of the scenario is skipped.'
     : '';
   ask({ type: 'act', at: moment, input });
   live.value = true;
@@ -318,7 +319,7 @@ export function restart(run: Run, until: number | null = null): void {
 export function runSql(): void {
   const said = sqlText.value.replace(/--.*|\/\*[\s\S]*?(?:\*\/|$)/g, '');
   if (!/[^\s;]/.test(said)) {
-    notice.value = 'There is no statement to run: write one, or take an example.';
+    notice.value = 'There is no statement to run: enter one, or choose an example.';
     return;
   }
   act({ type: 'sql', node: sqlNode.value, sql: sqlText.value, level: sqlLevel.value });

@@ -42,7 +42,7 @@ export function Timeline(): JSX.Element {
         <input
           type="range"
           class="timeline-range"
-          aria-label="Moment that is shown"
+          aria-label="Timeline"
           aria-valuetext={seconds(at.value)}
           min={0}
           max={total}
@@ -51,7 +51,7 @@ export function Timeline(): JSX.Element {
           onInput={(event) => scrub(Number(event.currentTarget.value))}
         />
       </div>
-      <SourceBadge path={SOURCES.replay} of="how a run is executed again" />
+      <SourceBadge path={SOURCES.replay} of="replay" />
       <span class="mono timeline-time">{seconds(at.value)}</span>
       {live.value ? (
         <span class="timeline-live">now</span>
@@ -80,7 +80,7 @@ function drawMarks(canvas: HTMLCanvasElement, total: number): void {
   };
   for (const event of events.value) {
     const x = (event.at / total) * width;
-    const leads = /leads term (\d+)/.exec(event.text);
+    const leads = /elected leader in term (\d+)/.exec(event.text);
     if (event.kind === 'role' && leads !== null) {
       segment(event.at);
       from = event.at;

@@ -65,13 +65,13 @@ export function TimeControls(): JSX.Element {
           type="button"
           class="button icon"
           aria-label="One step"
-          title="One step (shift and right arrow)"
+          title="One step (Shift+Right)"
           onClick={step}
         >
           <Icon name="step" />
         </button>
       </div>
-      <div class="group" role="group" aria-label="How fast time passes">
+      <div class="group" role="group" aria-label="Simulation speed">
         {RATES.map(({ value, name }) => (
           <button
             key={name}
@@ -102,7 +102,7 @@ export function Toolbar(): JSX.Element {
           type="button"
           class="button"
           aria-pressed={load.value > 0}
-          title="A client writes 20 rows a second"
+          title="A client writes 20 rows per second"
           onClick={() => act({ type: 'load', perSecond: load.value > 0 ? 0 : 20 })}
         >
           Writes
@@ -111,7 +111,7 @@ export function Toolbar(): JSX.Element {
           type="button"
           class="button"
           aria-pressed={chaos.value}
-          title="Things break by chance, while a bank moves money whose total never changes"
+          title="Injects random faults during bank transfers, whose total must never change"
           onClick={() => act({ type: 'chaos', on: !chaos.value })}
         >
           Chaos
@@ -135,7 +135,7 @@ export function Toolbar(): JSX.Element {
           type="button"
           class="button"
           aria-pressed={touring.value > 0}
-          title="Eight short chapters, each with something to do"
+          title="A guided tour in eight short chapters"
           onClick={() => {
             touring.value = touring.value > 0 ? 0 : 1;
           }}
@@ -146,7 +146,7 @@ export function Toolbar(): JSX.Element {
         <a
           class="button"
           href="./tabs.html"
-          title="Each tab a node, with real timers and real storage"
+          title="Run each node in its own tab, with real timers and real storage"
         >
           <Icon name="away" /> <span class="roomy-only">Open as tabs</span>
           <span class="hidden">A cluster whose nodes are tabs of this browser</span>
@@ -154,8 +154,8 @@ export function Toolbar(): JSX.Element {
         <button
           type="button"
           class="button icon"
-          aria-label="Dark or light"
-          title="Dark or light"
+          aria-label="Toggle dark mode"
+          title="Toggle dark mode"
           onClick={switchTheme}
         >
           <Icon name="theme" />
@@ -184,7 +184,7 @@ function Seed(): JSX.Element {
           class="field mono"
           size={6}
           maxLength={40}
-          title="Everything that chance decides follows from it; Enter starts over"
+          title="The seed determines all randomness. Press Enter to restart"
           value={draft.value ?? seed.value}
           onInput={(event) => {
             draft.value = event.currentTarget.value;
@@ -204,7 +204,7 @@ async function copyLink(): Promise<void> {
     const text = JSON.stringify({ v: 1, s: run.seed, i: run.inputs, t: shown });
     download('quorlite-run.json', new Blob([text], { type: 'application/json' }));
     notice.value =
-      'The run is too long for a link; it was saved as a file that can be dropped here.';
+      'The run is too long for a link; it was saved as a file. Drop the file on this page to load it.';
     return;
   }
   window.history.replaceState(null, '', hash);
@@ -226,6 +226,6 @@ export async function openRun(file: File): Promise<void> {
     const { run, at: until } = parseRun(await file.text());
     restart(run, until);
   } catch (error) {
-    notice.value = `This file holds no run: ${(error as Error).message}`;
+    notice.value = `This file is not a saved run: ${(error as Error).message}`;
   }
 }

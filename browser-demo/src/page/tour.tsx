@@ -110,7 +110,7 @@ export function Tour(): JSX.Element | null {
       </header>
       <p class="roomy-card">{chapter.text}</p>
       <p class={done ? 'tour-now done' : 'tour-now'} aria-live="polite">
-        <strong>{done ? 'Done.' : 'Now you.'}</strong> {done ? chapter.seen : chapter.now}
+        <strong>{done ? 'Done.' : 'Try it.'}</strong> {done ? chapter.seen : chapter.now}
       </p>
       <div class="row">
         {chapter.show.map((given) => (
@@ -128,7 +128,7 @@ export function Tour(): JSX.Element | null {
           <button
             type="button"
             class="button icon tour-back"
-            aria-label="Chapter before"
+            aria-label="Previous chapter"
             disabled={number === 1}
             onClick={() => {
               touring.value = number - 1;
@@ -143,7 +143,7 @@ export function Tour(): JSX.Element | null {
               touring.value = number === CHAPTERS.length ? 0 : number + 1;
               if (number === CHAPTERS.length) {
                 notice.value =
-                  'That was the tour. A scenario shows more, and so does what you break.';
+                  'That was the tour. Next, choose a scenario or inject your own faults.';
               }
             }}
           >

@@ -67,7 +67,7 @@ export class Acts {
     this.#stage.answered(answer);
     if (answer.answered === null) return;
     const took = Math.round(answer.answered - answer.asked);
-    const how = answer.error === '' ? `answered at ${answer.index}` : answer.error;
+    const how = answer.error === '' ? `ok at index ${answer.index}` : answer.error;
     const text = `n${answer.node}: ${short(answer.sql)} — ${how}, ${took} ms`;
     this.#stage.tell(answer.node, 'sql', text);
   }
@@ -89,7 +89,11 @@ export class Acts {
         break;
       case 'chaos':
         this.workload.setChaos(input.on);
-        this.#stage.tell(0, 'fault', input.on ? 'chaos begins' : 'chaos ends; everything heals');
+        this.#stage.tell(
+          0,
+          'fault',
+          input.on ? 'chaos started' : 'chaos stopped; the network heals and all nodes run',
+        );
         break;
       case 'partition':
         this.#partition(input.groups);
@@ -99,7 +103,7 @@ export class Acts {
         this.#cut(input.type, input.from, input.to);
         break;
       case 'healAll':
-        if (this.#stage.cuts.size > 0) this.#stage.tell(0, 'fault', 'the network is whole again');
+        if (this.#stage.cuts.size > 0) this.#stage.tell(0, 'fault', 'the network is healed');
         this.#stage.cuts.clear();
         this.#stage.world.network.healAll();
         break;
@@ -129,10 +133,10 @@ export class Acts {
       this.#stage.tell(id, kind, `n${id} ${text}`);
     if (input.type === 'kill' && alive) {
       this.#stage.die(member, () => process.kill());
-      did('fault', 'was killed; what it wrote is on its disk');
+      did('fault', 'was killed; its disk is intact');
     } else if (input.type === 'crash' && alive) {
       this.#stage.die(member, () => process.crash());
-      did('fault', 'lost power; unsynced writes may be gone');
+      did('fault', 'lost power; unsynced writes may be lost');
     } else if (input.type === 'restart') {
       if (alive) this.#stage.die(member, () => process.kill());
       member.ended();
@@ -142,31 +146,31 @@ export class Acts {
       process.wipe();
       process.disk.syncMs = [6, 14];
       member.durable = 0;
-      did('disk', 'has an empty disk; it will come back as a new replica');
+      did('disk', 'has an empty disk; it will rejoin as a new replica');
     } else if (input.type === 'pause' && alive && !paused) {
       process.pause();
-      did('fault', 'is paused; it notices nothing');
+      did('fault', 'is paused');
     } else if (input.type === 'resume' && paused) {
       process.resume();
-      did('fault', 'goes on');
+      did('fault', 'resumes');
     } else if (input.type === 'slowDisk') {
       process.disk.syncMs = [input.ms * 0.6, input.ms];
       did(
         'disk',
-        input.ms > 20 ? `has a slow disk: ${input.ms} ms a sync` : 'has a fast disk again',
+        input.ms > 20 ? `has a slow disk: ${input.ms} ms per sync` : 'has a fast disk again',
       );
     } else if (input.type === 'drift') {
       process.clock.setDrift(input.ppm);
       did('fault', driftWords(input.ppm));
     } else if (input.type === 'copyDisk') {
       member.copy = copyDisk(disk);
-      did('disk', 'has a copy of its disk put aside');
+      did('disk', 'saved a copy of its disk');
     } else if (input.type === 'oldDisk' && !alive && member.copy !== null) {
       process.wipe();
       restoreDisk(process.disk.folder('data') as DiskFolder, member.copy);
       // What is on it is known when it is read.
       member.durable = 0;
-      did('disk', 'has its old disk again');
+      did('disk', 'was restored from the old disk copy');
     } else if (input.type === 'flipBit') {
       const where = flipBit(disk);
       if (where !== null) did('disk', `has a flipped bit at ${where}`);
@@ -174,7 +178,9 @@ export class Acts {
       member.service!.checkpoint((error, taken) => {
         did(
           'disk',
-          error ? `took no snapshot: ${error.message}` : `took a snapshot at ${taken!.index}`,
+          error
+            ? `could not write a checkpoint: ${error.message}`
+            : `wrote a checkpoint at ${taken!.index}`,
         );
       });
     }
@@ -194,7 +200,7 @@ export class Acts {
       }
     }
     const sides = groups.map((group) => group.map((id) => `n${id}`).join(' '));
-    this.#stage.tell(0, 'fault', `the network splits: ${sides.join(' | ')}`);
+    this.#stage.tell(0, 'fault', `network partition: ${sides.join(' | ')}`);
   }
 
   #cut(type: 'cut' | 'heal', from: number, to: number): void {
@@ -202,14 +208,14 @@ export class Acts {
     this.#stage.world.network[type](`n${from}`, `n${to}`);
     if (type === 'cut') this.#stage.cuts.add(from * 16 + to);
     else this.#stage.cuts.delete(from * 16 + to);
-    const what = type === 'cut' ? 'nothing gets through' : 'messages get through again';
+    const what = type === 'cut' ? 'link blocked' : 'link restored';
     this.#stage.tell(0, 'fault', `n${from} to n${to}: ${what}`);
   }
 
   #mark(id: number, act: 'drop' | 'duplicate' | 'delay'): void {
     const message = this.#stage.wires.mark(id, act);
     if (message === null) return;
-    const done = { drop: 'lost', duplicate: 'doubled', delay: 'delayed by 1.5 s' }[act];
+    const done = { drop: 'dropped', duplicate: 'duplicated', delay: 'delayed by 1.5 s' }[act];
     const { from, to, text } = message;
     this.#stage.tell(
       from,
@@ -224,7 +230,7 @@ export class Acts {
       this.#admin('add', id);
       return;
     }
-    this.#stage.tell(id, 'member', `n${id} is started and asks to join as a learner`);
+    this.#stage.tell(id, 'member', `n${id} starts and asks to join as a learner`);
     this.#stage.join(id);
   }
 
@@ -236,10 +242,10 @@ export class Acts {
     if (member === undefined) return;
     const request = adminRequest(op, id);
     const what = {
-      add: `n${id} shall be let in again`,
-      promote: `n${id} shall vote`,
-      remove: `n${id} shall leave the cluster`,
-      transfer: `n${id} shall lead`,
+      add: `add n${id} again`,
+      promote: `promote n${id} to voter`,
+      remove: `remove n${id} from the cluster`,
+      transfer: `transfer leadership to n${id}`,
     }[op];
     this.#stage.tell(id, 'member', what);
     member.service!.admin(request, ADMIN_MS, (error) => {
@@ -267,7 +273,7 @@ function adminRequest(op: 'add' | 'promote' | 'remove' | 'transfer', id: number)
 }
 
 function driftWords(ppm: number): string {
-  if (ppm === 0) return 'has a clock that runs right again';
+  if (ppm === 0) return 'has an accurate clock again';
   if (ppm >= 1_000_000) return `has a clock that runs ${ppm / 1_000_000 + 1} times as fast`;
   return `has a clock that runs ${ppm / 10_000} % fast`;
 }

@@ -44,7 +44,7 @@ export class Billing {
         stage.tell(
           node,
           'fault',
-          `n${node} writes with the old token ${token}, and is refused: LOCK_LOST`,
+          `n${node} writes with the stale fencing token ${token} and is rejected: LOCK_LOST`,
         ),
     };
     this.#look();
@@ -79,8 +79,8 @@ export class Billing {
       const [, token = 0, owner = ''] = (rows[0] ?? []) as [string?, number?, string?];
       this.#lock = { index, token, owner };
       if (token === before.token) continue;
-      if (before.token > 0) tell(0, 'sql', `the lease of ${before.owner} is over`);
-      if (token > 0) tell(0, 'sql', `${owner} gets the lock, with token ${token}`);
+      if (before.token > 0) tell(0, 'sql', `the lease of ${before.owner} has expired`);
+      if (token > 0) tell(0, 'sql', `${owner} acquires the lock with fencing token ${token}`);
     }
   }
 }

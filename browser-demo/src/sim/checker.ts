@@ -9,8 +9,8 @@ import type { CheckView } from './protocol.ts';
 const NAMES = [
   'one leader per term',
   'logs match',
-  'nothing acknowledged lost',
-  'state equal',
+  'no acknowledged write lost',
+  'databases equal',
   'reads linearizable',
 ] as const;
 type Rule = 0 | 1 | 2 | 3 | 4;
@@ -57,7 +57,7 @@ export class Checker {
     const other = this.#leaders.get(term) ?? node;
     this.#newestTerm = Math.max(this.#newestTerm, term);
     this.#leaders.set(term, other);
-    if (other !== node) this.#break(0, `n${other} and n${node} both lead term ${term}`);
+    if (other !== node) this.#break(0, `n${other} and n${node} are both leader in term ${term}`);
   }
 
   wrote(member: Member, entries: readonly Entry[]): void {
@@ -89,7 +89,7 @@ export class Checker {
   read(index: number, floor: number, node: number): void {
     this.#reads++;
     this.#shown = Math.max(this.#shown, index);
-    if (index < floor) this.#break(4, `n${node} showed ${index} after ${floor} had been shown`);
+    if (index < floor) this.#break(4, `n${node} read at index ${index} after ${floor} was visible`);
   }
 
   look(members: readonly Member[]): void {
@@ -115,7 +115,7 @@ export class Checker {
       const known = this.#committed[index];
       if (known === undefined) this.#committed[index] = term;
       else if (known !== term) {
-        this.#break(1, `n${member.id} committed another entry at ${index}`);
+        this.#break(1, `n${member.id} committed a different entry at ${index}`);
       }
     }
   }
@@ -127,7 +127,7 @@ export class Checker {
     if (raft.role !== 'leader' || raft.term < this.#acknowledgedIn) return;
     if (!raft.ready || index < raft.firstIndex) return;
     if (raft.termAt(index) === this.#committed[index]) return;
-    this.#break(2, `n${member.id} leads and lacks entry ${index}`);
+    this.#break(2, `n${member.id} is the leader but lacks entry ${index}`);
   }
 
   #state(member: Member): void {

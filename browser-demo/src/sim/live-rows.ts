@@ -39,7 +39,7 @@ export class LiveRows {
     const serving = this.#members.filter((member) => member.serving);
     const member = serving.find(({ id }) => id >= this.#next) ?? serving[0];
     if (member) this.#ask(member);
-    else this.view = { ...this.view, error: 'no node runs' };
+    else this.view = { ...this.view, error: 'no node is running' };
   }
 
   #ask(member: Member): void {

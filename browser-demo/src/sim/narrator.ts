@@ -31,13 +31,13 @@ export class Narrator {
         this.#members_(id, fields);
         return;
       case 'checkpoint':
-        this.#tell(id, 'disk', `n${id} took a snapshot at ${fields['index']}`);
+        this.#tell(id, 'disk', `n${id} wrote a checkpoint at ${fields['index']}`);
         return;
       case 'receiving snapshot':
         // Told when the message arrives, with who sends it.
         return;
       case 'snapshot installed':
-        this.#tell(id, 'disk', `n${id} has the snapshot at ${fields['index']} in place`);
+        this.#tell(id, 'disk', `n${id} installed the snapshot at ${fields['index']}`);
         return;
       default:
         if (/fail|stop|corrupt|refus|install|snapshot/.test(event)) this.#other(id, event, fields);
@@ -54,10 +54,10 @@ export class Narrator {
   }
 
   #role(id: number, role: string, term: number, leader: number): void {
-    if (role === 'leader') this.#tell(id, 'role', `n${id} leads term ${term}`);
-    if (role === 'candidate') this.#tell(id, 'vote', `n${id} stands for election in term ${term}`);
+    if (role === 'leader') this.#tell(id, 'role', `n${id} is elected leader in term ${term}`);
+    if (role === 'candidate') this.#tell(id, 'vote', `n${id} starts an election in term ${term}`);
     if (role === 'preCandidate') {
-      this.#tell(id, 'vote', `n${id} hears no leader and asks who would vote for it`);
+      this.#tell(id, 'vote', `n${id} has no leader and starts a pre-vote`);
     }
     if (role !== 'follower') return;
     if (leader !== 0) this.#tell(id, 'role', `n${id} follows n${leader} in term ${term}`);
@@ -68,9 +68,9 @@ export class Narrator {
     if (index <= this.#membership) return;
     this.#membership = index;
     const learners = Number(fields['learners']);
-    const more = learners === 0 ? '' : `, ${learners} learning`;
+    const more = learners === 0 ? '' : `, ${learners} ${learners === 1 ? 'learner' : 'learners'}`;
     const joint = fields['joint'] === true ? '; both the old and the new majority must agree' : '';
-    this.#tell(id, 'member', `members at ${index}: ${fields['voters']} voters${more}${joint}`);
+    this.#tell(id, 'member', `membership at ${index}: ${fields['voters']} voters${more}${joint}`);
   }
 
   /** A message leaves. */
@@ -84,22 +84,23 @@ export class Narrator {
   /** A message arrived. */
   taken({ from, to, message, kind, text }: Travelling): void {
     if (message?.type === MessageType.vote) this.#asked.set(`${from} ${to}`, message);
-    if (kind === 'snapshot' && text === 'a snapshot begins') {
-      this.#tell(to, 'disk', `n${to} gets a snapshot from n${from}`);
+    if (kind === 'snapshot' && text === 'snapshot start') {
+      this.#tell(to, 'disk', `n${to} receives a snapshot from n${from}`);
     }
   }
 
   #refused(voter: number, candidate: number, term: number): void {
     const asked = this.#asked.get(`${candidate} ${voter}`);
     const raft = this.#member(voter)?.inside?.replica.raft;
-    const who = `n${voter} refused n${candidate}'s vote in term ${asked?.term ?? term}`;
-    let why = 'it has voted already';
+    const who = `n${voter} denies n${candidate} its vote in term ${asked?.term ?? term}`;
+    let why = 'it has already voted';
     if (raft && asked) {
       const own = raft.termAt(raft.lastIndex) ?? 0;
       const older = asked.logTerm < own || (asked.logTerm === own && asked.index < raft.lastIndex);
       if (older) why = `n${candidate}'s log is older`;
-      else if (asked.term < raft.term) why = `it is in term ${raft.term} already`;
-      else if (raft.leader !== 0) why = `it hears its leader n${this.#nodeOf(raft.leader)}`;
+      else if (asked.term < raft.term) why = `it is already in term ${raft.term}`;
+      else if (raft.leader !== 0)
+        why = `it is in contact with leader n${this.#nodeOf(raft.leader)}`;
     }
     this.#tell(voter, 'vote', `${who}: ${why}`);
   }

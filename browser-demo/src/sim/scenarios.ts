@@ -45,7 +45,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'a lock and a live query',
     watch:
-      'Programs in three nodes want one lock; its holder sends invoices, and a live query counts them. The holder dies, its lease runs out, and the next takes over. That one is paused for too long: it wakes up, believes that it still has the lock, and its write is refused.',
+      'Programs on three nodes compete for a lock. The holder sends invoices, and a live query counts them. The holder is killed, its lease expires, and the next one takes over. That one pauses past its lease. When it resumes, its stale fencing token is rejected.',
     inputs: [
       ...at(2, { type: 'billing' }),
       ...at(7.5, { type: 'kill', node: FIRST }),
@@ -58,7 +58,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'split vote',
     watch:
-      'The disks have become slow, and the leader dies. A vote counts once it is synced; until then others stand as well, the votes split, and nobody has three in time. With quick disks one node is first, and that settles it.',
+      'The disks are slow and the leader is killed. A vote counts only once it is synced, so several candidates compete and none gets three votes in time. Once the disks are fast again, one candidate wins.',
     inputs: [
       ...at(2, ...slow([FIRST, SECOND, THIRD, FOURTH], 2400)),
       ...at(2.5, { type: 'kill', node: LEADER }),
@@ -69,7 +69,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'writes on both sides',
     watch:
-      'The old leader is on the smaller side and still takes a write: its outlined cell never fills. The larger side elects its own leader and commits. When the network heals, the entry that nobody was promised gives way.',
+      'The old leader is on the minority side and appends a write that never commits: its cell stays outlined. The majority side elects a new leader and commits. When the network heals, the unacknowledged entry is overwritten.',
     inputs: [
       ...at(2.5, {
         type: 'partition',
@@ -88,7 +88,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'slow disks',
     watch:
-      'Two disks take half a second to sync: their cells stay dashed, and writes are as quick as before, because the three fastest disks are a quorum. Then a third one slows down, and every write waits for it.',
+      'Two disks take half a second to sync: their cells stay dashed, but writes are as fast as before, because the three fastest disks are a quorum. Then a third one slows down, and every write waits for it.',
     inputs: [
       ...at(2, load(8)),
       ...at(3, ...slow([THIRD, FOURTH], 500)),
@@ -100,7 +100,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'a wiped node catches up',
     watch:
-      'A node loses its disk, while the leader takes snapshots and drops the log before them. With an empty disk it is a new replica, which may not vote: it gets a snapshot and the log behind it, then it replaces the lost one in a single change of members.',
+      'A node loses its disk while the leader writes checkpoints and compacts its log. The node rejoins as a new, non-voting replica and receives a snapshot and the log after it. One membership change then replaces the lost replica with it.',
     inputs: [
       ...at(2, load(15)),
       ...at(3, { type: 'kill', node: FOURTH }),
@@ -114,7 +114,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'members change under load',
     watch:
-      'A sixth node joins as a learner, is promoted, and then the leader itself leaves. For a moment the old and the new majority must both agree. The writes go on all the time.',
+      'A sixth node joins as a learner, is promoted, and then the leader itself leaves. For a moment the old and the new majority must both agree. Writes continue throughout.',
     inputs: [
       ...at(2, load(15)),
       ...at(3, { type: 'add', node: 6 }),
@@ -127,18 +127,18 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'a clock runs fast',
     watch:
-      'The clock of one node runs ten times too fast, so its patience ends between two heartbeats. It asks who would vote for it before it raises its term; those that hear the leader refuse, and nobody is disturbed.',
+      'The clock of one node runs ten times too fast, so its election timeout expires between heartbeats. It runs a pre-vote before it raises its term. The nodes in contact with the leader reject it, so the cluster is not disrupted.',
     inputs: [
       ...at(3, { type: 'drift', node: SECOND, ppm: 9_000_000 }),
-      ...at(6, note(FIRST, 'nobody is disturbed')),
+      ...at(6, note(FIRST, 'the leader is stable')),
       ...at(9, { type: 'drift', node: SECOND, ppm: 0 }),
     ],
     over: 11_000,
   },
   {
-    name: 'a bit rots',
+    name: 'log corruption',
     watch:
-      'A bit flips in the log of a node that is down. Its checksum tells when it starts: it refuses, rather than guess. With an empty disk it gets everything anew from the others.',
+      'A bit flips in the log of a node that is down. A checksum detects the corruption, and the node refuses to start. With an empty disk it receives all data from the others.',
     inputs: [
       ...at(2, load(10)),
       ...at(4, { type: 'kill', node: THIRD }),
@@ -152,7 +152,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'an old disk comes back',
     watch:
-      'Somebody restores a copy of a disk that is older than what this node has acknowledged. It would break the promise that a quorum holds every row; the others remember, and refuse it.',
+      'A node is restored from a disk copy that lacks entries it had acknowledged. That would break the guarantee that a quorum holds every row. The other nodes detect this and reject the node.',
     inputs: [
       ...at(2, { type: 'copyDisk', node: FIRST }, load(10)),
       ...at(4, { type: 'kill', node: FIRST }),
@@ -165,7 +165,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'one direction fails',
     watch:
-      'The leader does not reach one node any more, while everything from there arrives. That node hears no leader and asks for votes; the others hear one, and refuse. It reads the newest rows again when the way is open.',
+      'Messages from the leader to one node are lost, while the other direction works. That node gets no heartbeats and starts a pre-vote, which the others reject. It catches up when the link is restored.',
     inputs: [
       ...at(2, load(5)),
       ...at(3, { type: 'cut', from: LEADER, to: THIRD }),
@@ -177,7 +177,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'the power fails everywhere',
     watch:
-      'All five machines lose power in the middle of writing. What was acknowledged was synced on three disks at least: after the restart every such row is there, and the rest was never promised.',
+      'All five machines lose power during writes. Every acknowledged row was synced to at least three disks and survives the restart. Only unacknowledged writes can be lost.',
     inputs: [
       ...at(2, load(30)),
       ...at(5, ...each('crash', ALL)),
@@ -187,9 +187,9 @@ export const SCENARIOS: readonly Scenario[] = [
     over: 15_000,
   },
   {
-    name: 'chaos with a bank',
+    name: 'bank transfers in chaos',
     watch:
-      'Nodes die, pause and lose each other by chance, while money moves between eight accounts. The total of the bank, the last of the rules above, never changes.',
+      'Nodes are killed, paused and partitioned at random while money moves between eight accounts. The total balance, the last invariant above, never changes.',
     inputs: [
       ...at(2, load(10), { type: 'chaos', on: true }),
       ...at(32, { type: 'chaos', on: false }),

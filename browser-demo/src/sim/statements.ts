@@ -110,10 +110,10 @@ export class Statements {
     const lag = result.lagMs === null ? 'an unknown time' : `at most ${Math.ceil(result.lagMs)} ms`;
     const why = {
       linearizable: leads
-        ? `n${id} leads; a quorum confirmed that it still does, then it read at ${result.index}`
-        : `n${id} asked its leader, which asked a quorum; then it read at ${result.index}`,
-      session: `n${id} waited until your last write, ${this.#session}, was applied there`,
-      stale: `n${id} read at once what it has; it may be ${lag} behind`,
+        ? `n${id} confirmed its leadership with a quorum, then read at index ${result.index}`
+        : `n${id} got a quorum-confirmed index from the leader, then read at index ${result.index}`,
+      session: `n${id} waited until it had applied your last write, index ${this.#session}`,
+      stale: `n${id} read its local data, which is ${lag} behind`,
     }[answer.level];
     this.#end(answer, {
       index: result.index,
@@ -141,7 +141,7 @@ export class Statements {
     this.#host.checker.acknowledged(index);
     this.#session = Math.max(this.#session, index);
     const leads = member.inside?.replica.raft.role === 'leader';
-    const way = leads ? `n${member.id} leads` : `n${member.id} sent it to its leader`;
+    const way = leads ? `n${member.id} is the leader` : `n${member.id} forwarded it to the leader`;
     const voters = member.inside?.replica.raft.membership.voters.length ?? 5;
     const quorum = Math.floor(voters / 2) + 1;
     const why = `${way}; entry ${index} was synced on ${quorum} of ${voters} disks, then applied`;
@@ -177,7 +177,9 @@ function lastStatement(outcome: CommandOutcome): StatementResult | null {
 }
 
 function errorText(error: QuorliteError): string {
-  const fate = { 'not-applied': '', applied: '', unknown: '; it may still happen' }[error.outcome];
+  const fate = { 'not-applied': '', applied: '', unknown: '; the write may still be applied' }[
+    error.outcome
+  ];
   return `${error.code}: ${error.message}${fate}`;
 }
 

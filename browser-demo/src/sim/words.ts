@@ -32,17 +32,17 @@ export function said(bytes: Uint8Array): Said | null {
     case 'writes':
       return other('client', `${count(frame.writes.length, 'write')} forwarded to the leader`);
     case 'outcomes':
-      return other('client', `${count(frame.outcomes.length, 'answer')} to forwarded writes`);
+      return other('client', `${count(frame.outcomes.length, 'response')} to forwarded writes`);
     case 'request':
-      return other('client', `asks: ${frame.request.op}`);
+      return other('client', `request: ${frame.request.op}`);
     case 'reply':
-      return other('client', frame.error ? `refuses: ${frame.error.message}` : 'agrees');
+      return other('client', frame.error ? `error: ${frame.error.message}` : 'ok');
     case 'snapshotBegin':
-      return other('snapshot', 'a snapshot begins');
+      return other('snapshot', 'snapshot start');
     case 'snapshotChunk':
       return other('snapshot', `snapshot, ${frame.bytes.length.toLocaleString('en')} bytes`);
     case 'snapshotAck':
-      return other('snapshot', frame.next ? 'more of the snapshot, please' : 'snapshot complete');
+      return other('snapshot', frame.next ? 'snapshot chunk acknowledged' : 'snapshot complete');
   }
 }
 
@@ -52,7 +52,7 @@ function other(kind: MessageKind, text: string): Said {
 
 function linkWords(kind: number): Said | null {
   if (kind < FrameKind.start) return null;
-  return other('link', kind === FrameKind.ready ? 'connected' : 'proves that it knows the secret');
+  return other('link', kind === FrameKind.ready ? 'connected' : 'authentication handshake');
 }
 
 function consensusWords(message: Message): Said {
@@ -64,41 +64,47 @@ function wordsOf(message: Message): { readonly kind: MessageKind; readonly text:
   const { term, index, reject, entries } = message;
   switch (message.type) {
     case MessageType.preVote:
-      return { kind: 'vote', text: `would you vote for me in term ${term}` };
+      return { kind: 'vote', text: `pre-vote request for term ${term}` };
     case MessageType.preVoteReply:
-      return { kind: 'vote', text: reject ? 'I would not vote for you' : 'I would vote for you' };
+      return { kind: 'vote', text: reject ? 'pre-vote denied' : 'pre-vote granted' };
     case MessageType.vote:
-      return { kind: 'vote', text: `vote for me in term ${term}; my log ends at ${index}` };
+      return { kind: 'vote', text: `vote request for term ${term}; last log index ${index}` };
     case MessageType.voteReply:
-      return { kind: 'vote', text: reject ? `no vote in term ${term}` : `my vote in term ${term}` };
+      return {
+        kind: 'vote',
+        text: reject ? `vote denied in term ${term}` : `vote granted in term ${term}`,
+      };
     case MessageType.append:
       return { kind: 'append', text: appendWords(message) };
     case MessageType.appendReply:
       return {
         kind: 'reply',
-        text: reject ? `my log does not match at ${index}` : `I hold everything up to ${index}`,
+        text: reject ? `log mismatch at index ${index}` : `log matches up to index ${index}`,
       };
     case MessageType.heartbeat:
-      return { kind: 'heartbeat', text: `I lead term ${term}; committed up to ${message.commit}` };
+      return {
+        kind: 'heartbeat',
+        text: `heartbeat in term ${term}; committed up to ${message.commit}`,
+      };
     case MessageType.heartbeatReply:
-      return { kind: 'heartbeat', text: 'you lead' };
+      return { kind: 'heartbeat', text: 'heartbeat response' };
     case MessageType.snapshot:
-      return { kind: 'snapshot', text: `you need a snapshot; mine is at ${index}` };
+      return { kind: 'snapshot', text: `snapshot needed; available at index ${index}` };
     case MessageType.timeoutNow:
-      return { kind: 'vote', text: 'stand for election now' };
+      return { kind: 'vote', text: 'leadership transfer: start an election now' };
     case MessageType.readIndex:
-      return { kind: 'client', text: 'from which index may I read' };
+      return { kind: 'client', text: 'read index request' };
     case MessageType.readIndexReply:
-      return { kind: 'client', text: `you may read from ${index} on` };
+      return { kind: 'client', text: `read index is ${index}` };
     case MessageType.removed:
-      return { kind: 'client', text: `you were removed at ${index}` };
+      return { kind: 'client', text: `removed from the cluster at index ${index}` };
     default:
       return { kind: 'append', text: `${count(entries.length, 'entry')}` };
   }
 }
 
 function appendWords({ entries, index, commit }: Message): string {
-  if (entries.length === 0) return `does your log match at ${index}; committed up to ${commit}`;
+  if (entries.length === 0) return `log probe at index ${index}; committed up to ${commit}`;
   const first = entries[0]!.index;
   const last = entries[entries.length - 1]!.index;
   const which = first === last ? `entry ${first}` : `entries ${first} to ${last}`;
@@ -116,7 +122,7 @@ export function entryText(entry: Entry): string {
     case EntryKind.empty:
       return `term ${entry.term} begins`;
     case EntryKind.membership:
-      return 'the members change';
+      return 'membership change';
     case EntryKind.level:
       return `feature level ${decodeLevelChange(entryPayload(entry)).level}`;
     case EntryKind.commands:
@@ -137,7 +143,7 @@ function commandsText(entry: Entry): string {
 
 function commandWords(body: Uint8Array): string {
   // Its text is that of the command above it.
-  if (body[0] === 1 && (body[1]! & FLAG_TEXT_ABOVE) !== 0) return 'the same again';
+  if (body[0] === 1 && (body[1]! & FLAG_TEXT_ABOVE) !== 0) return 'the same statement';
   return decodedWords(readOperation(new ByteReader(body)));
 }
 

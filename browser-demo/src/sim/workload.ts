@@ -51,8 +51,8 @@ export class Workload {
   /** Whether the bank holds what it always must; null while there is none. */
   check(): CheckView | null {
     if (this.#sum === null) return null;
-    const broken = this.#sum === TOTAL ? '' : `it holds ${this.#sum}`;
-    return { name: `bank holds ${TOTAL}`, broken, detail: '' };
+    const broken = this.#sum === TOTAL ? '' : `the total is ${this.#sum}`;
+    return { name: `bank total is ${TOTAL}`, broken, detail: '' };
   }
 
   setLoad(perSecond: number): void {
@@ -144,7 +144,7 @@ export class Workload {
           if (error) return;
           this.#host.checker.read(result!.index, floor, member.id);
           this.#sum = Number(result!.rows[0]![0]);
-          if (this.#sum !== TOTAL) this.#host.told(`the bank holds ${this.#sum}, not ${TOTAL}`);
+          if (this.#sum !== TOTAL) this.#host.told(`the bank total is ${this.#sum}, not ${TOTAL}`);
         },
       );
     });

@@ -16,7 +16,7 @@ export function runClientHere(size: number): TabRun {
 
 class ClientRun implements TabRun {
   readonly client: Client;
-  #seen: Seen = { ...NOTHING_SEEN, role: 'client', waiting: 'the nodes are being looked for' };
+  #seen: Seen = { ...NOTHING_SEEN, role: 'client', waiting: 'connecting to the nodes' };
   #over = false;
 
   constructor(size: number) {

@@ -25,7 +25,7 @@ export function ClusterPanel(): JSX.Element {
   return (
     <section class="panel cluster" aria-labelledby="cluster-title">
       <header class="panel-head">
-        <h2 id="cluster-title">The cluster</h2>
+        <h2 id="cluster-title">Cluster</h2>
         <span class="soft push">
           {all > 0 && (all === 1 ? 'and one client' : `and ${all} clients`)}
         </span>
@@ -34,7 +34,7 @@ export function ClusterPanel(): JSX.Element {
         <thead class="hidden">
           <tr>
             <th scope="col">Node</th>
-            <th scope="col">What it does</th>
+            <th scope="col">Role</th>
             <th scope="col">Applied</th>
             <th scope="col">Database hash</th>
           </tr>
@@ -61,12 +61,18 @@ function NodeLine({ line }: { readonly line: Line }): JSX.Element {
         <span class={role === 'leader' ? 'leads' : ''}>{whatItDoes(line)}</span>{' '}
         <span class="soft where">{where}</span>
       </td>
-      <td class="mono number" title="Applied: what SQL shows there">
+      <td class="mono number" title="Applied index: the last entry visible to SQL on that node">
         {applied === 0 ? '' : count(applied)}
       </td>
       <td
         class={`mono hash ${equal === false ? 'broken-text' : 'soft'}`}
-        title={equal === null ? 'Database hash' : equal ? 'The same database' : 'Another database'}
+        title={
+          equal === null
+            ? 'Database hash'
+            : equal
+              ? 'Same data as this tab'
+              : 'Data differs from this tab'
+        }
       >
         {hash.slice(0, 6)}
       </td>
@@ -76,8 +82,8 @@ function NodeLine({ line }: { readonly line: Line }): JSX.Element {
 
 function whatItDoes({ role, gone, term }: Line): string {
   const founded = view.value !== null && view.value.members.length > 0;
-  if (gone) return founded ? 'gone' : 'missing';
-  return !founded && term === 0 && number.value !== null ? 'waits' : roleVerb(role);
+  if (gone) return founded ? 'down' : 'missing';
+  return !founded && term === 0 && number.value !== null ? 'waiting' : roleVerb(role);
 }
 
 function lineOf(id: number, seen: View | null): Line {
@@ -113,8 +119,7 @@ function lineOf(id: number, seen: View | null): Line {
 
 function whereIs(id: number, gone: boolean, said: OtherTab | undefined): string {
   if (!taken.value.includes(id)) return 'no tab';
-  if (said?.phase === 'stopped' || said?.phase === 'failed')
-    return 'its tab is there, the node stopped';
-  if (said === undefined) return gone ? 'its tab is silent: starting, or frozen' : '';
+  if (said?.phase === 'stopped' || said?.phase === 'failed') return 'tab open, node stopped';
+  if (said === undefined) return gone ? 'tab not responding: starting or frozen' : '';
   return said.visible ? '' : 'in the background';
 }

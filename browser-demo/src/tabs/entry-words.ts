@@ -25,25 +25,25 @@ function isSql({ commands }: LogEntry): boolean {
 function entryText({ kind, term, membership, commands, commandCount }: LogEntry): string {
   if (kind === 'empty') return `term ${term} begins`;
   if (membership?.type === 'found') {
-    return `the cluster is founded by nodes ${membership.members.map(({ node }) => node).join(', ')}`;
+    return `cluster bootstrapped with nodes ${membership.members.map(({ node }) => node).join(', ')}`;
   }
-  if (membership?.type === 'leave') return 'the change of the members is complete';
+  if (membership?.type === 'leave') return 'membership change complete';
   if (membership?.type === 'change') {
     const parts = membership.changes.map((change) =>
       change.type === 'remove'
-        ? 'a lost replica leaves'
+        ? 'a lost replica is removed'
         : `node ${change.member.node} becomes a ${change.type}`,
     );
-    return `the members change: ${parts.join(', ')}`;
+    return `membership change: ${parts.join(', ')}`;
   }
   const first = commands[0];
-  if (first === undefined) return 'nothing';
+  if (first === undefined) return 'no commands';
   const more = commandCount > 1 ? `  and ${commandCount - 1} more` : '';
   return commandText(first) + more;
 }
 
 function commandText({ operation }: LogCommand): string {
-  if (operation === null) return 'bytes that nobody can read';
+  if (operation === null) return 'undecodable command';
   if (operation.op === 'execute') return withValues(operation.sql, operation.params);
   return decodedWords(operation);
 }

@@ -31,12 +31,17 @@ export interface Situation {
 export function explain(situation: Situation): Explained {
   const { size, number, view, unable } = situation;
   if (unable !== '')
-    return { tone: 'doubt', title: 'This cannot run here', text: unable, remedy: null };
+    return {
+      tone: 'doubt',
+      title: 'The demo cannot run in this browser',
+      text: unable,
+      remedy: null,
+    };
   if (number === undefined || view === null) {
     return {
       tone: 'plain',
       title: 'Starting',
-      text: 'SQLite is loaded and the storage opened.',
+      text: 'Loading SQLite and opening the storage.',
       remedy: null,
     };
   }
@@ -53,16 +58,14 @@ export function explain(situation: Situation): Explained {
     return {
       tone: 'doubt',
       title: `Node ${number} is stopped`,
-      text: 'It handed over what it led and closed its files. The others go on as long as they are a majority.',
+      text: 'It shut down cleanly and closed its files. The other nodes continue as long as they form a majority.',
       remedy: 'start',
     };
   }
   if (view.phase === 'starting') {
     const text =
-      view.waiting === ''
-        ? 'SQLite is loaded and the storage opened.'
-        : `It waits until ${view.waiting}.`;
-    return { tone: 'plain', title: `Node ${number} starts`, text, remedy: null };
+      view.waiting === '' ? 'Loading SQLite and opening the storage.' : `Waiting: ${view.waiting}.`;
+    return { tone: 'plain', title: `Node ${number} is starting`, text, remedy: null };
   }
   if (view.members.length === 0) return explainFounding(situation);
   return explainMembers(size, situation, view);
@@ -74,16 +77,18 @@ function explainClient({ size, missing, taken }: Situation, view: View): Explain
     return {
       tone: 'doubt',
       title: `${list(free, 'Node')} ${free.length === 1 ? 'is' : 'are'} missing, and this tab is a client`,
-      text: `Its tab is closed, its storage is still there. This tab can take its place: with the data that node ${free[0]} had.`,
+      text: `The tab of node ${free[0]} is closed, but its storage remains. This tab can take its place and use its data.`,
       remedy: 'become',
     };
   }
   const asked =
-    view.servedBy === null ? 'It looks for a node.' : `Node ${view.servedBy} answers it.`;
+    view.servedBy === null
+      ? 'It is connecting to a node.'
+      : `It is connected to node ${view.servedBy}.`;
   return {
     tone: 'plain',
     title: 'This tab is a client',
-    text: `All ${size} nodes have their tabs, so this one keeps no data and has no vote: it asks the others. ${asked}`,
+    text: `All ${size} nodes already have a tab, so this tab stores no data and has no vote. ${asked}`,
     remedy: null,
   };
 }
@@ -94,14 +99,14 @@ function explainFounding({ size, missing, number, view }: Situation): Explained 
     return {
       tone: 'plain',
       title: `Open ${tabs}`,
-      text: `This is node ${number}. A cluster is founded once, by all ${size} of its nodes together; afterwards any ${majority(size)} of them are enough.`,
+      text: `This is node ${number}. Bootstrapping the cluster needs all ${size} nodes. After that, any ${majority(size)} of them are enough.`,
       remedy: 'open',
     };
   }
   return {
     tone: 'plain',
-    title: 'The cluster comes together',
-    text: `All ${size} tabs are there${view?.waiting ? `: ${view.waiting}` : ''}.`,
+    title: 'The cluster is bootstrapping',
+    text: `All ${size} tabs are open${view?.waiting ? `: ${view.waiting}` : ''}.`,
     remedy: null,
   };
 }
@@ -115,8 +120,8 @@ function explainMembers(size: number, { missing, taken }: Situation, view: View)
   if (here < majority(size)) {
     return {
       tone: 'doubt',
-      title: `${here} of ${size} nodes ${here === 1 ? 'is' : 'are'} here: that is no majority`,
-      text: `Nothing can be promised, so writes and sure reads wait and then fail; stale reads go on. ${next}`,
+      title: `${here} of ${size} nodes ${here === 1 ? 'is' : 'are'} up: no majority`,
+      text: `Writes and linearizable reads wait and then fail. Stale reads still work. ${next}`,
       remedy,
     };
   }
@@ -124,35 +129,34 @@ function explainMembers(size: number, { missing, taken }: Situation, view: View)
     return {
       tone: 'doubt',
       title: 'There is no leader',
-      text: 'The nodes elect one: that takes a second or two.',
+      text: 'The nodes are electing one, which takes a second or two.',
       remedy: null,
     };
   }
   if (view.role === 'learner') {
     return {
       tone: 'plain',
-      title: 'A new replica catches up',
-      text: 'It gets what the others have, then its vote.',
+      title: 'A new replica is catching up',
+      text: 'It receives the data from the other nodes, then becomes a voter.',
       remedy: null,
     };
   }
   if (missing.length === 0) {
     return {
       tone: 'plain',
-      title: `All ${size} nodes are here`,
+      title: `All ${size} nodes are up`,
       text:
         view.role === 'leader'
-          ? 'Write a row and close this tab, which leads: the others elect another leader, and the row is there.'
-          : `Write a row here and look at it in another tab; then close the tab of node ${view.leader}, which leads.`,
+          ? 'This tab is the leader. Write a row and close the tab: the others elect a new leader, and the row survives.'
+          : `Write a row here and read it in another tab. Then close the tab of the leader, node ${view.leader}.`,
       remedy: null,
     };
   }
   const spare = here - majority(size);
-  const rest =
-    spare > 0 ? `One more may go.` : 'If one more goes, nothing can be promised any more.';
+  const rest = spare > 0 ? 'It tolerates one more failure.' : 'Writes stop if one more node fails.';
   return {
     tone: 'plain',
-    title: `${here} of ${size} nodes are here: the cluster works`,
+    title: `${here} of ${size} nodes are up: the cluster works`,
     text: `${rest} ${next}`,
     remedy,
   };
@@ -166,9 +170,9 @@ function whatNext(
   const parts: string[] = [];
   if (gone.length > 0) {
     const one = gone.length === 1;
-    const whose = one ? 'its number and its data' : 'the number and the data of the first';
+    const whose = one ? 'its ID and data' : 'the ID and data of the first';
     parts.push(
-      `${list(gone, 'Node')} ${one ? 'has' : 'have'} no tab: open one, and it takes ${whose}.`,
+      `${list(gone, 'Node')} ${one ? 'has' : 'have'} no tab: open one, and it takes over ${whose}.`,
     );
   }
   const ended = others.filter(({ phase }) => phase === 'stopped' || phase === 'failed');
@@ -182,7 +186,7 @@ function whatNext(
   if (mute.length > 0) {
     const one = mute.length === 1;
     parts.push(
-      `${list(mute, 'Node')} ${one ? 'has a tab but does' : 'have tabs but do'} not answer: browsers slow tabs in the background down and freeze them, so look at ${one ? 'that tab' : 'those tabs'}.`,
+      `${list(mute, 'Node')} ${one ? 'has a tab but does' : 'have tabs but do'} not respond. Browsers throttle and freeze background tabs, so switch to ${one ? 'that tab' : 'those tabs'}.`,
     );
   }
   return parts.join(' ');
@@ -216,5 +220,5 @@ export function equality(
 export function wipeRisk(size: number, missing: readonly number[], number: number): string {
   const others = size - 1 - missing.filter((id) => id !== number).length;
   if (others >= majority(size)) return '';
-  return `Only ${others} of the other ${size - 1} nodes ${others === 1 ? 'is' : 'are'} here. Without a majority beside it the wiped node cannot come back, and what only it holds is lost.`;
+  return `Only ${others} of the other ${size - 1} nodes ${others === 1 ? 'is' : 'are'} up. Unless they form a majority, the wiped node cannot rejoin, and data that only it holds is lost.`;
 }

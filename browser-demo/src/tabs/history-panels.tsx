@@ -11,7 +11,7 @@ export function LogPanel(): JSX.Element {
   return (
     <section class="panel log" aria-labelledby="log-title">
       <header class="panel-head">
-        <h2 id="log-title">The log in this tab</h2>
+        <h2 id="log-title">Log of this node</h2>
         <span class="soft mono push">
           {seen && seen.last > 0 ? `${count(seen.first)} to ${count(seen.last)}` : ''}
         </span>
@@ -19,8 +19,8 @@ export function LogPanel(): JSX.Element {
       {entries.length === 0 ? (
         <p class="soft empty">
           {seen && seen.last > 0
-            ? 'Everything is in a checkpoint.'
-            : 'Every write becomes an entry, the same in every tab.'}
+            ? 'All entries were compacted into a checkpoint.'
+            : 'Every write becomes a log entry that is replicated to every tab.'}
         </p>
       ) : (
         <ol class="entries" reversed aria-label="Newest entries" tabIndex={0}>
@@ -59,7 +59,7 @@ export function EventsPanel(): JSX.Element {
   return (
     <section class="panel events" aria-labelledby="events-title">
       <header class="panel-head">
-        <h2 id="events-title">What happened here</h2>
+        <h2 id="events-title">Events in this tab</h2>
       </header>
       {events.value.length === 0 ? (
         <p class="soft empty">Nothing yet.</p>

@@ -16,14 +16,14 @@ export function narrator(
     switch (event) {
       case 'node starts':
         return fields['pristine'] === true
-          ? ['disk', `Node ${self} starts with an empty storage: it is a new replica.`]
-          : ['disk', `Node ${self} starts again; its log reaches to ${fields['index']}.`];
+          ? ['disk', `Node ${self} starts with empty storage, as a new replica.`]
+          : ['disk', `Node ${self} restarts; its last log index is ${fields['index']}.`];
       case 'role':
         return role(String(fields['role']), Number(fields['term']), Number(fields['leader']));
       case 'peer connected':
-        return ['member', `Node ${fields['peer']} is here.`];
+        return ['member', `Node ${fields['peer']} connected.`];
       case 'peer disconnected':
-        return ['member', `Node ${fields['peer']} is gone: ${fields['reason']}.`];
+        return ['member', `Node ${fields['peer']} disconnected: ${fields['reason']}.`];
       case 'membership': {
         const text = members(fields);
         if (text === membership) return null;
@@ -31,18 +31,18 @@ export function narrator(
         return ['member', text];
       }
       case 'founding cluster':
-        return ['member', `Everybody is here: node ${self} founds the cluster.`];
+        return ['member', `All nodes are connected: node ${self} bootstraps the cluster.`];
       case 'checkpoint':
-        return ['disk', `A checkpoint at ${fields['index']} is written.`];
+        return ['disk', `Checkpoint written at index ${fields['index']}.`];
       default:
         return other(event, fields);
     }
   }
   function role(name: string, term: number, leader: number): [TabEvent['kind'], string] | null {
-    if (name === 'leader') return ['role', `Node ${self} leads term ${term}.`];
-    if (name === 'candidate') return ['vote', `Node ${self} stands for election in term ${term}.`];
+    if (name === 'leader') return ['role', `Node ${self} is elected leader in term ${term}.`];
+    if (name === 'candidate') return ['vote', `Node ${self} starts an election in term ${term}.`];
     if (name === 'preCandidate') {
-      return ['vote', `Node ${self} hears no leader and asks who would vote for it.`];
+      return ['vote', `Node ${self} has no leader and starts a pre-vote.`];
     }
     return leader === 0 ? null : ['role', `Node ${self} follows node ${leader} in term ${term}.`];
   }
@@ -51,7 +51,7 @@ export function narrator(
 
 function members(fields: LogFields): string {
   const learners = Number(fields['learners']);
-  const more = learners === 0 ? '' : `, ${learners} still learning`;
+  const more = learners === 0 ? '' : `, ${learners} ${learners === 1 ? 'learner' : 'learners'}`;
   const joint = fields['joint'] === true ? '; the old and the new majority must both agree' : '';
   return `Members: ${fields['voters']} voters${more}${joint}.`;
 }

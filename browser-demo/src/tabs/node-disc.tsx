@@ -24,11 +24,11 @@ export function NodeDisc(props: {
 }
 
 const WORDS: { readonly [role in Role]: string } = {
-  leader: 'leads',
-  follower: 'follows',
-  learner: 'learns',
-  observer: 'observes',
-  candidate: 'stands for election',
+  leader: 'leader',
+  follower: 'follower',
+  learner: 'learner',
+  observer: 'observer',
+  candidate: 'candidate',
   unknown: '–',
   client: 'client',
 };
@@ -36,7 +36,7 @@ const WORDS: { readonly [role in Role]: string } = {
 const NOUNS: { readonly [role in Role]: string } = {
   leader: 'leader',
   follower: 'follower',
-  learner: 'learner: it has no vote yet',
+  learner: 'non-voting learner',
   observer: 'observer',
   candidate: 'candidate',
   unknown: 'a node',

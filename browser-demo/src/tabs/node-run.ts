@@ -110,7 +110,7 @@ class NodeRun implements TabRun {
     const service = this.#seat.node?.service;
     if (service === undefined) {
       const waiting = this.#waits
-        ? 'the tab that had this number before lets go of its storage'
+        ? 'the previous tab of this node has not released its storage yet'
         : '';
       return {
         ...this.#last,

@@ -51,7 +51,7 @@ export function NotesPanel(): JSX.Element {
           type="button"
           class="button"
           aria-pressed={keepsWriting.value}
-          title="One row after the other, until it is pressed again"
+          title="Writes rows continuously until you press it again"
           onClick={() => setKeepsWriting(!keepsWriting.value)}
         >
           Keep writing
@@ -69,9 +69,9 @@ export function NotesPanel(): JSX.Element {
 }
 
 function outcome(): string {
-  if (writing.value > 0 && !hasMajority.value) return 'It waits for a majority…';
-  if (writing.value > 0 && !keepsWriting.value) return 'Under way…';
-  return written.value || 'A row is safe once a majority of the tabs has it on disk.';
+  if (writing.value > 0 && !hasMajority.value) return 'Waiting for a majority…';
+  if (writing.value > 0 && !keepsWriting.value) return 'Writing…';
+  return written.value || 'A row is committed once a majority of the tabs has it on disk.';
 }
 
 function suggestion(): string {

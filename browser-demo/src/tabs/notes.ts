@@ -20,9 +20,9 @@ CREATE TABLE IF NOT EXISTS notes (
   UNIQUE (writer, number)
 );
 CREATE TRIGGER IF NOT EXISTS notes_stay BEFORE DELETE ON notes
-BEGIN SELECT RAISE(ABORT, 'rows of notes were promised to stay'); END;
+BEGIN SELECT RAISE(ABORT, 'the demo does not allow deleting from notes'); END;
 CREATE TRIGGER IF NOT EXISTS notes_stand BEFORE UPDATE ON notes
-BEGIN SELECT RAISE(ABORT, 'rows of notes were promised to stand'); END;`;
+BEGIN SELECT RAISE(ABORT, 'the demo does not allow updating notes'); END;`;
 
 /** Makes the table where there is none. */
 export async function createNotes(client: Client): Promise<void> {

@@ -7,9 +7,9 @@ import type { Answer, ReadLevel } from './protocol.ts';
 import { answer, asking, runSql, sqlLevel, sqlText, view } from './store.ts';
 
 const LEVELS: readonly { readonly level: ReadLevel; readonly means: string }[] = [
-  { level: 'linearizable', means: 'the newest: a majority is asked who leads' },
-  { level: 'session', means: 'at least what this tab has written' },
-  { level: 'stale', means: 'what this tab has, at once' },
+  { level: 'linearizable', means: 'latest data, confirmed by a quorum' },
+  { level: 'session', means: 'includes writes made in this tab' },
+  { level: 'stale', means: 'local data, possibly out of date' },
 ];
 
 const schema = computed(() => view.value?.schema ?? {});
@@ -43,14 +43,14 @@ export function SqlPanel(): JSX.Element {
       <SqlEditor
         value={sqlText}
         schema={schema}
-        label="SQL; Control and Enter runs it"
+        label="SQL editor. Press Control+Enter to run"
         onRun={runSql}
       />
       <div class="answer" data-call={answer.value?.call}>
         {answer.value === null ? (
           <p class="soft">
             {asking.value
-              ? 'Under way…'
+              ? 'Running…'
               : LEVELS.find(({ level }) => level === sqlLevel.value)?.means}
           </p>
         ) : (
@@ -70,7 +70,7 @@ function AnswerView({ answer: shown }: { readonly answer: Answer }): JSX.Element
         <RowsTable label="Result" columns={columns} rows={rows} />
       )}
       <p class="soft answer-facts" aria-live="polite">
-        {asking.value ? 'Under way…' : facts()}
+        {asking.value ? 'Running…' : facts()}
       </p>
     </>
   );

@@ -50,10 +50,12 @@ async function read(client: Client, sql: string, level: ReadLevel, newest: numbe
   const { columns, rows, index, lagMs } = await client.queryRaw(sql, [], options);
   const lag = lagMs === null ? 'an unknown time' : `at most ${Math.ceil(lagMs)} ms`;
   const why = {
-    linearizable: 'a quorum confirmed who leads, then it was read',
+    linearizable: 'read after a quorum confirmed the leader',
     session:
-      newest === 0 ? 'this tab has written nothing yet' : `at least your last write, ${newest}`,
-    stale: `read at once, ${lag} behind the leader`,
+      newest === 0
+        ? 'this tab has written nothing yet'
+        : `includes your last write, index ${newest}`,
+    stale: `read locally, ${lag} behind the leader`,
   }[level];
   return { ...shown(columns, rows), index, why };
 }
@@ -62,12 +64,12 @@ async function write(client: Client, texts: readonly string[]): Promise<Found> {
   const options = { timeoutMs: TIMEOUT_MS };
   if (texts.length === 1) {
     const result = await client.execute(texts[0]!, [], options);
-    return { ...written(result), why: 'on the disks of a majority, and applied' };
+    return { ...written(result), why: 'committed on a majority and applied' };
   }
   const { results, index } = await client.batch(texts.join(';\n'), options);
   const last = results[results.length - 1];
   const found = last !== undefined && 'rows' in last ? written(last) : {};
-  return { ...found, index, why: 'all or nothing, on the disks of a majority' };
+  return { ...found, index, why: 'one transaction, committed on a majority' };
 }
 
 function written({ columns, rows, rowsAffected, index }: ExecuteResult): Found {
@@ -87,13 +89,13 @@ function failed(error: unknown): Found {
   const known = asQuorliteError(error);
   return {
     error: errorText(known),
-    why: known.code === 'NO_QUORUM' ? 'without a majority nobody may promise anything' : '',
+    why: known.code === 'NO_QUORUM' ? 'this request needs a majority' : '',
   };
 }
 
 /** An error for people. */
 export function errorText({ code, message, outcome, hint }: QuorliteError): string {
-  const fate = outcome === 'unknown' ? ' It may still happen.' : '';
+  const fate = outcome === 'unknown' ? ' The write may still be applied.' : '';
   return `${code}: ${message}.${fate}${hint === undefined ? '' : ` ${hint}.`}`;
 }
 

@@ -17,12 +17,12 @@ interface Room {
 
 const KINDS = {
   opfs: {
-    name: 'Private files',
-    detail: 'of this origin (OPFS), flushed before anything is promised',
+    name: 'OPFS',
+    detail: 'in the origin private file system, flushed before a write is acknowledged',
   },
   indexeddb: {
     name: 'IndexedDB',
-    detail: 'in strict transactions; the database is in memory besides',
+    detail: 'with strict durability; the database is also held in memory',
   },
 } as const;
 
@@ -50,7 +50,7 @@ export function StoragePanel(): JSX.Element {
   return (
     <section class="panel storage" aria-labelledby="storage-title">
       <header class="panel-head">
-        <h2 id="storage-title">What is stored</h2>
+        <h2 id="storage-title">Storage</h2>
         <button
           type="button"
           class="button plain push"
@@ -68,7 +68,7 @@ export function StoragePanel(): JSX.Element {
       {found !== null && (
         <p class="soft">
           This site uses <span class="mono">{bytes(found.usage)}</span> of{' '}
-          <span class="mono">{bytes(found.quota)}</span>, all its nodes and pages together.{' '}
+          <span class="mono">{bytes(found.quota)}</span>for all its nodes and tabs.{' '}
           {found.kept
             ? 'The browser keeps it until you remove it.'
             : 'The browser may remove it when the device is full.'}
@@ -77,10 +77,10 @@ export function StoragePanel(): JSX.Element {
       {found !== null && !found.kept && (
         <div class="row">
           <button type="button" class="button" onClick={() => void keep()}>
-            Ask it to keep the data
+            Request persistent storage
           </button>
           <span class="soft" aria-live="polite">
-            {refused.value && 'It does not promise that here.'}
+            {refused.value && 'The browser denied the request.'}
           </span>
         </div>
       )}
@@ -99,15 +99,15 @@ function StartOverDialog({ close }: { readonly close: () => void }): JSX.Element
   return (
     <Dialog title="Start over" close={close}>
       <p>
-        Stops all {size} nodes in all tabs, removes everything that they store, and forgets every
-        promise. The tabs then found a new cluster.
+        Stops all {size} nodes in all tabs, deletes their data and the record of acknowledged rows.
+        The tabs then bootstrap a new cluster.
       </p>
       <div class="dialog-foot">
         <button type="button" class="button" onClick={close}>
-          Keep everything
+          Cancel
         </button>
         <button type="button" class="button danger" onClick={startOver}>
-          Remove everything
+          Delete everything
         </button>
       </div>
     </Dialog>

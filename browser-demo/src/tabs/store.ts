@@ -123,13 +123,13 @@ export async function begin(): Promise<void> {
 function whyUnable(): string {
   if (navigator.locks === undefined) {
     return isSecureContext
-      ? 'This browser has no Web Locks, by which tabs agree on who is which node.'
-      : 'Browsers give locks and private files to secure pages only: open this page over HTTPS, or from localhost.';
+      ? 'This browser has no Web Locks, which the tabs use to assign node IDs.'
+      : 'Web Locks and OPFS need a secure context. Open this page over HTTPS or from localhost.';
   }
   if (everybody === null)
-    return 'This browser has no BroadcastChannel, over which tabs talk to each other.';
+    return 'This browser has no BroadcastChannel, which the tabs use to communicate.';
   if (typeof indexedDB === 'undefined' && storage !== 'opfs') {
-    return 'This browser has neither private files nor IndexedDB, so a node could keep nothing.';
+    return 'This browser has neither OPFS nor IndexedDB, so a node cannot store data.';
   }
   return '';
 }
@@ -189,7 +189,7 @@ function wrote({ number, index, tookMs }: Extract<News, { type: 'written' }>): v
   batch(() => {
     writing.value--;
     writeFailed.value = false;
-    written.value = `Safe at index ${index}, after ${Math.max(1, Math.round(tookMs))} ms.`;
+    written.value = `Committed at index ${index} in ${Math.max(1, Math.round(tookMs))} ms.`;
     promised.value = promises?.all().count ?? 0;
   });
   again();
@@ -204,13 +204,13 @@ export function write(text: string): void {
 /** Starts or ends writing by itself, one row after the other. */
 export function setKeepsWriting(on: boolean): void {
   keepsWriting.value = on;
-  if (on && writing.value === 0) write(`row ${rows + 1} by itself`);
+  if (on && writing.value === 0) write(`automatic row ${rows + 1}`);
 }
 
 function again(): void {
   if (!keepsWriting.value || writing.value > 0) return;
   setTimeout(() => {
-    if (keepsWriting.value && writing.value === 0) write(`row ${rows + 1} by itself`);
+    if (keepsWriting.value && writing.value === 0) write(`automatic row ${rows + 1}`);
   }, PAUSE_MS);
 }
 
@@ -261,7 +261,8 @@ export function takeFreeNumber(): void {
 export function closeTab(): void {
   window.close();
   setTimeout(() => {
-    notice.value = 'This browser lets only you close this tab; do it, nothing is lost.';
+    notice.value =
+      'The browser does not let the page close this tab. Close it yourself; no data is lost.';
   }, 300);
 }
 

@@ -35,7 +35,7 @@ export function ThisTab(): JSX.Element {
         />
         <div>
           <h2 id="this-title">{own == null ? 'This tab' : `This tab is node ${own}`}</h2>
-          <p class="role-line">{seen === null ? 'starts' : roleSentence(seen)}</p>
+          <p class="role-line">{seen === null ? 'starting' : roleSentence(seen)}</p>
         </div>
       </div>
       {seen !== null && own != null && <Facts seen={seen} />}
@@ -49,11 +49,11 @@ export function ThisTab(): JSX.Element {
 
 function roleSentence(seen: View): JSX.Element {
   const { phase, role, term, leader, members } = seen;
-  if (role === 'client') return <>a client: it keeps nothing and asks the nodes</>;
-  if (phase === 'stopped') return <>is stopped</>;
-  if (phase === 'failed') return <>has failed</>;
-  if (phase === 'starting') return <>starts</>;
-  if (members.length === 0) return <>waits for the others, to found a cluster</>;
+  if (role === 'client') return <>a client: it stores no data and queries the nodes</>;
+  if (phase === 'stopped') return <>stopped</>;
+  if (phase === 'failed') return <>failed</>;
+  if (phase === 'starting') return <>starting</>;
+  if (members.length === 0) return <>waiting for the other nodes to bootstrap the cluster</>;
   return (
     <>
       <RoleWord role={role} /> of term <span class="mono">{term}</span>
@@ -69,24 +69,28 @@ function Facts({ seen }: { readonly seen: View }): JSX.Element {
       <Fact
         name="term"
         value={term === 0 ? '–' : count(term)}
-        hint="Grows with each election; each term has one leader at most"
+        hint="Increases with each election. A term has at most one leader"
       />
-      <Fact name="log ends at" value={count(last)} hint="The newest entry on this tab's disk" />
+      <Fact name="last log index" value={count(last)} hint="The newest entry on this tab's disk" />
       <Fact
         name="committed"
         value={count(commit)}
-        hint="A majority has it on disk: it can never be lost"
+        hint="The last entry that a majority has on disk"
       />
-      <Fact name="applied" value={count(applied)} hint="What SQL shows in this tab" />
+      <Fact
+        name="applied"
+        value={count(applied)}
+        hint="The last entry visible to SQL in this tab"
+      />
       <Fact
         name="database hash"
         value={applied === 0 ? '–' : hash.slice(0, 12)}
-        hint={`The whole database in a few digits: ${hash}`}
+        hint={`Hash of the whole database: ${hash}`}
       />
       <Fact
         name="replica"
         value={replica.slice(-6) || '–'}
-        hint={`Drawn when its storage was made: ${replica}`}
+        hint={`Random ID, assigned when the storage was created: ${replica}`}
       />
     </dl>
   );
@@ -115,7 +119,7 @@ function Actions(): JSX.Element {
       <button
         type="button"
         class="button"
-        title="At once, like a crash; its rows survive in the others"
+        title="Closes immediately, like a crash. The rows survive on the other nodes"
         onClick={closeTab}
       >
         Close this tab
@@ -154,13 +158,13 @@ function WipeDialog(props: { readonly number: number; readonly close: () => void
   return (
     <Dialog title={`Wipe the storage of node ${number}`} close={close}>
       <p>
-        Its disk is lost, as when a machine burns down. The node comes back empty, as a new replica:
-        the others let it in, send it everything and give it the vote of the one that is lost.
+        This simulates a lost disk. The node restarts empty, as a new replica. It receives all data
+        from the other nodes and then replaces the lost replica as a voter.
       </p>
       {risk !== '' && <p class="notice-box doubt">{risk}</p>}
       <div class="dialog-foot">
         <button type="button" class="button" onClick={close}>
-          Keep it
+          Cancel
         </button>
         <button
           type="button"

@@ -12,7 +12,7 @@ export function followTitle(): void {
         ? 'Quorlite'
         : own === null
           ? 'Client'
-          : `Node ${own}${role === 'leader' ? ', leads' : ''}`;
+          : `Node ${own}${role === 'leader' ? ' (leader)' : ''}`;
     document.title = `${title} · Quorlite in tabs`;
     draw(own == null ? '' : String(own), role === 'leader');
   });

@@ -49,7 +49,7 @@ export function Header(): JSX.Element {
         <button
           type="button"
           class="button icon"
-          aria-label={theme.value === 'dark' ? 'Light' : 'Dark'}
+          aria-label={theme.value === 'dark' ? 'Light mode' : 'Dark mode'}
           onClick={switchTheme}
         >
           <Icon name="theme" />
@@ -89,7 +89,7 @@ interface Check {
 export function Checks(): JSX.Element {
   const checks = [keptCheck(), equalCheck(), majorityCheck()];
   return (
-    <ul class="checks" aria-label="What this tab checks">
+    <ul class="checks" aria-label="Invariants checked by this tab">
       {checks.map(({ state, name, detail }) => (
         <li key={name} class={state}>
           <Icon name={state === 'good' ? 'check' : state === 'broken' ? 'cross' : 'wait'} />
@@ -101,7 +101,7 @@ export function Checks(): JSX.Element {
 }
 
 function keptCheck(): Check {
-  const name = 'every row that was promised is there';
+  const name = 'acknowledged rows present';
   const found = kept.value;
   if (promised.value === 0) return { state: 'open', name, detail: 'none yet' };
   if (checkProblem.value !== '') return { state: 'doubt', name, detail: 'cannot be read now' };
@@ -117,7 +117,7 @@ function equalCheck(): Check {
   }
   const name = 'databases equal';
   return nodes < 2
-    ? { state: 'open', name, detail: 'nobody to compare with' }
+    ? { state: 'open', name, detail: 'no other node yet' }
     : { state: 'good', name, detail: `on ${nodes} nodes at ${at}` };
 }
 
@@ -125,7 +125,7 @@ function majorityCheck(): Check {
   const here = size - missing.value.length;
   return {
     state: hasMajority.value ? 'good' : 'doubt',
-    name: 'a majority is here',
+    name: 'majority available',
     detail: `${here} of ${size}, ${majority(size)} needed`,
   };
 }
@@ -171,7 +171,7 @@ function RemedyButton({ remedy }: { readonly remedy: Remedy }): JSX.Element {
     case 'reload':
       return (
         <button type="button" class="button primary" onClick={() => location.reload()}>
-          Load again
+          Reload
         </button>
       );
   }

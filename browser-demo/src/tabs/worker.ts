@@ -43,7 +43,7 @@ function start(): void {
   readAt = -1;
   posted = '';
   if (number !== null) run = runNodeHere({ ...place!, number }, tell);
-  else startClient(size).catch((error) => tell('fault', `There is no client: ${error}.`));
+  else startClient(size).catch((error) => tell('fault', `The client could not start: ${error}.`));
 }
 
 /** Most tabs are nodes, and never load it. */
@@ -59,7 +59,7 @@ function look(): void {
   if (gap > GAP_MS) {
     tell(
       'fault',
-      `This tab did not run for ${(gap / 1000).toFixed(1)} s: the browser slowed or froze it.`,
+      `This tab did not run for ${(gap / 1000).toFixed(1)} s: the browser throttled or froze it.`,
     );
   }
   if (place === null || gossip === null) return;
@@ -136,7 +136,7 @@ async function sql({ call, sql, level }: Extract<Ask, { type: 'sql' }>): Promise
   const client = run?.client;
   if (!client) {
     const nothing = { columns: [], rows: [], rowsAffected: null, index: 0, tookMs: 0, why: '' };
-    const error = 'The node of this tab is stopped: start it, or ask in another tab.';
+    const error = 'The node of this tab is stopped: start it, or use another tab.';
     worker.postMessage({ type: 'answer', answer: { call, sql, ...nothing, error } });
     return;
   }
