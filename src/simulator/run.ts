@@ -70,7 +70,8 @@ export class Run {
   /** What `work` gives, or a `Standstill` with the words of `lacking` after `maxMs`. */
   within<T>(maxMs: number, work: Promise<T>, lacking: () => string): Promise<T> {
     return new Promise((resolve, reject) => {
-      const late = (): void => reject(new Standstill(`for ${maxMs / 1000} s ${lacking()}`));
+      const late = (): void =>
+        reject(new Standstill(`timed out after ${maxMs / 1000} s: ${lacking()}`));
       work.then(resolve, reject).finally(this.world.after(maxMs, late));
     });
   }
@@ -87,9 +88,10 @@ export class Run {
     await turns.next();
     while (!ended && this.#failure === null) {
       if (this.world.nowMs >= moment + 1) [moment, events] = [this.world.nowMs, 0];
-      if (++events > SPINNING) this.fail(new Standstill('events go on and time stands still'));
+      if (++events > SPINNING)
+        this.fail(new Standstill('livelock: events keep firing but virtual time does not advance'));
       this.#guarded(() => {
-        if (!this.world.step()) throw new Standstill('nothing happens any more');
+        if (!this.world.step()) throw new Standstill('deadlock: no events are pending');
       });
       do await turns.next();
       while (this.#look());

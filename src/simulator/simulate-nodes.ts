@@ -118,19 +118,19 @@ class Story {
     await this.#suffer('founding', swarm.roughFounding ? 4 * swarm.electionMs : 0);
     const early = workloads.filter(({ level }) => swarm.upgrade && level === 1);
     if (swarm.upgrade) {
-      await this.#demand('the setup does not end', load.begin(early));
+      await this.#demand('the setup does not finish', load.begin(early));
       await this.#suffer('upgrade', swarm.faultsMs / 2, upgrade);
     }
     await this.#reach('the feature level does not rise', () => this.#level === 2);
-    if (swarm.access === 'token') await this.#demand('no token is made', load.useToken());
+    if (swarm.access === 'token') await this.#demand('no token is created', load.useToken());
     const late = workloads.filter((workload) => !early.includes(workload));
-    await this.#demand('the setup does not end', load.begin(late));
+    await this.#demand('the setup does not finish', load.begin(late));
     await this.#suffer('faults', swarm.faultsMs / (swarm.upgrade ? 2 : 1));
     await this.#run.within(PATIENCE_MS, load.stop(), () => this.#lack(`${load.acting} hang`));
-    await this.#demand('the checks do not end', load.check());
+    await this.#demand('the checks do not finish', load.check());
     if (swarm.backups) await this.#restore();
     await this.#demand('not every node serves', this.#serve());
-    await this.#reach('the observer stays behind', () => this.#observer?.isCaughtUp ?? true);
+    await this.#reach('the observer does not catch up', () => this.#observer?.isCaughtUp ?? true);
     await this.#compare();
   }
 
@@ -143,9 +143,9 @@ class Story {
     for (const beside of this.#cast.faults.length > 0 ? [this.#bucket, this.#observer] : [])
       if (beside) nemesis.alongside((scene) => beside.trouble(scene));
     await this.#run.sleep(ms);
-    await this.#demand('the healed cluster does not become whole', nemesis.heal());
+    await this.#demand('the healed cluster does not recover', nemesis.heal());
     recallFounders(cluster);
-    await this.#demand('nodes are not taken in again', makeWhole(cluster, random));
+    await this.#demand('nodes do not rejoin', makeWhole(cluster, random));
     await this.#reach('not every node is ready', () =>
       cluster.members.every(({ node }) => node?.service.readiness().ok),
     );
@@ -160,7 +160,7 @@ class Story {
     if (random.chance(0.4)) await this.#demand('a restore hangs', drill.restore());
     else
       await this.#suffer('restore', 3 * this.#cluster.swarm.electionMs, () => drill.tryRestore());
-    await this.#reach('a restore does not end', () => drill.hasEnded);
+    await this.#reach('a restore does not finish', () => drill.hasEnded);
     drill.judge();
     await client.close();
   }
@@ -180,7 +180,7 @@ class Story {
       await client.execute('INSERT INTO served VALUES (?)', [id]);
       const { length } = await client.query('SELECT node FROM served');
       if (length !== before + 1)
-        throw new Violation(`node ${id} shows ${length} rows behind ${before + 1} writes`);
+        throw new Violation(`node ${id} shows ${length} rows after ${before + 1} writes`);
       await client.close();
     }
   }
@@ -188,7 +188,7 @@ class Story {
   async #compare(): Promise<void> {
     const { members } = this.#cluster;
     const replicas = () => members.map(({ node }) => node?.inside.replica);
-    await this.#reach('the replicas do not converge, or calls are left in them', () => {
+    await this.#reach('the replicas do not converge, or they have pending calls', () => {
       const last = this.#cluster.leader?.node?.inside.replica.raft.lastIndex;
       return replicas().every(
         (replica) =>
@@ -213,7 +213,7 @@ class Story {
 
   async #reach(lacking: string, holds: () => boolean): Promise<void> {
     if (await this.#run.until(holds, PATIENCE_MS)) return;
-    throw new Standstill(`for ${PATIENCE_MS / 1000} s ${this.#lack(lacking)}`);
+    throw new Standstill(`timed out after ${PATIENCE_MS / 1000} s: ${this.#lack(lacking)}`);
   }
 
   #lack(lacking: string): string {

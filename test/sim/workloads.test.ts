@@ -197,16 +197,16 @@ function neverAtomic(db: Client): object {
 const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
   ['bank', 'a torn transaction', (db) => withoutFirstPart(db, () => true), /against the journal/],
   ['cache', 'lives that end early', shortLives, /not linearizable/],
-  ['cache', 'lives that never end', endlessLives, /the end of a life/],
+  ['cache', 'lives that never end', endlessLives, /the expiry of a TTL/],
   ['consistency', 'old answers', (db) => ({ queryRaw: remembered(db.queryRaw) }), /misses/],
-  ['counters', 'a denied write', (db) => ({ txn: denied(db.txn) }), /was not-applied/],
+  ['counters', 'a denied write', (db) => ({ txn: denied(db.txn) }), /reported as not-applied/],
   [
     'counters',
     'another counter',
     (db) => ({ counter: (name: string) => ({ ...db.counter(name), get: db.counter('none').get }) }),
     /not linearizable/,
   ],
-  ['eviction', 'a key that goes out of turn', withoutFirstKey, /is gone/],
+  ['eviction', 'a key that goes out of turn', withoutFirstKey, /was evicted/],
   [
     'feed',
     'a webhook that begins too late',
@@ -237,7 +237,7 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
     (db) => ({ migrate: remembered(db.migrate) }),
     /second time|asked for/,
   ],
-  ['random-sql', 'half a batch', neverAtomic, /was not-applied/],
+  ['random-sql', 'half a batch', neverAtomic, /reported as not-applied/],
   [
     'register',
     'old answers',

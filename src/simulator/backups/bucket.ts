@@ -73,7 +73,7 @@ export class Bucket {
     while (!scene.isOver) {
       this.#longestMs = random.pick([QUICK_MS, QUICK_MS, SLOW_MS]);
       this.#failing = random.pick([0, 0, 0, 0.3, 1]);
-      scene.say(`the bucket takes up to ${this.#longestMs} ms, and fails ${this.#failing}`);
+      scene.say(`the bucket takes up to ${this.#longestMs} ms; failure rate ${this.#failing}`);
       await scene.linger();
     }
     this.#longestMs = QUICK_MS;
@@ -120,5 +120,5 @@ export class Bucket {
 }
 
 function away(): QuorliteError {
-  return new QuorliteError('STORAGE_FAILED', 'the bucket does not answer', { retryable: true });
+  return new QuorliteError('STORAGE_FAILED', 'the bucket does not respond', { retryable: true });
 }

@@ -39,7 +39,8 @@ export class RestoreDrill {
     const { backups } = this.#client;
     const { index: written } = await this.#client.execute('CREATE TABLE backed_up (a)');
     const { index: newest } = await backups.flush({ timeoutMs: TIMEOUT_MS });
-    if (newest < written) throw new Violation(`a flush behind ${written} reaches ${newest} only`);
+    if (newest < written)
+      throw new Violation(`a flush after index ${written} reached only index ${newest}`);
     const { from, to } = this.#random.pick(await backups.list());
     this.#target = this.#random.between(from.index, to.index);
     this.#before = written;
@@ -90,7 +91,7 @@ export class RestoreDrill {
     if (isRestored || isUntouched) return;
     const known = `${pagesAt(this.#target)} at index ${this.#target}, ${pagesAt(this.#before)} before`;
     throw new Violation(
-      `a restore that was told ${this.#told} leaves the pages ${pages}: ${known}`,
+      `a restore with outcome ${this.#told} left page hash ${pages}; expected ${known}`,
     );
   }
 }

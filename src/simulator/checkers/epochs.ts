@@ -26,7 +26,7 @@ export function checkEpochs(calls: readonly EpochCall[]): Verdict {
   const refused = new Set(calls.flatMap(({ input, ending }) => (ending === 'fail' ? [input] : [])));
   const answered = calls.flatMap((call) => (call.output ? [{ ...call, ...call.output }] : []));
   for (const call of answered) {
-    const why = refused.has(call.saw) ? 'saw what was refused' : anomalyOf(call, answered);
+    const why = refused.has(call.saw) ? 'read a refused write' : anomalyOf(call, answered);
     if (why !== undefined) return { status: 'bad', why: `${why}: ${describeCall(call)}` };
   }
   return GOOD;
@@ -48,7 +48,7 @@ function anomalyOf(call: Answered, all: readonly Answered[]): string | undefined
     (one) => one !== call && one.input !== null && epochOf(one.version) === epochOf(version),
   );
   const seen = saw === 0 ? 0 : (swaps.find((one) => one.input === saw)?.version ?? version);
-  if (seen > version) return 'from the future';
+  if (seen > version) return 'read a future version';
   if (swaps.some((one) => one.version > seen && one.version <= version)) return 'missed a write';
   const isTwice = input !== null && (saw === input || swaps.some((one) => one.saw === saw));
   return isTwice ? 'took effect twice' : undefined;

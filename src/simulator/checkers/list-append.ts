@@ -101,7 +101,7 @@ function anomalyOfReads({ reads, appends, order }: ListHistory): string | undefi
     if (list.some((value, at) => value !== order[at]))
       return `incompatible orders: [${order}] and ${describeCall(by)}`;
     if (own.some((value, at) => value !== list[foreign + at]) || last?.by === by)
-      return `a read does not end in what its transaction has appended: ${describeCall(by)}`;
+      return `a read does not end with the appends of its transaction: ${describeCall(by)}`;
     if (last?.isLast === false)
       return `intermediate read: ${describeCall(by)} saw a part of ${describeCall(last.by)}`;
   }
@@ -112,11 +112,11 @@ function anomalyOfOrder({ appends, order }: ListHistory): string | undefined {
   const seen = new Set<number>();
   for (const [at, value] of order.entries()) {
     const append = appends.get(value);
-    if (append === undefined) return `${value} was read, and nobody appended it`;
-    if (seen.has(value)) return `duplicate: ${value} is there twice, by ${describeCall(append.by)}`;
+    if (append === undefined) return `${value} was read but never appended`;
+    if (seen.has(value)) return `duplicate: ${value} appears twice, by ${describeCall(append.by)}`;
     if (append.by.ending === 'fail') return `aborted read: ${value} of ${describeCall(append.by)}`;
     if (append.follows !== undefined && append.follows !== order[at - 1])
-      return `the appends of ${describeCall(append.by)} are torn apart in [${order}]`;
+      return `torn transaction: the appends of ${describeCall(append.by)} are not contiguous in [${order}]`;
     seen.add(value);
   }
   return undefined;
@@ -162,6 +162,6 @@ function addRealTime(graph: Precedence<ListTransaction>, all: readonly ListTrans
       const ended = byEnd[next]!;
       frontier = [...frontier.filter(({ endedAt }) => endedAt >= ended.begunAt), ended];
     }
-    for (const ended of frontier) graph.add(ended, begun, 'ended before the begin of');
+    for (const ended of frontier) graph.add(ended, begun, 'ended before the start of');
   }
 }

@@ -146,10 +146,10 @@ function describe({ name, wanted, node, process }: Machine): string {
   if (node === null) return `${name} (${wanted}) is ${process.alive ? 'not open' : 'down'}`;
   const { raft, stateMachine } = node.inside.replica;
   const { replica, members, waiting } = node.service.status();
-  const known = members.map((one) => `${one.id}:${one.replica}${one.voter ? '' : ' learns'}`);
+  const known = members.map((one) => `${one.id}:${one.replica}${one.voter ? '' : ' learner'}`);
   const joint = raft.membership.outgoing.length > 0 ? ', joint' : '';
   const log = `last ${raft.lastIndex}, commit ${raft.commit}, applied ${stateMachine.applied.index}`;
-  return `${name} (${wanted}) ${replica}: ${raft.role} in term ${raft.term}, ${log}; knows ${known.join(', ')}${joint}; ${waiting}`;
+  return `${name} (${wanted}) ${replica}: ${raft.role} in term ${raft.term}, ${log}; members ${known.join(', ')}${joint}; ${waiting}`;
 }
 
 /** Writes into the story of a run, behind `name`. */

@@ -125,7 +125,7 @@ export class Machine {
   #stopped(how: string, cause: unknown): void {
     const { run } = this.#host;
     if (!this.diskFailed && !this.damaged) {
-      run.fail(new Error(`node ${this.id} ${how}, and nothing was done to its disk`, { cause }));
+      run.fail(new Error(`node ${this.id} ${how} although no disk fault was injected`, { cause }));
       return;
     }
     run.log?.(`${this.name} ${how}: ${cause}`);

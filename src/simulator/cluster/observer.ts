@@ -124,10 +124,10 @@ export class ObserverMachine {
     if (this.#service === null) return;
     const { index, counters } = this.#service.observing();
     const { ok, reasons } = this.#service.live();
-    if (!ok) throw new Error(`nothing was done to its disk, and ${reasons}`);
+    if (!ok) throw new Error(`the observer failed although no disk fault was injected: ${reasons}`);
     if (counters.repairs > 0) throw new Violation(`the observer differed at index ${index}`);
     if (index === this.#index) return;
-    if (index < this.#index) throw new Violation(`the observer goes back to index ${index}`);
+    if (index < this.#index) throw new Violation(`the observer regressed to index ${index}`);
     this.#index = index;
     const [{ hash }, had] = [this.#service.databaseHash(), this.#invariants.hashAt(index)];
     if (hash !== had) throw new Violation(`the observer has ${hash} at index ${index}, not ${had}`);

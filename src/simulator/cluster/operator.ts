@@ -42,9 +42,9 @@ export function ask(
   if (able.length === 0) return;
   const { name, node } = random.pick(able);
   const { log } = cluster.run;
-  log?.(`operator asks ${name}: ${JSON.stringify(request)}`);
+  log?.(`operator request to ${name}: ${JSON.stringify(request)}`);
   node!.service.admin(request, timeoutMs, (error) => {
-    log?.(`${name} answers to ${request.op}: ${error?.message ?? 'done'}`);
+    log?.(`${name} responds to ${request.op}: ${error?.message ?? 'done'}`);
   });
 }
 

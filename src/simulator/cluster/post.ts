@@ -54,7 +54,7 @@ function deliver(run: Run, machine: Machine, request: WriteRequest): Promise<Com
       return;
     }
     const cancel = run.world.after(request.timeoutMs + GRACE_MS, () =>
-      refuse(new QuorliteError('TIMEOUT', `node ${id} is silent`, { outcome: 'unknown' })),
+      refuse(new QuorliteError('TIMEOUT', `node ${id} does not respond`, { outcome: 'unknown' })),
     );
     // In the node's own turn: one that is paused takes it when it goes on.
     machine.process.platform.timers.soon(() =>

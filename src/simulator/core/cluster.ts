@@ -68,7 +68,7 @@ export class CoreCluster {
       },
       snapshot: (replica, to, index) => {
         const { checkpoint } = replica.disk;
-        demand(checkpoint.index >= index, 'a checkpoint reaches back to the log');
+        demand(checkpoint.index >= index, 'there is a gap between the checkpoint and the log');
         this.rules.flow.wanted(replica, to);
         this.network.send({ from: replica.id, to, checkpoint });
       },

@@ -99,7 +99,7 @@ export class VirtualReplica {
 
   /** Opens the disk and runs. */
   start(seed: number = this.id * 1000 + this.boots): void {
-    assert(!this.up, `replica ${this.id} runs`);
+    assert(!this.up, `replica ${this.id} is already running`);
     this.boots++;
     const { limits } = this.options;
     const { recovering, id } = this;

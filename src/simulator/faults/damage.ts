@@ -30,7 +30,7 @@ const rollBack: Fault = {
       await scene.linger();
       if (!(await scene.awaits(() => hasMetAll(scene, victim)))) return false;
       const leader = random.chance(0.5) ? cluster.leader : null;
-      scene.say(`roll the disk of ${victim.name} back, kill ${leader?.name ?? 'nobody'}`);
+      scene.say(`roll the disk of ${victim.name} back, kill ${leader?.name ?? 'no leader'}`);
       victim.wipe();
       putBack();
       leader?.process.kill();

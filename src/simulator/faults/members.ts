@@ -47,7 +47,7 @@ function change(scene: Scene, machine: Machine | null): void {
   if (machine?.wanted === 'voter') machine.wanted = 'out';
   else if (machine?.wanted === 'learner') machine.wanted = role === 'voter' ? role : 'out';
   else if (machine !== null) takeIn(machine, role);
-  scene.say(`${changed.name} shall be ${changed.wanted}`);
+  scene.say(`change the membership of ${changed.name} to ${changed.wanted}`);
 }
 
 /** With the data that it had when it was removed, if it has any. */

@@ -157,7 +157,7 @@ async function cut(
   scene.say(`cut ${ways.join(' ')}`);
   for (const way of ways) scene.network.cut(...way);
   await meanwhile();
-  scene.say(`mend ${ways.join(' ')}`);
+  scene.say(`heal ${ways.join(' ')}`);
   for (const way of ways) scene.network.heal(...way);
   return true;
 }

@@ -48,7 +48,7 @@ function oldCopy(
     if (known === undefined) continue;
     const then = lineages.get(mark)?.[boot - known.boot] ?? known.mark;
     if (boot < known.boot || then !== known.mark)
-      return `lets in a disk of replica ${replica.toString(16)} that lacks boot ${known.boot}`;
+      return `admits a disk of replica ${replica.toString(16)} that lacks boot ${known.boot}`;
   }
   return null;
 }

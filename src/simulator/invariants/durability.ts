@@ -53,13 +53,13 @@ class Stored {
       return last < witnessed ? `a log that damage has cut from ${this.applied} to ${last}` : null;
     }
     if (last < this.applied && !recovering)
-      return `${last} entries, and had applied ${this.applied}`;
+      return `${last} entries, but had applied ${this.applied}`;
     // One that cannot be read is passed over (rule S6).
     if (applied.index < this.checkpoint && !diskFailed)
-      return `the checkpoint at ${applied.index}, and had one at ${this.checkpoint}`;
+      return `the checkpoint at ${applied.index}, but had one at ${this.checkpoint}`;
     const { term, vote } = hardState;
     const hasVote = this.led === 0 || term > this.led || (term === this.led && vote === id);
-    return hasVote ? null : `vote ${vote} in term ${term}, and had led term ${this.led}`;
+    return hasVote ? null : `vote ${vote} in term ${term}, but had led term ${this.led}`;
   }
 }
 

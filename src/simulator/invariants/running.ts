@@ -70,9 +70,9 @@ export class Invariants {
     const { raft, stateMachine, installing, applying } = life.inside.replica;
     const { term, commit, lastIndex } = raft;
     const { index } = stateMachine.applied;
-    if (term < life.term) return `goes back from term ${life.term} to ${term}`;
-    if (commit < life.commit) return `goes back from commit index ${life.commit} to ${commit}`;
-    if (index < life.applied) return `goes back from applied index ${life.applied} to ${index}`;
+    if (term < life.term) return `regresses from term ${life.term} to ${term}`;
+    if (commit < life.commit) return `regresses from commit index ${life.commit} to ${commit}`;
+    if (index < life.applied) return `regresses from applied index ${life.applied} to ${index}`;
     if (index > commit || commit > lastIndex)
       return `has applied ${index}, committed ${commit} and logged ${lastIndex}`;
     if (installing && !life.installing) this.#cluster.run.count('cluster snapshots received');

@@ -56,7 +56,7 @@ function create(context: WorkloadContext): WorkloadRun {
       await context.sleep(actor.random.below(20));
     }
     const total = balances.reduce((a, b) => a + b, 0);
-    demand(total === OPENING * ACCOUNTS.length, () => `balances of ${balances} make ${total}`);
+    demand(total === OPENING * ACCOUNTS.length, () => `balances of ${balances} add up to ${total}`);
   }
 
   return {

@@ -42,7 +42,7 @@ interface Freshness {
 export const consistency: Workload = { name: 'consistency', level: 1, create };
 
 function show({ wrote, number, index, atMs }: Fact): string {
-  return `${wrote ? 'a write' : 'a read'} of ${number} at index ${index}, answered at ${atMs} ms`;
+  return `${wrote ? 'a write' : 'a read'} of ${number} at index ${index}, completed at ${atMs} ms`;
 }
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -98,7 +98,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const { rows, index, lagMs } = result.value;
     const number = Number(rows[0]![0]);
     const fact = { by: actor, wrote: false, number, index, atMs: context.nowMs() };
-    const said = `${show(fact)} with lagMs ${lagMs}, asked at ${begunMs} ms for ${JSON.stringify(options)},`;
+    const said = `${show(fact)} with lagMs ${lagMs}, requested at ${begunMs} ms for ${JSON.stringify(options)},`;
     const lag = Math.min(
       lagMs ?? Infinity,
       typeof consistency === 'object' ? consistency.maxLagMs : Infinity,

@@ -78,7 +78,7 @@ function create(context: WorkloadContext): WorkloadRun {
     await context.sleep(actor.random.below(ttlMs));
     const second = await actor.attempt('limiters', counter.add(1, { ttlMs }));
     if (second.ending !== 'ok' || context.nowMs() >= safeUntil || !keepsTime(context)) return;
-    demand(second.value.value === 2, () => `a counter ended before its ${ttlMs} ms were over`);
+    demand(second.value.value === 2, () => `a counter expired before its TTL of ${ttlMs} ms`);
   }
 
   return {
@@ -97,7 +97,12 @@ function create(context: WorkloadContext): WorkloadRun {
       }
       demandGood(checkLinearizable(COUNTER, history.calls));
       const listLimiters = (): Promise<unknown[]> => db.counters({ prefix: 'limiter:' });
-      await eventually(context, 'the end of limiters', listLimiters, ({ length }) => length === 0);
+      await eventually(
+        context,
+        'the expiry of limiters',
+        listLimiters,
+        ({ length }) => length === 0,
+      );
       const last = await eventually(context, 'a read', () => db.counter('invoices').get());
       const numbers = await columnOf(context, 'SELECT number FROM invoices');
       const gapless = Array.from({ length: Number(last) }, (_, at) => at + 1);

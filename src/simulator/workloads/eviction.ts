@@ -57,7 +57,7 @@ function create(context: WorkloadContext): WorkloadRun {
 
   function checkLook({ begunAt, endedAt, values }: Look): void {
     const kept = values.flatMap((value) => (value === undefined ? [] : [writes[value]!]));
-    demand(kept.length <= ROOM, () => `${kept.length} entries in a room of ${ROOM}`);
+    demand(kept.length <= ROOM, () => `${kept.length} entries exceed the capacity of ${ROOM}`);
     for (const one of kept)
       demand(one.ending !== 'fail' && one.begunAt < endedAt, () => `read ${JSON.stringify(one)}`);
     for (const one of writes.filter((any) => any.endedAt < begunAt)) {
@@ -65,7 +65,7 @@ function create(context: WorkloadContext): WorkloadRun {
       const entry = kept.find(({ key }) => key === one.key);
       demand(
         entry ? isNotOlder(entry) : kept.length === ROOM && kept.every(isNotOlder),
-        () => `${JSON.stringify(one)} is gone, and the cache has ${JSON.stringify(kept)}`,
+        () => `${JSON.stringify(one)} was evicted, but the cache has ${JSON.stringify(kept)}`,
       );
     }
     if (kept.length === ROOM) context.count('full looks');

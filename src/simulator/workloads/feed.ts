@@ -146,13 +146,13 @@ function create(context: WorkloadContext): WorkloadRun {
 
 function apply(copy: Map<number, Good>, { id, changes }: ChangeEvent<Good>): void {
   for (const change of changes) {
-    demand('key' in change, () => `event ${id} tells no rows: ${JSON.stringify(change)}`);
+    demand('key' in change, () => `event ${id} has no rows: ${JSON.stringify(change)}`);
     if ('before' in change) {
       demandEqual(`the row before event ${id}`, change.before, copy.get(change.before.id));
       copy.delete(change.before.id);
     }
     if ('after' in change) {
-      demand(!copy.has(change.after.id), () => `event ${id} adds a row that is there`);
+      demand(!copy.has(change.after.id), () => `event ${id} adds a row that already exists`);
       copy.set(change.after.id, change.after);
     }
   }

@@ -68,7 +68,7 @@ function create(context: WorkloadContext): WorkloadRun {
     demand(tokens.size === issues.length, () => 'two writes drew the same 128 random bits');
     for (const [at, one] of issues.entries()) {
       demandEqual('the id of an issue', one.id, at + 1);
-      demandEqual('a row against its answer', one, answered.get(one.write) ?? one);
+      demandEqual('a row against its response', one, answered.get(one.write) ?? one);
       demand(at === 0 || one.at >= issues[at - 1]!.at, () => `time went back before id ${one.id}`);
     }
   }

@@ -59,7 +59,10 @@ function create(context: WorkloadContext): WorkloadRun {
     const writes = steps.some((step) => 'value' in step);
     await tx.commit().catch((error: QuorliteError) => {
       const isGuess = error.outcome === 'unknown' && /does not have it/.test(error.message);
-      demand(!writes || !isGuess, () => `the log was not asked about a commit: ${error.message}`);
+      demand(
+        !writes || !isGuess,
+        () => `a commit was rejected without going through the log: ${error.message}`,
+      );
       throw error;
     });
   }
@@ -93,7 +96,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const result = await attempt(context, call, [...ENDS, 'SQL_CONSTRAINT']);
     demand(result.ending === 'fail', () => `a statement that must fail is ${result.ending}`);
     if (result.error.code !== 'SQL_CONSTRAINT') throw result.error;
-    demand(tx.isOpen, () => 'a statement that failed has ended its transaction');
+    demand(tx.isOpen, () => 'a statement that failed has aborted its transaction');
   }
 
   return {

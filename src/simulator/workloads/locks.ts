@@ -79,7 +79,10 @@ function create(context: WorkloadContext): WorkloadRun {
     const result = await actor.attempt('writes', call, ['LOCK_LOST']);
     ledger.note(id, result);
     if (result.ending === 'ok')
-      demand(tenure.refusedAt === Infinity, () => `token ${lock.token} was lost, and wrote again`);
+      demand(
+        tenure.refusedAt === Infinity,
+        () => `fencing token ${lock.token} wrote after it lost the lock`,
+      );
     else if (result.error.code === 'LOCK_LOST') {
       tenure.refusedAt = Math.min(tenure.refusedAt, context.nowMs());
       context.count('fenced off');
@@ -89,7 +92,7 @@ function create(context: WorkloadContext): WorkloadRun {
   function checkTenures(): void {
     for (const one of tenures) {
       const { key, from, until, refusedAt } = one;
-      demand(refusedAt >= until, () => `a lease was cut short: ${JSON.stringify(one)}`);
+      demand(refusedAt >= until, () => `a lease expired early: ${JSON.stringify(one)}`);
       const holders = tenures.filter(
         (any) => any.key === key && any.from <= from && from < any.until,
       );

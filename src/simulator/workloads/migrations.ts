@@ -98,7 +98,7 @@ function create(context: WorkloadContext): WorkloadRun {
       { ...last, sql: `${last.sql}; SELECT * FROM nowhere` },
     ]);
     const result = await actor.attempt('blunders', call, ['SQL_ERROR', 'MIGRATION_MISMATCH']);
-    demand(result.ending !== 'ok', () => `a broken migration ${last.id} was taken`);
+    demand(result.ending !== 'ok', () => `a broken migration ${last.id} was accepted`);
   }
 
   return {

@@ -64,7 +64,7 @@ function create(context: WorkloadContext): WorkloadRun {
 
   async function contentAt(db: Client): Promise<unknown[]> {
     const verdict = await db.queryColumn('PRAGMA integrity_check');
-    demandEqual("SQLite's check of integrity", verdict, ['ok']);
+    demandEqual("SQLite's integrity check", verdict, ['ok']);
     return db.queryColumn(CONTENT);
   }
 

@@ -27,7 +27,7 @@ function create(context: WorkloadContext): WorkloadRun {
   function hear(id: number, result: Attempt<string>): boolean {
     if (result.ending !== 'ok' && result.error.code !== DECLINED) return false;
     const answer = result.ending === 'ok' ? result.value : DECLINED;
-    demandEqual(`another answer to write ${id}`, answer, answers.get(id) ?? answer);
+    demandEqual(`a repeated response to write ${id}`, answer, answers.get(id) ?? answer);
     answers.set(id, answer);
     ledger.note(id, result);
     return true;
@@ -52,7 +52,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const node = actor.random.pick(context.nodes);
     const outcome = await context.post(node, { ...write, sql: PAY, timeoutMs });
     if (!outcome.ok) throw outcome.error;
-    demand(outcome.result.type === 'statement', () => `answered with ${outcome.result.type}`);
+    demand(outcome.result.type === 'statement', () => `responded with ${outcome.result.type}`);
     return String(outcome.result.result.rows?.[0]?.[0]);
   }
 
@@ -80,7 +80,7 @@ function create(context: WorkloadContext): WorkloadRun {
     if (actor.random.chance(0.8)) return postKeyed(actor, id);
     const call = post(actor, { params: [-id], key: `pay ${id}` });
     const { ending } = await actor.attempt('mismatches', call, ['IDEMPOTENCY_MISMATCH']);
-    demand(ending !== 'ok', () => `the key of write ${id} was taken for another statement`);
+    demand(ending !== 'ok', () => `the key of write ${id} was accepted for a different statement`);
   }
 
   return {
@@ -101,7 +101,7 @@ function create(context: WorkloadContext): WorkloadRun {
       const payments = rows.map((row) => JSON.parse(row) as [id: number, token: string]);
       ledger.check(payments.map(([id]) => id));
       for (const [id, token] of payments)
-        demandEqual(`the row of write ${id} against its answer`, token, answers.get(id) ?? token);
+        demandEqual(`the row of write ${id} against its response`, token, answers.get(id) ?? token);
     },
   };
 }

@@ -55,17 +55,17 @@ function create(context: WorkloadContext): WorkloadRun {
     const begun = context.stamp();
     const ids = await db.queryColumn<number>('SELECT id FROM elements');
     const found = new Set(ids);
-    demand(found.size === ids.length, () => `an element is there twice: ${ids}`);
+    demand(found.size === ids.length, () => `an element appears twice: ${ids}`);
     for (const [id, element] of elements) {
       if (found.delete(id)) {
-        demand(element.goneSince > begun, () => `element ${id} was gone, and is read again`);
+        demand(element.goneSince > begun, () => `element ${id} was deleted but is read again`);
         learn(element, 'presentSince');
       } else if (element.presentSince < begun) {
-        demand(element.removalBegun < Infinity, () => `element ${id} was there, and is not read`);
+        demand(element.removalBegun < Infinity, () => `element ${id} was added but is missing`);
         learn(element, 'goneSince');
       }
     }
-    demand(found.size === 0, () => `nobody added ${[...found]}`);
+    demand(found.size === 0, () => `${[...found]} was read but never added`);
   }
 
   function learn(element: Element, what: keyof Element): void {

@@ -119,7 +119,7 @@ function create(context: WorkloadContext): WorkloadRun {
       const late = () => `${what} of ${name}, revoked at ${revokedAt} ms, succeed at ${begunMs} ms`;
       demand(begunMs < revokedAt + graceMs, late);
     } else if (result.error.code === 'UNAUTHENTICATED') {
-      demand(known.mayEndAt <= context.nowMs(), () => `${name} is in force, and is refused`);
+      demand(known.mayEndAt <= context.nowMs(), () => `${name} is valid but was rejected`);
       context.count('refused');
     }
     return result;
@@ -129,7 +129,8 @@ function create(context: WorkloadContext): WorkloadRun {
     const call = () => db.tokens.list({ prefix: 'holder-', limit: 1000 });
     const listed = (await eventually(context, 'the list', call)).map(({ name }) => name);
     for (const { name, mayEndAt, revokedAt } of issued) {
-      if (listed.includes(name)) demand(revokedAt === Infinity, () => `${name} is back`);
+      if (listed.includes(name))
+        demand(revokedAt === Infinity, () => `${name} reappeared after its revocation`);
       else demand(mayEndAt <= context.nowMs(), () => `${name} is lost`);
     }
   }

@@ -98,7 +98,7 @@ function create(context: WorkloadContext): WorkloadRun {
       const sent = acknowledged.get(value);
       if (sent === undefined) continue;
       demandEqual(`the index of event ${value}`, index, sent.index);
-      demand(sent.endedAt > lastBegin, () => `event ${value} stands behind a later one`);
+      demand(sent.endedAt > lastBegin, () => `event ${value} is ordered after a later one`);
       lastBegin = Math.max(lastBegin, sent.begunAt);
     }
   }

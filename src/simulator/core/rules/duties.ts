@@ -44,10 +44,16 @@ export class Duties {
   proposed(answer: ReturnType<Raft['propose']>): void {
     const { id, raft, options } = this.#replica;
     if (answer === 'transferring') {
-      demand(this.#transfer !== null, () => `${id} does not give up its transfer (rule T5)`);
+      demand(
+        this.#transfer !== null,
+        () => `${id} does not abort its leadership transfer (rule T5)`,
+      );
     }
     if (typeof answer === 'string') return;
-    demand(this.#transfer === null, () => `${id} takes entries while it hands over (rule T5)`);
+    demand(
+      this.#transfer === null,
+      () => `${id} accepts entries during a leadership transfer (rule T5)`,
+    );
     const room = Math.max(options.limits.maxUncommittedBytes, answer.bytes.length);
     const bytes = raft.uncommittedBytes;
     demand(bytes <= room, () => `${id} holds ${bytes} bytes that are not committed (rule R12)`);
@@ -78,14 +84,23 @@ export class Duties {
     if (raft.leader === 0) this.#fedIn = 0;
     if (this.#transfer !== null && !mayGoOn(raft, this.#transfer)) this.#transfer = null;
     if (raft.hasEffects()) return;
-    demand(!stalled || raft.role === 'follower', () => `${id} leads with a hanging disk (rule P7)`);
-    demand(this.#deposed.size === 0, () => `${id} lets a leader of an old term go on (rule P4)`);
+    demand(
+      !stalled || raft.role === 'follower',
+      () => `${id} remains leader with a stalled disk (rule P7)`,
+    );
+    demand(
+      this.#deposed.size === 0,
+      () => `${id} does not depose a leader of an old term (rule P4)`,
+    );
     const isOverdue = this.#unanswered > 0 && disk.queue.length === 0;
-    demand(!isOverdue, () => `${id} does not tell its leader of the snapshot (rule S7)`);
+    demand(!isOverdue, () => `${id} does not report the snapshot to its leader (rule S7)`);
     if (this.#transfer === null || this.#transfer.asked) return;
     const { to } = this.#transfer;
     const { match } = raft.progress().find(({ replica }) => replica === to)!;
-    demand(match < raft.lastIndex, () => `${id} lets ${to} wait, which holds everything (rule T5)`);
+    demand(
+      match < raft.lastIndex,
+      () => `${id} delays the transfer to ${to}, which has caught up (rule T5)`,
+    );
   }
 }
 

@@ -87,12 +87,12 @@ export class FlowRules {
 
   #checkHeartbeat(leader: VirtualReplica, feed: Feed, { session, commit, to }: Message): void {
     if (session === 0) {
-      demand(commit > feed.told, () => `${leader.id} tells ${to} twice of commit ${commit}`);
+      demand(commit > feed.told, () => `${leader.id} sends commit ${commit} to ${to} twice`);
     } else if (this.#ticking === leader) {
       feed.lagging = feed.view.match < leader.raft.lastIndex;
       feed.silence = 0;
     } else {
-      demand(isVoter(leader.membership, to), () => `${to} confirms reads, and is no voter`);
+      demand(isVoter(leader.membership, to), () => `${to} confirms reads but is not a voter`);
     }
     feed.session = Math.max(feed.session, session);
     feed.told = Math.max(feed.told, commit);
@@ -113,7 +113,7 @@ export class FlowRules {
     const due = this.#hints.get(`${id}/${boots}`)?.shift();
     demand(
       hintIndex === due,
-      () => `${id} refuses ${index} with the hint ${hintIndex}, not ${due}`,
+      () => `${id} rejects ${index} with the hint ${hintIndex}, not ${due}`,
     );
   }
 
@@ -133,7 +133,7 @@ export class FlowRules {
     if (feed === null || before === undefined) return;
     const { raft } = leader;
     if (term !== raft.term || session !== feed.session) {
-      demandSame(before, feed.view, 'an answer to something else (rule R8)');
+      demandSame(before, feed.view, 'an unrelated response (rule R8)');
     } else if (type === MessageType.heartbeatReply) {
       demandSame(before, feed.view, 'a heartbeat');
       feed.heard();
@@ -149,10 +149,13 @@ export class FlowRules {
     const feed = this.#feed(leader, peer);
     if (feed === null) return;
     const { firstIndex } = leader.raft;
-    demand(!feed.asked, () => `${peer} is sent two snapshots at once`);
-    demand(feed.view.next < firstIndex, () => `${peer} is sent a snapshot, and needs none`);
-    demand(feed.installed < firstIndex - 1, () => `${peer} is sent a snapshot after the other`);
-    demand(feed.isPlaced, () => `${peer} is sent a snapshot unasked (rule R14)`);
+    demand(!feed.asked, () => `${peer} is sent two snapshots concurrently`);
+    demand(feed.view.next < firstIndex, () => `${peer} is sent a snapshot that it does not need`);
+    demand(feed.installed < firstIndex - 1, () => `${peer} is sent a second snapshot needlessly`);
+    demand(
+      feed.isPlaced,
+      () => `${peer} is sent a snapshot before its log position is known (rule R14)`,
+    );
     feed.asked = true;
   }
 
@@ -164,7 +167,7 @@ export class FlowRules {
     if (ok) feed.installed = Math.max(feed.installed, index);
     if (before.state === 'snapshot') feed.isPlaced = ok;
     if (before.state !== 'snapshot') {
-      demandSame(before, feed.view, 'a stream that nobody waits for');
+      demandSame(before, feed.view, 'an unexpected snapshot stream');
       return;
     }
     const reached = ok ? Math.max(index, before.match) : before.match;
@@ -192,7 +195,10 @@ export class FlowRules {
     if (feed === null || before === undefined) return;
     const { view, session } = feed;
     demandProbe(view, before.next, 'a new boot');
-    demand(view.match === 0, () => `the boot of ${peer} that ended still counts (rule R8)`);
+    demand(
+      view.match === 0,
+      () => `the match index from the previous boot of ${peer} still counts (rule R8)`,
+    );
     const fresh = new Feed(view);
     fresh.after = session;
     this.#feeds(leader).set(peer, fresh);
@@ -215,13 +221,17 @@ function checkSettled({ raft, id, options }: VirtualReplica, feed: Feed): void {
   const { replica, match, next, state } = view;
   const { heartbeatTicks } = options.limits;
   demand(feed.silence < heartbeatTicks, () => `${id} sends ${replica} no heartbeat in time`);
-  demand(told >= Math.min(match, raft.commit), () => `${id} keeps a commit from ${replica}`);
-  if (state === 'snapshot') demand(feed.asked, () => `${replica} waits for a snapshot in vain`);
+  demand(told >= Math.min(match, raft.commit), () => `${id} withholds a commit from ${replica}`);
+  if (state === 'snapshot')
+    demand(feed.asked, () => `${replica} waits for a snapshot that was never requested`);
   if (state === 'probe') demand(feed.waiting, () => `${id} forgets to probe ${replica}`);
   if (state !== 'replicate') return;
   const idle = next <= raft.lastIndex && !feed.isFull(options.limits);
-  demand(!idle, () => `${id} keeps entries from ${replica}, whose window has room (rule R7)`);
-  demand(!feed.nudge, () => `${id} does not ask ${replica} for what may be lost (rule R7)`);
+  demand(
+    !idle,
+    () => `${id} withholds entries from ${replica}, whose window is not full (rule R7)`,
+  );
+  demand(!feed.nudge, () => `${id} does not probe ${replica} for lost appends (rule R7)`);
 }
 
 function checkAppend({ raft, id, options }: VirtualReplica, feed: Feed, append: Message): void {
@@ -230,14 +240,17 @@ function checkAppend({ raft, id, options }: VirtualReplica, feed: Feed, append: 
   const last = index + entries.length;
   const bytes = bytesOf(entries);
   const { state, next } = feed.view;
-  demand(session > feed.after, () => `${id} feeds ${to} in a session that has ended (rule R8)`);
+  demand(
+    session > feed.after,
+    () => `${id} replicates to ${to} in a session that has ended (rule R8)`,
+  );
   demand(entries.length < 2 || bytes <= limits.maxAppendBytes, () => `an append of ${bytes} bytes`);
   if (state === 'probe') {
-    demand(!feed.waiting, () => `${id} sends ${to} a second probe before an answer (rule R4)`);
-    demand(index === next - 1, () => `${id} probes ${to} at ${index}, not behind ${next - 1}`);
+    demand(!feed.waiting, () => `${id} sends ${to} a second probe before a response (rule R4)`);
+    demand(index === next - 1, () => `${id} probes ${to} at ${index}, not at ${next - 1}`);
     feed.waiting = true;
   } else if (entries.length === 0) {
-    demand(feed.nudge, () => `${id} sends ${to} an append without entries or need`);
+    demand(feed.nudge, () => `${id} sends ${to} a needless empty append`);
     feed.nudge = false;
   } else {
     demand(!feed.isFull(limits), () => `${id} sends ${to} more than the window holds (rule R7)`);
@@ -269,7 +282,7 @@ function checkRefusal(raft: Raft, feed: Feed, before: ProgressView, reply: Messa
   const { match, next, state } = before;
   const fresh = state === 'replicate' ? index > match : state === 'probe' && index === next - 1;
   if (!fresh) {
-    demandSame(before, feed.view, 'a stale refusal (rule R6)');
+    demandSame(before, feed.view, 'a stale rejection (rule R6)');
     return;
   }
   const agreed = lastAgreeing(raft, hintIndex, hintTerm);
@@ -290,7 +303,7 @@ function lastAgreeing(raft: Raft, index: LogIndex, term: Term): LogIndex {
 function demandSame(before: ProgressView, after: ProgressView, cause: string): void {
   const same =
     before.state === after.state && before.match === after.match && before.next === after.next;
-  demand(same, () => `${cause} changes what is known of ${after.replica}`);
+  demand(same, () => `${cause} changes the tracked progress of ${after.replica}`);
 }
 
 function demandProbe({ state, next, replica }: ProgressView, due: LogIndex, cause: string): void {

@@ -26,7 +26,7 @@ function checkConverged(cluster: CoreCluster): void {
   for (const { replica: id } of membership.members) {
     const replica = cluster.replicas.get(id)!;
     demand(replica.applied === commit, () => `${id} stays at ${replica.applied} of ${commit}`);
-    demand(replica.hash === leader.hash, () => `${id} has another state`);
+    demand(replica.hash === leader.hash, () => `${id} has a different state`);
     demand(!replica.recovering, () => `${id} never recovered`);
   }
 }
@@ -37,6 +37,6 @@ function checkAnswered({ openReads, gone }: CoreCluster): void {
     const dismissed =
       gone.has(replica.id) && replica.reads.some((read) => read.context === context);
     const excused = replica.boots !== boot || dismissed;
-    demand(excused, () => `read ${context} at ${replica.id} was never answered`);
+    demand(excused, () => `read ${context} at ${replica.id} never completed`);
   }
 }

@@ -24,7 +24,7 @@ export class MemberRules {
     const { raft, applied } = this.#replica;
     const before = raft.entries(applied + 1, raft.lastIndex - 1, Number.POSITIVE_INFINITY);
     const pending = before.some(({ kind }) => kind === EntryKind.membership);
-    demand(!pending, 'two membership changes at once (rule M1)');
+    demand(!pending, 'two concurrent membership changes (rule M1)');
     for (const change of changes) {
       if (change.type === 'voter') this.#checkCaughtUp(change.member.replica);
     }
@@ -37,7 +37,10 @@ export class MemberRules {
     const bytes = missing.reduce((sum, entry) => sum + entry.bytes.length, 0);
     const isNear = match + 1 >= raft.firstIndex && bytes <= options.limits.maxInflightBytes;
     const hasAnswered = active && match > 0;
-    demand(hasAnswered && isNear, () => `${learner} is promoted, and has not caught up (rule M10)`);
+    demand(
+      hasAnswered && isNear,
+      () => `${learner} is promoted before it has caught up (rule M10)`,
+    );
   }
 
   /** It has applied a membership entry. */
@@ -55,7 +58,7 @@ export class MemberRules {
     if (type !== MessageType.preVoteReply && type !== MessageType.voteReply) return;
     const ignored =
       raft.role !== 'leader' && raft.commit < commit && raft.termAt(commit) === hintTerm;
-    demand(!ignored, () => `${id} does not learn from ${from} what is committed (rule M13)`);
+    demand(!ignored, () => `${id} ignores the commit index from ${from} (rule M13)`);
   }
 
   sent({ type, to }: Message): void {
@@ -67,6 +70,6 @@ export class MemberRules {
     const { id, raft } = this.#replica;
     this.#membership = raft.membership;
     const isTold = this.#untold.size === 0 || raft.hasEffects();
-    demand(isTold, () => `${id} does not tell ${[...this.#untold]} that it is out (rule M9)`);
+    demand(isTold, () => `${id} does not notify ${[...this.#untold]} of its removal (rule M9)`);
   }
 }

@@ -43,7 +43,7 @@ export class SafetyRules {
     const role = this.#observeRole(replica);
     const seen = this.#commits.get(replica);
     const before = seen?.boot === replica.boots ? seen.commit : 0;
-    demand(raft.commit >= before, () => `commit of ${replica.id} went back`);
+    demand(raft.commit >= before, () => `commit of ${replica.id} decreased`);
     if (raft.commit > before) {
       this.#commits.set(replica, { boot: replica.boots, commit: raft.commit });
       this.#observeCommit(replica, before);
@@ -104,7 +104,7 @@ export class SafetyRules {
       return;
     }
     const same = known.term === term && known.sum === sum;
-    demand(same, () => `${replica.id} committed another entry at ${index}`);
+    demand(same, () => `${replica.id} committed a different entry at ${index}`);
   }
 
   #checkQuorum(leader: VirtualReplica, index: LogIndex): void {
@@ -136,7 +136,7 @@ export class SafetyRules {
   observeRecovered({ disk, id }: VirtualReplica, floor: LogIndex): void {
     for (let index = disk.compacted.index + 1; index <= floor; index++) {
       const held = disk.termAt(index) === this.committed[index]!.term;
-      demand(held, () => `${id} counts again, and lacks committed entry ${index}`);
+      demand(held, () => `${id} has finished recovery but lacks committed entry ${index}`);
     }
   }
 
@@ -164,7 +164,7 @@ export class SafetyRules {
       demand(disk.hardState.term >= term && durable, () => `vote of ${from} is not durable`);
     }
     if (type === MessageType.vote && !sender.options.relaxed) {
-      demand(disk.last >= message.index, () => `candidate ${from} boasts of unsynced entries`);
+      demand(disk.last >= message.index, () => `candidate ${from} advertises unsynced entries`);
     }
     if (type === MessageType.appendReply && !message.reject && !sender.options.relaxed) {
       const durable = Math.max(disk.last, disk.checkpoint.index) >= message.index;

@@ -122,7 +122,7 @@ export class StepRules {
     if (leads && message.term === raft.term) this.#silence.set(id, 0);
     if (message.term < term) {
       const same = raft.lastIndex === last && raft.termAt(last) === lastTerm;
-      demand(same, () => `${id} takes entries of the old term ${message.term}`);
+      demand(same, () => `${id} accepts entries of the old term ${message.term}`);
     }
     if (raft.commit === commit) return;
     const vouched =
@@ -130,11 +130,11 @@ export class StepRules {
     const told = type === MessageType.appendReply ? raft.commit : message.commit;
     demand(
       raft.commit <= Math.max(commit, Math.min(vouched, told)),
-      () => `${id} commits ${raft.commit}, further than a message vouches for (rule R2)`,
+      () => `${id} commits ${raft.commit}, beyond what the message confirms (rule R2)`,
     );
     if (leads || type === MessageType.appendReply) return;
     const known = raft.termAt(message.commit) === message.hintTerm;
-    demand(known, () => `${id} takes another entry at ${message.commit} for committed`);
+    demand(known, () => `${id} treats a different entry at ${message.commit} as committed`);
   }
 
   /** A tick has passed at `replica`. */
@@ -157,7 +157,7 @@ export class StepRules {
     const { heard } = leading;
     demand(
       since <= 0 || agree(membership, (voter) => voter === id || (heard.get(voter) ?? 0) >= since),
-      () => `${id} leads on without a quorum (rule P6)`,
+      () => `${id} remains leader without a quorum (rule P6)`,
     );
   }
 
@@ -178,11 +178,14 @@ export class StepRules {
     this.flow.sent(sender, message, progress);
     if (type === MessageType.heartbeat) {
       const holds = message.commit <= progress.match;
-      demand(holds, () => `${from} tells ${to} of a commit that it may not hold (rule R2)`);
+      demand(
+        holds,
+        () => `${from} sends ${to} a commit index for entries that it may lack (rule R2)`,
+      );
     }
     if (type === MessageType.timeoutNow) {
       const whole = progress.match === sender.raft.lastIndex;
-      demand(whole, () => `${from} hands over to ${to}, which lacks entries (rule T5)`);
+      demand(whole, () => `${from} transfers leadership to ${to}, which lacks entries (rule T5)`);
     }
   }
 
@@ -197,10 +200,10 @@ export class StepRules {
 
   #standing(replica: VirtualReplica): void {
     const { raft, id, applied } = replica;
-    demand(!replica.stalled, () => `${id} campaigns with a disk that hangs (rule P7)`);
+    demand(!replica.stalled, () => `${id} campaigns with a stalled disk (rule P7)`);
     const entries = raft.entries(applied + 1, raft.commit, Number.POSITIVE_INFINITY);
     const pending = entries.some(({ kind }) => kind === EntryKind.membership);
-    demand(!pending, () => `${id} campaigns, and has a membership to apply (rule E6)`);
+    demand(!pending, () => `${id} campaigns with an unapplied membership change (rule E6)`);
   }
 
   /** After each step of `replica`; `committed` when its commit index moved, `role` when its role did. */
@@ -226,7 +229,10 @@ export class StepRules {
     if (this.#forced.has(`${id}/${boots}`)) return;
     const would = (voter: ReplicaId): boolean =>
       voter === id || this.#preVotes.has(`${voter}/${id}/${raft.term}`);
-    demand(agree(membership, would), () => `${id} stands in term ${raft.term} unasked (rule P1)`);
+    demand(
+      agree(membership, would),
+      () => `${id} campaigns in term ${raft.term} without a pre-vote quorum (rule P1)`,
+    );
   }
 
   #checkVotes({ raft, id, disk, membership }: VirtualReplica): void {
@@ -262,7 +268,11 @@ export class StepRules {
     const held = options.relaxed
       ? match < replica.raft.firstIndex || replica.raft.termAt(match) === term
       : disk.holds(match, term);
-    demand(held, () => `${leader.id} believes ${peer} to hold ${match}, and it does not (rule R8)`);
+    demand(
+      held,
+      () =>
+        `${leader.id} records match index ${match} for ${peer}, which lacks that entry (rule R8)`,
+    );
   }
 
   /** A leader grants a read only after a quorum took a heartbeat that was sent since it was asked (rules L2, L4). */

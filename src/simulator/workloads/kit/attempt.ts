@@ -61,7 +61,7 @@ export async function eventually<T>(
     if (result.ending === 'ok' && isFinal(result.value)) return result.value;
     if (context.nowMs() > until) {
       const last = result.ending === 'ok' ? JSON.stringify(result.value) : result.error.message;
-      throw new Violation(`the healed cluster did not get to ${what}; at last: ${last}`);
+      throw new Violation(`the healed cluster did not reach ${what}; last result: ${last}`);
     }
     await context.sleep(AGAIN_MS);
   }

@@ -74,7 +74,7 @@ export class CacheRegisters {
       const isLasting = (value: number): boolean => !this.#mortal.has(value);
       const value = await eventually(
         this.#context,
-        'the end of a life',
+        'the expiry of a TTL',
         () => this.#get(cache, key),
         isLasting,
       );
@@ -84,7 +84,7 @@ export class CacheRegisters {
     const left = (): Promise<string[]> => cache.keys({ prefix: 'rewritten' });
     await eventually(
       this.#context,
-      'the end of rewritten entries',
+      'the expiry of rewritten entries',
       left,
       ({ length }) => length === 0,
     );

@@ -35,7 +35,7 @@ export class Hook {
     const fails = context.running && random.chance(0.2);
     if (!fails || random.chance(0.5)) {
       const { events, gap } = JSON.parse(body);
-      demand(gap === undefined, () => `message ${id} tells of a gap: ${gap}`);
+      demand(gap === undefined, () => `message ${id} reports a gap: ${gap}`);
       this.#taken.push(events);
       context.count('posts');
     }
@@ -48,7 +48,7 @@ export class Hook {
     const last = events.at(-1)!.id;
     const until = context.nowMs() + PATIENCE_MS;
     while (!this.#taken.some((taken) => taken.some(({ id }) => id === last))) {
-      if (context.nowMs() > until) throw new Violation(`the webhook did not get to event ${last}`);
+      if (context.nowMs() > until) throw new Violation(`the webhook did not reach event ${last}`);
       await context.sleep(100);
     }
     this.#isJudged = true;

@@ -42,13 +42,16 @@ export class Ledger {
     const present = new Set<number>();
     for (const id of found) {
       const refusal = this.#refused.get(id);
-      demand(id >= 1 && id <= this.#last, () => `nobody asked for write ${id}`);
+      demand(id >= 1 && id <= this.#last, () => `write ${id} was never requested`);
       demand(!present.has(id), () => `write ${id} took effect twice`);
-      demand(!refusal, () => `write ${id} took effect, and was not-applied (${refusal})`);
+      demand(
+        !refusal,
+        () => `write ${id} took effect but was reported as not-applied (${refusal})`,
+      );
       present.add(id);
     }
     for (const id of this.#applied)
-      demand(present.has(id), () => `write ${id} was acknowledged, and is lost`);
+      demand(present.has(id), () => `write ${id} was acknowledged but is lost`);
   }
 }
 
@@ -66,8 +69,8 @@ export class Ascending {
   ask(): (number: number) => void {
     const floor = this.#greatest;
     return (number) => {
-      demand(!this.#given.has(number), () => `${this.#what} ${number} was given out twice`);
-      demand(number > floor, () => `${this.#what} ${number} was given out after ${floor}`);
+      demand(!this.#given.has(number), () => `${this.#what} ${number} was issued twice`);
+      demand(number > floor, () => `${this.#what} ${number} was issued after ${floor}`);
       this.#given.add(number);
       this.#greatest = Math.max(this.#greatest, number);
     };
