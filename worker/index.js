@@ -1,4 +1,4 @@
-// What `wrangler deploy` publishes: a Worker that hands each request to its Durable Object, a node of Quorlite.
+// A Worker that forwards each request to a Quorlite node in a Durable Object.
 import { createWorker } from 'quorlite/worker';
 
 export { QuorliteNode } from 'quorlite/worker';

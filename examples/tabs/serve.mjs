@@ -1,6 +1,6 @@
 /**
- * Serves this page and, under /quorlite/, the bundles of the installed package; nothing of it is special: any static
- * file server does. `node serve.mjs [port]`
+ * Serves index.html and, under /quorlite/, the browser bundles of the installed package. Any static file server
+ * works as well. Usage: `node serve.mjs [port]`
  */
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';

@@ -37,7 +37,9 @@ describe.skipIf(NO_CHROMIUM !== null)(`the example of tabs ${NO_CHROMIUM ?? ''}`
       tabs.push(page);
     }
     for (const tab of tabs) {
-      await tab.waitForFunction("/leads$/.test(document.querySelector('#state').textContent)");
+      await tab.waitForFunction(
+        "/is the leader$/.test(document.querySelector('#state').textContent)",
+      );
     }
     await tabs[3]!.locator('input').fill('from the fourth');
     await tabs[3]!.locator('button').click();
@@ -47,7 +49,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`the example of tabs ${NO_CHROMIUM ?? ''}`
       );
     }
     const titles = await Promise.all(tabs.map((tab) => tab.evaluate('document.title')));
-    expect(titles).toEqual(['node 1', 'node 2', 'node 3', 'a client']);
+    expect(titles).toEqual(['node 1', 'node 2', 'node 3', 'client']);
     await profile.close();
   }, 60_000);
 });
