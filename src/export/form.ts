@@ -6,10 +6,10 @@ const MAX_TABLES = 1000;
 
 const formShape: Shape<ExportForm> = object<ExportForm>(
   {
-    format: oneOf('how it is written', EXPORT_FORMATS),
-    tables: list(text('a table', 0, 1000), 'only these tables', 1, MAX_TABLES),
-    spreadsheet: flag('no text becomes a formula'),
-    folder: flag('the schema and a file for each table'),
+    format: oneOf('Output format', EXPORT_FORMATS),
+    tables: list(text('Table name', 0, 1000), 'Export only these tables', 1, MAX_TABLES),
+    spreadsheet: flag('Escape strings that a spreadsheet would run as formulas'),
+    folder: flag('Export the schema and one file per table'),
   },
   [],
 );
@@ -20,13 +20,16 @@ export function readForm(options: object): ExportForm {
   const form = formShape.read(structuredClone(Object.fromEntries(given)), []);
   const { format = 'sqlite', tables, spreadsheet, folder } = form;
   if (spreadsheet && format !== 'csv' && format !== 'tsv') {
-    throw refuse(['spreadsheet'], `is a form of csv and tsv, not of ${format}`);
+    throw refuse(['spreadsheet'], `applies only to csv and tsv, not to ${format}`);
   }
   if (folder && !holdsOneTable(format)) {
-    throw refuse(['format'], `${format} is one file: a folder holds csv, tsv or jsonl`);
+    throw refuse(
+      ['format'],
+      `${format} is a single file; a directory export needs csv, tsv or jsonl`,
+    );
   }
   if (!folder && holdsOneTable(format) && tables?.length !== 1) {
-    throw refuse(['format'], `${format} holds one table: name exactly one`);
+    throw refuse(['format'], `${format} holds one table; specify exactly one table`);
   }
   return form;
 }

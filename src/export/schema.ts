@@ -45,7 +45,9 @@ function chosen(objects: readonly SchemaObject[], tables: readonly string[]): Sc
   const missing = tables.find((table) => !known.has(folded(table)));
   if (missing !== undefined) {
     const message = `there is no table ${JSON.stringify(missing)}${didYouMean(missing, owners)}`;
-    throw new QuorliteError('NOT_FOUND', message, { hint: '.tables in the shell lists them' });
+    throw new QuorliteError('NOT_FOUND', message, {
+      hint: 'list the tables with .tables in quorlite sql',
+    });
   }
   const wanted = new Set(tables.map(folded));
   return objects.filter(({ owner }) => wanted.has(folded(owner)));

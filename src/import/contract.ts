@@ -1,15 +1,19 @@
 /** What an import is given, which options it has, and what it tells: before, while and after it loads. */
 
-/** Bytes that can be read at any place, and more than once. */
+/** A file with random access. An import reads it more than once. */
 export interface ImportFile {
-  /** What messages call it. */
+  /** The name that messages use for the file. */
   readonly name: string;
+  /** The size in bytes. */
   readonly size: number;
-  /** Bytes that the caller may keep; fewer than `length` only at the end. */
+  /** Reads `length` bytes at `offset`, or fewer at the end of the file. The caller may keep the returned array. */
   read(offset: number, length: number): Promise<Uint8Array>;
 }
 
-/** What can be imported. An import reads twice, so a stream is put aside first: into a temporary file where there are files. */
+/**
+ * The data that `Client.import` accepts. An import reads its input twice, so a stream is buffered first: in a temporary
+ * file on Node.js, Deno and Bun, otherwise in memory (at most 32 MiB).
+ */
 export type ImportInput =
   | Blob
   | Uint8Array
@@ -18,111 +22,128 @@ export type ImportInput =
   | AsyncIterable<Uint8Array>
   | ImportFile;
 
-/** `sql` is a dump or any other script. */
+/** The format of an import. `sqlite` is a database file; `sql` is a dump or any other script. */
 export type ImportFormat = 'sqlite' | 'sql' | 'csv' | 'tsv';
 
-/** Options for CSV and TSV. */
+/** Import options for CSV and TSV. */
 export interface CsvOptions {
-  /** The table that gets the rows; by default the file's name without its ending. */
+  /** The target table. Default: the file name without its extension. */
   readonly table?: string | undefined;
-  /** Whether the first row names the columns. Unless given it does, and one that looks like data or a title is refused. */
+  /**
+   * Whether the first row holds the column names. By default it does, and the import fails if that row looks like data
+   * or a title.
+   */
   readonly header?: boolean | undefined;
-  /** One character. Unless given, comma, semicolon, tab and `|` are told by the first rows. */
+  /** The field delimiter, one character. Default: comma, semicolon, tab or `|`, detected from the first rows. */
   readonly delimiter?: string | undefined;
-  /** What stands for NULL, without quotes. Default: an empty field. */
+  /** The unquoted string that means NULL. Default: an empty field. */
   readonly null?: string | undefined;
-  /** Types of a new table's columns, in place of the guessed ones: `{ zip: 'TEXT' }` or `'zip=TEXT,age=INTEGER'`. */
+  /** Overrides the inferred column types of a new table: `{ zip: 'TEXT' }` or `'zip=TEXT,age=INTEGER'`. */
   readonly types?: string | { readonly [column: string]: string } | undefined;
-  /** The decimal mark. With it, marks between thousands are understood. */
+  /** The decimal separator. If it is set, thousands separators are accepted too. */
   readonly decimal?: '.' | ',' | undefined;
-  /** Of a file without a byte-order mark, such as `windows-1252`. Default UTF-8. */
+  /** The encoding of a file without a byte-order mark, such as `windows-1252`. Default: UTF-8. */
   readonly encoding?: string | undefined;
-  /** Lines above the header, such as a title. */
+  /** The number of lines to skip before the header, such as a title. Default: 0. */
   readonly skipLines?: number | undefined;
-  /** False: a quote is a character like any other. */
+  /** Set to false to treat quotes as ordinary characters. Default: true. */
   readonly quotes?: boolean | undefined;
 }
 
-/** Options of `import`. */
+/** Options of `Client.import`. */
 export interface ImportOptions extends CsvOptions {
-  /** What messages call the input. */
+  /** The file name of the input. It appears in messages, and determines the default `format` and `table`. */
   readonly name?: string | undefined;
-  /** Found out from the first bytes and the name unless given. */
+  /** The input format. Default: detected from the first bytes and the name. */
   readonly format?: ImportFormat | undefined;
-  /** The `-wal` file that lies beside a SQLite file. */
+  /** The `-wal` file of a SQLite file. The commits in it are imported too. */
   readonly wal?: ImportInput | undefined;
-  /** The CSV or TSV files of an exported folder, whose `schema.sql` is the input. */
+  /** The CSV or TSV files of an exported directory. Pass its `schema.sql` as the input. */
   readonly tableFiles?: readonly ImportFile[] | undefined;
-  /** What becomes of a table that the input creates and the database has already. Default `refuse`. */
+  /** What to do when the input creates a table that already exists. Default: `refuse`. */
   readonly existing?: 'refuse' | 'replace' | 'append' | undefined;
-  /** Takes these tables and views alone. */
+  /** Imports only these tables and views. */
   readonly only?: readonly string[] | undefined;
-  /** Leaves out these tables, indexes, views and triggers. */
+  /** Excludes these tables, indexes, views and triggers. */
   readonly skip?: readonly string[] | undefined;
-  /** Takes rows of new tables whose foreign keys refer to nothing. */
+  /** Accepts rows whose foreign keys refer to no parent row. */
   readonly allowDangling?: boolean | undefined;
-  /** Raises the cluster settings that the input does not fit. */
+  /** Raises the cluster settings that the input exceeds, instead of failing. */
   readonly raiseLimits?: boolean | undefined;
-  /** Discards an unfinished import first. */
+  /** Discards an unfinished import before starting. */
   readonly restart?: boolean | undefined;
-  /** Reads and tells, and changes nothing. */
+  /** Checks the input and returns the plan without writing anything. */
   readonly dryRun?: boolean | undefined;
-  /** Called when the input was read, before anything is written. */
+  /** Called after the input has been read and before anything is written. */
   readonly onPlan?: ((plan: ImportPlan) => void) | undefined;
+  /** Called repeatedly with the current phase and row count. */
   readonly onProgress?: ((progress: ImportProgress) => void) | undefined;
-  /** Stops the import; the same call goes on from there. */
+  /** Aborts the import. Repeating the call resumes it. */
   readonly signal?: AbortSignal | undefined;
-  /** How long the cluster may be silent. Default 60,000. */
+  /** How long to wait for an unresponsive cluster, in milliseconds. Default: 60,000. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** A table that the input creates or has rows for. */
+/** A table that the input creates or contains rows for. */
 export interface ImportTable {
+  /** The table name. */
   readonly name: string;
+  /** Whether the import creates the table, replaces it or appends to it. */
   readonly action: 'create' | 'replace' | 'append';
-  /** Rows in the input. */
+  /** The number of rows in the input. */
   readonly rows: number;
-  /** Rows that the cluster has counted of them; absent before they are loaded. */
+  /** The number of loaded rows, as counted by the cluster. Absent until loading has finished. */
   readonly loaded?: number | undefined;
 }
 
 /** A cluster setting that is too low for the input. */
 export interface ImportLimit {
+  /** The name of the cluster setting. */
   readonly setting: string;
+  /** Its current value. */
   readonly is: number;
+  /** The value that the import needs. */
   readonly needs: number;
-  /** What does not fit, and where it stands. */
+  /** Describes the data that exceeds the setting, and its position in the input. */
   readonly why: string;
 }
 
-/** The first rows of a CSV file as they were understood. */
+/** The first rows of a CSV or TSV file, as the import parsed them. */
 export interface ImportPreview {
+  /** The name and type of each column. */
   readonly columns: readonly { readonly name: string; readonly type: string }[];
+  /** The values, formatted for display. Long values are shortened, and NULL is `null`. */
   readonly rows: readonly (readonly (string | null)[])[];
 }
 
-/** What reading the input has found. */
+/** The result of reading the input: what the import will do. */
 export interface ImportPlan {
+  /** The detected or specified format. */
   readonly format: ImportFormat;
+  /** The tables that will be created, replaced or appended to. */
   readonly tables: readonly ImportTable[];
+  /** The cluster settings that are too low for the input. See the option `raiseLimits`. */
   readonly limits: readonly ImportLimit[];
-  /** What is left out, what was guessed, and what else people should know. */
+  /** Human-readable warnings, such as skipped objects and suspicious CSV values. */
   readonly notes: readonly string[];
+  /** The first rows. Present only for a CSV or TSV file. */
   readonly preview?: ImportPreview | undefined;
 }
 
-/** How far an import is. */
+/** The progress of an import, passed to `onProgress`. */
 export interface ImportProgress {
+  /** The current phase. `publishing` is the final transaction that makes the data visible. */
   readonly phase: 'reading' | 'loading' | 'checking' | 'publishing';
+  /** The number of rows read or loaded so far. */
   readonly rows: number;
-  /** Null while it reads. */
+  /** The total number of rows, or null during the `reading` phase. */
   readonly totalRows: number | null;
 }
 
-/** What an import did. */
+/** The result of `Client.import`. */
 export interface ImportResult extends ImportPlan {
-  /** Rows that an earlier attempt had loaded. */
+  /** The number of rows that an earlier, interrupted attempt had already loaded. */
   readonly resumedRows: number;
-  /** Index of the log entry with which all of it became visible; null after a dry run. */
+  /** The log index at which the imported data became visible, or null after a dry run. */
   readonly index: number | null;
 }

@@ -60,7 +60,7 @@ async function importFile(
   const reading = await openReading(cluster, file, wal, options);
   const earlier = options.dryRun ? null : await makeWay(cluster, found, id, options);
   if (earlier?.state === 'published') {
-    const notes = [`an earlier attempt has imported all of ${file.name}, and broke off afterwards`];
+    const notes = [`an earlier attempt imported all of ${file.name} before it was interrupted`];
     return {
       format: reading.format,
       tables: [],
@@ -85,7 +85,7 @@ async function importFile(
   }
   const notes = await job
     .finish()
-    .catch(() => ['working tables of the import are left over: the next import deletes them']);
+    .catch(() => ['the staging tables could not be deleted; the next import deletes them']);
   return { ...result, notes: [...result.notes, ...notes] };
 }
 
@@ -101,10 +101,10 @@ async function makeWay(
   if (found.state === 'loading' && !restart) {
     throw new QuorliteError(
       'CONFLICT',
-      `the import of ${found.name}, which has other bytes or other options, is unfinished`,
+      `another import is unfinished: ${found.name}, with different content or options`,
       {
         retryable: false,
-        hint: 'let it end or run it again; `restart` discards it',
+        hint: 'wait for it to finish, run it again, or discard it with `restart`',
       },
     );
   }
@@ -122,16 +122,14 @@ async function afterFailure(
   if (wasPublishing && (error.outcome !== 'not-applied' || error.code === 'ABORTED')) {
     return amendError(error, {
       outcome: 'unknown',
-      hint: 'all of it was imported, or nothing: the same import again finds out, and repeats nothing',
+      hint: 'either everything or nothing was imported; run the same import again to find out, which is safe',
     });
   }
   const isFinal = FINAL.test(error.code);
   // Whatever is left, the next import deletes it or says so.
   if (isFinal) await cluster.sweep(id).catch(() => {});
   const next =
-    isFinal || error.code === 'CONFLICT'
-      ? ''
-      : ' yet: the same import goes on where this one stopped';
+    isFinal || error.code === 'CONFLICT' ? '' : ' yet: run the same import again to resume';
   const hint = [error.hint, `nothing was imported${next}`].filter(Boolean).join('; ');
   return amendError(error, { outcome: 'not-applied', hint });
 }

@@ -60,7 +60,7 @@ export class Inputs {
         return { name, size: input.size, read: (at, length) => input.read(at, length) };
     }
     throw new QuorliteError('BAD_REQUEST', 'import takes a Blob, bytes or a stream', {
-      hint: 'for a path take fs.openAsBlob(path), for a text new Blob([text])',
+      hint: 'use fs.openAsBlob(path) for a path, or new Blob([text]) for a string',
     });
   }
 
@@ -77,7 +77,7 @@ export class Inputs {
       const why = (cause as Error | undefined)?.message || 'it is damaged';
       throw new QuorliteError(
         this.#signal?.aborted ? 'ABORTED' : 'BAD_REQUEST',
-        `${name} broke off before its end: ${why}`,
+        `${name} could not be read to the end: ${why}`,
         { cause },
       );
     }
@@ -111,9 +111,9 @@ async function spoolInMemory(chunks: AsyncIterable<Uint8Array>, name: string): R
     if (size > MEMORY_BYTES_MAX) {
       throw new QuorliteError(
         'ENTRY_TOO_LARGE',
-        `${name} has more than the ${MEMORY_BYTES_MAX} bytes that a stream may have where there are no files`,
+        `${name} exceeds ${MEMORY_BYTES_MAX} bytes, the limit for a stream on a runtime without a file system`,
         {
-          hint: 'quorlite import takes any size, and so does db.import with a File or Blob that is not compressed',
+          hint: 'use quorlite import, or pass an uncompressed File or Blob to db.import; neither has this limit',
         },
       );
     }

@@ -180,7 +180,7 @@ export class Job {
     } catch (thrown) {
       const error = this.located(thrown);
       const hint = error.code.startsWith('SQL_')
-        ? 'change it in the input, or leave it out with `skip`; nothing was imported'
+        ? 'change it in the input, or exclude it with `skip`; nothing was imported'
         : error.hint;
       throw amendError(error, { outcome: 'not-applied', hint });
     }

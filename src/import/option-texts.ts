@@ -11,27 +11,36 @@ type OptionTexts = { readonly [name: string]: OptionText };
 
 /** Those for CSV and TSV. */
 export const CSV_OPTIONS: OptionTexts = {
-  table: { kind: 'text', help: "CSV: the table, if not the file's name" },
-  header: { kind: 'switch', help: 'CSV: the first row names the columns' },
-  delimiter: { kind: 'text', help: 'CSV: what stands between fields' },
-  null: { kind: 'text', help: 'CSV: what stands for NULL, if not an empty field' },
-  types: { kind: 'text', help: 'CSV: types in place of guessed ones, as zip=TEXT,age=INTEGER' },
-  decimal: { kind: ['.', ','], help: 'CSV: the decimal mark' },
-  encoding: { kind: 'text', help: 'CSV: such as windows-1252, if not UTF-8' },
-  skipLines: { kind: 'count', help: 'CSV: lines above the header' },
+  table: { kind: 'text', help: 'CSV: target table (default: the file name)' },
+  header: { kind: 'switch', help: 'CSV: the first row holds the column names' },
+  delimiter: { kind: 'text', help: 'CSV: field delimiter (default: detected)' },
+  null: { kind: 'text', help: 'CSV: string that means NULL (default: an empty field)' },
+  types: { kind: 'text', help: 'CSV: override inferred column types, as in zip=TEXT,age=INTEGER' },
+  decimal: { kind: ['.', ','], help: 'CSV: decimal separator' },
+  encoding: {
+    kind: 'text',
+    help: 'CSV: character encoding, such as windows-1252 (default: UTF-8)',
+  },
+  skipLines: { kind: 'count', help: 'CSV: number of lines to skip before the header' },
   quotes: { kind: 'switch', help: 'CSV: quotes enclose fields' },
 };
 
 /** All of them. */
 export const TEXT_OPTIONS: OptionTexts = {
-  dryRun: { kind: 'switch', help: 'read and tell, and change nothing' },
-  existing: { kind: ['refuse', 'replace', 'append'], help: 'for tables that are there already' },
-  only: { kind: 'names', help: 'these tables and views alone' },
-  skip: { kind: 'names', help: 'without these tables, indexes, views and triggers' },
-  raiseLimits: { kind: 'switch', help: 'raise the cluster settings that it does not fit' },
-  allowDangling: { kind: 'switch', help: 'take rows whose foreign keys refer to nothing' },
-  restart: { kind: 'switch', help: 'discard an unfinished import first' },
-  format: { kind: ['sqlite', 'sql', 'csv', 'tsv'], help: 'if first bytes and name do not tell' },
+  dryRun: { kind: 'switch', help: 'Check the input and report the plan without writing' },
+  existing: {
+    kind: ['refuse', 'replace', 'append'],
+    help: 'What to do with tables that already exist',
+  },
+  only: { kind: 'names', help: 'Import only these tables and views' },
+  skip: { kind: 'names', help: 'Exclude these tables, indexes, views and triggers' },
+  raiseLimits: { kind: 'switch', help: 'Raise the cluster settings that the input exceeds' },
+  allowDangling: { kind: 'switch', help: 'Accept rows that violate foreign keys' },
+  restart: { kind: 'switch', help: 'Discard an unfinished import first' },
+  format: {
+    kind: ['sqlite', 'sql', 'csv', 'tsv'],
+    help: 'Input format (default: detected from content and name)',
+  },
   ...CSV_OPTIONS,
 };
 

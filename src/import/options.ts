@@ -18,7 +18,7 @@ const OTHERS: { readonly [name: string]: string } = {
 /** Throws `BAD_REQUEST`. */
 export function checkOptions(options: ImportOptions): void {
   if (typeof options !== 'object' || options === null)
-    throw badRequest('the options of import are an object');
+    throw badRequest('the import options must be an object');
   const known = Object.keys({ ...TEXT_OPTIONS, ...OTHERS });
   for (const [name, value] of Object.entries(options)) {
     if (!known.includes(name))
@@ -29,7 +29,7 @@ export function checkOptions(options: ImportOptions): void {
     )
       continue;
     const wanted =
-      name in OTHERS ? `of the type ${OTHERS[name]}` : wantedFor(TEXT_OPTIONS[name]!, value);
+      name in OTHERS ? `of type ${OTHERS[name]}` : wantedFor(TEXT_OPTIONS[name]!, value);
     if (wanted !== null) throw badRequest(`\`${name}\` must be ${wanted}`);
   }
 }
@@ -45,7 +45,7 @@ export function csvOptionIn(options: ImportOptions): string | undefined {
 function wantedFor({ kind }: OptionText, value: unknown): string | null {
   switch (kind) {
     case 'text':
-      return typeof value === 'string' ? null : 'a text';
+      return typeof value === 'string' ? null : 'a string';
     case 'names':
       return Array.isArray(value) && value.every((one) => typeof one === 'string')
         ? null

@@ -66,12 +66,12 @@ export async function openReading(
   if (misplaced !== undefined) {
     throw new QuorliteError(
       'BAD_REQUEST',
-      `\`${misplaced}\` is for CSV and TSV, and ${name} is neither`,
-      { hint: '`only` chooses tables' },
+      `\`${misplaced}\` applies only to CSV and TSV, and ${name} is neither`,
+      { hint: 'to select tables, use `only`' },
     );
   }
   if (wal?.size && format !== 'sqlite')
-    throw badRequest(`${name} is no SQLite file, and has no write-ahead log`);
+    throw badRequest(`${name} is not a SQLite file, so it cannot have a write-ahead log`);
   if (options.tableFiles)
     return readingOf(cluster, name, 'csv', openFolder(file, options.tableFiles));
   if (isCsv)
@@ -113,8 +113,8 @@ function readingOf(
     }
     first ??= checksum;
     if (checksum === first) return;
-    throw new QuorliteError('BAD_REQUEST', `${name} has changed while it was read`, {
-      hint: "import a copy; sqlite3's .backup makes one of a database that is in use",
+    throw new QuorliteError('BAD_REQUEST', `${name} changed while it was being read`, {
+      hint: "import a copy; sqlite3's .backup can copy a database that is in use",
     });
   }
   return {

@@ -57,7 +57,7 @@ test('a link that sends more than a greeting is closed', async () => {
   events.message(new Uint8Array(60_000));
   events.message(new Uint8Array(1));
   await taker;
-  expect(log).toEqual(['closes: too much before the first answer']);
+  expect(log).toEqual(['closes: too much data before the first response']);
 });
 
 test('a link whose taker cannot be loaded is closed', async () => {
@@ -65,5 +65,5 @@ test('a link whose taker cannot be loaded is closed', async () => {
   const taker = Promise.reject(new Error('no network'));
   acceptLate(link, taker);
   await taker.catch(() => {});
-  expect(log).toEqual(['closes: whoever takes this connection cannot be loaded']);
+  expect(log).toEqual(['closes: the handler for this connection cannot be loaded']);
 });

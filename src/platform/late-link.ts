@@ -32,7 +32,7 @@ export function acceptLate(
       for (const message of kept.splice(0)) events.message(message);
     },
     () => {
-      if (!isClosed) close('whoever takes this connection cannot be loaded');
+      if (!isClosed) close('the handler for this connection cannot be loaded');
     },
   );
   return {
@@ -41,7 +41,7 @@ export function acceptLate(
       if (events !== null) events.message(message);
       else if (!isClosed) {
         bytes += message.length;
-        if (bytes > mostBytes) close('too much before the first answer');
+        if (bytes > mostBytes) close('too much data before the first response');
         else kept.push(message);
       }
     },

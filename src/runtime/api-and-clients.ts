@@ -104,7 +104,7 @@ function openGate({ resolved, platform, logger, service, stretch }: FacesParts):
           write: (fields) => logger[loudness(resolved)]('audit', fields),
           monotonicMs: () => platform.clock.monotonicMs(),
         });
-  const failed = (): void => logger.warn('a request with a bad token was refused');
+  const failed = (): void => logger.warn('a request with an invalid token was refused');
   return new NodeGate({
     service,
     platform,

@@ -21,9 +21,13 @@ function reading<T>(path: string, read: (files: Files) => T): T {
   const host = globalThis as { process?: { getBuiltinModule?(name: string): unknown } };
   const files = host.process?.getBuiltinModule?.('node:fs') as Files | undefined;
   if (files === undefined) {
-    throw new QuorliteError('NOT_SUPPORTED', `cannot read ${path}: this runtime has no files`, {
-      hint: 'pass their texts as { migrations }',
-    });
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `cannot read ${path}: this runtime has no file system`,
+      {
+        hint: 'pass the SQL strings as { migrations }',
+      },
+    );
   }
   try {
     return read(files);

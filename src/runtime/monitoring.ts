@@ -15,15 +15,31 @@ export function openMonitor(
   { clock, runtime }: Platform,
 ): Monitor {
   if (typeof tracing === 'string' || (tracing && typeof tracing.node !== 'function')) {
-    throw configError('tracing', "must be what openTelemetry(api) of 'quorlite/tracing' returns");
+    throw configError(
+      'tracing',
+      "must be the result of openTelemetry(api) from 'quorlite/tracing'",
+    );
   }
   const monitor = new Monitor(() => clock.monotonicMs(), tracing?.node(clock));
   const started = clock.wallMs();
   const labels = { version: VERSION, runtime, node_id: String(id) };
   monitor.collect(() => [
-    sample('quorlite_build_info', 'Always 1; the labels say what runs here', 1, labels),
-    sample('quorlite_start_time_seconds', 'When this node started', started / 1000),
-    sample('quorlite_time_seconds', 'The wall clock of this node', clock.wallMs() / 1000),
+    sample(
+      'quorlite_build_info',
+      'Always 1; the labels give the version, runtime and node ID',
+      1,
+      labels,
+    ),
+    sample(
+      'quorlite_start_time_seconds',
+      'Start time of this node, in seconds since the Unix epoch',
+      started / 1000,
+    ),
+    sample(
+      'quorlite_time_seconds',
+      'Wall clock of this node, in seconds since the Unix epoch',
+      clock.wallMs() / 1000,
+    ),
   ]);
   return monitor;
 }
@@ -47,7 +63,11 @@ export function monitoredServices(
     one.metrics = () => [...metrics(), ...monitor.metrics()];
   }
   monitor.collect(() => [
-    sample('quorlite_ready', '1 while this node can serve', Number(service.readiness().ok)),
+    sample(
+      'quorlite_ready',
+      '1 if this node is ready to serve requests, otherwise 0',
+      Number(service.readiness().ok),
+    ),
   ]);
   return { service, embedded: monitor.tracing?.service(counted, 'embedded', undefined) ?? counted };
 }

@@ -10,6 +10,6 @@ export function observerSettings({
   limits,
   checkpoint,
 }: ResolvedConfig): Pick<ObserverOptions, 'urls' | 'wakeMs' | 'token' | 'limits' | 'checkpoint'> {
-  const { urls, wakeMs } = must(observe, 'an observer follows somebody');
+  const { urls, wakeMs } = must(observe, 'an observer has URLs to follow');
   return { urls, wakeMs, token, limits, checkpoint };
 }

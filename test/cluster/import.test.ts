@@ -68,14 +68,14 @@ test('wrong options, and streams that break, are refused', async () => {
     yield bytes('CREATE TABLE t (a);');
     throw new Error('reset');
   }
-  expect(await refusal(db.import(breaking()))).toContain('broke off before its end: reset');
+  expect(await refusal(db.import(breaking()))).toContain('to the end: reset');
   expect(await refusal(db.import('app.db' as never))).toContain('openAsBlob');
-  expect(await refusal(db.import(bytes('')))).toContain('holds nothing');
+  expect(await refusal(db.import(bytes('')))).toContain('nothing to import');
   expect(await refusal(db.import(bigDump(1), { dryrun: true } as never))).toContain(
     'did you mean dryRun',
   );
   expect(await refusal(db.import(bigDump(1), { name: 'a.sql', table: 't' }))).toContain(
-    'is for CSV',
+    'only to CSV',
   );
   expect(await cli('import', 'nowhere.db')).toMatchObject({ code: 2 });
   expect(await names(db)).toEqual([]);

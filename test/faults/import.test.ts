@@ -64,7 +64,7 @@ test.skipIf(!canMount())(
     const row = `INSERT INTO big VALUES ('${'x'.repeat(100_000)}');\n`;
     writeFileSync(file, `CREATE TABLE big (a);\n${row.repeat(400)}`);
     const failed = await run(['import', file, node.url, '--timeout', '4000']);
-    expect(failed.stderr).toContain('nothing was imported yet: the same import goes on');
+    expect(failed.stderr).toContain('nothing was imported yet: run the same import again');
     await eventually(() => /ENOSPC|disk is full/i.test(node.output));
 
     await node.stop('SIGKILL');

@@ -131,7 +131,7 @@ test('what fails is named by its line, and leaves nothing', async () => {
     "INSERT INTO t VALUES ('cut": 'x.sql:3: this statement or comment does not end',
     '/* open': 'does not end',
     'INSERT INTO t VALUES (2': 'x.sql:3: near ";": syntax error',
-    'ROLLBACK; -- due to errors': 'x.sql:3: the file undoes',
+    'ROLLBACK; -- due to errors': 'x.sql:3: the file contains a ROLLBACK',
     'SET NAMES utf8;': 'x.sql:3: an import cannot run "SET NAMES',
     'CREATE\u00a0TABLE u (a);': 'U+00A0',
     '.mode csv': 'quorlite sql -f',
@@ -169,7 +169,7 @@ test('what does not fit is said first, with the settings that make it fit', asyn
   const input = bytes(`CREATE TABLE t (a, b CHECK (b NOT LIKE '${'p'.repeat(300)}'));
     UPDATE t SET a = '${'v'.repeat(1_100_000)}';\nINSERT INTO t VALUES (x'${'ab'.repeat(3e6)}', 'b');`);
   const said = await refusal(db.import(input));
-  expect(said).toMatch(/input:3: a row of table t has 30000\d\d bytes, valueBytes is 2097152/);
+  expect(said).toMatch(/input:3: a row of table t has 30000\d\d bytes, but valueBytes is 2097152/);
   expect(said).toContain(
     'valueBytes=4194304 sqlBytes=2097152 patternBytes=512 entryBytes=4194304 maxPageCount=4096',
   );

@@ -84,7 +84,7 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(log.length).toBeGreaterThan(100_000);
     const { db, ok } = await nodeWith();
     const alone = await db.import(readFileSync(path('app.db')), { dryRun: true });
-    expect(alone.notes.join()).toContain('-wal file beside it are not taken');
+    expect(alone.notes.join()).toContain('-wal file are not imported');
     expect(await ok('import', path('app.db'))).toContain('has committed changes');
     expect(await values(db, 'SELECT * FROM t, pragma_user_version')).toEqual([2, 3]);
 
@@ -103,7 +103,7 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
       /INDEX one.*uint.*INDEX two.*decimal.*--skip/s,
     );
     expect(await ok('import', file, '--skip', 'one,two')).toMatch(
-      /old is left out: there is no module fts4.*feed is left out.*view v cannot be read/s,
+      /old is skipped: the module fts4 .*feed is skipped.*view v cannot be read/s,
     );
     await db.execute("INSERT INTO t VALUES ('y')");
     expect(await values(db, 'SELECT * FROM old_content')).toEqual([1, 'x']);
@@ -117,10 +117,10 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     const damaged = readFileSync(file);
     damaged[4 * 4096 + 4]!--;
     expect(await refusal(db.import(damaged))).toContain(
-      'page 5 of table t has cells that overlap or are lost',
+      'page 5 of table t has overlapping or missing cells',
     );
     truncateSync(file, 4 * 4096);
-    expect((await cli('import', file)).stderr).toContain('cut off after 4 of');
+    expect((await cli('import', file)).stderr).toContain('truncated after 4 of');
     writeFileSync(`${file}-journal`, Uint8Array.of(0xd9, 0xd5));
     expect((await cli('import', file)).stderr).toContain('half a transaction');
     expect(await names(db)).toEqual([]);

@@ -16,7 +16,7 @@ describe.skipIf(NO_SQLITE)('tables that are there already', () => {
   test('are refused, unless others are chosen', async () => {
     const { db } = await nodeWith(LIVE);
     expect(await refusal(db.import(other(1)))).toContain(
-      'CONFLICT the database has table users already',
+      'CONFLICT the database already has table users',
     );
     expect(await refusal(db.import(bytes('DROP TABLE posts')))).toContain('CONFLICT');
     expect(await refusal(db.import(other(1), { only: ['tag'] }))).toContain('did you mean tags');
@@ -120,10 +120,12 @@ describe('an import that broke off', () => {
   test('is not mixed with another one', async () => {
     const { db, ok } = await nodeWith(LIVE);
     await breakOff(db, BIG, 0.1, { name: 'big.sql' });
-    expect(await refusal(db.import(bigDump(3)))).toMatch(/^CONFLICT the import of big.sql/);
-    expect(await refusal(db.import(BIG, { skip: ['big'] }))).toContain('other options');
+    expect(await refusal(db.import(bigDump(3)))).toMatch(/^CONFLICT .* unfinished: big.sql/);
+    expect(await refusal(db.import(BIG, { skip: ['big'] }))).toContain(
+      'different content or options',
+    );
     await db.execute('CREATE TABLE big (id, v)');
-    expect(await refusal(db.import(BIG, { existing: 'append' }))).toContain('began with other');
+    expect(await refusal(db.import(BIG, { existing: 'append' }))).toContain('was started with');
     await db.execute('DROP TABLE big');
     await breakOff(db, bigDump(9000), 0.1, { restart: true });
     expect(await ok('import', '--discard')).toContain('is discarded');
@@ -146,7 +148,7 @@ describe('an import that broke off', () => {
   test('at the largest size of the database goes on when that is raised', async () => {
     const { db } = await nodeWith();
     await db.settings.set({ maxPageCount: 300 });
-    expect(await refusal(db.import(BIG))).toMatch(/largest size.*maxPageCount.*goes on/);
+    expect(await refusal(db.import(BIG))).toMatch(/largest size.*maxPageCount.*to resume/);
     await db.settings.set({ maxPageCount: 3000 });
     expect((await db.import(BIG)).resumedRows).toBeGreaterThan(0);
   });
@@ -167,6 +169,6 @@ test('a file that changes while it is read is refused', async () => {
   const input = bytes('CREATE TABLE t (a); INSERT INTO t VALUES (1)');
   expect(
     await refusal(db.import(input, { onPlan: () => void input[input.length - 2]!++ })),
-  ).toContain('has changed while it was read');
+  ).toContain('changed while it was being read');
   expect(await names(db)).toEqual([]);
 });

@@ -88,5 +88,5 @@ export async function breakOff(
     ...atShare(share, () => stop.abort()),
     signal: stop.signal,
   });
-  expect(await refusal(call)).toMatch(/^ABORTED .* goes on where this one stopped$/);
+  expect(await refusal(call)).toMatch(/^ABORTED .* again to resume$/);
 }

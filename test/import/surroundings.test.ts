@@ -14,7 +14,7 @@ const SEARCH = `CREATE VIRTUAL TABLE search USING fts5(name, content=users, cont
 test('a parent is not replaced by a table without its key', async () => {
   const { db } = await nodeWith(USERS);
   const csv = db.import(bytes('id,name\n1,bob\n'), { table: 'users', ...REPLACE });
-  expect(await refusal(csv)).toContain('posts(author) would refer to no unique key of users');
+  expect(await refusal(csv)).toContain('posts(author) does not refer to a unique key of users');
   await db.execute('INSERT INTO posts VALUES (1)');
   await db.import(bytes('CREATE TABLE users (ID UNIQUE); INSERT INTO users VALUES (1)'), REPLACE);
   await db.execute('INSERT INTO posts VALUES (1)');
@@ -25,7 +25,7 @@ test('only DROP TABLE drops a table, and the plan says so', async () => {
   await db.import(bytes('DROP INDEX IF EXISTS posts; DROP VIEW IF EXISTS posts'), REPLACE);
   expect(await names(db)).toContain('posts');
   const { notes } = await db.import(bytes('DROP TABLE posts'), { ...REPLACE, dryRun: true });
-  expect(notes).toEqual(['table posts is dropped, and the input has none in its place']);
+  expect(notes).toEqual(['table posts is dropped, and the input does not recreate it']);
 });
 
 test('a full-text index follows its replaced content, and keeps its own tables', async () => {

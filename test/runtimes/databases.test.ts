@@ -48,7 +48,7 @@ for (const { column, missing, create } of WORKER_HOSTS) {
       const before = meanwhile === '{"n":1}' ? 1 : 0;
       expect(await ask('/ada')).toBe(`{"n":${before + 1}}`);
       expect(await ask('/grace%20%2F%20h')).toBe('{"n":2}');
-      expect(await ask('/node-1')).toMatch(/BAD_REQUEST.*kept for the nodes of a cluster/);
+      expect(await ask('/node-1')).toMatch(/BAD_REQUEST.*reserved for cluster nodes/);
       // Its cluster lacks a node: it must not go on as a database of its own when a stub asks it.
       await ask('/member');
       expect(await ask('/stub/node-1')).toMatch(/"code":"(NOT_READY|NO_QUORUM|TIMEOUT)"/);

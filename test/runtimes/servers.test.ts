@@ -175,7 +175,7 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
       expect(files.length).toBeGreaterThan(0);
       for (const file of files) rmSync(join(node.dataDir, file));
       await node.start();
-      expect(node.output, MIXED[at]).toContain('damaged data set aside');
+      expect(node.output, MIXED[at]).toContain('damaged data moved aside');
       const own = connected([node.url]);
       expect(await own.queryRaw('SELECT name FROM kept')).toMatchObject({
         rows: MIXED.slice(0, at + 1).map((name) => [name]),

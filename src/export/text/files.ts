@@ -22,7 +22,7 @@ export function textChunks(
   const table = objects.find(({ kind }) => kind === 'table' || kind === 'virtual');
   if (table === undefined) {
     throw new QuorliteError('BAD_REQUEST', `${JSON.stringify(form.tables?.[0])} is a view`, {
-      hint: "a query gives its rows: quorlite sql --format csv -c 'SELECT …'",
+      hint: "export its rows with a query: quorlite sql --format csv -c 'SELECT …'",
     });
   }
   return inChunks(tableLines(snapshot, table, columnsOf(snapshot, table.name, []).shown, form));

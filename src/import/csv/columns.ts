@@ -42,9 +42,9 @@ export function newColumns(
       .map((kind) => seen[field]![kind])
       .find(Boolean);
     if (wrong === undefined) return { name, type, field };
-    const what = `${wrong.shown} in column ${JSON.stringify(name)} is no ${type}`;
+    const what = `${wrong.shown} in column ${JSON.stringify(name)} is not a valid ${type}`;
     const hint =
-      'mend it, give `null` or `decimal`, or the type NUMERIC, which keeps what is no number';
+      'correct the value, set `null` or `decimal`, or use the type NUMERIC, which also accepts text';
     throw wrongAt(layout.file.name, wrong.line, what, hint);
   });
 }
@@ -59,8 +59,8 @@ export function matchedColumns(
   const { file, header, width } = layout;
   if (header === null) {
     if (width === table.length) return table.map((column, field) => ({ ...column, field }));
-    const what = `rows have ${width} fields, the table has ${table.length} columns`;
-    throw wrongAt(file.name, 1, what, 'name the columns in a first line');
+    const what = `rows have ${width} fields, but the table has ${table.length} columns`;
+    throw wrongAt(file.name, 1, what, 'add a header line with the column names');
   }
   return namedFields(layout, seen).flatMap(({ name, field }) => {
     const column = table.find((one) => folded(one.name) === folded(name));
@@ -70,7 +70,7 @@ export function matchedColumns(
       name,
       table.map((one) => one.name),
     );
-    const hint = 'rename or add the column; give `header: false` if this line is a row';
+    const hint = 'rename or add the column, or set `header: false` if this line is data';
     throw wrongAt(
       file.name,
       header.line,
@@ -94,7 +94,7 @@ function namedFields({ file, header }: Layout, seen: readonly Seen[]): Omit<CsvC
         file.name,
         header!.line,
         what,
-        'rename one; give `header: false` if this line is a row',
+        'rename one of them, or set `header: false` if this line is data',
       );
     }
     taken.add(folded(name));
@@ -109,7 +109,7 @@ function givenTypes(types: CsvOptions['types'], names: readonly string[]): Map<s
     const type = String(written).trim().toUpperCase();
     if (!TYPES.has(type)) {
       throw badRequest(
-        `types: ${JSON.stringify(written)} is none of ${[...TYPES.keys()].join(', ')}`,
+        `types: ${JSON.stringify(written)} is not one of ${[...TYPES.keys()].join(', ')}`,
       );
     }
     if (!names.some((one) => folded(one) === folded(name))) {
@@ -141,21 +141,21 @@ export function doubtsOf(
   const keepsText = affinityOf(type) === 'text';
   // Semicolons come from countries where a point groups thousands.
   if (grouped && !real && !keepsText && delimiter === ';' && decimal === undefined) {
-    const what = `the point of ${grouped.shown} in ${column} may mark decimals or thousands`;
-    throw wrongAt(file.name, grouped.line, what, "give `decimal: '.'` or `decimal: ','`");
+    const what = `${grouped.shown} in ${column} is ambiguous: the point may be a decimal or a thousands separator`;
+    throw wrongAt(file.name, grouped.line, what, "set `decimal: '.'` or `decimal: ','`");
   }
   const text = word ?? numeral;
   if (text === undefined) return [];
   if (word === undefined && affinityOf(type) === 'number') {
-    return [`${column} (${type}) makes a number of ${text.shown} in line ${text.line}`];
+    return [`${column} (${type}) converts ${text.shown} in line ${text.line} to a number`];
   }
   const hasComma = /^"-?[\d.'\s]+,[\d.,]+"$/.test(text.shown) && decimal === undefined;
   if (!(integer || real || grouped || hasComma || /int|real|floa|doub/i.test(type))) return [];
   const isNull = /^"(?:null|n\/?a|nan|none|-|\\\\N)"$/i.test(text.shown);
   const advice = hasComma
-    ? '; if that is a number, name its decimal mark with `decimal`'
+    ? '; if that is a number, set the decimal separator with `decimal`'
     : isNull
-      ? `; if that is NULL, name it with \`null\``
+      ? `; if that means NULL, set it with \`null\``
       : '';
   return [`${column} (${type}) has the text ${text.shown} in line ${text.line}${advice}`];
 }

@@ -105,8 +105,8 @@ test.each<[string, string, ImportOptions?]>([
   ['a,b\nx,1\nTotal,1', 'line 3 looks like a total'],
   ['a,b\n,\nx,1', 'the first is in line 2'],
   ['a,b\nx,y\na,b', 'line 3 repeats the header'],
-  ['a;b\nx;1 234,5', 'decimal mark'],
-  ['a\n007', 'makes a number of "007"', { types: 'INTEGER' }],
+  ['a;b\nx;1 234,5', 'decimal separator'],
+  ['a\n007', 'converts "007" in line 2 to a number', { types: 'INTEGER' }],
 ])('%j is read with a note', async (input, note, options) => {
   expect((await read(input, options)).notes).toEqual([expect.stringContaining(note)]);
 });
@@ -129,7 +129,7 @@ test('types can be given, and a table that is there has its own', async () => {
 
 test.each<[Input, RegExp, ImportOptions?]>([
   ['', /no rows/],
-  ['a,b\n"x\ny",2\n3', /:4: .* 1 fields, line 1 has 2/],
+  ['a,b\n"x\ny",2\n3', /:4: .* 1 fields, but line 1 has 2/],
   ['a,b\n1,"x\n2,y', /:2: .*never closed/],
   ['a\tb\n1\t"Al" Y', /:2: .*`quotes: false`/],
   ['1,ada\n2,bob', /:1: .*`header: false`/],
@@ -137,10 +137,10 @@ test.each<[Input, RegExp, ImportOptions?]>([
   ['a,A\nx,y', /two columns/],
   ['a;b\nx;1.234', /:2: .*`decimal/],
   [Buffer.from('a\nb\nZoë\n', 'latin1'), /:3: .*`encoding`/],
-  [Buffer.from('a,b\n', 'utf16le'), /no text/],
+  [Buffer.from('a,b\n', 'utf16le'), /not a text file/],
   ['PK\x03\x04', /workbook/],
-  [PLAIN, /:2: .*no INTEGER/, { types: { price: 'INTEGER' } }],
-  [PLAIN, /none of/, { types: { id: 'TEXT); DROP' } }],
+  [PLAIN, /:2: .*not a valid INTEGER/, { types: { price: 'INTEGER' } }],
+  [PLAIN, /not one of/, { types: { id: 'TEXT); DROP' } }],
   [PLAIN, /no column "prize"/, { types: 'prize=REAL' }],
 ])('refused, with the place and what to do: %#', async (input, message, options) => {
   expect(await read(input, options).catch((error) => `${error.message} ${error.hint}`)).toMatch(

@@ -48,7 +48,7 @@ export function openFolder(
       (name) => !/^quorlite_/.test(name) && !virtual.has(name.replace(SHADOW, '')),
     );
     if (lost !== undefined)
-      throw mismatch(`${fileNameOf(lost)}.csv is missing beside ${schema.name}`);
+      throw mismatch(`${fileNameOf(lost)}.csv is missing from the directory of ${schema.name}`);
     const [surplus] = left.values();
     if (surplus !== undefined) throw mismatch(`${surplus.name} has no table in ${schema.name}`);
   }
@@ -81,6 +81,7 @@ async function* tableRows(
 }
 
 function mismatch(message: string): QuorliteError {
-  const hint = 'a folder has one CSV or TSV file for each table; import other files one by one';
+  const hint =
+    'the directory must have one CSV or TSV file per table; import other files separately';
   return new QuorliteError('BAD_REQUEST', message, { hint });
 }

@@ -67,7 +67,7 @@ async function dialectOf(file: ImportFile, options: ImportOptions): Promise<Dial
   if (delimiter !== undefined) {
     const one = delimiter === '\\t' || delimiter === 'tab' ? '\t' : delimiter;
     if (/^[^"\r\n]$/.test(one)) return { delimiter: one, quotes, skipLines };
-    throw badRequest('delimiter must be one character, and no quote or line end');
+    throw badRequest('delimiter must be one character other than a quote or a line break');
   }
   let best: Dialect = { delimiter: options.format === 'tsv' ? '\t' : ',', quotes, skipLines };
   let most = 0;
@@ -101,16 +101,16 @@ function checkHeader(name: string, sample: readonly CsvRecord[]): void {
   const widest = Math.max(...filled);
   if (2 * filled[0]! <= widest && !(fields.length === 2 && fields[0] === '')) {
     const next = sample[filled.findIndex((count) => 2 * count > widest)]!.line;
-    const hint = `\`skipLines: ${next - 1}\` begins at line ${next}; \`header: true\` takes it as it is`;
-    throw wrongAt(name, line, 'this looks like a title, not like the names of columns', hint);
+    const hint = `set \`skipLines: ${next - 1}\` to start at line ${next}, or \`header: true\` to use this line as the header`;
+    throw wrongAt(name, line, 'this line looks like a title, not like column names', hint);
   }
   const number = fields.find(
     (field) => typeof field === 'string' && /^ *-?\d[\d.,/: -]*$/.test(field),
   );
   if (number !== undefined) {
     const hint =
-      'give `header: false` if this line is a row, `header: true` if it names the columns';
-    throw wrongAt(name, line, `${number} does not look like the name of a column`, hint);
+      'set `header: false` if this line is data, or `header: true` if it holds the column names';
+    throw wrongAt(name, line, `${number} does not look like a column name`, hint);
   }
 }
 
@@ -120,9 +120,9 @@ function hasWidth(name: string, { fields, line }: CsvRecord, first: CsvRecord): 
   if (fields.length === width) return true;
   if (fields.every(isBlank)) return false;
   const begin = JSON.stringify(textOf(fields[0]!).slice(0, 30));
-  const what = `the row that begins with ${begin} has ${fields.length} fields, line ${first.line} has ${width}`;
+  const what = `the row that begins with ${begin} has ${fields.length} fields, but line ${first.line} has ${width}`;
   const hint =
-    'mend or remove the line: a field with the delimiter in it needs quotes; or give `delimiter`';
+    'correct or remove the line (a field that contains the delimiter must be quoted), or set `delimiter`';
   throw wrongAt(name, line, what, hint);
 }
 

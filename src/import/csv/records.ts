@@ -5,7 +5,7 @@ import { QuorliteError } from '../../wire/error.ts';
 const MAX_RECORD = 64 * 1024 * 1024;
 const [LF, CR, SPACE, QUOTE] = [10, 13, 32, 34];
 const QUOTE_HINT =
-  'a quote within quotes is doubled; where quotes mean nothing, give `quotes: false`';
+  'double each quote inside a quoted field, or set `quotes: false` if the file does not use quoting';
 
 /** How a file is written. */
 export interface Dialect {
@@ -90,7 +90,7 @@ export class RecordReader {
       if (close < 0) return null;
       end = behindSpaces(text, close + 1, delimiter);
       if (fieldEnd(text, end, delimiter) > end) {
-        throw this.#wrong(line, `field ${fields.length + 1} goes on behind its closing quote`);
+        throw this.#wrong(line, `field ${fields.length + 1} continues after its closing quote`);
       }
       const quoted = text.slice(open + 1, close);
       if (quoted.includes('\n') || quoted.includes('\r')) line += quoted.match(/\r\n?|\n/g)!.length;

@@ -22,7 +22,9 @@ export async function openCsv(
   const appends = (options.existing ?? 'append') === 'append';
   const existing = appends ? await target.columnsOf(table) : null;
   if (existing !== null && options.types !== undefined) {
-    throw badRequest(`types are for a new table, and ${JSON.stringify(table)} is there already`);
+    throw badRequest(
+      `types apply only to a new table, but ${JSON.stringify(table)} already exists`,
+    );
   }
   const layout = await readLayout(file, options);
   const notation: Notation = {
@@ -71,7 +73,7 @@ export async function* rowsOf(
 function tableOf(path: string): string {
   const stem = /([^\\/]+)\.\w+$/.exec(path)?.[1];
   if (stem !== undefined) return stem;
-  throw badRequest(`\`table\` has to name the table that gets the rows of ${path}`);
+  throw badRequest(`set \`table\` to the target table for the rows of ${path}`);
 }
 
 function createTable(table: string, columns: readonly CsvColumn[]): string {

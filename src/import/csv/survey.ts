@@ -54,7 +54,7 @@ export async function survey(layout: Layout, notation: Notation): Promise<Survey
         if (kind !== null) columns[i]![kind] ??= { shown: JSON.stringify(text.slice(0, 40)), line };
       }
       if (fields.every((field) => field === '')) {
-        empty ??= `rows of empty fields are imported, too: the first is in line ${line}`;
+        empty ??= `rows with only empty fields are also imported; the first is in line ${line}`;
       } else if (names?.every((name, i) => name === textOf(fields[i]!))) {
         repeated ??= `line ${line} repeats the header, and is imported as a row`;
       }

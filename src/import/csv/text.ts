@@ -9,7 +9,7 @@ import { wrongAt } from './records.ts';
 const MARKS = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' } as const;
 /** How .xlsx and .ods, .xls, and .gz begin. */
 const PACKED = /^(?:504b0304|d0cf11e0|1f8b)/;
-const HINT = 'save it as UTF-8, or give `encoding`, such as windows-1252 or utf-16le';
+const HINT = 'save it as UTF-8, or set `encoding`, for example to windows-1252 or utf-16le';
 
 /** The text of a file in pieces, each with whether it is the last. Unlike SQL it may hold a NUL. Throws `BAD_REQUEST`. */
 export async function* textPieces(
@@ -28,10 +28,15 @@ export async function* textPieces(
       const lenient = new TextDecoder(decoder.encoding).decode(bytes);
       // The first three may belong to a character that began before.
       line += countLineEnds(lenient, 0, lenient.indexOf('\ufffd', line > 1 ? 3 : 0));
-      throw wrongAt(file.name, line, `this is not ${decoder.encoding.toUpperCase()}`, HINT);
+      throw wrongAt(
+        file.name,
+        line,
+        `the file is not valid ${decoder.encoding.toUpperCase()}`,
+        HINT,
+      );
     }
     if (line === 1 && /^[^\r\n]*\0/.test(text))
-      throw wrongAt(file.name, 1, 'this is no text', HINT);
+      throw wrongAt(file.name, 1, 'this is not a text file', HINT);
     line += countLineEnds(text);
     // DOS ends a text with Ctrl-Z.
     yield [left === 0 && text.endsWith('\x1a') ? text.slice(0, -1) : text, left === 0];
@@ -47,6 +52,6 @@ async function decoderOf(file: ImportFile, given: string = 'utf-8'): Promise<Tex
   try {
     return new TextDecoder(marked ?? given, { fatal: true });
   } catch {
-    throw badRequest(`this runtime does not know the encoding ${JSON.stringify(given)}`);
+    throw badRequest(`this runtime does not support the encoding ${JSON.stringify(given)}`);
   }
 }

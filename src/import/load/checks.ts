@@ -29,7 +29,7 @@ export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<str
     if (count === plainRows || mayMerge || /\bON\s+CONFLICT\b/i.test(definition)) continue;
     throw new QuorliteError(
       'CORRUPT',
-      `table ${name} has ${plainRows} rows in the input, and ${count} were loaded`,
+      `table ${name} has ${plainRows} rows in the input, but ${count} were loaded`,
     );
   }
   return counts;
@@ -129,9 +129,9 @@ function isSameSet(a: readonly string[], b: readonly string[]): boolean {
 function mismatch(child: string, parent: string): QuorliteError {
   return new QuorliteError(
     'SQL_ERROR',
-    `foreign key mismatch: ${child} would refer to no unique key of ${parent}, and writes to both would fail`,
+    `foreign key mismatch: ${child} does not refer to a unique key of ${parent}, so writes to both tables would fail`,
     {
-      hint: 'give the parent a PRIMARY KEY or UNIQUE index, which a table made from CSV lacks; with `allowDangling` you can create the index afterwards',
+      hint: 'add a PRIMARY KEY or UNIQUE index to the parent (a table created from CSV has none), or import with `allowDangling` and create the index afterwards',
     },
   );
 }
@@ -139,7 +139,7 @@ function mismatch(child: string, parent: string): QuorliteError {
 function dangling(what: string): QuorliteError {
   return new QuorliteError('SQL_CONSTRAINT', `FOREIGN KEY constraint failed: ${what}`, {
     sqliteCode: 'SQLITE_CONSTRAINT_FOREIGNKEY',
-    hint: 'PRAGMA foreign_key_check in sqlite3 lists all such rows; `allowDangling` takes them as they are',
+    hint: 'PRAGMA foreign_key_check in sqlite3 lists all such rows; `allowDangling` imports them unchanged',
   });
 }
 

@@ -90,10 +90,10 @@ export async function sendSlices(
 export function cannotGoOn(): QuorliteError {
   return new QuorliteError(
     'CONFLICT',
-    'the unfinished import of this input began with other options, settings or tables',
+    'the unfinished import of this input was started with different options, settings or tables',
     {
       retryable: false,
-      hint: 'give the same options, or begin anew with `restart`',
+      hint: 'use the same options, or start over with `restart`',
     },
   );
 }

@@ -84,8 +84,8 @@ async function refuseOtherDefaults(
   if (column === undefined) return;
   throw new QuorliteError(
     'BAD_REQUEST',
-    `rows of table ${table} are older than its column ${column}, which has another default in the database`,
-    { hint: "append sqlite3's .dump of the file, which has every value" },
+    `rows of table ${table} are older than its column ${column}, which has a different default in the database`,
+    { hint: "append the output of sqlite3's .dump instead, which contains every value" },
   );
 }
 

@@ -70,9 +70,9 @@ export function limitsOf(
 
 /** The error for an input that does not fit. */
 export function doesNotFit(limits: readonly ImportLimit[]): QuorliteError {
-  const reasons = limits.map(({ setting, is, why }) => `${why}, ${setting} is ${is}`);
+  const reasons = limits.map(({ setting, is, why }) => `${why}, but ${setting} is ${is}`);
   const wanted = limits.map(({ setting, needs }) => `${setting}=${needs}`);
   return new QuorliteError('TRANSACTION_TOO_LARGE', reasons.join('; '), {
-    hint: `it fits with the cluster settings ${wanted.join(' ')}, which \`raiseLimits\` sets`,
+    hint: `the input needs the cluster settings ${wanted.join(' ')}; \`raiseLimits\` sets them`,
   });
 }

@@ -53,7 +53,7 @@ export class Plan {
     this.#chooseRebuilt();
     if (survey.script === null) return;
     this.notes.push(
-      `from line ${survey.script.line} on it is a script, not a dump: that part runs as one transaction at the end, and other writes wait for it`,
+      `from line ${survey.script.line} on, the input is a script, not a dump: that part runs as one transaction at the end, and other writes wait for it`,
     );
   }
 
@@ -128,7 +128,7 @@ export class Plan {
     if (unknown !== undefined)
       throw new QuorliteError(
         'BAD_REQUEST',
-        `${file} has nothing named ${unknown}${didYouMean(unknown, names)}`,
+        `${file} has no table, index, view or trigger named ${unknown}${didYouMean(unknown, names)}`,
       );
   }
 
@@ -139,13 +139,13 @@ export class Plan {
     const leave = (object: Definition, why: string): void => {
       if (!this.takes(object)) return;
       this.#skipped.add(folded(object.name));
-      this.notes.push(`${object.type} ${object.name} is left out: ${why}`);
+      this.notes.push(`${object.type} ${object.name} is skipped: ${why}`);
     };
     for (const object of all) {
       if (isOfExtension(object))
         leave(
           object,
-          `there is no module ${object.module}; tables that it kept for itself come as ordinary ones`,
+          `the module ${object.module} is not available; its shadow tables are imported as ordinary tables`,
         );
       else if (object.module !== null && isLive(object) && this.#options.existing === 'append') {
         leave(object, 'a virtual table cannot be appended to another');
@@ -203,7 +203,7 @@ export class Plan {
       else if (replaced.has(objectKey('table', shadow)) && live.has(objectKey('table', shadow))) {
         throw new QuorliteError('CONFLICT', `table ${shadow} holds the data of ${owner}`, {
           retryable: false,
-          hint: 'rename it in the input, or leave it out with `skip`',
+          hint: 'rename it in the input, or exclude it with `skip`',
         });
       }
     }
@@ -214,9 +214,9 @@ export class Plan {
         (keys.includes(key) || survey.droppedLater.has(key)) &&
         this.takesTable(table)
       )
-        this.notes.push(`${type} ${name} is dropped, and the input has none in its place`);
+        this.notes.push(`${type} ${name} is dropped, and the input does not recreate it`);
       if (!replaced.has(key) && replaced.has(objectKey('table', table)))
-        this.notes.push(`${type} ${name} goes with the table ${table} that is replaced`);
+        this.notes.push(`${type} ${name} is dropped with the replaced table ${table}`);
     }
   }
 
@@ -225,9 +225,9 @@ export class Plan {
     const taken = [...new Set(keys)].map((key) => this.live.get(key)!);
     const names = taken.slice(0, NAMED_MAX).map(({ type, name }) => `${type} ${name}`);
     const more = taken.length > NAMED_MAX ? ` and ${taken.length - NAMED_MAX} more` : '';
-    throw new QuorliteError('CONFLICT', `the database has ${names.join(', ')}${more} already`, {
+    throw new QuorliteError('CONFLICT', `the database already has ${names.join(', ')}${more}`, {
       retryable: false,
-      hint: "give `existing: 'replace'` or `existing: 'append'`, or choose tables with `only` or `skip`",
+      hint: "set `existing: 'replace'` or `existing: 'append'`, or choose tables with `only` or `skip`",
     });
   }
 
@@ -240,10 +240,10 @@ export class Plan {
       if (folded(own) === folded(table) || goesAnyway) continue;
       throw new QuorliteError(
         'CONFLICT',
-        `${type} ${name} belongs to ${table} in the database, and to ${own} in the input`,
+        `${type} ${name} belongs to ${table} in the database, but to ${own} in the input`,
         {
           retryable: false,
-          hint: 'rename one of them, or leave it out with `skip`',
+          hint: 'rename one of them, or exclude it with `skip`',
         },
       );
     }
@@ -262,7 +262,7 @@ export class Plan {
       if (!after.has(contentKey) || stays(key) === stays(contentKey)) continue;
       this.rebuilt.push(name);
       this.notes.push(
-        `the full-text index ${name} is built anew from ${content} at the end, and other writes wait for it`,
+        `the full-text index ${name} is rebuilt from ${content} at the end, and other writes wait for it`,
       );
     }
   }
@@ -281,7 +281,7 @@ export class Plan {
         'BAD_REQUEST',
         `${this.#options.name}:${largest.line}: there is no table ${name} for these rows`,
         {
-          hint: 'create it first, or leave them out with `skip`',
+          hint: 'create the table first, or exclude it with `skip`',
         },
       );
     }

@@ -89,12 +89,12 @@ export class Survey {
   /** Throws `BAD_REQUEST` for an input that is empty or was cut off. */
   end(hasHeader: boolean = false): void {
     if (this.#parts === 0 && !hasHeader)
-      throw new QuorliteError('BAD_REQUEST', `${this.#name} holds nothing to import`);
+      throw new QuorliteError('BAD_REQUEST', `${this.#name} contains nothing to import`);
     if (this.#open === null) return;
     throw this.#refusal(
       this.#open,
       'the file ends before the COMMIT of this transaction',
-      'if it was cut off, get it anew; else end it with COMMIT;',
+      'the file may be truncated; otherwise add COMMIT; at its end',
     );
   }
 
@@ -139,8 +139,7 @@ export class Survey {
     );
     this.longestPattern = larger(this.longestPattern, patternBytes(sql), line);
     if (this.script === null && this.#takePlain(meaning, sql, line)) return;
-    if (line === 0)
-      throw this.#refusal(line, `its schema does not hold together at ${sql.slice(0, 60)}`);
+    if (line === 0) throw this.#refusal(line, `the schema is inconsistent at ${sql.slice(0, 60)}`);
     this.#beginScript(line);
     if (/\blast_insert_rowid\b/i.test(sql)) this.looksBackTo = this.#lastPlainRows;
     if (meaning.verb === 'create')
@@ -153,9 +152,9 @@ export class Survey {
     if (verb === 'unknown') {
       const hint =
         sql[0] === '.'
-          ? 'lines with a dot are for the shell: quorlite sql -f'
+          ? 'dot commands run only in the shell: use quorlite sql -f'
           : (lookalikeIn(sql.slice(0, 20)) ??
-            "it takes SQLite's SQL; for CSV and TSV give `format`");
+            "the input must be SQL in SQLite's dialect; for CSV and TSV, set `format`");
       throw this.#refusal(
         line,
         `an import cannot run ${JSON.stringify(/^.{0,40}/.exec(sql)![0])}`,
@@ -165,8 +164,8 @@ export class Survey {
     if (verb === 'rollback')
       throw this.#refusal(
         line,
-        'the file undoes what it did',
-        'sqlite3 ends a dump with ROLLBACK when the database is damaged: its .recover saves what can be saved',
+        'the file contains a ROLLBACK',
+        "sqlite3 ends a dump with ROLLBACK when the database is damaged; salvage the data with sqlite3's .recover",
       );
     if (verb === 'begin') this.#open = line;
     if (verb === 'commit') this.#open = null;

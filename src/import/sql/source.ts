@@ -74,7 +74,7 @@ class Script {
     yield* this.#read();
     const rest = `${this.#rest}?`;
     const from = skipBlank(rest, 0, true);
-    if (from !== this.#rest.length) throw this.#unended('before the file does');
+    if (from !== this.#rest.length) throw this.#unended('before the end of the file');
     yield* this.#blocks.finish();
   }
 
@@ -169,7 +169,7 @@ class Script {
       'BAD_REQUEST',
       `${this.#name}:${this.#line}: this statement or comment does not end ${when}`,
       {
-        hint: 'if the file was cut off, get it anew; else look for a quote that is not closed',
+        hint: 'the file may be truncated; otherwise look for an unclosed quote',
       },
     );
   }

@@ -57,7 +57,7 @@ export class Btrees {
     const kind = bytes[head]! & ~LEAF;
     if (depth === 0) this.#kind = kind === INDEX ? INDEX : TABLE;
     if (kind !== this.#kind || depth > DEPTH_MAX)
-      throw this.#damaged(page, 'does not belong to it');
+      throw this.#damaged(page, 'does not belong to this table');
     const isLeaf = bytes[head] !== kind;
     const cells = this.#cells(page, bytes, head, isLeaf);
     if (isLeaf && cells.every(({ start, end, size }) => end - start === size)) {
@@ -85,7 +85,7 @@ export class Btrees {
     const count = view.getUint16(head + 3);
     const content = view.getUint16(head + 5) || 65_536;
     if (pointers + 2 * count > content || content > usable)
-      throw this.#damaged(page, 'has a wrong header');
+      throw this.#damaged(page, 'has an invalid header');
     const input = new Varints(bytes, 0);
     const cells: LocalCell[] = [];
     let filled = content + freeBytes(view, head);
@@ -94,10 +94,10 @@ export class Btrees {
       input.at = at;
       if (at >= content && at + 4 <= usable) cells.push(this.#cell(input, view, isLeaf));
       if (input.at === at || input.at > usable)
-        throw this.#damaged(page, 'has a cell outside of it');
+        throw this.#damaged(page, 'has a cell that is out of bounds');
       filled += Math.max(4, input.at - at);
     }
-    if (filled !== usable) throw this.#damaged(page, 'has cells that overlap or are lost');
+    if (filled !== usable) throw this.#damaged(page, 'has overlapping or missing cells');
     if (isLeaf && this.#kind === TABLE) this.#checkOrder(page, cells);
     return cells;
   }
@@ -130,9 +130,9 @@ export class Btrees {
     if (size > ROW_BYTES_MAX) {
       throw new QuorliteError(
         'ENTRY_TOO_LARGE',
-        `${name}: table ${this.#table} has a row of ${size} bytes, no cluster takes more than ${ROW_BYTES_MAX}`,
+        `${name}: table ${this.#table} has a row of ${size} bytes, but the maximum in any cluster is ${ROW_BYTES_MAX}`,
         {
-          hint: 'cut it into several rows, or leave the table out with `skip`',
+          hint: 'split the row, or exclude the table with `skip`',
         },
       );
     }
@@ -144,7 +144,7 @@ export class Btrees {
       bytes.set(page.subarray(4, Math.min(usable, 4 + size - at)), at);
       next = viewOf(page).getUint32(0);
     }
-    if (next !== 0) throw this.#damaged(next, 'stands behind the end of a row');
+    if (next !== 0) throw this.#damaged(next, 'is linked after the end of a row');
     return { rowid, bytes, start: 0, end: size };
   }
 

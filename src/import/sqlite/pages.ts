@@ -15,7 +15,7 @@ const RUNS_KEPT = 64;
 /** The error for a file that does not hold together. */
 export function damaged(name: string, what: string): QuorliteError {
   return new QuorliteError('BAD_REQUEST', `${name} is damaged: ${what}`, {
-    hint: "if a program is writing to it, import a copy made by sqlite3's .backup; else sqlite3's .recover saves what can be saved",
+    hint: "if a program is writing to the file, import a copy made with sqlite3's .backup; otherwise salvage the data with sqlite3's .recover",
   });
 }
 
@@ -41,12 +41,12 @@ export class Pages {
   static async open(file: ImportFile, wal: ImportFile | undefined): Promise<Pages> {
     const head = await file.read(0, HEADER_BYTES);
     if (head.length < HEADER_BYTES || !String.fromCharCode(...head).startsWith(MAGIC)) {
-      throw new QuorliteError('BAD_REQUEST', `${file.name} is no SQLite file, or an encrypted one`);
+      throw new QuorliteError('BAD_REQUEST', `${file.name} is not a SQLite file, or is encrypted`);
     }
     const said = viewOf(head).getUint16(16);
     const size = said === 1 ? 65_536 : said;
     if (size < 512 || (size & (size - 1)) !== 0)
-      throw damaged(file.name, `no page has ${size} bytes`);
+      throw damaged(file.name, `${size} is not a valid page size`);
     const pages = new Pages(file, size, wal ? await readWal(wal, size) : null);
     const header = viewOf(await pages.read(1));
     const has = Math.floor(file.size / size);
@@ -55,7 +55,7 @@ export class Pages {
     pages.header = header;
     pages.count = pages.log?.pageCount ?? ((isCounted && header.getUint32(28)) || has);
     if (pages.log === null && pages.count > has)
-      throw damaged(file.name, `it is cut off after ${has} of ${pages.count} pages`);
+      throw damaged(file.name, `it is truncated after ${has} of ${pages.count} pages`);
     return pages;
   }
 
@@ -70,7 +70,7 @@ export class Pages {
     const bytes = await (logged === undefined
       ? this.#inFile(page)
       : this.log!.file.read(logged, this.size));
-    if (bytes.length < this.size) throw damaged(this.name, `it is cut off before page ${page}`);
+    if (bytes.length < this.size) throw damaged(this.name, `it is truncated before page ${page}`);
     return bytes;
   }
 

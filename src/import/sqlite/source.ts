@@ -21,10 +21,10 @@ export async function openSqlite(
 ): Promise<Source<Part>> {
   const pages = await Pages.open(file, wal);
   const notes: string[] = [];
-  if (pages.log !== null) notes.push(`${wal!.name} has committed changes, which are taken`);
+  if (pages.log !== null) notes.push(`${wal!.name} has committed changes, which are included`);
   else if (wal === undefined && pages.header.getUint8(HEADER.journalMode) === WAL_MODE) {
     notes.push(
-      `${file.name} is in WAL mode: commits that are still in a -wal file beside it are not taken`,
+      `${file.name} is in WAL mode: commits that are still in its -wal file are not imported`,
     );
   }
   return { notes, parts: () => partsOf(pages, skip.map(folded)) };
@@ -67,7 +67,7 @@ function schemaRow(pages: Pages, cell: Cell): SqlValue[] {
   } catch {
     // Said below.
   }
-  throw damaged(pages.name, `row ${cell.rowid} of its schema is no definition in valid text`);
+  throw damaged(pages.name, `row ${cell.rowid} of its schema is not a valid definition`);
 }
 
 /** Rows are counted from 1, in the place of lines. */

@@ -29,9 +29,13 @@ export async function readWal(file: ImportFile, pageSize: number): Promise<Commi
     header.getUint32(8) !== pageSize ||
     !holds(sums, header, 24)
   ) {
-    throw new QuorliteError('BAD_REQUEST', `${file.name} is no write-ahead log of this database`, {
-      hint: 'move it away to import the database without the commits that it may hold',
-    });
+    throw new QuorliteError(
+      'BAD_REQUEST',
+      `${file.name} is not a write-ahead log of this database`,
+      {
+        hint: 'move it away to import the database without the commits that it may hold',
+      },
+    );
   }
   const offsets = new Map<number, number>();
   const open = new Map<number, number>();

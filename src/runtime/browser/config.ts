@@ -11,25 +11,26 @@ import type { BroughtLinks } from './links/brought-links.ts';
 import type { BrowserStorage } from './storage/contract.ts';
 import { hasOpfs, seatAddress, storageName } from './storage/places.ts';
 
-/** What a user writes; everything is optional. */
+/** Options of `startNode` in a browser: those of `NodeConfig` without ports and directories. All are optional. */
 export interface BrowserNodeConfig
   extends Omit<
     NodeConfig,
     'id' | 'storage' | 'listen' | 'listenRaft' | 'dataDir' | 'origins' | 'logFormat' | 'tracing'
   > {
-  /** This node's number in `nodes`. */
+  /** This node's ID in `nodes`. Default: 1. */
   readonly id?: number | undefined;
-  /** Default: `opfs()` where there is one, else `indexedDb()`, named `node-<id>`; an observer's `observer`. */
-  readonly storage?: BrowserStorage | undefined;
   /**
-   * Where the engine's files are; default: beside this code. A text is a folder's URL, to which their names are added.
+   * Where the node stores its data. Default: `opfs()` if available, otherwise `indexedDb()`, with the name `node-<id>`,
+   * or `observer` for an observer.
    */
+  readonly storage?: BrowserStorage | undefined;
+  /** The URL of the directory with the `.wasm` files, or the URL of each file. Default: next to this script. */
   readonly wasm?: string | SqliteUrls | undefined;
-  /** Where the script of the worker is; default: beside this code. */
+  /** The URL of the worker script. Default: next to this script. */
   readonly worker?: string | URL | undefined;
-  /** False runs the node in this very page or worker. Default: a worker of its own, where the storage needs one. */
+  /** Whether to run the node in a dedicated worker. Default: true in a web page, false in a worker. */
   readonly inWorker?: boolean | undefined;
-  /** A way to nodes that are neither servers nor tabs of this origin, such as `rtcLinks()`. */
+  /** A transport to nodes that are neither servers nor tabs of this origin, such as `rtcLinks()`. */
   readonly links?: BroughtLinks | undefined;
 }
 
@@ -69,15 +70,15 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
     ...(inMemory ? { storage: 'memory' as const } : {}),
   });
   if (node.observe !== null && config.links !== undefined) {
-    throw configError('links', 'lead to members, and an observer is none', {
-      hint: 'leave links away: an observer reaches servers by WebSocket, and tabs of its origin',
+    throw configError('links', 'cannot be used by an observer', {
+      hint: 'remove links: an observer connects only to servers and to tabs of its origin',
     });
   }
   const name = storageName(node.id);
   const storage = given ?? { kind: hasOpfs() ? ('opfs' as const) : ('indexeddb' as const), name };
   if (!KINDS.includes(storage.kind) || !/^[\w.-]{1,64}$/.test(storage.name)) {
     throw configError('storage', 'must be opfs(name), indexedDb(name) or memory(name)', {
-      hint: 'a name has letters, digits, dots, dashes and underscores, at most 64',
+      hint: 'a name has at most 64 letters, digits, dots, dashes and underscores',
     });
   }
   return { node, storage, wasm: engineUrls(config.wasm), links: config.links };

@@ -7,11 +7,11 @@ import { createTabLinks } from './links/tab-links.ts';
 import { createBrowserPlatform } from './platform.ts';
 
 /**
- * A client of a cluster, given the URL of at least one node. It returns at once and connects with the first call; calls
- * find the leader, survive failovers and are retried safely until their `timeoutMs`. A URL that ends in `.tab` stands
- * for a node in another tab or worker of this origin, with its number in `nodes`.
+ * Creates a client for a cluster, given the URL of at least one node. It returns immediately and connects on the first
+ * call. Calls find the leader, survive failovers and are retried safely until their `timeoutMs`. A URL whose host name
+ * ends in `.tab` refers to a node in another tab or worker of this origin.
  *
- * Throws `BAD_REQUEST` for a URL that is none and for an option that there is not.
+ * Throws `BAD_REQUEST` for an invalid URL or an unknown option.
  *
  * @example
  * const db = connect(['http://1.tab', 'http://2.tab', 'http://3.tab']);

@@ -8,8 +8,8 @@ export async function loaded<T>(files: Promise<T>): Promise<T> {
   } catch (error) {
     if (error instanceof QuorliteError) throw error;
     const reason = error instanceof Error ? error.message : String(error);
-    throw new QuorliteError('NOT_READY', `a file of the node did not come: ${reason}`, {
-      hint: 'look whether the network is there and the server still has the file; load the page again',
+    throw new QuorliteError('NOT_READY', `a file of the node could not be loaded: ${reason}`, {
+      hint: 'check the network and that the server still has the file, then reload the page',
       cause: error,
     });
   }

@@ -97,7 +97,7 @@ function openMember(
 }
 
 function notYet(): never {
-  throw new QuorliteError('NOT_READY', 'the code that does this has not come yet', {
+  throw new QuorliteError('NOT_READY', 'the code for this feature is not loaded yet', {
     hint: 'try again in a moment',
   });
 }

@@ -165,7 +165,7 @@ async function loadEngine(
 ): Promise<Engine> {
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') return fetchSqliteEngine(urls);
-  throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by its name`, {
-    hint: "give the engine itself: import { sqljs } from 'quorlite/sqljs'",
+  throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {
+    hint: "pass the engine object: import { sqljs } from 'quorlite/sqljs'",
   });
 }

@@ -14,41 +14,48 @@ import { callNewest } from './tabs/newest.ts';
 import { Tab } from './tabs/tab.ts';
 import type { DatabaseHash } from './tabs/worker-messages.ts';
 
-/** A node that this tab has, alone or together with others. */
+/** A node in a browser, as returned by `startNode`. Tabs that use the same storage share one node. */
 export interface BrowserNode {
-  /** Its number in `nodes`; 0 for an observer. */
+  /** The node's ID in `nodes`; 0 for an observer. */
   readonly id: number;
-  /** A client of the node, wherever it runs. Its calls survive the loss of the tab that ran the node. */
+  /** A client of the node, in whichever tab it runs. Calls in progress survive the closing of that tab. */
   readonly client: Client;
-  /** Whether the node runs in this tab; else another tab runs it, and this one takes over when that tab goes. */
+  /** Whether this tab runs the node. If false, another tab runs it, and this tab can take over when that one closes. */
   readonly runsHere: boolean;
   /**
-   * Calls `listener` when writes were applied in this browser, whichever tab sent them and whichever runs the node; with
-   * `tables` only when one of them may have changed. It is also called at the beginning, and when another tab has taken
-   * over. Returns a function that withdraws it. Throws `BAD_REQUEST`.
+   * Calls `listener` after the node has applied writes, from any tab. With `tables`, the listener is called only if one
+   * of those tables may have changed. It is also called once initially, and after another tab has taken over the node.
+   *
+   * Returns a function that removes the listener. Throws `BAD_REQUEST` for invalid arguments.
    *
    * @example
    * const stop = node.onApplied(() => show(), ['notes']);
    */
   readonly onApplied: OnApplied;
-  /** The same `onApplied` for an observer; null for a member of a cluster. */
+  /** For an observer (read replica), an object with the same `onApplied`. Null if the node is a cluster member. */
   readonly observing: Pick<Observing, 'onApplied'> | null;
-  /** The whole database in a few digits; `NOT_READY` when the node runs in another tab. */
+  /** Returns a hash of the whole database. Rejects with `NOT_READY` if another tab runs the node. */
   databaseHash(): Promise<DatabaseHash>;
   /**
-   * Settles when this tab has no part in the node any more: with null after `shutdown`, with the reason when the node
-   * stopped by itself. Never rejects.
+   * Resolves when this tab is detached from the node, and never rejects. The value is null after `shutdown`, or the
+   * error if the node failed.
    */
   readonly stopped: Promise<QuorliteError | null>;
-  /** Leaves the node to other tabs; hands leadership over, flushes and closes when it ran here. May be called again. */
+  /**
+   * Detaches this tab from the node. If this tab runs the node, it transfers leadership, flushes and closes the
+   * storage, and another tab can take over. It is safe to call more than once.
+   */
   shutdown(): Promise<void>;
+  /** Calls `shutdown`, for `await using node = await startNode()`. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
- * Starts a node, or joins the tab of this origin that runs the same one. Resolves when the node runs here, or in another
- * tab. Rejects with `CONFIG_INVALID`, `CORRUPT`, `STORAGE_FAILED`, `NOT_SUPPORTED`, or `NOT_READY` when a file of the node does
- * not come.
+ * Starts a node in the browser, or attaches to it if another tab of this origin already runs a node on the same
+ * storage. Resolves when the node is running in either tab.
+ *
+ * Rejects with `CONFIG_INVALID`, `CORRUPT`, `STORAGE_FAILED` or `NOT_SUPPORTED`, or with `NOT_READY` if a script or
+ * `.wasm` file cannot be loaded.
  *
  * @example
  * const node = await startNode();
@@ -75,7 +82,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
     },
     anew: () => tab.beginsAnew(),
     stopped(error) {
-      failed(error ?? new QuorliteError('SHUTTING_DOWN', 'the node was stopped while it started'));
+      failed(error ?? new QuorliteError('SHUTTING_DOWN', 'the node was stopped during startup'));
       tab.close();
       settle(error);
     },

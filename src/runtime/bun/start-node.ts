@@ -9,8 +9,10 @@ import { listenBun } from './server.ts';
 import { createBunMount } from './upgrade.ts';
 
 /**
- * Starts a node. Resolves when its storage is recovered and its port is bound; calls wait for a leader. Rejects with
- * `CONFIG_INVALID`, `CORRUPT` or `STORAGE_FAILED`.
+ * Starts a node in this Bun process. Resolves when the node has recovered its storage and bound its port, if it has
+ * one. It does not wait for an election; calls on `node.client` wait for a leader.
+ *
+ * Rejects with `CONFIG_INVALID`, `CORRUPT` or `STORAGE_FAILED`.
  *
  * @example
  * const node = await startNode({ dataDir: './data' });

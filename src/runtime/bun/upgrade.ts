@@ -58,9 +58,13 @@ export function createBunMount(options: UpgradeOptions): BunMount {
 function serverOf(given: unknown): BunServer {
   const server = given as BunServer | null | undefined;
   if (typeof server?.upgrade === 'function') return server;
-  throw new QuorliteError('NOT_SUPPORTED', 'a WebSocket needs the server of Bun', {
-    hint: 'Bun.serve({ fetch: (request, server) => node.fetch(request, server), websocket: node.websocket })',
-  });
+  throw new QuorliteError(
+    'NOT_SUPPORTED',
+    "a WebSocket upgrade needs Bun's server as the second argument of node.fetch",
+    {
+      hint: 'Bun.serve({ fetch: (request, server) => node.fetch(request, server), websocket: node.websocket })',
+    },
+  );
 }
 
 /** A link over an accepted socket, which tells the link what happens. */

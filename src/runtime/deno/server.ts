@@ -86,7 +86,9 @@ function bind(
 /** What the API itself could not answer. */
 function explain(error: unknown): Response {
   if (error instanceof TypeError) {
-    return problemResponse(new QuorliteError('BAD_REQUEST', `malformed: ${error.message}`));
+    return problemResponse(
+      new QuorliteError('BAD_REQUEST', `the request is malformed: ${error.message}`),
+    );
   }
   return problemResponse(asQuorliteError(error, 'unknown'));
 }

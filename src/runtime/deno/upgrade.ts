@@ -71,7 +71,7 @@ class DenoLink extends AcceptedLink {
 
   abandon(): void {
     this.leave();
-    this.ended(GOING_AWAY, 'the other side did not close');
+    this.ended(GOING_AWAY, 'the peer did not close the connection');
   }
 
   override ended(code: number, reason: string): void {

@@ -160,7 +160,7 @@ class WebSocketLink implements AcceptedLink {
     const { socket } = this;
     if (socket === null || this.#limit === null) return;
     if (socket.bytesRead - this.#readBefore <= this.#limit) return;
-    this.#failure = `more than ${this.#limit} bytes before a proof`;
+    this.#failure = `more than ${this.#limit} bytes before authentication`;
     this.#ws?.terminate();
   };
 

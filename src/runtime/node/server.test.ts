@@ -102,7 +102,7 @@ describe('binding', () => {
 
   test('an address of another machine', async () => {
     await expect(listen({ host: '192.0.2.1', secrets: { raft: true, api: true } })).rejects.toThrow(
-      'no address of this machine',
+      'not an address of this machine',
     );
   });
 
@@ -145,7 +145,7 @@ describe('HTTP', () => {
   });
 
   test.each([
-    ['garbage\r\n\r\n', 400, 'this is not HTTP'],
+    ['garbage\r\n\r\n', 400, 'not valid HTTP'],
     ['GET / HTTP/1.1\r\nhost: a b\r\nconnection: close\r\n\r\n', 400, 'the request is malformed'],
     [`GET / HTTP/1.1\r\nx: ${'x'.repeat(20_000)}\r\n\r\n`, 431, 'the headers exceed'],
     ['GET / HTTP/1.1\r\nhost: evil.example\r\nconnection: close\r\n\r\n', 403, 'Host header'],
@@ -272,7 +272,7 @@ describe('upgrades', () => {
   test('a broken handshake', async () => {
     const head = 'GET /raft HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\n';
     const answer = await raw(await listen(), `${head}upgrade: websocket\r\n\r\n`);
-    expect(answer).toMatch(/^HTTP\/1.1 400 .*\r\n[\s\S]*no WebSocket: /);
+    expect(answer).toMatch(/^HTTP\/1.1 400 .*\r\n[\s\S]*invalid WebSocket handshake: /);
   });
 
   test('an offer of another protocol is ignored, as Java and curl --http2 make it', async () => {

@@ -95,7 +95,7 @@ export async function listenHttp(
     socket.on('error', () => {});
     refuseSocket(
       socket,
-      refusal ?? new QuorliteError('NOT_FOUND', 'there is no WebSocket at this path'),
+      refusal ?? new QuorliteError('NOT_FOUND', 'there is no WebSocket endpoint at this path'),
     );
   });
   await bind(outer, host, port);
@@ -156,6 +156,6 @@ function refuseGarbage(error: NodeJS.ErrnoException, socket: Duplex): void {
     const message = `the headers exceed ${MAX_HEADER_BYTES} bytes`;
     refuseSocket(socket, new QuorliteError('BAD_REQUEST', message), 431);
   } else {
-    refuseSocket(socket, new QuorliteError('BAD_REQUEST', 'this is not HTTP'));
+    refuseSocket(socket, new QuorliteError('BAD_REQUEST', 'the request is not valid HTTP'));
   }
 }

@@ -9,8 +9,10 @@ import { requireNode } from './node-version.ts';
 import { createUpgradeHandler } from './upgrade.ts';
 
 /**
- * Starts a node. Resolves when its storage is recovered and its port is bound; calls wait for a leader. Rejects with
- * `CONFIG_INVALID`, `CORRUPT` or `STORAGE_FAILED`, and with `NOT_SUPPORTED` on a Node.js that is too old.
+ * Starts a node in this Node.js process. Resolves when the node has recovered its storage and bound its port, if it has
+ * one. It does not wait for an election; calls on `node.client` wait for a leader.
+ *
+ * Rejects with `CONFIG_INVALID`, `CORRUPT` or `STORAGE_FAILED`, or with `NOT_SUPPORTED` if Node.js is too old.
  *
  * @example
  * const node = await startNode({ dataDir: './data' });

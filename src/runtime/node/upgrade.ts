@@ -44,7 +44,10 @@ export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
       handleProtocols,
     });
     server.on('wsClientError', (error, socket) => {
-      refuseSocket(socket, new QuorliteError('BAD_REQUEST', `no WebSocket: ${error.message}`));
+      refuseSocket(
+        socket,
+        new QuorliteError('BAD_REQUEST', `invalid WebSocket handshake: ${error.message}`),
+      );
     });
     endpoints.set(path, { ...endpoint, server });
   }

@@ -69,7 +69,7 @@ export abstract class AcceptedLink implements Link {
       this.#events?.message(bytes);
       return;
     }
-    this.#failure = bytes === null ? 'a text message' : 'a message is too big';
+    this.#failure = bytes === null ? 'unexpected text message' : 'a message is too big';
     this.finish(bytes === null ? CLOSE_CODE : TOO_BIG, this.#failure);
     this.ended(CLOSE_CODE, '');
   }

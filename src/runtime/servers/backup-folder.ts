@@ -104,12 +104,13 @@ export class FolderStore implements BackupStore {
   async #at<T>(key: string, doing: string, work: (path: string) => Promise<T>): Promise<T> {
     this.#signal?.throwIfAborted();
     try {
-      if (key.split(/[\\/]/).includes('..')) throw new Error('it is outside of the folder');
+      if (key.split(/[\\/]/).includes('..'))
+        throw new Error('the path is outside the backup directory');
       return await work(join(this.label, key));
     } catch (cause) {
       const message = `${this.label}: ${doing} ${key} failed: ${(cause as Error).message}`;
       const hint = this.label.endsWith('.tar')
-        ? 'unpack a download with tar -xf, and name its folder'
+        ? 'unpack the download with tar -xf, and pass the resulting directory'
         : undefined;
       throw new QuorliteError('STORAGE_FAILED', message, { cause, hint });
     }

@@ -40,7 +40,7 @@ describe('secrets from files', () => {
 
   test('an empty file, a folder and a missing file say so', () => {
     expect(() => read('\r\n')).toThrow('that file is empty');
-    expect(() => readSecret(`file:${folder}`, 'token')).toThrow('this is a folder, not a file');
+    expect(() => readSecret(`file:${folder}`, 'token')).toThrow('is a directory');
     expect(() => readSecret('file:no.txt', 'token')).toThrow(`no such file in ${process.cwd()}`);
   });
 });
@@ -51,9 +51,9 @@ describe('the data folder', () => {
   }
 
   test.each([
-    ['C:\new', /dataDir holds a line end.*\\new/],
-    ['data\r', /dataDir holds a line end.*\\r/],
-    ['M\ufffdnchen', /dataDir has lost letters/],
+    ['C:\new', /dataDir contains a line break.*\\new/],
+    ['data\r', /dataDir contains a line break.*\\r/],
+    ['M\ufffdnchen', /dataDir .* could not be decoded/],
   ])('%j is not made, and taken when it is there', (name, message) => {
     expect(() => dataDir(name)).toThrow(message);
     mkdirSync(join(folder, name));

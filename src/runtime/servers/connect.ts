@@ -16,10 +16,17 @@ import { withMigrationFolders } from './migration-folder.ts';
 import { findWebSocket } from './web-socket.ts';
 
 /**
- * A client of a cluster; see `connect` of the client. With `rqlite://host:4001,host2:4001` it runs SQL on a cluster of rqlite.
+ * Creates a client for a cluster, given the URL of at least one node. It returns immediately and connects on the first
+ * call. Calls find the leader, survive failovers and are retried safely until their `timeoutMs`.
+ *
+ * With a URL such as `rqlite://host:4001,host2:4001`, the client runs SQL on an rqlite cluster instead.
+ *
+ * Throws `BAD_REQUEST` for an invalid URL or an unknown option.
  *
  * @example
- * const db = connect('http://127.0.0.1:4001');
+ * const db = connect(['http://10.0.0.1:4001', 'http://10.0.0.2:4001'], { token });
+ * const users = await db.query('SELECT * FROM users');
+ * await db.close();
  */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
   if (isRqlite(urls)) return connectRqlite(urls, trusting([urls].flat(), options));
@@ -42,7 +49,8 @@ function trusting(urls: readonly string[], options: ConnectOptions): RqliteOptio
   const { tls, ...rest } = options;
   if (tls === undefined) return rest;
   const trust = resolveTls(tls);
-  if (/(^|,)\s*rqlite:/i.test(urls.join())) throw badRequest('tls is set: write rqlites://');
+  if (/(^|,)\s*rqlite:/i.test(urls.join()))
+    throw badRequest('tls is set, so the URL must start with rqlites://');
   const opened = new Late(async () => (await import('../tls/tls.ts')).openTls(trust));
   return { ...rest, fetch: async (url, init) => (await opened.get()).fetch(url, init) };
 }
@@ -51,8 +59,11 @@ function trusting(urls: readonly string[], options: ConnectOptions): RqliteOptio
 function checkTls(urls: readonly string[], options: ConnectOptions): ResolvedTls {
   const tls = resolveTls(options.tls);
   const own = (['webSocket', 'http', 'runtime'] as const).find((name) => options[name]);
-  if (own !== undefined) throw badRequest(`tls cannot check the connections of your own ${own}`);
+  if (own !== undefined)
+    throw badRequest(
+      `tls cannot be combined with a custom ${own}, whose connections it cannot verify`,
+    );
   const plain = urls.find((url) => /^(http|ws):/i.test(url));
   if (plain === undefined || tls.allowPlain) return tls;
-  throw badRequest(`tls is set, but ${withoutUser(plain)} is not encrypted: write https://`);
+  throw badRequest(`tls is set, but ${withoutUser(plain)} is not encrypted: use https://`);
 }

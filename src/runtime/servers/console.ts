@@ -53,7 +53,7 @@ function openFolder(
           throw new QuorliteError(
             'NOT_READY',
             `a file of the console cannot be read: ${cause.message}`,
-            { hint: 'after an upgrade in place start the process again', cause },
+            { hint: 'restart the process after an in-place upgrade', cause },
           );
         });
         kept.set(name, content);

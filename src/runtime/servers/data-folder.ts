@@ -23,24 +23,24 @@ function damageOf(name: string): { readonly problem: string; readonly hint: stri
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what nobody means
   if (/[\u0000-\u001f\u007f]/.test(name)) {
     return {
-      problem: `holds a line end or another control character: ${shown}`,
-      hint: "in TOML, paths with backslashes stand in single quotes: 'C:\\new'; variables may come from a file with Windows line ends",
+      problem: `contains a line break or another control character: ${shown}`,
+      hint: "in TOML, put a path with backslashes in single quotes: 'C:\\new'; for an environment variable, check its file for Windows line endings",
     };
   }
   if (/^(["']).*\1$/.test(name)) {
-    return { problem: `has quotes in its name: ${name}`, hint: 'write it without them' };
+    return { problem: `has quotes in its name: ${name}`, hint: 'remove the quotes' };
   }
   if (name.includes('\ufffd')) {
     return {
-      problem: `has lost letters: ${shown}`,
-      hint: 'what it was read from is not UTF-8: write it anew',
+      problem: `contains characters that could not be decoded: ${shown}`,
+      hint: 'the source of this value is not UTF-8; save it as UTF-8',
     };
   }
   // A file that was read as what it is not has made this folder.
   const lossy = name.replace(/[^\0-\u007f]/gu, '\ufffd');
   if (lossy === name || !existsSync(lossy)) return null;
   return {
-    problem: `is ${shown}, which is not there, but ${JSON.stringify(lossy)} is`,
-    hint: 'if this is the same folder with letters lost, rename it; else make the new one first',
+    problem: `is ${shown}, which does not exist, but ${JSON.stringify(lossy)} does`,
+    hint: 'if that is the same directory with a garbled name, rename it; otherwise create the new directory first',
   };
 }

@@ -29,17 +29,23 @@ export interface ServerDriver {
   mount(options: UpgradeOptions): Mount;
 }
 
-/** Node's `http.IncomingMessage`, told by what it has: who writes for pages or Workers has no types of Node. */
+/** A structural subset of Node's `http.IncomingMessage`, so that projects without `@types/node` compile. */
 export interface UpgradeRequest {
+  /** The HTTP method. */
   readonly method?: string | undefined;
+  /** The path and query string. */
   readonly url?: string | undefined;
+  /** The headers, by lower-case name. */
   readonly headers: { readonly [name: string]: string | string[] | undefined };
+  /** The header names and values as received, alternating. */
   readonly rawHeaders: string[];
 }
 
-/** Node's `stream.Duplex`, told in the same way. */
+/** A structural subset of Node's `stream.Duplex`. */
 export interface UpgradeSocket {
+  /** Writes to the socket. */
   write(chunk: string | Uint8Array): boolean;
+  /** Closes the socket immediately. */
   destroy(error?: Error): unknown;
 }
 
@@ -57,7 +63,8 @@ export interface Mount {
   terminate(): void;
 }
 
-/** The handlers of `Bun.serve({ websocket })`, typed as loosely as they are handed on. */
+/** The handlers for `Bun.serve({ websocket })`. Pass the object to Bun unchanged. */
 export interface BunWebSockets {
+  /** Called by Bun for each incoming message. */
   message(socket: unknown, data: unknown): void;
 }

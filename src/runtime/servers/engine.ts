@@ -31,14 +31,10 @@ export async function loadEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<E
     };
     return loadSqljsEngine();
   } catch (error) {
-    throw new QuorliteError(
-      'NOT_SUPPORTED',
-      `the engine "${engine}" cannot be loaded by its name`,
-      {
-        cause: error,
-        hint: "in a bundle give the engine itself: import { sqljs } from 'quorlite/sqljs'",
-      },
-    );
+    throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {
+      cause: error,
+      hint: "in a bundle, pass the engine object: import { sqljs } from 'quorlite/sqljs'",
+    });
   }
 }
 
@@ -49,6 +45,6 @@ async function embeddedSqlite(): Promise<SqliteFiles> {
   const trampolines = embeddedFile('trampolines.wasm');
   if (sqlite !== null && trampolines !== null) return { sqlite, trampolines };
   throw new QuorliteError('NOT_READY', `a file of the package is missing: ${trampolinesPath()}`, {
-    hint: 'install the package anew',
+    hint: 'reinstall the package',
   });
 }

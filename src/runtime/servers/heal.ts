@@ -35,7 +35,7 @@ export async function heal<T>(
   const refusal = await ask(options, damaged);
   if (refusal !== null) throw stillNeeded(damaged, refusal);
   const place = moveAside(disk.folder, message);
-  logger.warn('damaged data set aside: joining as a new replica', { reason: message, place });
+  logger.warn('damaged data moved aside: rejoining as a new replica', { reason: message, place });
   return open(disk.reopen());
 }
 
@@ -61,10 +61,14 @@ async function ask(options: HealOptions, { identity }: DamagedStorage): Promise<
 
 /** Nothing was touched: what is damaged here may be all that is left of something. */
 function stillNeeded({ message }: DamagedStorage, refusal: string): QuorliteError {
-  return new QuorliteError('CORRUPT', `${message}; nothing was set aside, for ${refusal}`, {
-    outcome: 'unknown',
-    hint:
-      'start the other nodes: once a majority of the voters runs without this one, it heals by itself at its next start; ' +
-      'when they are lost for good: quorlite cluster recover',
-  });
+  return new QuorliteError(
+    'CORRUPT',
+    `${message}; the data was not moved aside, because ${refusal}`,
+    {
+      outcome: 'unknown',
+      hint:
+        'start the other nodes, then restart this one: it heals automatically if a majority of the voters runs without it; ' +
+        'if the other nodes are permanently lost, run quorlite cluster recover',
+    },
+  );
 }

@@ -26,9 +26,9 @@ export async function spool(chunks: AsyncIterable<Uint8Array>, name: string): Pr
   function noRoom(cause: NodeJS.ErrnoException): never {
     throw new QuorliteError(
       'STORAGE_FAILED',
-      `${name} cannot be put into ${tmpdir()}: ${cause.code}`,
+      `${name} cannot be written to ${tmpdir()}: ${cause.code}`,
       {
-        hint: 'let TMPDIR name a folder with room for it, or give quorlite import a file; nothing was imported',
+        hint: 'set TMPDIR to a directory with enough free space, or pass a file to quorlite import; nothing was imported',
         cause,
       },
     );

@@ -55,7 +55,7 @@ export function refuseHeadersMs(limits: NodeLimits, runtime: string): void {
   if (limits.headersMs === DEFAULT_LIMITS.headersMs) return;
   throw new QuorliteError(
     'CONFIG_INVALID',
-    `limits.headersMs cannot be set on ${runtime}, whose server bounds headers itself: leave it out, or set it at a proxy`,
+    `limits.headersMs cannot be set on ${runtime}, whose HTTP server handles headers itself: remove it, or set the timeout in a reverse proxy`,
   );
 }
 
@@ -65,10 +65,11 @@ export function explainBind(
   address: string,
 ): QuorliteError {
   const reasons: { readonly [code: string]: string } = {
-    EADDRINUSE: 'is in use: stop the process that has it, or set listen (--listen) to another port',
-    EACCES: 'may not be bound by this user: set listen (--listen) to a port above 1023',
-    EADDRNOTAVAIL: 'is no address of this machine: correct listen (--listen)',
-    ENOTFOUND: 'names no known host: correct listen (--listen)',
+    EADDRINUSE:
+      'is in use: stop the process that uses it, or set listen (--listen) to another port',
+    EACCES: 'cannot be bound by this user: set listen (--listen) to a port above 1023',
+    EADDRNOTAVAIL: 'is not an address of this machine: correct listen (--listen)',
+    ENOTFOUND: 'has an unknown host name: correct listen (--listen)',
   };
   const reason = reasons[error.code ?? ''] ?? `cannot be bound: ${error.message}`;
   return new QuorliteError('CONFIG_INVALID', `${address} ${reason}`, { cause: error });

@@ -174,7 +174,7 @@ function inUse(path: string): FileError {
   const who = pid === '' ? 'another node' : `another node (process ${pid})`;
   return new FileError(
     'locked',
-    `${path} is in use by ${who}; stop it, or give this node a folder of its own (dataDir)`,
+    `${path} is in use by ${who}; stop it, or give this node its own data directory (dataDir)`,
   );
 }
 

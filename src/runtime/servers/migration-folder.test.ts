@@ -75,15 +75,15 @@ describe('refused by name', () => {
   test('a folder that is not there, one that is a file, a file that is a folder, a number twice', async () => {
     await expect(db.migrate('no/where')).rejects.toMatchObject({
       code: 'BAD_REQUEST',
-      message: `no/where: there is no such folder in ${process.cwd()}`,
+      message: `no/where: there is no such directory in ${process.cwd()}`,
     });
     save('1_a.sql', '');
-    await expect(db.migrate(join(folder, '1_a.sql'))).rejects.toThrow('not a folder');
+    await expect(db.migrate(join(folder, '1_a.sql'))).rejects.toThrow('not a directory');
     save('01_b.sql', '');
     await expect(db.migrate(folder)).rejects.toThrow(/01_b\.sql and .*1_a\.sql have the same/);
     rmSync(join(folder, '01_b.sql'));
     mkdirSync(join(folder, '2_c.sql'));
-    await expect(db.migrate(folder)).rejects.toThrow('2_c.sql: this is a folder, not a file');
+    await expect(db.migrate(folder)).rejects.toThrow('2_c.sql: this is a directory');
   });
 });
 

@@ -23,12 +23,16 @@ export async function openSurvivorFolder(
   before: LogIndex | null,
 ): Promise<Survivor> {
   if (resolved.storage === 'memory') {
-    throw new QuorliteError('CONFIG_INVALID', 'storage "memory" keeps nothing to go on from');
+    throw new QuorliteError('CONFIG_INVALID', 'storage "memory" has no data to recover');
   }
   if (!existsSync(resolved.dataDir)) {
-    throw new QuorliteError('CONFIG_INVALID', `there is no data folder ${resolved.dataDir}`, {
-      hint: 'name the folder of a node that was a member: --data-dir',
-    });
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      `the data directory ${resolved.dataDir} does not exist`,
+      {
+        hint: 'set --data-dir to the data directory of a former member',
+      },
+    );
   }
   const platform = createNodePlatform();
   const engine = await loadEngine(resolved.engine);

@@ -81,17 +81,29 @@ function processMetrics(): Metric[] {
   return [
     sample(
       'quorlite_process_cpu_seconds_total',
-      'Processor time of the process',
+      'CPU time used by the process, user and system',
       (user + system) / 1e6,
     ),
-    sample('quorlite_process_resident_bytes', 'Memory of the process', process.memoryUsage.rss()),
+    sample(
+      'quorlite_process_resident_bytes',
+      'Resident memory of the process',
+      process.memoryUsage.rss(),
+    ),
   ];
 }
 
 function diskMetrics(folder: string): Metric[] {
   const { bavail, blocks, bsize } = statfsSync(folder);
   return [
-    sample('quorlite_disk_free_bytes', 'Room left on the disk of dataDir', bavail * bsize),
-    sample('quorlite_disk_size_bytes', 'Size of that disk', blocks * bsize),
+    sample(
+      'quorlite_disk_free_bytes',
+      'Free space on the file system of the data directory',
+      bavail * bsize,
+    ),
+    sample(
+      'quorlite_disk_size_bytes',
+      'Size of the file system of the data directory',
+      blocks * bsize,
+    ),
   ];
 }

@@ -49,7 +49,7 @@ export async function readMigrations(folder: string): Promise<MigrationFile[]> {
     const number = MISNAMED.exec(file)?.[1];
     if (number === undefined || files.has(Number(number))) continue;
     throw new QuorliteError('BAD_REQUEST', `${join(folder, file)} does not end with .sql`, {
-      hint: 'rename it if it is a migration, else move it to another folder',
+      hint: 'rename it if it is a migration, otherwise move it to another directory',
     });
   }
   return [...files.values()];

@@ -60,7 +60,7 @@ function startThread(entry: URL, events: ThreadEvents): ReaderThread {
     });
     worker.on('error', fail);
     worker.on('messageerror', fail);
-    worker.on('exit', (code) => fail(new Error(`the thread ended with code ${code}`)));
+    worker.on('exit', (code) => fail(new Error(`the thread exited with code ${code}`)));
     worker.unref();
   });
   return {

@@ -78,17 +78,21 @@ export class Reloader {
         ? [
             sample(
               'quorlite_tls_certificate_expiry_seconds',
-              'Time left of the certificate',
+              'Time until the TLS certificate expires',
               (end - Date.now()) / 1000,
             ),
           ]
         : []),
       sample(
         'quorlite_config_reload_ok',
-        '0 when the last reload was refused',
+        '0 if the last configuration reload failed, otherwise 1',
         Number(!this.#failed),
       ),
-      sample('quorlite_config_restart_keys', 'Changed keys that wait for a restart', this.#waiting),
+      sample(
+        'quorlite_config_restart_keys',
+        'Changed configuration keys that need a restart to take effect',
+        this.#waiting,
+      ),
     ];
   }
 }

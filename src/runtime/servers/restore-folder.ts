@@ -126,7 +126,7 @@ export async function restoreAtStart(
   logger.warn('restoring the newest backup', { from: options.store.label });
   const { warnings, cluster, index, at, hash, verifiedIndex } = await restoreFolder(options, {});
   for (const warning of warnings) logger.warn(warning);
-  logger.warn('restored, with the recorded hash', { cluster, index, at, hash, verifiedIndex });
+  logger.warn('backup restored and hash verified', { cluster, index, at, hash, verifiedIndex });
   return disk.reopen();
 }
 
@@ -136,13 +136,13 @@ export async function whyNotRestore(
   openTransport: () => Promise<Transport>,
 ): Promise<string | null> {
   const { resolved, folder, store, logger } = options;
-  if (!isEmptyFolder(folder)) return 'the data folder is not empty';
+  if (!isEmptyFolder(folder)) return 'the data directory is not empty';
   const nodes = new Map(resolved.nodes.map(({ id, url }) => [id, url]));
   const partners = (resolved.foundWith ?? [...nodes.keys()]).filter((id) => id !== resolved.id);
   const founds = resolved.role === 'voter' && !resolved.expectExisting && resolved.observe === null;
   const isAsked = resolved.foundWith?.includes(resolved.id) !== false;
   if (!founds || !isAsked || partners.some((id) => id < resolved.id))
-    return 'this node gets its data from the others';
+    return 'this node gets its data from the other nodes';
   if (partners.length > 0) {
     const question = {
       ...options,

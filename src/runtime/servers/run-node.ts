@@ -111,7 +111,7 @@ async function compose(parts: Parts): Promise<RunningNode> {
     {
       ...upgrade,
       basePaths: [...new Set(['', basePath])],
-      onFull: () => logger.warn('clients are cut off: there are limits.maxConnections of them'),
+      onFull: () => logger.warn('refusing client connections: limits.maxConnections is reached'),
     },
     servers,
   );
@@ -317,8 +317,8 @@ function runningNode(parts: {
     websocket: mount.websocket!,
     handleUpgrade(request, socket, head) {
       if (mount.handle !== undefined) return mount.handle(request, socket, head);
-      throw new QuorliteError('NOT_SUPPORTED', 'upgrades of node:http are taken on Node alone', {
-        hint: 'hand requests with their upgrades to node.fetch',
+      throw new QuorliteError('NOT_SUPPORTED', 'handleUpgrade is available only on Node.js', {
+        hint: 'pass WebSocket upgrade requests to node.fetch',
       });
     },
     [Symbol.asyncDispose]: life.shutdown,

@@ -8,32 +8,36 @@ import type { Observing } from '../../observer/observing.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { BunWebSockets, UpgradeRequest, UpgradeSocket } from './driver.ts';
 
-/** A node that runs in this process. */
+/** A node that runs in this process, as returned by `startNode` on Node.js, Deno and Bun. */
 export interface RunningNode {
-  /** Its number in `nodes`. */
+  /** The node's ID in `nodes`; 0 for an observer. */
   readonly id: number;
-  /** Where it can be reached; '' without a socket. */
+  /** The URL at which the node can be reached, or '' if it has none. */
   readonly url: string;
-  /** The client inside this node. */
+  /** An embedded client, which calls this node without a network round trip. */
   readonly client: Client;
-  /** The node itself, below the client. */
+  /** The low-level interface of the node, which `client` is built on. Applications rarely need it. */
   readonly service: NodeService;
   /**
-   * Calls `listener` when writes were applied here, whoever sent them: once for all that came within a moment, and with
-   * `tables` only when one of them may have changed. Returns a function that withdraws it. What a listener throws is logged.
-   * Throws `BAD_REQUEST`.
+   * Calls `listener` after this node has applied writes, from any client. Writes in quick succession are coalesced into
+   * one call. With `tables`, the listener is called only if one of those tables may have changed. Exceptions from the
+   * listener are logged.
+   *
+   * Returns a function that removes the listener. Throws `BAD_REQUEST` for invalid arguments.
    *
    * @example
    * const stop = node.onApplied(() => show(), ['orders']);
    */
   readonly onApplied: OnApplied;
-  /** What an observer has beside; null for a member of a cluster. */
+  /** The interface specific to an observer (read replica), or null if the node is a cluster member. */
   readonly observing: Observing | null;
   /**
-   * The HTTP API, to be mounted in an existing server: at its root, or below a path. Requests arrive with that path when
-   * the node's own URL (in `nodes`, or `advertise`) has it, or stripped of it, as by `mount` of Hono. On Deno and Bun it takes
-   * WebSocket upgrades as well; Bun's server comes with the request, and serves `node.websocket`. What a server hands over beside
-   * the request tells its connection, for which `maxClientReads` holds.
+   * Handles a request to the HTTP API, so that you can mount the node in your own server, at the root or under a path.
+   * Requests may include that path if the node's URL (in `nodes` or `advertise`) ends with it, or have it stripped, as
+   * Hono's `mount` does. On Deno and Bun, this method also handles WebSocket upgrades.
+   *
+   * Pass the second argument of your server's handler as `server`. It identifies the connection, to which
+   * `limits.maxClientReads` applies. Bun also needs it for upgrades, together with `node.websocket`.
    *
    * @example
    * const node = await startNode({ advertise: 'http://127.0.0.1:3000/db', listen: false });
@@ -43,12 +47,17 @@ export interface RunningNode {
    * Bun.serve({ fetch: (request, server) => node.fetch(request, server), websocket: node.websocket });
    */
   fetch(request: Request, server?: unknown): Response | Promise<Response>;
-  /** On Bun, what `Bun.serve` is given to serve WebSockets. Undefined elsewhere, which the type leaves out for the sake of Bun's. */
+  /**
+   * The WebSocket handlers to pass to `Bun.serve`. Undefined on other runtimes; the type omits that to satisfy Bun's
+   * types.
+   */
   readonly websocket: BunWebSockets;
   /**
-   * On Node, WebSocket upgrades for an existing `http.Server`: of clients and, unless `listenRaft` has a port of its own, of peers,
-   * below the path of the node's own URL. False, with the socket untouched, when the path is none of the node's.
-   * Elsewhere `NOT_SUPPORTED` is thrown: there `fetch` takes them.
+   * Handles a WebSocket upgrade of your own `http.Server` on Node.js, under the path of the node's URL. It accepts
+   * clients, and other nodes unless `listenRaft` gives them a separate port.
+   *
+   * Returns false and leaves the socket untouched if the path does not belong to the node. Throws `NOT_SUPPORTED` on
+   * Deno and Bun, where `fetch` handles upgrades.
    *
    * @example
    * server.on('upgrade', (request, socket, head) => {
@@ -57,20 +66,33 @@ export interface RunningNode {
    */
   handleUpgrade(request: UpgradeRequest, socket: UpgradeSocket, head: Uint8Array): boolean;
   /**
-   * Settles when the node has stopped: with null after `shutdown`, or with the reason when it stopped by itself, because
-   * its disk failed or an invariant was broken (`STORAGE_FAILED`, the reason as its `cause`). Never rejects. A node that
-   * stopped by itself answers everything with an error until `shutdown` closes its port and releases its folder; then
-   * it may be started again.
+   * Resolves when the node has stopped, and never rejects. The value is null after `shutdown`. It is a `STORAGE_FAILED`
+   * error, with the reason as its `cause`, if the node stopped because its disk failed or an invariant was violated.
+   *
+   * A failed node responds to every request with an error until `shutdown` closes its port and releases its data
+   * directory. After that you can start it again.
+   *
+   * @example
+   * const error = await node.stopped;
+   * if (error !== null) await node.shutdown();
    */
   readonly stopped: Promise<QuorliteError | null>;
   /**
-   * Takes a whole configuration, as `startNode` does, and puts in force what can change while the node runs. Rejects with
-   * `CONFIG_INVALID`, and changes nothing then.
+   * Applies the reloadable keys of a complete configuration, given in the same form as for `startNode`. Without an
+   * argument, it reads the configuration from the `reloadFrom` callback. Resolves with the keys that were applied and
+   * the keys that need a restart. Rejects with `CONFIG_INVALID`, in which case nothing has changed.
+   *
+   * @example
+   * const { applied, needRestart } = await node.reload({ ...config, slowQueryMs: 200 });
    */
   reload(config?: NodeConfig): Promise<Reloaded>;
-  /** Says where `reload()` and `quorlite config reload` find the configuration. */
+  /** Sets the callback from which `reload()` and `quorlite config reload` read the configuration. */
   reloadFrom(read: () => NodeConfig | Promise<NodeConfig>): void;
-  /** Hands leadership over, drains, flushes and closes. May be called again. */
+  /**
+   * Stops the node gracefully: transfers leadership, drains requests, flushes storage and closes the port. It is safe
+   * to call more than once.
+   */
   shutdown(): Promise<void>;
+  /** Calls `shutdown`, for `await using node = await startNode()`. */
   [Symbol.asyncDispose](): Promise<void>;
 }

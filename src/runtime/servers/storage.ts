@@ -134,9 +134,9 @@ async function lockedFolder(resolved: ResolvedConfig): Promise<FileFolder> {
       throw new QuorliteError('CONFIG_INVALID', error.message, { cause: error });
     }
     const message = error instanceof Error ? error.message : String(error);
-    throw new QuorliteError('STORAGE_FAILED', `the data folder cannot be used: ${message}`, {
+    throw new QuorliteError('STORAGE_FAILED', `the data directory cannot be used: ${message}`, {
       cause: error,
-      hint: `correct dataDir (${resolved.dataDir}), or its disk and permissions; quorlite doctor checks them`,
+      hint: `check dataDir (${resolved.dataDir}), its disk and its permissions, for example with quorlite doctor`,
     });
   }
 }

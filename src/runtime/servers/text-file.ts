@@ -22,19 +22,20 @@ export function whyUnreadable(
   kind: 'file' | 'folder' = 'file',
 ): string {
   const { code, message } = error as NodeJS.ErrnoException;
+  const noun = kind === 'folder' ? 'directory' : kind;
   switch (code) {
     case 'ENOENT':
       // Where a relative path was looked for is what a person in the wrong folder needs to know.
       return resolve(path) === path
-        ? `there is no such ${kind}`
-        : `there is no such ${kind} in ${process.cwd()}`;
+        ? `there is no such ${noun}`
+        : `there is no such ${noun} in ${process.cwd()}`;
     case 'EISDIR':
-      return 'this is a folder, not a file';
+      return 'this is a directory, not a file';
     case 'ENOTDIR':
-      return 'this is a file, or below one, not a folder';
+      return 'this path, or a part of it, is a file, not a directory';
     case 'EACCES':
     case 'EPERM':
-      return 'this file may not be read by this user';
+      return 'this user has no permission to read it';
     default:
       return message ?? String(error);
   }

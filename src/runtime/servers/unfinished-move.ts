@@ -54,7 +54,7 @@ export function damageNote(folder: FileFolder): string {
   if (newest === undefined) return '';
   const path = join(folder.label, newest);
   const reason = join(path, REASON);
-  return existsSync(reason) ? `${readFileSync(reason, 'utf8').trim()} (set aside in ${path})` : '';
+  return existsSync(reason) ? `${readFileSync(reason, 'utf8').trim()} (moved to ${path})` : '';
 }
 
 /** The folders of one kind, the oldest first. */

@@ -78,9 +78,9 @@ export function admitUpgrade(
   closing: boolean,
 ): void {
   if (header('upgrade')?.toLowerCase() !== 'websocket') {
-    throw new QuorliteError('BAD_REQUEST', 'only WebSocket upgrades are understood');
+    throw new QuorliteError('BAD_REQUEST', 'only WebSocket upgrades are supported');
   }
-  if (closing) throw new QuorliteError('SHUTTING_DOWN', 'the node stops');
+  if (closing) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
   origins.admit({
     host: header('host'),
     origin: header('origin'),
@@ -107,7 +107,10 @@ export function judgeUpgrade(
     admitUpgrade((name) => headers.get(name), origins, closing);
     requireVersion(endpoint.offer);
     if (headers.has('sec-websocket-key')) return endpoint;
-    throw new QuorliteError('BAD_REQUEST', 'no WebSocket: Sec-WebSocket-Key is missing');
+    throw new QuorliteError(
+      'BAD_REQUEST',
+      'invalid WebSocket handshake: Sec-WebSocket-Key is missing',
+    );
   } catch (error) {
     return problemResponse(asQuorliteError(error, 'not-applied'));
   }
@@ -115,5 +118,7 @@ export function judgeUpgrade(
 
 /** The answer to an upgrade, on a port of our own, that no endpoint is there for. */
 export function noSocketHere(): Response {
-  return problemResponse(new QuorliteError('NOT_FOUND', 'there is no WebSocket at this path'));
+  return problemResponse(
+    new QuorliteError('NOT_FOUND', 'there is no WebSocket endpoint at this path'),
+  );
 }

@@ -15,13 +15,17 @@ import type { ObjectBackup } from './config.ts';
 const SPOOL_BYTES = 4 * 1024 * 1024;
 const PART_BYTES = 1024 * 1024;
 
-/** With `bucket`, `to` is a path in it, one for each database; else it is `s3://…`. */
+/**
+ * Options of `backups`. With `bucket`, `to` is a path in that bucket; use a separate path for each database. Without
+ * `bucket`, `to` is an `s3://` URL.
+ */
 export interface WorkerBackupConfig extends BackupConfig {
+  /** The binding of an R2 bucket. */
   readonly bucket?: BackupBucket | undefined;
 }
 
 /**
- * The value of `backup` for a node in a Durable Object. Throws `CONFIG_INVALID`.
+ * Creates the `backup` option for a node in a Durable Object. Throws `CONFIG_INVALID`.
  *
  * @example
  * const backup = backups({ bucket: env.BACKUPS, to: `shops/${ctx.id}` });
@@ -33,13 +37,13 @@ export function backups({ bucket, ...given }: WorkerBackupConfig): BackupConfig 
   if (to.startsWith('s3://') ? bucket !== undefined : typeof bucket?.put !== 'function') {
     throw configError(
       'backup',
-      'needs a binding to R2 as bucket and a path as to, or s3://… as to',
+      'needs either an R2 binding in "bucket" and a path in "to", or an s3:// URL in "to"',
     );
   }
   if (config.restoreIfEmpty) {
     throw configError(
       'backup',
-      '.restoreIfEmpty is for servers: call db.backups.restore({ cluster })',
+      '.restoreIfEmpty is not supported in a Worker: call db.backups.restore({ cluster })',
     );
   }
   const openStore: BackupSetup['openStore'] = (options) =>

@@ -70,9 +70,9 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
   if (config.observe !== undefined) {
     throw new QuorliteError(
       'CONFIG_INVALID',
-      'this object is a member, and observe is for observers',
+      'observe is set, but this Durable Object is not a QuorliteObserver',
       {
-        hint: 'bind the class QuorliteObserver, or leave QUORLITE_OBSERVE away',
+        hint: 'bind the class QuorliteObserver, or remove QUORLITE_OBSERVE',
       },
     );
   }
@@ -100,15 +100,15 @@ export interface ObjectBackup extends ResolvedBackup {
 
 function resolveJwt(given: unknown): ResolvedJwt {
   if (typeof (given as ResolvedJwt).verify === 'function') return given as ResolvedJwt;
-  throw new QuorliteError('CONFIG_INVALID', 'jwt needs its code in a Worker', {
-    hint: "import { jwks } from 'quorlite/jwt', and give jwt: jwks({ jwksUrl, issuer, audience })",
+  throw new QuorliteError('CONFIG_INVALID', 'in a Worker, jwt must be created with jwks()', {
+    hint: "import { jwks } from 'quorlite/jwt', and set jwt: jwks({ jwksUrl, issuer, audience })",
   });
 }
 
 function resolveBackup(given: unknown): ObjectBackup {
   if (typeof (given as ObjectBackup).open === 'function') return given as ObjectBackup;
-  throw new QuorliteError('CONFIG_INVALID', 'backup needs its code in a Worker', {
-    hint: "import { backups } from 'quorlite/backup', and give backup: backups({ bucket, to })",
+  throw new QuorliteError('CONFIG_INVALID', 'in a Worker, backup must be created with backups()', {
+    hint: "import { backups } from 'quorlite/backup', and set backup: backups({ bucket, to })",
   });
 }
 
@@ -121,8 +121,8 @@ function withoutCluster(config: NodeConfig): NodeConfig {
 /** The same for an observer: it is nobody's member, so that it has no number. */
 export function resolveObserverConfig(config: NodeConfig): ResolvedConfig {
   if (config.observe === undefined) {
-    throw new QuorliteError('CONFIG_INVALID', 'an observer needs QUORLITE_OBSERVE: URLs of nodes', {
-      hint: 'bind the class QuorliteNode for a learner, a voter, or a database on its own',
+    throw new QuorliteError('CONFIG_INVALID', 'an observer needs node URLs in QUORLITE_OBSERVE', {
+      hint: 'bind the class QuorliteNode for a learner, a voter, or a standalone database',
     });
   }
   return resolveConfig({
@@ -153,7 +153,7 @@ function checkSecrets({ id, nodes, advertise, secretRaft, secretApi }: ResolvedC
   if (missing.length === 0) return;
   throw new QuorliteError(
     'CONFIG_INVALID',
-    `a node that others can reach needs ${missing.join(' and ')}: wrangler secret put ${missing[0]}`,
+    `a node that other hosts can reach needs ${missing.join(' and ')}: run wrangler secret put ${missing[0]}`,
   );
 }
 

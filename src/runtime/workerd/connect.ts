@@ -13,11 +13,14 @@ import {
 } from './contract.ts';
 import { databaseOf } from './databases.ts';
 
-/** How to connect through a binding; all else is as for `connect` elsewhere. */
+/** Options of `connect` in a Worker: `ConnectOptions`, and the choice of a Durable Object. */
 export interface WorkerConnectOptions extends ConnectOptions {
-  /** A database of its own in the object with this name, made when it is first asked: one for each user, room or tenant. */
+  /**
+   * Selects the standalone database with this name, for example one per tenant or user. It is created on first use.
+   * Names of the form `node-<number>` are reserved.
+   */
   readonly name?: string | undefined;
-  /** Which of the objects answers; default 1. Any of them takes any call. */
+  /** The ID of the cluster node to call. Any node accepts any call. Default: 1. */
   readonly node?: number | undefined;
 }
 
@@ -25,10 +28,10 @@ export interface WorkerConnectOptions extends ConnectOptions {
 const ORIGIN = 'http://localhost';
 
 /**
- * A client of the objects behind a binding, of the one behind a stub, or of a cluster with these URLs.
+ * Creates a client in a Worker. `target` is a Durable Object binding, a stub, or the URLs of a remote cluster.
  *
- * What a Worker opened for one request cannot be used by another, so each request makes a client of its own, which costs
- * nothing until it is used, and closes it. Throws `BAD_REQUEST` for a binding that is none.
+ * A Worker cannot share connections between requests, so create a client in each request and close it afterwards. The
+ * client connects on the first call. Throws `BAD_REQUEST` for an invalid target or name.
  *
  * @example
  * const db = connect(env.QUORLITE, { name: user.id, token: env.QUORLITE_SECRET_API });
@@ -64,7 +67,7 @@ function finder(
   if (typeof target?.idFromName !== 'function') {
     throw new QuorliteError(
       'BAD_REQUEST',
-      'connect wants the binding to the objects, a stub of one, or URLs',
+      'connect needs a Durable Object binding, a stub, or URLs',
     );
   }
   if (name === undefined) return () => objectOf(target, node);

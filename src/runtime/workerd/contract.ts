@@ -1,39 +1,48 @@
 /** As much of the Workers platform as is used here; its own types fit. */
 import type { RowParam } from '../../storage/page-backing/rows.ts';
 
-/** `ctx` of a Durable Object with SQLite storage. */
+/** The part of `DurableObjectState` that Quorlite uses. Pass the `ctx` of a Durable Object with SQLite storage. */
 export interface ObjectContext {
+  /** The object's storage. */
   readonly storage: ObjectStorage;
 }
 
-/** `ctx.storage`. */
+/** The part of a Durable Object's `ctx.storage` that Quorlite uses. */
 export interface ObjectStorage {
+  /** The platform's SQL storage API. */
   readonly sql: {
+    /** Runs a statement and returns its rows. */
     exec(sql: string, ...params: RowParam[]): Iterable<{ readonly [column: string]: unknown }>;
-    /** Bytes on the disk. */
+    /** The size of the storage in bytes. */
     readonly databaseSize: number;
   };
-  /** Resolves when everything written before is safe. */
+  /** Resolves when all earlier writes are durable. */
   sync(): Promise<void>;
+  /** Schedules the object's alarm, in milliseconds since the Unix epoch. */
   setAlarm(time: number): Promise<void>;
+  /** Cancels the alarm. */
   deleteAlarm(): Promise<void>;
-  /** The platform has it; here it is asked for only where a database is deleted. */
+  /** Deletes all stored data. Only `deleteDatabase` needs it. */
   deleteAll?(): Promise<void>;
 }
 
-/** A Durable Object's stub: requests go in, its answers come out. */
+/** The part of a Durable Object stub that sends requests. */
 export interface Fetcher {
+  /** Sends a request to the object. */
   fetch(input: string | Request, init?: RequestInit): Promise<Response>;
 }
 
-/** A stub with its object's id, by which it is told from a binding. */
+/** A Durable Object stub, such as the result of `env.QUORLITE.getByName(name)`. */
 export interface ObjectStub extends Fetcher {
+  /** The object's ID. Its presence distinguishes a stub from a binding. */
   readonly id: unknown;
 }
 
-/** A binding to a class of Durable Objects. */
+/** A binding to a Durable Object class, such as `env.QUORLITE`. */
 export interface ObjectNamespace {
+  /** Returns the ID of the object with this name. */
   idFromName(name: string): unknown;
+  /** Returns a stub for the object with this ID. */
   get(id: never): Fetcher;
 }
 
@@ -46,7 +55,7 @@ export interface WorkerSocket {
   addEventListener(type: string, listener: (event: never) => void): void;
 }
 
-/** Text variables and bindings. */
+/** A Worker's `env`: its variables, secrets and bindings. */
 export interface WorkerEnvironment {
   readonly [name: string]: unknown;
 }

@@ -6,19 +6,21 @@ import { ALONE, type Fetcher, nodePath, type ObjectNamespace } from './contract.
 export function databaseOf(namespace: ObjectNamespace, name: string): Fetcher {
   const problem =
     typeof name !== 'string' || name === ''
-      ? 'is a text that is not empty'
+      ? 'must be a non-empty string'
       : /^node-\d+$/.test(name)
-        ? `"${name}" is kept for the nodes of a cluster`
+        ? `"${name}" is reserved for cluster nodes`
         : null;
   if (problem !== null) {
-    throw new QuorliteError('BAD_REQUEST', `the name of a database ${problem}`);
+    throw new QuorliteError('BAD_REQUEST', `the database name ${problem}`);
   }
   return namespace.get(namespace.idFromName(name) as never);
 }
 
 /**
- * Deletes a database with all that its object stores. Who asks for it afterwards finds an empty one. Rejects with what the
- * object answers, `UNAUTHENTICATED` for one.
+ * Deletes the standalone database with this name, and everything that its Durable Object stores. The next request for
+ * that name gets an empty database.
+ *
+ * The token needs the `admin` right. Rejects with the object's error, such as `UNAUTHENTICATED`.
  *
  * @example
  * await deleteDatabase(env.QUORLITE, user.id, { token: env.QUORLITE_SECRET_API });

@@ -201,7 +201,7 @@ class Hosted implements ObjectNode {
         site: headers.get('sec-fetch-site'),
         mode: headers.get('sec-fetch-mode'),
       });
-      if (this.#isStopping) throw new QuorliteError('SHUTTING_DOWN', 'the node stops');
+      if (this.#isStopping) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
       if (typeof path === 'object') return this.#acceptHrana(path);
     } catch (error) {
       return problemResponse(asQuorliteError(error, 'not-applied'));

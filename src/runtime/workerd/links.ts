@@ -41,7 +41,7 @@ async function upgrade(
   const { webSocket } = response as Response & { readonly webSocket?: WorkerSocket | null };
   if (webSocket) return webSocket;
   await response.body?.cancel();
-  throw new Error(`no WebSocket there, but status ${response.status}`);
+  throw new Error(`the WebSocket upgrade failed with status ${response.status}`);
 }
 
 /**
@@ -96,9 +96,9 @@ class SocketLink implements Link {
     socket.addEventListener('message', ({ data }: { readonly data: unknown }) => {
       if (this.#closed) return;
       const bytes = fromMessage(data, this.#isText);
-      if (bytes === null) this.#end(events, 'a text message');
+      if (bytes === null) this.#end(events, 'unexpected text message');
       else if (this.#admit(bytes.length)) events.message(bytes);
-      else this.#end(events, `more than ${this.#limit} bytes before a proof`);
+      else this.#end(events, `more than ${this.#limit} bytes before authentication`);
     });
     socket.addEventListener('close', ({ code, reason }: { code: number; reason: string }) =>
       this.#end(events, reason || `closed with code ${code}`),

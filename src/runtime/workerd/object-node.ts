@@ -109,7 +109,7 @@ export function openObject(
 
 /** Log, identity and checkpoints are rows, and so are the pages that memory has no room for. */
 function openObjectStorage({ sql }: ObjectStorage): NodeStorage {
-  const folder = openRowFolder(sql, { label: 'the rows of this object' });
+  const folder = openRowFolder(sql, { label: 'Durable Object storage' });
   return {
     folder,
     identity: createIdentityStore(folder),
@@ -124,8 +124,8 @@ function openObjectStorage({ sql }: ObjectStorage): NodeStorage {
 function engineOf({ engine }: ResolvedConfig): Engine {
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') return loadModuleEngine();
-  throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by its name`, {
-    hint: "give the engine itself: import { sqljs } from 'quorlite/sqljs'",
+  throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {
+    hint: "pass the engine object: import { sqljs } from 'quorlite/sqljs'",
   });
 }
 

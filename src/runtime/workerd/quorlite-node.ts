@@ -29,33 +29,39 @@ const LOOK_MS = 1000;
 const VAIN_MS = 300_000;
 
 /**
- * A node of a cluster, or a database on its own, as a Durable Object with SQLite storage. Its number is in the path of
- * the requests that reach it (`/nodes/1/…`); its configuration is in the Worker's variables.
+ * The Durable Object class that runs a cluster node or a standalone database. Export it from your Worker, and bind it
+ * as `QUORLITE` with SQLite storage. It takes its node ID from the request path (`/nodes/1/…`) and its configuration
+ * from the Worker's `QUORLITE_*` variables.
  *
  * @example
  * export { QuorliteNode } from 'quorlite/worker';
  */
 export class QuorliteNode {
-  /** By this the platform's own types know the class of an object. */
+  /** Marks the class as a Durable Object for Cloudflare's type definitions. */
   declare readonly __DURABLE_OBJECT_BRAND: never;
+  /** The Durable Object's state. */
   protected readonly ctx: ObjectContext;
+  /** The Worker's variables, secrets and bindings. */
   protected readonly env: WorkerEnvironment;
-  /** A database on its own, and a learner, are closed when nobody has used them for so long, milliseconds: an object may then sleep. */
+  /**
+   * The idle time in milliseconds after which a node that is not a cluster voter stops, so that the object can
+   * hibernate.
+   */
   protected readonly sleepMs: number = 10_000;
   #node: ObjectNode | null = null;
   #closing: Promise<void> | null = null;
   #sleep: ReturnType<typeof setTimeout> | null = null;
   #startedAt = 0;
 
-  /** `env`: variables and bindings of the Worker. */
+  /** Called by the platform with the object's state and the Worker's variables and bindings. */
   constructor(ctx: ObjectContext, env: object) {
     this.ctx = ctx;
     this.env = env as WorkerEnvironment;
   }
 
   /**
-   * The configuration of node `id`, 0 for a database on its own, for which `nodes` and `role` do not count; a class of yours
-   * may give another one.
+   * Returns the configuration of the node with this ID. Override it to set options in code. The ID is 0 for a named
+   * standalone database, which ignores `nodes` and `role`.
    *
    * @example
    * class Mine extends QuorliteNode {
@@ -68,7 +74,7 @@ export class QuorliteNode {
     return configOfEnvironment(this.env);
   }
 
-  /** Answers HTTP and upgrades; starts the node when it does not run. */
+  /** Handles HTTP requests and WebSocket upgrades. Starts the node if it is not running. */
   async fetch(request: Request): Promise<Response> {
     try {
       const { pathname } = new URL(request.url);
@@ -88,7 +94,10 @@ export class QuorliteNode {
     if (!answer.ok) return answer;
     checkRight((await answer.json()) as Grant, 'admin');
     if (node.configured > 1) {
-      throw new QuorliteError('CONFLICT', 'this object is a node of a cluster: remove it there');
+      throw new QuorliteError(
+        'CONFLICT',
+        'this Durable Object is a cluster member: remove it from the cluster instead',
+      );
     }
     const { storage } = this.ctx;
     if (storage.deleteAll === undefined) {
@@ -102,7 +111,7 @@ export class QuorliteNode {
     return new Response(null, { status: 204 });
   }
 
-  /** The platform's alarm: a member that was put away runs again. */
+  /** The platform's alarm handler. Restarts a node that was evicted or has a backup due. */
   async alarm(): Promise<void> {
     if (this.#storedNumber() !== null) await this.#running(null);
     if (this.#node !== null && !this.#maySleep(this.#node)) await this.#watch();
@@ -134,7 +143,7 @@ export class QuorliteNode {
     return node;
   }
 
-  /** Opens the node of this object; observers are opened otherwise. */
+  /** Opens this object's node. `QuorliteObserver` overrides it. */
   protected openNode(id: number): ObjectNode {
     return openObjectNode({
       resolved: resolveObjectConfig(this.configure(id), id),

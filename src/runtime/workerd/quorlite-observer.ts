@@ -18,14 +18,15 @@ import { QuorliteNode } from './quorlite-node.ts';
 const FRESH_MS = 1000;
 
 /**
- * A read replica near its users, outside the membership: it follows the cluster at `QUORLITE_OBSERVE` with
- * `QUORLITE_TOKEN`, never has the nodes' secret, and sleeps when nobody asks it. Whoever asks it next wakes it, and it
- * catches up before it answers.
+ * The Durable Object class that runs an observer (read replica) at the edge. It follows the cluster at
+ * `QUORLITE_OBSERVE`, authenticates with `QUORLITE_TOKEN`, and never holds `secretRaft`. It hibernates when idle. The
+ * next request wakes it, and it catches up before it responds.
  *
  * @example
  * export { QuorliteObserver } from 'quorlite/worker';
  */
 export class QuorliteObserver extends QuorliteNode {
+  /** Opens this object's node as an observer. */
   protected override openNode(id: number): ObjectNode {
     return openObserverObject(resolveObserverConfig(this.configure(id)), id, this.ctx.storage);
   }

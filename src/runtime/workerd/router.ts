@@ -11,15 +11,15 @@ import {
   type WorkerEnvironment,
 } from './contract.ts';
 
-/** A Worker's handler. */
+/** The Worker handler that `createWorker` returns. */
 export interface WorkerHandler {
-  /** `env`: variables and bindings of the Worker. What the platform gives beside is taken, and not used. */
+  /** Forwards a request to a node. `env` must contain the `QUORLITE` binding; `context` is ignored. */
   fetch(request: Request, env: object, context?: unknown): Promise<Response>;
 }
 
 /**
- * Makes the handler: `/nodes/2/v1/query` goes to node 2, `/v1/query` to the first node of `QUORLITE_NODES` that is an
- * object of this Worker.
+ * Creates a Worker handler that routes requests to the nodes' Durable Objects. `/nodes/2/v1/query` goes to node 2. A
+ * path without a node ID, such as `/v1/query`, goes to the node with the lowest ID that this Worker hosts.
  *
  * @example
  * export default createWorker();
@@ -63,7 +63,7 @@ async function route(request: Request, env: WorkerEnvironment): Promise<Response
   if (id === undefined || here.every((node) => node.id !== id)) {
     throw new QuorliteError(
       'NOT_FOUND',
-      `node ${id ?? 1} is not one of this Worker at ${url.host}`,
+      `node ${id ?? 1} is not hosted by this Worker at ${url.host}`,
     );
   }
   if (named !== null) return objectOf(namespace, id).fetch(request);

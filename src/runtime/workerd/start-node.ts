@@ -16,16 +16,19 @@ import {
 import type { ObjectNode } from './hosted.ts';
 import { openObjectNode } from './object-node.ts';
 
-/** The storage of an object, for `startNode`. */
+/** The `storage` option of `startNode` in a Durable Object. Create it with `durableObject`. */
 export interface DurableObjectStorage {
+  /** The storage backend. */
   readonly kind: 'durableObject';
+  /** The Durable Object's state. */
   readonly ctx: ObjectContext;
+  /** The binding through which the node reaches other nodes in the same Worker. */
   readonly binding: ObjectNamespace | undefined;
 }
 
 /**
- * The SQLite storage of the object that `ctx` belongs to. `binding` is the one to the objects of its class: with it the
- * nodes of a cluster that are objects of one Worker reach each other.
+ * Stores a node's data in the SQLite storage of the Durable Object that `ctx` belongs to. Pass the `binding` of the
+ * object's class if the cluster has other nodes in the same Worker; they reach each other through it.
  *
  * @example
  * const node = await startNode({ storage: durableObject(ctx) });
@@ -34,31 +37,35 @@ export function durableObject(ctx: ObjectContext, binding?: ObjectNamespace): Du
   return { kind: 'durableObject', ctx, binding };
 }
 
-/** The configuration of such a node: what has to do with ports and folders means nothing here. */
+/** Options of `startNode` in a Durable Object: those of `NodeConfig` without ports, directories and `sync`. */
 export interface WorkerNodeConfig
   extends Omit<NodeConfig, 'id' | 'storage' | 'listen' | 'listenRaft' | 'dataDir' | 'sync'> {
+  /** The object's storage, from `durableObject(ctx)`. */
   readonly storage: DurableObjectStorage;
-  /** Default 1. */
+  /** This node's ID in `nodes`. Default: 1. */
   readonly id?: number | undefined;
 }
 
-/** A node that runs in an object. */
+/** A node that runs in your own Durable Object, as returned by `startNode`. */
 export interface WorkerNode {
+  /** The node's ID in `nodes`. */
   readonly id: number;
-  /** Calls it without a network. */
+  /** An embedded client, which calls this node without a network round trip. */
   readonly client: Client;
   /**
-   * Calls `listener` when writes were applied here, whoever sent them: once for all that came within a moment, and with
-   * `tables` only when one of them may have changed. Returns a function that withdraws it. What a listener throws is logged.
-   * Throws `BAD_REQUEST`.
+   * Calls `listener` after this node has applied writes, from any client. Writes in quick succession are coalesced into
+   * one call. With `tables`, the listener is called only if one of those tables may have changed. Exceptions from the
+   * listener are logged.
+   *
+   * Returns a function that removes the listener. Throws `BAD_REQUEST` for invalid arguments.
    *
    * @example
    * node.onApplied(() => ctx.getWebSockets().forEach((socket) => socket.send('news')), ['messages']);
    */
   readonly onApplied: OnApplied;
-  /** Answers the API, clients and other nodes, at the object's root or below `/nodes/ID`. */
+  /** Handles HTTP API requests and the WebSockets of clients and other nodes, at the root or under `/nodes/<id>`. */
   fetch(request: Request): Promise<Response>;
-  /** Ends it: an object with a node that runs does not sleep. */
+  /** Stops the node. An object cannot hibernate while its node is running. It is safe to call more than once. */
   shutdown(): Promise<void>;
 }
 
@@ -66,8 +73,9 @@ export interface WorkerNode {
 const taken = new WeakSet<ObjectStorage>();
 
 /**
- * Starts a node in an object; resolves when its storage is recovered. Rejects with `CONFIG_INVALID`, also when the object
- * has a node already, `CORRUPT` or `STORAGE_FAILED`.
+ * Starts a node in your own Durable Object. Resolves when the node has recovered its storage.
+ *
+ * Rejects with `CORRUPT`, `STORAGE_FAILED` or `CONFIG_INVALID`; the last also if the object already runs a node.
  *
  * @example
  * const node = await startNode({ storage: durableObject(ctx) });
@@ -79,9 +87,9 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
   if (taken.has(storage)) {
     throw new QuorliteError(
       'CONFIG_INVALID',
-      'the storage of this object is in use by another node',
+      'the storage of this Durable Object is in use by another node',
       {
-        hint: 'start one node for each object and keep it; another may follow once its shutdown() has resolved',
+        hint: 'start one node per object and reuse it, or await its shutdown() before starting another',
       },
     );
   }

@@ -2,20 +2,20 @@
 import type { Dialer } from '../../../platform/links.ts';
 import type { AcceptLink } from './tab-links.ts';
 
-/** A way to other nodes, such as `rtcLinks()`. */
+/** A custom transport between nodes, such as the one that `rtcLinks()` returns. */
 export interface BroughtLinks {
-  /** Ending of the host names of the nodes that are reached in this way, such as `.rtc`. */
+  /** The host name suffix of the nodes that this transport reaches, such as `.rtc`. */
   readonly suffix: string;
   /**
-   * Opens it for the node at `self`: others that dial this URL come to `accept`, never before this returns. Throws
-   * `NOT_SUPPORTED` where it cannot work.
+   * Opens the transport for the node with the URL `self`. The transport passes incoming connections to `accept`, but
+   * never before `open` has returned. Throws `NOT_SUPPORTED` if the environment lacks what it needs.
    */
   open(self: string, accept: AcceptLink): OpenLinks;
 }
 
-/** A way that is open. */
+/** An open custom transport, as returned by `BroughtLinks.open`. */
 export interface OpenLinks extends Dialer {
-  /** Closes everything; the other nodes notice. */
+  /** Closes the transport and all its connections. The other nodes see them close. */
   close(): void;
 }
 

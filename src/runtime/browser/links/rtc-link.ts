@@ -112,7 +112,7 @@ export class RtcLink implements Link {
       this.#end();
     } catch {
       // The channel is closing or will not take it: either way nothing more goes over it in order.
-      this.lost('the channel takes no more');
+      this.lost('sending on the channel failed');
     }
   }
 
@@ -142,7 +142,7 @@ export class RtcLink implements Link {
         this.lost(new TextDecoder().decode(payload));
         return;
       default:
-        this.lost('the other side speaks otherwise');
+        this.lost('the peer sent an unknown frame');
     }
   }
 
@@ -162,7 +162,7 @@ export class RtcLink implements Link {
   /** Whether the link ended because more came in than may. */
   #checkLimit(): boolean {
     if (this.#limit === null || this.#received <= this.#limit) return false;
-    this.lost('too much came in');
+    this.lost('the peer sent too much data');
     return true;
   }
 

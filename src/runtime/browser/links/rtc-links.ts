@@ -8,12 +8,13 @@ import type { BroughtLinks, OpenLinks } from './brought-links.ts';
 import type { RoomParts, RtcRoom, RtcSignal } from './rtc-room.ts';
 import { findRtc } from './rtc-types.ts';
 
-/** How nodes are found. */
+/** Options of `rtcLinks`. */
 export interface RtcOptions {
+  /** The signaling channel through which the nodes set up their connections. */
   readonly signal: RtcSignal;
   /**
-   * What `RTCPeerConnection` is made with: `iceServers` with a STUN server for nodes behind routers, and a TURN server
-   * where they cannot reach each other at all. Default: none, which is enough within one network.
+   * The configuration of each `RTCPeerConnection`. Its `iceServers` need a STUN server for nodes behind NAT, and a TURN
+   * server for nodes that cannot connect directly. Default: no servers, which is enough on one local network.
    */
   readonly configuration?: object | undefined;
 }
@@ -22,8 +23,8 @@ export interface RtcOptions {
 const SUFFIX = '.rtc';
 
 /**
- * Links over WebRTC for `startNode`, to nodes whose URLs end in `.rtc`. The node's page must have WebRTC; the node itself
- * may run in a worker.
+ * Creates a WebRTC transport for the `links` option of `startNode`. It reaches nodes whose host names end in `.rtc`.
+ * Call it in a web page; the node itself may run in a worker.
  *
  * @example
  * const nodes = { 1: 'http://kitchen.rtc', 2: 'http://hall.rtc', 3: 'http://office.rtc' };
@@ -37,8 +38,8 @@ export function rtcLinks({ signal, configuration = {} }: RtcOptions): BroughtLin
     open(self, accept) {
       const connections = findRtc();
       if (connections === undefined) {
-        throw new QuorliteError('NOT_SUPPORTED', 'there is no WebRTC here', {
-          hint: 'start the node from a page; its worker is reached through it',
+        throw new QuorliteError('NOT_SUPPORTED', 'WebRTC is not available here', {
+          hint: 'call startNode from a web page, which relays WebRTC to the worker',
         });
       }
       return new LateRoom({ self, accept, signal, configuration, connections });
@@ -81,9 +82,9 @@ class LateRoom implements OpenLinks {
     try {
       const Room = await loadRoom();
       if (!this.#isClosed) this.#room ??= new Room(this.#parts);
-      return 'the code for WebRTC was on its way';
+      return 'the WebRTC code was still loading';
     } catch (error) {
-      return `the code for WebRTC does not come: ${error}`;
+      return `the WebRTC code cannot be loaded: ${error}`;
     }
   }
 

@@ -118,7 +118,7 @@ export class RtcPeer {
 
   close(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
-    for (const link of [...this.#waiting, ...this.#links]) link.close('this node closes');
+    for (const link of [...this.#waiting, ...this.#links]) link.close('this node is closing');
     this.#waiting.clear();
     const session = this.#session;
     this.#session = null;
@@ -178,7 +178,7 @@ export class RtcPeer {
     const session = this.#session;
     // The page that called is not the one that this connection leads to, or it has lost the connection.
     if (session !== null && ((session.agent ?? agent) !== agent || session.id === lost))
-      this.#drop('the other side begins anew');
+      this.#drop('the peer restarted the connection');
     if (this.#session === null) this.#offer();
     else if (!this.#session.described) this.#ask();
   }
@@ -206,7 +206,7 @@ export class RtcPeer {
       if (before === null) this.#ask();
       return;
     }
-    this.#drop('the other side begins anew');
+    this.#drop('the peer restarted the connection');
     const session = this.#begin(id, this.#parts.connect(), agent);
     this.#describe(session, description, async () => {
       await session.connection.setLocalDescription();

@@ -12,14 +12,14 @@ import type { ConnectionConstructor } from './rtc-types.ts';
 import type { AcceptLink } from './tab-links.ts';
 
 /**
- * Carries texts between the nodes until they have found each other, such as a WebSocket to a server that repeats what it
- * hears. Texts may get lost, come twice or late, and reach nodes that they are not meant for. Whoever carries them could
- * put itself between two nodes: it must be somebody you trust.
+ * A WebRTC signaling channel, such as a WebSocket to a server that broadcasts every message. Messages may be lost,
+ * duplicated, delayed or delivered to other nodes. The channel must be trusted, because its operator could intercept
+ * the connections between nodes.
  */
 export interface RtcSignal {
-  /** Says a text to all other nodes. */
+  /** Broadcasts a message to all other nodes. */
   send(text: string): void;
-  /** Calls `listener` with every text that others say; returns a function that ends it. */
+  /** Calls `listener` with each message from other nodes. Returns a function that removes the listener. */
   receive(listener: (text: string) => void): () => void;
 }
 

@@ -182,9 +182,11 @@ class Exchange {
   #add(other: string, number: number, link: MessageLink): void {
     const life = new AbortController();
     this.#links.set(key(other, number), { link, life });
-    whenHolderGone(lockName(other), life.signal, () => link.lost('the tab is gone')).catch(() => {
-      // Aborted: the link ended by itself.
-    });
+    whenHolderGone(lockName(other), life.signal, () => link.lost('the tab was closed')).catch(
+      () => {
+        // Aborted: the link ended by itself.
+      },
+    );
   }
 
   #post(to: string, link: number, dialler: boolean, body: TabMessage['body']): void {

@@ -3,10 +3,11 @@ import type { NodeStorage } from '../../../node/recovery/recover.ts';
 import type { Platform } from '../../../platform/contract.ts';
 import type { SyncMode } from '../../../storage/contract.ts';
 
-/** A place for a node's data, as plain data: it may be sent to a worker. */
+/** Identifies a node's storage in a browser. Create it with `opfs`, `indexedDb` or `memory`. */
 export interface BrowserStorage {
+  /** The storage backend. */
   readonly kind: 'opfs' | 'indexeddb' | 'memory';
-  /** Names the place within its origin. */
+  /** Identifies the storage within its origin: at most 64 letters, digits, dots, dashes and underscores. */
   readonly name: string;
 }
 

@@ -9,8 +9,8 @@ export function idbFailed(label: string, error: unknown): QuorliteError {
   return new QuorliteError('STORAGE_FAILED', `${label}: ${message}`, {
     outcome: 'unknown',
     hint: full
-      ? "the browser's quota is full: free space, or ask for persistent storage; nothing acknowledged is lost"
-      : "the browser's storage failed: load the page again",
+      ? "the browser's quota is full: free some space or request persistent storage; no acknowledged write is lost"
+      : "the browser's storage failed: reload the page",
     cause: error,
   });
 }

@@ -6,17 +6,26 @@ import { QuorliteError } from '../../../wire/error.ts';
 import type { BrowserStorage } from './contract.ts';
 import { forgetPlace } from './noted-places.ts';
 
-/** Files of the origin's own, with a database larger than memory. Only in workers; `startNode` makes one. */
+/**
+ * Stores a node's data in the origin private file system (OPFS). The database may be larger than memory. The node must
+ * run in a worker, which `startNode` creates by default.
+ *
+ * @example
+ * const node = await startNode({ storage: opfs('notes') });
+ */
 export function opfs(name: string = 'node-1'): BrowserStorage {
   return { kind: 'opfs', name };
 }
 
-/** IndexedDB, for pages and for browsers without such files. All pages of the database are in memory. */
+/**
+ * Stores a node's data in IndexedDB, which also works outside workers and without OPFS. The whole database is also held
+ * in memory.
+ */
 export function indexedDb(name: string = 'node-1'): BrowserStorage {
   return { kind: 'indexeddb', name };
 }
 
-/** Nothing outlives the page. */
+/** Keeps a node's data in memory only. It is lost when the tab closes or reloads. */
 export function memory(name: string = 'node-1'): BrowserStorage {
   return { kind: 'memory', name };
 }
@@ -56,8 +65,8 @@ export function storageName(id: number): string {
 }
 
 /**
- * Removes a storage with all its data. The node must be shut down in all tabs: rejects with `CONFIG_INVALID` while one of
- * them has it.
+ * Deletes a storage and all its data. Shut the node down in all tabs first: the call rejects with `CONFIG_INVALID`
+ * while any tab uses the storage.
  *
  * @example
  * await removeBrowserStorage(opfs('notes'));
@@ -75,10 +84,14 @@ export async function removeBrowserStorage(storage: BrowserStorage): Promise<voi
     });
   } catch (error) {
     if (isOurs) throw error;
-    throw new QuorliteError('CONFIG_INVALID', `a node still has the storage '${storage.name}'`, {
-      hint: 'call node.shutdown() in all tabs and workers first, or close them',
-      cause: error,
-    });
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      `a node is still using the storage '${storage.name}'`,
+      {
+        hint: 'call node.shutdown() in all tabs and workers first, or close them',
+        cause: error,
+      },
+    );
   }
 }
 

@@ -18,8 +18,8 @@ function canUseOpfs(): boolean {
 
 function privateFiles(): Promise<FileSystemDirectoryHandle> {
   return navigator.storage.getDirectory().catch((cause) => {
-    throw new QuorliteError('STORAGE_FAILED', `this browser gives no files: ${cause}`, {
-      hint: 'private windows of some browsers have none: use indexedDb()',
+    throw new QuorliteError('STORAGE_FAILED', `this browser denies access to OPFS: ${cause}`, {
+      hint: 'some browsers disable OPFS in private windows: use indexedDb()',
       cause,
     });
   });
@@ -32,8 +32,8 @@ export async function openOpfs(
   platform: Platform,
 ): Promise<OpenedStorage> {
   if (!canUseOpfs()) {
-    throw new QuorliteError('NOT_SUPPORTED', 'there are no files with synchronous access here', {
-      hint: 'only workers have them, and not in every browser: leave inWorker away, or use indexedDb()',
+    throw new QuorliteError('NOT_SUPPORTED', 'synchronous OPFS access is not available here', {
+      hint: 'it needs a worker and browser support: remove the inWorker option, or use indexedDb()',
     });
   }
   const { clock, timers, entropy } = platform;

@@ -81,7 +81,7 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
     post({ type: 'start', config: plain, links: config.links?.suffix ?? null });
   } catch (cause) {
     worker.terminate();
-    const problem = 'the configuration has something in it that cannot be sent to a worker';
+    const problem = 'the configuration contains a value that cannot be sent to a worker';
     throw new QuorliteError('CONFIG_INVALID', problem, { cause });
   }
   return {
@@ -118,7 +118,7 @@ function notLoaded(script: string | URL | undefined): QuorliteError {
   const url = new URL(script ?? 'worker.js', script === undefined ? here : location.href);
   return new QuorliteError('STORAGE_FAILED', `the node's worker cannot be loaded from ${url}`, {
     hint:
-      'where a bundler does not take it along (esbuild does not), copy node_modules/quorlite/dist/browser to /quorlite, ' +
+      'if your bundler does not emit the worker (esbuild does not), copy node_modules/quorlite/dist/browser to /quorlite, ' +
       "and start the node with worker: '/quorlite/worker.js'",
   });
 }
@@ -128,7 +128,7 @@ function sendable(config: BrowserNodeConfig): BrowserNodeConfig {
   for (const key of ['engine', 'log'] as const) {
     if (typeof config[key] !== 'object') continue;
     throw configError(key, 'is an object, which cannot be sent to a worker', {
-      hint: 'start the node inside a worker of your own, or in this page with inWorker: false',
+      hint: 'start the node in your own worker, or in this page with inWorker: false',
     });
   }
   const { wasm, worker: _, inWorker: __, links: ___, ...rest } = config;

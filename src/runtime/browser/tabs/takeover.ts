@@ -178,9 +178,9 @@ const WAITS = Symbol('waits');
 /** The node's files are gone, and everything else that the site had stored. */
 class DataCleared extends QuorliteError {
   constructor() {
-    super('STORAGE_FAILED', "the site's data was cleared, and the node's with it", {
+    super('STORAGE_FAILED', "the site's data was cleared, including the database", {
       outcome: 'unknown',
-      hint: 'load the page again: the node starts with an empty database',
+      hint: 'reload the page: the node starts with an empty database',
     });
   }
 }

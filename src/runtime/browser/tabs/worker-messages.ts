@@ -28,9 +28,11 @@ export type FromWorker =
       readonly again: Again | null;
     };
 
-/** The whole database in a few digits, equal on all replicas at an index. */
+/** A hash of the whole database. All replicas have the same hash at the same log index. */
 export interface DatabaseHash {
+  /** The log index at which the hash was computed. */
   readonly index: number;
+  /** The hash of all database pages. */
   readonly hash: string;
 }
 
