@@ -11,23 +11,29 @@ import type { TransactionMode } from '../wire/transaction-steps.ts';
 import type { SqlInput, SqlValue } from '../wire/value.ts';
 import { withoutLimit } from './limited-writes.ts';
 
-/** Any client. That of `connectSql` has no transactions, streams and migrations. */
+/**
+ * Any Quorlite client. A client from `connectSql` has no interactive transactions, streams or
+ * migrations.
+ */
 export type AnyClient = Pick<SqlClient, 'execute' | 'queryRaw' | 'txn' | 'batch' | 'close'> &
   Partial<Pick<Client, 'begin' | 'stream' | 'lock' | 'migrate' | 'export'>>;
 
 /** Options of every adapter. */
 export interface StatementDefaults {
-  /** Of reads outside transactions; default `linearizable`. */
+  /** The consistency level of reads outside transactions. Default: `'linearizable'`. */
   readonly consistency?: Consistency | undefined;
-  /** Of each statement; default: the client's. */
+  /** The timeout of each statement in milliseconds. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
-  /** Lets writes run long, such as an index on a big table. */
+  /** Raises the step limit for long writes, such as indexing a large table. Default: `false`. */
   readonly slow?: boolean | undefined;
 }
 
-/** Options of the adapters that have transactions. */
+/** Options of the adapters that support interactive transactions. */
 export interface AdapterOptions extends StatementDefaults {
-  /** Default `immediate`, which waits for other writers and so meets no conflict. */
+  /**
+   * The mode of transactions. Default: `'immediate'`, which waits for other writers and therefore
+   * never conflicts.
+   */
   readonly transactionMode?: TransactionMode | undefined;
 }
 
@@ -61,14 +67,14 @@ export function checkAdapterOptions(
   freshness(options);
   if (options.timeoutMs !== undefined) createCallLimits(options.timeoutMs);
   if (MODES.includes(options.transactionMode)) return;
-  throw badRequest("transactionMode is 'immediate', 'deferred' or 'readonly'");
+  throw badRequest("transactionMode must be 'immediate', 'deferred' or 'readonly'");
 }
 
 /** The client, when it has `call`. Throws `NOT_SUPPORTED`. */
 export function having<K extends keyof AnyClient>(client: AnyClient, call: K): Pick<Client, K> {
   if (client[call] !== undefined) return client as Client;
-  throw new QuorliteError('NOT_SUPPORTED', `this client has no ${call}()`, {
-    hint: "take connect() of 'quorlite/client'",
+  throw new QuorliteError('NOT_SUPPORTED', `this client does not support ${call}()`, {
+    hint: "use connect() from 'quorlite/client'",
   });
 }
 
@@ -81,7 +87,7 @@ export class Connection implements Runner {
 
   constructor(client: AnyClient, options: AdapterOptions & { readonly minIndex?: number }) {
     if (typeof client?.queryRaw !== 'function') {
-      throw badRequest('an adapter needs a client: connect(urls), or node.client');
+      throw badRequest('an adapter needs a client: pass connect(urls) or node.client');
     }
     const { consistency, timeoutMs, slow, minIndex } = options;
     const asArrays = { consistency, timeoutMs, slow, minIndex, format: 'arrays' } as const;
@@ -170,7 +176,10 @@ export class OpenTransaction implements Runner {
   }
 }
 
-/** A client, which stays its owner's to close; or a function that makes one, which the ORM closes when it ends. */
+/**
+ * A client, which you close yourself, or a function that creates a client, which the ORM closes
+ * when it shuts down.
+ */
 export type ClientSource = AnyClient | (() => AnyClient | Promise<AnyClient>);
 
 /** The connection to a source, and what ends it. */

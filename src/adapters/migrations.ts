@@ -18,11 +18,13 @@ const PREFIXED = 3;
 
 /** A migration file. */
 export interface MigrationFile {
+  /** The unique name under which the migration is recorded. */
   readonly name: string;
+  /** The SQL script. It must not contain BEGIN or COMMIT. */
   readonly sql: string;
 }
 
-/** What `migrate` did. */
+/** The result of an adapter's `migrate`. */
 export interface Migrated {
   /** Names of the files that this call applied. */
   readonly applied: readonly string[];
@@ -105,7 +107,10 @@ async function rowsOf(
   }
 }
 
-/** Where the files of Prisma or wrangler are: in a folder, or, where there are no folders, in a list in their order. */
+/**
+ * The migrations of Prisma or Wrangler: a directory, or an ordered list for runtimes without a file
+ * system. `timeoutMs` applies to each file and defaults to 10 minutes.
+ */
 export type MigrationSource = CallOptions &
   ({ readonly migrationsFolder: string } | { readonly migrations: readonly MigrationFile[] });
 
@@ -130,5 +135,5 @@ export function filesOf(
     throw badRequest('migrate needs { migrationsFolder } or { migrations: [{ name, sql }] }');
   }
   if (new Set(files.map(({ name }) => name)).size === files.length) return files;
-  throw badRequest('two migrations have one name');
+  throw badRequest('two migrations have the same name');
 }

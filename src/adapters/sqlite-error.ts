@@ -4,16 +4,24 @@ import type { Outcome, QuorliteError } from '../wire/error.ts';
 
 const BUSY_SNAPSHOT = 517;
 
-/** A failed statement or commit. `cause` is the client's own error. */
+/** The error of a failed statement or commit in the Drizzle and Kysely adapters. */
 export class SqliteError extends Error {
+  /** Always `'SqliteError'`. */
   override readonly name = 'SqliteError';
-  /** SQLite's extended name. What SQLite has no name for keeps the client's code, such as `NO_QUORUM`. */
+  /**
+   * SQLite's extended error name, such as `SQLITE_CONSTRAINT_UNIQUE`. Errors without a SQLite
+   * equivalent keep their Quorlite code, such as `NO_QUORUM`.
+   */
   readonly code: string;
-  /** SQLite's extended number, such as 2067. */
+  /** SQLite's extended error number, such as 2067. */
   readonly rawCode: number | undefined;
+  /** The violated constraint, if any. */
   readonly constraint: Constraint | undefined;
+  /** Whether the write was applied. */
   readonly outcome: Outcome;
+  /** Whether the same call may succeed later. */
   readonly retryable: boolean;
+  /** The original error of the client. */
   declare readonly cause: QuorliteError;
 
   constructor(cause: QuorliteError) {

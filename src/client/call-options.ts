@@ -37,9 +37,10 @@ export function statementText(
 ): { readonly sql: string; readonly params: Params | undefined } {
   if (typeof sql === 'string') return { sql, params };
   if (typeof sql !== 'object' || sql === null || typeof sql.sql !== 'string') {
-    throw badRequest('SQL must be a string or made by the sql tag');
+    throw badRequest('SQL must be a string or a sql`...` template');
   }
-  if (params !== undefined) throw badRequest('SQL of the sql tag brings its own parameters');
+  if (params !== undefined)
+    throw badRequest('a sql`...` template has its own parameters: do not pass params');
   return { sql: sql.sql, params: sql.params };
 }
 
@@ -62,7 +63,7 @@ export function freshness(options: FreshnessOptions | undefined): Freshness {
   const { consistency = 'linearizable', minIndex } = options;
   checkConsistency(consistency);
   if (minIndex !== undefined && !(Number.isSafeInteger(minIndex) && minIndex >= 0)) {
-    throw badRequest('minIndex must be an index of the log');
+    throw badRequest('minIndex must be a log index (a non-negative integer)');
   }
   return { consistency, minIndex };
 }
@@ -76,13 +77,13 @@ function checkConsistency(consistency: Consistency): void {
   }
   const lag = typeof consistency === 'object' ? consistency?.maxLagMs : undefined;
   if (typeof lag === 'number' && lag >= 0) return;
-  throw badRequest("consistency is 'linearizable', 'session', 'stale' or { maxLagMs: n }");
+  throw badRequest("consistency must be 'linearizable', 'session', 'stale' or { maxLagMs: n }");
 }
 
 /** Refuses what is no number of a node: `BAD_REQUEST`. */
 export function checkMember(id: number): void {
   if (Number.isSafeInteger(id) && id > 0) return;
-  throw badRequest('the number of a node is a positive integer');
+  throw badRequest('a node id must be a positive integer');
 }
 
 /** Refuses what is no address of a node: `BAD_REQUEST`. */
@@ -96,5 +97,5 @@ export function checkOptions(what: string, options: unknown, names: readonly str
   if (options === undefined) return;
   const isKnown = (name: string): boolean => names.includes(name);
   if (typeof options === 'object' && Object.keys(options ?? {}).every(isKnown)) return;
-  throw badRequest(`${what} takes the options { ${names.join(', ')} }`);
+  throw badRequest(`${what} accepts only the options { ${names.join(', ')} }`);
 }

@@ -15,13 +15,13 @@ export function checkStatements(
 ): readonly Statement[] {
   const statements = Array.isArray(given) ? given.map(ofPart) : null;
   if (statements === null || !areTexts(statements.map((one) => one?.sql))) {
-    throw badRequest('txn takes [{ sql, params?, many?, expect? }]');
+    throw badRequest('txn expects [{ sql, params?, many?, expect? }]');
   }
   for (const one of statements) {
     for (const [name, count] of Object.entries(one.expect ?? {})) {
       const known = (EXPECTATIONS as readonly string[]).includes(name);
       if (!known || !(count === undefined || isWhole(count))) {
-        throw badRequest(`expect takes numbers as ${EXPECTATIONS}`);
+        throw badRequest(`expect accepts only non-negative integers for ${EXPECTATIONS}`);
       }
     }
   }
@@ -39,23 +39,23 @@ function ofPart(one: Statement, position: number): Statement {
 /** Throws `BAD_REQUEST`. */
 export function checkGuard(guard: Guard | undefined): void {
   if (guard === undefined || (isWhole(guard?.index) && areTexts(guard.tables))) return;
-  throw badRequest('guard takes { index, tables }');
+  throw badRequest('guard must be { index, tables }');
 }
 
 /** Throws `BAD_REQUEST`; `NOT_SUPPORTED` for a folder, which only some runtimes can read. */
 export function checkMigrations(migrations: readonly Migration[] | string): readonly Migration[] {
   if (typeof migrations === 'string') {
-    throw new QuorliteError('NOT_SUPPORTED', 'migrate takes no folder');
+    throw new QuorliteError('NOT_SUPPORTED', 'migrate cannot read a directory here: pass an array');
   }
   const isOne = (one: Migration): boolean => isWhole(one?.id) && areTexts([one.name, one.sql]);
   if (Array.isArray(migrations) && migrations.every(isOne)) return migrations;
-  throw badRequest('migrate takes [{ id, name, sql }]');
+  throw badRequest('migrate expects [{ id, name, sql }]');
 }
 
 /** Throws `BAD_REQUEST`: text would be read as a number. */
 export function checkSettings(patch: { readonly [name: string]: number }): void {
   if (Object.values(patch).every((value) => typeof value === 'number')) return;
-  throw badRequest('settings takes numbers');
+  throw badRequest('settings must be numbers');
 }
 
 function isWhole(value: unknown): boolean {

@@ -123,12 +123,12 @@ describe('connect', () => {
   });
 
   test.each([
-    [{ tokn: 'x' }, "there is no option 'tokn'; did you mean token?"],
-    [{ timeout: 5 }, "there is no option 'timeout'; did you mean timeoutMs?"],
-    [{ consistency: 'stale' }, "there is no option 'consistency'"],
-    [{ limits: { call: 5 } }, "there is no option 'limits.call'; did you mean calls?"],
-    [{ integers: 'bigints' }, "integers is 'auto', 'number' or 'bigint'"],
-    ['token', 'options are an object'],
+    [{ tokn: 'x' }, "unknown option 'tokn'; did you mean token?"],
+    [{ timeout: 5 }, "unknown option 'timeout'; did you mean timeoutMs?"],
+    [{ consistency: 'stale' }, "unknown option 'consistency'"],
+    [{ limits: { call: 5 } }, "unknown option 'limits.call'; did you mean calls?"],
+    [{ integers: 'bigints' }, "integers must be 'auto', 'number' or 'bigint'"],
+    ['token', 'options must be an object'],
   ])('refuses %j', (options, message) => {
     expect(() => connect('http://127.0.0.1:1', options as ConnectOptions)).toThrow(message);
   });

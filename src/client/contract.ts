@@ -40,116 +40,193 @@ import type {
 
 export type * from './statements.ts';
 
-/** What an export holds, how it is written, and how fresh it is. */
+/** Options of `export`: the tables, the file format and the read consistency. */
 export interface ExportOptions extends ExportForm, FreshnessOptions {}
 
 /** Options of `txn`. */
 export interface TxnOptions extends ExecuteOptions {
+  /**
+   * Fails the transaction with `CONFLICT` if one of `tables` changed after the log index `index`.
+   */
   readonly guard?: Guard | undefined;
-  /** Fails with `LOCK_LOST` unless the lock is held when the transaction takes effect. */
+  /** Fails the transaction with `LOCK_LOST` unless this lock is still held when it is applied. */
   readonly lock?: HeldLock | undefined;
 }
 
 /** Options of `batch`. */
 export interface BatchOptions extends ExecuteOptions {
-  /** All or nothing (default); false lets each statement stand alone. */
+  /**
+   * With `true` (default), the statements are applied all or nothing. With `false`, each statement
+   * succeeds or fails separately.
+   */
   readonly atomic?: boolean | undefined;
 }
 
-/** How fresh an answer must be. */
+/** Options that set the consistency of a read. */
 export interface FreshnessOptions extends CallOptions {
-  /** Default `linearizable`. */
+  /** The read consistency level. Default: `'linearizable'`. */
   readonly consistency?: Consistency | undefined;
+  /**
+   * Makes the read wait until the node has applied this log index, such as the `index` of another
+   * client's write. Use it with `'session'`; `'stale'` reads do not wait.
+   */
   readonly minIndex?: number | undefined;
 }
 
-/** Options of reads. */
+/** Options of every read. */
 export interface ReadOptions extends FreshnessOptions {
+  /** How integers are returned. Default: the client's setting. */
   readonly integers?: IntegerMode | undefined;
 }
 
-/** Options of queries. */
+/** Options of `query` and its variants. */
 export interface QueryOptions extends ReadOptions, DecodeOptions {
-  /** Keeps the rows in the client's query cache, and takes them from there for as long as their tables do not change. */
+  /**
+   * Stores the result in the client's query cache, and reuses it until one of its tables changes.
+   * Default: `false`, unless the cache is configured with `byDefault`.
+   */
   readonly cache?: CacheChoice | undefined;
 }
 
-/** Options of `live`. `consistency`, `minIndex` and `timeoutMs` are those of the first rows; `signal` ends the loop with `ABORTED`. */
+/**
+ * Options of `live`. `consistency`, `minIndex` and `timeoutMs` apply to the first result. Aborting
+ * `signal` makes the loop throw `ABORTED`.
+ */
 export interface LiveOptions extends ReadOptions, FollowOptions, DecodeOptions {}
 
 /** Options of `run`. */
 export interface RunOptions extends ExecuteOptions, FreshnessOptions {}
 
-/** What `run` did. */
+/** The result of `run`. */
 export interface RunResult<T = Row> extends ExecuteResult<T> {
-  /** It went through the log. Else `index` is the one that the read saw. */
+  /** Whether the statement ran as a write. If false, `index` is the log index that the read saw. */
   readonly wrote: boolean;
 }
 
-/** What became of each statement of a batch; errors stand among the results only with `atomic: false`. */
+/** The result of `batch`. */
 export interface BatchResult<T = Row> {
+  /** One result per statement, in order. Errors appear here only with `atomic: false`. */
   readonly results: readonly (ExecuteResult<T> | { readonly error: Error })[];
+  /** The log index of the write. */
   readonly index: number;
 }
 
 /**
- * Reads and buffered writes inside `transaction`. A read of a table that a write before it changes is refused with
- * `BAD_REQUEST`: it could not see the change.
+ * The argument of the callback of {@link Client.transaction}. Reads run immediately; writes are
+ * buffered until the commit. Reading a table that an earlier buffered write changes fails with
+ * `BAD_REQUEST`, because the read could not see the change.
  */
 export interface Transaction {
+  /** Returns all rows of a query. */
   query<T = Row>(sql: Query<T>, params?: Params): Promise<T[]>;
+  /** Returns the only row. Rejects with `NO_ROWS` or `TOO_MANY_ROWS`. */
   queryOne<T = Row>(sql: Query<T>, params?: Params): Promise<T>;
+  /** Returns the only row, or `undefined` if there is none. Rejects with `TOO_MANY_ROWS`. */
   queryOptional<T = Row>(sql: Query<T>, params?: Params): Promise<T | undefined>;
-  /** Buffered; runs at commit. */
+  /** Buffers a write, which runs at the commit. Its result is not available. */
   execute(sql: string | Sql, params?: Params): void;
 }
 
 /**
- * A cluster as an application sees it; the same inside a node (`node.client`) and outside (`connect`). Calls reject with
- * `QuorliteError`, whose `outcome` says what is known of a write that failed.
+ * A connection to a Quorlite cluster. `connect()` and `node.client` return the same interface.
  *
- * People who come from hiqlite find `query_map` and `query_as` as `query`, and `execute_returning` as `execute`.
+ * Calls reject with {@link QuorliteError}. For a failed write, its `outcome` reports whether the
+ * write was applied. The client retries writes across failovers, and the cluster applies each write
+ * at most once.
+ *
+ * Four methods run several statements in one transaction:
+ *
+ * - `txn`: a list of statements with parameters. Use it whenever the statements are known in
+ *   advance.
+ * - `batch`: a SQL script without parameters, such as a schema.
+ * - `begin`: an interactive transaction. Use it when your code needs the result of a write before
+ *   it continues, or needs savepoints. It blocks other writers while it holds the write lock.
+ * - `transaction`: an optimistic read-then-write callback. Use it when reads decide what to write
+ *   and the callback can safely run again. It takes no lock, and cannot read its own writes.
  *
  * @example
  * await db.execute('INSERT INTO users (name) VALUES (?)', ['ada']);
  * const users = await db.query<User>('SELECT * FROM users');
  */
 export interface Client extends ChangeFeed, Topics {
+  /** Runs one write, and returns the rows of `RETURNING` as arrays. */
   execute(
     sql: string | Sql,
     params: Params | undefined,
     options: AsArrays<ExecuteOptions>,
   ): Promise<ExecuteResult<SqlValue[]>>;
+  /**
+   * Runs one write statement in its own transaction. Resolves when the write is committed on a
+   * majority of the voters. The result contains the rows of a `RETURNING` clause.
+   *
+   * @example
+   * const { lastInsertRowid } = await db.execute('INSERT INTO users (name) VALUES (?)', ['ada']);
+   * const { rows } = await db.execute(sql`DELETE FROM users WHERE id = ${7} RETURNING name`);
+   */
   execute<T = Row>(
     sql: Query<T>,
     params?: Params,
     options?: ExecuteOptions,
   ): Promise<ExecuteResult<T>>;
+  /**
+   * Runs one read-only statement and returns all rows as objects. The read is linearizable unless
+   * `consistency` selects another level.
+   *
+   * A statement that writes fails with `SQL_READ_ONLY`. A result above `limits.maxReadRows` or
+   * `limits.maxReadBytes` fails with `RESULT_TOO_LARGE`; use `stream` for large results.
+   *
+   * @example
+   * const adults = await db.query<User>('SELECT * FROM users WHERE age >= ?', [18]);
+   * const posts = await db.query('SELECT * FROM posts', [], { consistency: 'stale' });
+   */
   query<T = Row>(sql: Query<T>, params?: Params, options?: QueryOptions): Promise<T[]>;
-  /** Exactly one row, else `NO_ROWS` or `TOO_MANY_ROWS`. */
+  /**
+   * Returns the only row of a query. Rejects with `NO_ROWS` or `TOO_MANY_ROWS`.
+   *
+   * @example
+   * const user = await db.queryOne<User>('SELECT * FROM users WHERE id = :id', { id: 7 });
+   */
   queryOne<T = Row>(sql: Query<T>, params?: Params, options?: QueryOptions): Promise<T>;
-  /** One row or none, else `TOO_MANY_ROWS`. */
+  /**
+   * Returns the only row of a query, or `undefined` if there is none. Rejects with `TOO_MANY_ROWS`.
+   */
   queryOptional<T = Row>(
     sql: Query<T>,
     params?: Params,
     options?: QueryOptions,
   ): Promise<T | undefined>;
-  /** The first column of exactly one row, else `NO_ROWS` or `TOO_MANY_ROWS`. */
+  /**
+   * Returns the first column of the only row. Rejects with `NO_ROWS` or `TOO_MANY_ROWS`.
+   *
+   * @example
+   * const count = await db.queryValue<number>('SELECT count(*) FROM users');
+   */
   queryValue<T = SqlValue>(sql: string | Sql, params?: Params, options?: QueryOptions): Promise<T>;
-  /** The first column of all rows. */
+  /** Returns the first column of every row. */
   queryColumn<T = SqlValue>(
     sql: string | Sql,
     params?: Params,
     options?: QueryOptions,
   ): Promise<T[]>;
-  /** Any one statement: as a read if it only reads, else as a write. */
+  /** Runs one statement of any kind, and returns its rows as arrays. */
   run(
     sql: string | Sql,
     params: Params | undefined,
     options: AsArrays<RunOptions>,
   ): Promise<RunResult<SqlValue[]>>;
+  /**
+   * Runs one statement of any kind: as a read if it only reads, and as a write otherwise. Use it
+   * when you do not know the statement in advance.
+   *
+   * @example
+   * const { wrote, rows, rowsAffected } = await db.run(statement);
+   */
   run<T = Row>(sql: Query<T>, params?: Params, options?: RunOptions): Promise<RunResult<T>>;
-  /** Columns, rows as arrays and the index, as they came. */
+  /**
+   * Runs a query and returns its rows as arrays, so columns may share a name. The result also
+   * contains the column names and declared types, the log index that the read saw, and `lagMs`, an
+   * upper bound of the node's replication lag (null if unknown).
+   */
   queryRaw(
     sql: string | Sql,
     params?: Params,
@@ -160,37 +237,65 @@ export interface Client extends ChangeFeed, Topics {
     index: number;
     lagMs: number | null;
   }>;
-  /** Rows as they come; stops the read when the loop is left. */
+  /**
+   * Runs a query and yields its rows one by one, with backpressure and without a limit on the size
+   * of the result. All rows come from one snapshot. Leaving the loop cancels the query.
+   *
+   * @example
+   * for await (const user of db.stream<User>('SELECT * FROM users')) console.log(user.name);
+   */
   stream<T = Row>(
     sql: Query<T>,
     params?: Params,
     options?: ReadOptions & DecodeOptions,
   ): AsyncIterable<T>;
-  /**
-   * The rows of a query, and again whenever they have changed. The loop goes on over failures of nodes; a slow one skips results.
-   *
-   * @example
-   * for await (const rows of db.live<Todo>('SELECT * FROM todos', [], { key: 'id' })) render(rows);
-   */
+  /** Starts a live query whose rows are arrays. */
   live(
     sql: string | Sql,
     params: Params | undefined,
     options: AsArrays<LiveOptions>,
   ): LiveQuery<SqlValue[]>;
+  /**
+   * Starts a live query, which yields the rows of a query now and again whenever they change. It
+   * continues across node failures. A slow consumer skips intermediate results.
+   *
+   * @example
+   * for await (const rows of db.live<Todo>('SELECT * FROM todos', [], { key: 'id' })) render(rows);
+   */
   live<T = Row>(sql: Query<T>, params?: Params, options?: LiveOptions): LiveQuery<T>;
-  /** Options and statistics of what queries with `cache` keep. */
+  /** Configuration and statistics of the cache that the `cache` option of queries uses. */
   readonly queryCache: QueryCache;
-  /** All or nothing; results in the order of the statements. Counters and entries of caches among them answer a row. */
+  /** Runs a list of statements atomically, and returns their rows as arrays. */
   txn(
     statements: readonly (Statement | Sql | ModulePart)[],
     options: AsArrays<TxnOptions>,
   ): Promise<ExecuteResult<SqlValue[]>[]>;
+  /**
+   * Runs a list of statements atomically, in one round trip, and returns their results in order.
+   * Prefer it to `begin` and `transaction` whenever the statements are known in advance.
+   *
+   * Each statement sees the changes of earlier ones. {@link ref} passes a returned value to a later
+   * statement, and `expect` rolls the transaction back if a row count is wrong. The list may also
+   * contain operations on counters, caches and topics; those on counters and caches return a row.
+   *
+   * @example
+   * await db.txn([
+   *   { sql: 'UPDATE stock SET n = n - 1 WHERE sku = ? AND n > 0', params: ['A-1'], expect: { rowsAffected: 1 } },
+   *   sql`INSERT INTO orders (sku) VALUES (${'A-1'})`,
+   * ]);
+   */
   txn(
     statements: readonly (Statement | Sql | ModulePart)[],
     options?: TxnOptions,
   ): Promise<ExecuteResult[]>;
   /**
-   * Begins a transaction by SQLite's rules: statements answer at once, and other writes wait while it holds the write lock.
+   * Begins an interactive transaction, as `BEGIN` does in SQLite. Each statement returns its result
+   * immediately and sees the transaction's earlier writes. Use it when your code needs the result
+   * of a write before it continues, or needs savepoints; otherwise prefer `txn`.
+   *
+   * Other SQL writes wait while the transaction holds the cluster's write lock, so keep it short,
+   * and write through `tx`, not through `db`. By default it is rolled back after 5 s idle or 30 s
+   * in total.
    *
    * @example
    * await using tx = await db.begin();
@@ -199,30 +304,70 @@ export interface Client extends ChangeFeed, Topics {
    * await tx.commit();
    */
   begin(options?: BeginOptions): Promise<InteractiveTransaction>;
-  /** Reads one snapshot, buffers writes, commits with a guard; a `CONFLICT` runs `body` again, a bounded number of times. */
+  /**
+   * Runs `body` as an optimistic transaction and returns its result. Use it when reads decide what
+   * to write and you do not want to block other writers.
+   *
+   * Writes are buffered and applied atomically when `body` returns. They return no result, and
+   * `body` cannot read them; use `begin` for that. If a table that `body` read has changed by the
+   * commit, `body` runs again, so it must have no other side effects. After 10 attempts, or when
+   * `timeoutMs` leaves no time for another, the call rejects with `CONFLICT`.
+   *
+   * @example
+   * await db.transaction(async (tx) => {
+   *   const { credits } = await tx.queryOne<User>('SELECT * FROM users WHERE id = ?', [7]);
+   *   if (credits >= 3) tx.execute('UPDATE users SET credits = ? WHERE id = ?', [credits - 3, 7]);
+   * });
+   */
   transaction<T>(
     body: (tx: Transaction) => Promise<T>,
     options?: WriteOptions & DecodeOptions,
   ): Promise<T>;
+  /** Runs a SQL script, and returns its rows as arrays. */
   batch(sql: string, options: AsArrays<BatchOptions>): Promise<BatchResult<SqlValue[]>>;
+  /**
+   * Runs a SQL script: statements separated by semicolons, without parameters. The script is atomic
+   * unless `atomic` is false. Use it for schemas and SQL files; use `txn` for statements with
+   * parameters.
+   *
+   * @example
+   * await db.batch(`
+   *   CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT NOT NULL);
+   *   CREATE INDEX users_by_name ON users (name);
+   * `);
+   */
   batch(sql: string, options?: BatchOptions): Promise<BatchResult>;
   /**
-   * Applies the migrations that are new, in the order of their ids. On Node, Deno and Bun also from a folder, given as its
-   * path: files named `1_create_users.sql`.
+   * Applies the pending migrations in the order of their ids, each once per cluster. Returns the
+   * migrations that this call applied and the current id. Rejects with `MIGRATION_MISMATCH` if an
+   * applied migration has changed.
+   *
+   * On Node.js, Deno and Bun, `migrations` may be the path of a directory with files named like
+   * `1_create_users.sql`.
+   *
+   * @example
+   * await db.migrate([{ id: 1, name: 'users', sql: 'CREATE TABLE users (id INTEGER PRIMARY KEY)' }]);
+   * await db.migrate('./migrations');
    */
   migrate(
     migrations: readonly Migration[] | string,
     options?: CallOptions,
   ): Promise<{ applied: readonly { id: number; name: string }[]; current: number }>;
+  /** Manages webhooks, which post the change feed to a URL. */
   readonly webhooks: Webhooks;
-  /** Tokens with rights, for admins. */
+  /** Creates, lists and revokes access tokens. Requires admin rights. */
   readonly tokens: Tokens;
-  /** Takes, lists and downloads backups; for admins. */
+  /** Creates, lists, verifies and restores backups. Requires admin rights. */
   readonly backups: Backups;
-  /** The counter with a name. */
+  /**
+   * Returns a handle for the replicated counter `name`.
+   *
+   * @example
+   * await db.counter('visits').add(1);
+   */
   counter(name: string): Counter;
   /**
-   * Counters by their names, up to 100 unless `limit` says otherwise.
+   * Lists counters in name order, at most `limit` (default 100) per call.
    *
    * @example
    * const tries = await db.counters({ prefix: 'tries:' });
@@ -230,90 +375,151 @@ export interface Client extends ChangeFeed, Topics {
    */
   counters(options?: ListOptions & ReadOptions): Promise<CounterEntry[]>;
   /**
-   * The cache with a name. `T` is what its values are: bytes, or what JSON can hold.
+   * Returns a handle for the replicated key-value cache `name`. `T` is the type of its values:
+   * bytes, or anything that JSON can represent.
    *
    * @example
    * await db.cache<Session>('sessions').set(id, { user: 7 }, { ttlMs: 3_600_000 });
    */
   cache<T = unknown>(name: string, options?: CacheOptions): Cache<T>;
   /**
-   * Waits for a lock, which one client in the cluster holds at a time, in the order in which they asked. It is renewed until it is
-   * released; when its holder dies, the next one gets it.
+   * Acquires a distributed lock. Waiters get the lock in the order of their requests. The client
+   * renews the lease until you release the lock; if the holder crashes, the lease expires and the
+   * next waiter gets the lock.
    *
    * @example
    * await using lock = await db.lock('invoice:7', { waitMs: 5_000 });
    * await db.txn([{ sql: 'UPDATE invoices SET paid = 1 WHERE id = 7' }], { lock });
    */
   lock(key: string, options?: LockOptions): Promise<Lock>;
-  /** Waits for one of so many permits: a lock that several hold at a time, each with its own token and lease. */
+  /**
+   * Acquires one of the `permits` permits of a distributed semaphore. Each holder has its own
+   * fencing token and lease.
+   */
   semaphore(key: string, permits: number, options?: LockOptions): Promise<Lock>;
   /**
-   * Leader election: of all who call this with one key, one runs `work` at a time. It has to end when the `signal` of its lock fires;
-   * whoever has lost the lead stands again. Settles as the first `work` does that ends without having lost it.
+   * Leader election: among all callers with the same `key`, one at a time runs `work`. `work` must
+   * stop when the `signal` of its lock is aborted. A caller that loses leadership campaigns again.
+   * The promise settles when `work` completes while the caller is still the leader.
+   *
+   * @example
+   * await db.lead('scheduler', (lock) => runScheduler(lock.signal));
    */
   lead<T>(key: string, work: (lock: Lock) => T | Promise<T>, options?: LeadOptions): Promise<T>;
-  /** Locks that are held, by their keys, up to 100 unless `limit` says otherwise: by whom, for how long, and who waits. */
+  /**
+   * Lists held locks in key order, with their holders, leases and waiters. Returns at most `limit`
+   * (default 100) per call.
+   */
   locks(options?: ListOptions & ReadOptions): Promise<LockEntry[]>;
+  /** The cluster settings, which are replicated to all nodes. */
   readonly settings: {
+    /** Returns all cluster settings. */
     get(options?: CallOptions): Promise<{ [name: string]: number }>;
+    /**
+     * Changes the settings named in `patch`, and returns all settings.
+     *
+     * @example
+     * await db.settings.set({ resultRows: 50_000 });
+     */
     set(
       patch: { readonly [name: string]: number },
       options?: CallOptions,
     ): Promise<{ [name: string]: number }>;
   };
+  /** Cluster membership and leadership. Changes require admin rights. */
   readonly cluster: {
+    /** Returns the status of the cluster as the responding node sees it. */
     status(options?: CallOptions): Promise<ClusterStatus>;
+    /**
+     * Adds a node as a learner, and promotes it to voter once it has caught up, unless `voter` is
+     * false.
+     *
+     * @example
+     * await db.cluster.add({ id: 4, url: 'http://10.0.0.4:4001' });
+     */
     add(
       member: { id: number; url: string; voter?: boolean },
       options?: CallOptions,
     ): Promise<ClusterStatus>;
+    /** Removes a member from the cluster. */
     remove(id: number, options?: CallOptions): Promise<ClusterStatus>;
+    /** Promotes a learner to voter. */
     promote(id: number, options?: CallOptions): Promise<ClusterStatus>;
+    /** Transfers leadership to node `to`, or by default to the most up-to-date voter. */
     transfer(to?: number, options?: CallOptions): Promise<ClusterStatus>;
   };
-  /** Takes a checkpoint on the node that answers. */
+  /** Writes a checkpoint on the responding node, and returns its log index. */
   snapshot(options?: CallOptions): Promise<{ index: number }>;
   /**
-   * The database or some tables, consistent at one index: a plain SQLite file, unless `format` says otherwise.
-   * `consistency: 'stale'` takes what the node that answers has, also without a quorum.
+   * Exports the database or selected tables, consistent at one log index. The default format is a
+   * SQLite file. With `consistency: 'stale'`, the responding node exports its local state, even
+   * without a quorum.
+   *
+   * @example
+   * await writeFile('app.sqlite', db.export());
    */
   export(options?: ExportOptions): AsyncIterable<Uint8Array>;
   /**
-   * Brings in a SQLite file, a dump, SQL, CSV or TSV: all of it, or nothing. When it breaks off, the same call goes on from there.
+   * Imports a SQLite file, a SQL dump or script, CSV or TSV, all or nothing. If the import is
+   * interrupted, repeating the call resumes it.
    *
    * @example
    * const { tables } = await db.import(createReadStream('app.db'));
    */
   import(input: ImportInput, options?: ImportOptions): Promise<ImportResult>;
-  /** Deletes what an unfinished import has loaded; false when there is none. */
+  /** Deletes the data of an unfinished import. Returns false if there is none. */
   discardImport(options?: CallOptions): Promise<boolean>;
+  /** The same as `cluster.status()`. */
   status(options?: CallOptions): Promise<ClusterStatus>;
+  /**
+   * Returns the metrics of the responding node, without those of its HTTP routes and connections.
+   */
   metrics(options?: CallOptions): Promise<readonly Metric[]>;
-  /** Resolves when the cluster can serve. */
+  /** Resolves when the cluster can serve requests. */
   ready(options?: CallOptions): Promise<void>;
+  /**
+   * Closes the client. Later calls reject with `SHUTTING_DOWN`. To stop an embedded node, call
+   * `node.shutdown()`.
+   */
   close(): Promise<void>;
 }
 
-/** The backups that the nodes are configured to write. `db.status()` says how they are doing. */
+/**
+ * Operations on the backups that the nodes are configured to write. `db.status()` reports their
+ * health.
+ */
 export interface Backups {
-  /** Takes a full copy now, and answers with the backup that holds it. Waits an hour unless `timeoutMs` is given. */
+  /**
+   * Takes a full backup now, and returns the backup that contains it. `timeoutMs` defaults to one
+   * hour.
+   */
   create(options?: CallOptions): Promise<BackupEntry>;
-  /** Resolves when every write that was acknowledged before is in the backup `name`. */
+  /**
+   * Resolves when every previously acknowledged write is in the backup. Returns the name of the
+   * backup and the log index that it has reached.
+   */
   flush(options?: CallOptions): Promise<{ readonly name: string; readonly index: number }>;
-  /** All at the configured place, also those of other clusters; the newest comes last. */
+  /**
+   * Lists all backups at the configured location, including those of other clusters, oldest first.
+   */
   list(options?: CallOptions): Promise<BackupEntry[]>;
   /**
-   * The newest copy of a backup and the log behind it, as a tar file; what is encrypted stays so.
+   * Downloads the latest full backup of `name` and the log after it as a tar file. Encrypted files
+   * stay encrypted.
    *
    * @example
    * await writeFile('backup.tar', db.backups.download(name));
    */
   download(name: string, options?: CallOptions): AsyncIterable<Uint8Array>;
-  /** A node replays a backup and compares its hash with the recorded one. Waits as long as `create`. */
+  /**
+   * Replays a backup on a node, and compares the resulting hash with the recorded one. `timeoutMs`
+   * defaults to one hour.
+   */
   verify(options?: VerifyRequest & CallOptions): Promise<Verification>;
   /**
-   * Replaces the database, counters, durable caches and topics by those of a backup, in one entry. Writes are refused while that is
-   * prepared. Waits as long as `create`.
+   * Point-in-time restore: atomically replaces the database, counters, durable caches and topics
+   * with those of a backup, and returns an undo point. Writes are rejected while the restore is
+   * being prepared. `timeoutMs` defaults to one hour.
    *
    * @example
    * const { undo } = await db.backups.restore({ at: '10m ago' });

@@ -83,6 +83,6 @@ describe('toDate', () => {
   });
 
   test.each(['', 'now', '5', '2026-13-01 00:00:00'])('%j is refused', (text) => {
-    expect(() => toDate(text)).toThrow('toDate() takes a time');
+    expect(() => toDate(text)).toThrow('toDate() expects a timestamp');
   });
 });

@@ -5,10 +5,13 @@ import type { Column } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { toDate } from './to-date.ts';
 
-/** Makes what a program wants of a stored value that is not NULL; throws when it cannot. */
+/** Converts a stored value that is not NULL. It should throw if the value has the wrong format. */
 export type Decoder = (value: NonNullable<SqlValue>) => unknown;
 
-/** `true`, or decoders by declared type in capitals, which join and replace the usual ones. */
+/**
+ * `true` enables the built-in decoders. An object maps declared types in upper case, such as
+ * `DATETIME`, to decoders that extend or replace the built-in ones.
+ */
 export type Decode = boolean | { readonly [declaredType: string]: Decoder };
 
 const date: Decoder = (value) => toDate(`${value}`);
@@ -26,12 +29,12 @@ const USUAL: Exclude<Decode, boolean> = {
 
 function boolean(value: SqlValue): boolean {
   if (/^[01]$/.test(`${value}`)) return `${value}` === '1';
-  throw badRequest('a boolean is 0 or 1');
+  throw badRequest('a boolean must be 0 or 1');
 }
 
 function uuid(value: NonNullable<SqlValue>): string {
   if (typeof value === 'string') return value;
-  if ((value as Uint8Array).length !== 16) throw badRequest('a UUID is text or 16 bytes');
+  if ((value as Uint8Array).length !== 16) throw badRequest('a UUID must be a string or 16 bytes');
   return hexOf(value as Uint8Array).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
@@ -56,10 +59,10 @@ export function decodeRows(
         return value === null || !decoders[i] ? value : decoders[i](value);
       } catch (cause) {
         const { name, decltype } = columns[i]!;
-        throw new QuorliteError('BAD_REQUEST', `a value of column "${name}" is no ${decltype}`, {
+        throw new QuorliteError('BAD_REQUEST', `cannot decode column "${name}" as ${decltype}`, {
           outcome,
           cause,
-          hint: 'pass decode: false, or a decoder of your own',
+          hint: 'pass decode: false or a custom decoder',
         });
       }
     }),

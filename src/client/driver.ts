@@ -65,7 +65,10 @@ export type DriverAdmin =
   | { readonly op: 'promote'; readonly id: number }
   | { readonly op: 'transfer'; readonly to?: number | undefined };
 
-/** A way to a cluster. */
+/**
+ * The transport between a `Client` and a node, embedded or remote. Applications do not call it
+ * directly.
+ */
 export interface Driver extends Pick<NodeService, 'peek'> {
   /** Runs a write exactly once; errors come as outcomes, also those that `operation` throws. `code`: of a module's operation. */
   write(

@@ -37,7 +37,10 @@ export function provideImporter(loader: () => Promise<Importer>): void {
 /** Throws `NOT_SUPPORTED` when nobody has provided it. */
 export async function importer(): Promise<Importer> {
   if (!load)
-    throw new QuorliteError('NOT_SUPPORTED', "a Worker needs enableImport() of 'quorlite/import'");
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      "in a Worker, call enableImport() from 'quorlite/import' first",
+    );
   return load().catch((error: unknown) => {
     throw asQuorliteError(error, 'not-applied');
   });

@@ -13,7 +13,7 @@ const REAL_TYPE = /REAL|FLOA|DOUB/i;
 /** Throws `BAD_REQUEST` for what is no mode. */
 export function checkIntegers(mode: unknown): void {
   if (mode === 'auto' || mode === 'number' || mode === 'bigint') return;
-  throw badRequest("integers is 'auto', 'number' or 'bigint'");
+  throw badRequest("integers must be 'auto', 'number' or 'bigint'");
 }
 
 /** Converts one row in place. */

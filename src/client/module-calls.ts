@@ -37,7 +37,7 @@ const UNKNOWN = /^malformed bytes: (operation|flags of)/;
 /** The error of the operation with a name, in plain words where the node is too old to know it. */
 export function told(error: QuorliteError, name: string): QuorliteError {
   if (!UNKNOWN.test(error.message)) return error;
-  const message = `${name} needs Quorlite 0.2 or newer on all nodes: the one that answered is older`;
+  const message = `${name} needs Quorlite 0.2 or newer on all nodes: the responding node is older`;
   return new QuorliteError('NOT_SUPPORTED', message, { outcome: error.outcome });
 }
 

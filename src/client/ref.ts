@@ -3,10 +3,9 @@ import { badRequest } from '../wire/error.ts';
 import type { Ref } from '../wire/value.ts';
 
 /**
- * A parameter that takes its value from row `row` of statement `statement` (from 0) of the same `txn`. The statement
- * must return rows: a SELECT, or a write with RETURNING.
- *
- * People who come from hiqlite know it as `StmtIndex(i).column(n)`.
+ * Creates a parameter whose value comes from the result of an earlier statement in the same `txn`.
+ * That statement must be a SELECT or have a RETURNING clause. `statement` and `row` are positions
+ * from 0; `column` is a name or a position.
  *
  * @example
  * await db.txn([
@@ -17,7 +16,7 @@ import type { Ref } from '../wire/value.ts';
 export function ref(statement: number, column: string | number, row: number = 0): Ref {
   const counts = typeof column === 'number' ? [statement, row, column] : [statement, row];
   if (counts.some((value) => !Number.isSafeInteger(value) || value < 0)) {
-    throw badRequest('ref() takes positions from 0');
+    throw badRequest('ref() positions must be non-negative integers');
   }
   return { $ref: { statement, column, row } };
 }

@@ -12,7 +12,7 @@ const NONE: readonly never[] = Object.freeze([]);
 export function wantsArrays(options: ExecuteOptions | undefined): boolean {
   const format = options?.format ?? 'objects';
   if (format === 'objects' || format === 'arrays') return format === 'arrays';
-  throw badRequest("format is 'objects' or 'arrays'");
+  throw badRequest("format must be 'objects' or 'arrays'");
 }
 
 /**
@@ -79,7 +79,7 @@ export function settingsOf(result: OperationResult): { [name: string]: number } 
 }
 
 function surprising({ type }: OperationResult): QuorliteError {
-  return new QuorliteError('CORRUPT', `a result of type '${type}' was not expected here`, {
+  return new QuorliteError('CORRUPT', `unexpected result type '${type}'`, {
     outcome: 'applied',
   });
 }

@@ -37,7 +37,7 @@ function ambiguous(name: string, outcome: Outcome): QuorliteError {
   const instead = outcome === 'applied' ? "format: 'arrays'" : 'queryRaw, whose rows are arrays';
   return new QuorliteError('BAD_REQUEST', `two columns are named "${name}"`, {
     outcome,
-    hint: `name them apart with AS, or take ${instead}`,
+    hint: `rename one with AS, or use ${instead}`,
   });
 }
 

@@ -4,7 +4,7 @@ import { bytesOf, ofParameter } from '../wire/input.ts';
 import type { SqlInput } from '../wire/value.ts';
 import type { Sql, TypedSql } from './contract.ts';
 
-/** What may stand in `${…}`: a value, or SQL made by this module. */
+/** What a `sql` template can interpolate: a value, or another `sql` fragment. */
 export type SqlPart = SqlInput | Sql;
 
 /** Only what this module made is spliced into text: an object out of a request body must never become SQL. */
@@ -23,18 +23,24 @@ class SqlFragment implements Sql {
   }
 }
 
-/** The tag, with helpers for what is not a value. */
+/** The type of the {@link sql} tag, with helpers for lists, identifiers and raw SQL. */
 export interface SqlTag {
   (text: TemplateStringsArray, ...parts: readonly SqlPart[]): Sql;
-  /** With the type of its rows, which calls take over. Nothing checks it against the database. */
+  /**
+   * Builds a statement. The optional `T` is its row type, which is not checked against the
+   * database.
+   */
   <T>(text: TemplateStringsArray, ...parts: readonly SqlPart[]): TypedSql<T>;
   // Calls take the first signature that fits, `ReturnType` takes the last.
   (text: TemplateStringsArray, ...parts: readonly SqlPart[]): Sql;
-  /** Parts with a separator between them, such as the values of an `IN (…)`. Needs at least one part. */
+  /**
+   * Joins values or fragments with `separator` (default `', '`), for example for `IN (…)`. Throws
+   * `BAD_REQUEST` for an empty list.
+   */
   join(parts: readonly SqlPart[], separator?: string): Sql;
-  /** A quoted name of a table or column. */
+  /** Quotes the name of a table or column. */
   identifier(name: string): Sql;
-  /** Text as it is. Never pass what a user typed. */
+  /** Inserts a string as SQL without escaping. Never pass user input: that allows SQL injection. */
   raw(text: string): Sql;
 }
 
@@ -53,7 +59,8 @@ function join(parts: readonly SqlPart[], separator: string = ', '): Sql {
 }
 
 function identifier(name: string): Sql {
-  if (name === '' || name.includes('\0')) throw badRequest('an identifier must be a name');
+  if (name === '' || name.includes('\0'))
+    throw badRequest('an identifier must not be empty or contain NUL');
   return new SqlFragment(`"${name.replaceAll('"', '""')}"`, []);
 }
 
@@ -75,17 +82,18 @@ function append(part: SqlPart, params: SqlInput[]): string {
 
 function refusal(part: unknown): string | null {
   if (Array.isArray(part)) {
-    return 'an array was interpolated; write sql.join(array) where a list belongs';
+    return 'an array was interpolated; use sql.join(array) for a list';
   }
   if (part === undefined) return 'undefined was interpolated; pass null for NULL';
   if (typeof part !== 'object' || part === null || part instanceof Date) return null;
   return bytesOf(part) === null && !('$real' in part)
-    ? 'an object was interpolated that is neither a value nor made by the sql tag'
+    ? 'an object was interpolated that is neither a SQL value nor a sql`...` fragment'
     : null;
 }
 
 /**
- * Makes SQL with parameters out of a template. Fragments nest; arrays and other objects are refused.
+ * A template tag that turns interpolated values into bound parameters, which prevents SQL
+ * injection. Fragments can be nested. Arrays, `undefined` and other objects throw `BAD_REQUEST`.
  *
  * @example
  * const adults = sql`age >= ${18}`;

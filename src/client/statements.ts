@@ -3,65 +3,88 @@ import type { Column } from '../wire/result.ts';
 import type { SqlInput, SqlValue } from '../wire/value.ts';
 import type { Decode } from './decode.ts';
 
-/** How integers come out: `auto` gives a bigint only when a number would lose digits. */
+/**
+ * How integers are returned. `auto` returns a `number`, or a `bigint` if a number would lose
+ * precision. `number` rounds such integers. `bigint` returns every integer as a `bigint`.
+ */
 export type IntegerMode = 'number' | 'bigint' | 'auto';
 
 /** Options of every call. */
 export interface CallOptions {
+  /**
+   * Cancels the call, which rejects with `ABORTED`. A write that was already sent may still be
+   * applied.
+   */
   readonly signal?: AbortSignal | undefined;
-  /** Default 10,000. */
+  /** Timeout in milliseconds, including retries. Default: the client's `timeoutMs` (10,000). */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Options of calls that give rows. */
+/** Options of calls that return rows. */
 export interface DecodeOptions {
-  /** Gives columns declared DATE, DATETIME, TIMESTAMP, JSON, BOOLEAN or UUID as what they stand for. Rows as arrays stay as stored. */
+  /**
+   * Converts values by the declared type of their column: DATE, DATETIME and TIMESTAMP to `Date`,
+   * BOOLEAN to `boolean`, JSON to the parsed value, UUID to a string. Rows in array format are not
+   * converted. Default: `false`.
+   */
   readonly decode?: Decode | undefined;
 }
 
 /** Options of writes. */
 export interface WriteOptions extends CallOptions {
-  /** Meant to run long (an index on a big table): raises the step limit. */
+  /**
+   * Raises the step limit from `hardSteps` to `slowSteps`, for a long write such as indexing a
+   * large table.
+   */
   readonly slow?: boolean | undefined;
 }
 
-/** Options of writes whose rows are wanted. */
+/** Options of writes that return rows. */
 export interface ExecuteOptions extends WriteOptions, DecodeOptions {
-  /** Rows as objects (default) or as arrays: those keep columns of one name, and the order of columns. */
+  /**
+   * Returns rows as objects (default) or as arrays. Arrays preserve column order and allow
+   * duplicate column names.
+   */
   readonly format?: 'objects' | 'arrays' | undefined;
 }
 
-/** Options that ask for rows as arrays. */
+/** The options `O` with `format: 'arrays'`. */
 export type AsArrays<O> = O & { readonly format: 'arrays' };
 
 /**
- * A row as an object, keyed by column name. A result in which two columns have one name is refused with `BAD_REQUEST`, a write
- * before it changes anything: name them apart with AS, or take arrays (`queryRaw`, `format: 'arrays'`).
+ * A row as an object, keyed by column name. A result with duplicate column names fails with
+ * `BAD_REQUEST`; a write fails before it changes anything. Rename the columns with AS, or request
+ * arrays (`queryRaw`, `format: 'arrays'`).
  */
 export type Row = { readonly [column: string]: SqlValue };
 
-/** What a write did. */
+/** The result of a write statement. */
 export interface ExecuteResult<T = Row> {
+  /** The number of rows that the statement inserted, updated or deleted. */
   readonly rowsAffected: number;
+  /** The rowid of the last inserted row. */
   readonly lastInsertRowid: number | bigint;
-  /** Rows of RETURNING, empty without. */
+  /** The rows of the `RETURNING` clause; empty if there is none. */
   readonly rows: T[];
+  /** The names and declared types of the returned columns. */
   readonly columns: readonly Column[];
-  /** Index of the log entry. */
+  /** The log index of the write. Pass it as `minIndex` to read this write from another client. */
   readonly index: number;
 }
 
-/** SQL text with its parameters, made by the `sql` tag. */
+/** A SQL statement or fragment with its parameters, created by the {@link sql} tag. */
 export interface Sql {
+  /** The SQL, with a `?` for each parameter. */
   readonly sql: string;
+  /** The parameter values, in order. */
   readonly params: readonly SqlInput[];
 }
 
-/** SQL that says what its rows are: ``sql<User>`…` ``. */
+/** SQL with a row type, written as ``sql<User>`…` ``. */
 export interface TypedSql<T> extends Sql {
-  /** For the type checker alone. */
+  /** Carries the row type for the type checker. It does not exist at run time. */
   readonly '~row'?: T;
 }
 
-/** A statement whose rows are `T`. */
+/** A statement whose rows have the type `T`. */
 export type Query<T> = string | TypedSql<T>;

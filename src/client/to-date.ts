@@ -2,8 +2,9 @@
 import { badRequest } from '../wire/error.ts';
 
 /**
- * The Date of a time as this client, CURRENT_TIMESTAMP and SQLite's date functions write it: in UTC, which `new Date` takes for
- * local time where no zone is named. Throws `BAD_REQUEST` for other text.
+ * Parses a timestamp written by this client, CURRENT_TIMESTAMP or SQLite's date functions. A
+ * timestamp without a time zone is UTC, whereas `new Date` would read it as local time. Throws
+ * `BAD_REQUEST` for other strings.
  *
  * @example
  * toDate('2026-01-02 03:04:05').toISOString(); // '2026-01-02T03:04:05.000Z'
@@ -12,5 +13,5 @@ export function toDate(text: string): Date {
   const hasZone = /(?:Z|[+-]\d\d:\d\d|^[^ T]*)$/.test(text);
   const date = new Date(hasZone ? text.replace(' ', 'T') : `${text.replace(' ', 'T')}Z`);
   if (/^[+-]?\d{4,6}-\d\d-\d\d/.test(text) && !Number.isNaN(date.getTime())) return date;
-  throw badRequest('toDate() takes a time such as 2026-01-02 03:04:05');
+  throw badRequest('toDate() expects a timestamp such as 2026-01-02 03:04:05');
 }

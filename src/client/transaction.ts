@@ -148,7 +148,7 @@ class Attempt implements Transaction {
 
   #check(): void {
     if (!this.#ended) return;
-    throw badRequest('the transaction is over; await everything inside it');
+    throw badRequest('the transaction has finished; await every call inside its callback');
   }
 
   /** What was buffered before is not in what a node can read: a read that would miss it is refused. */
@@ -160,9 +160,9 @@ class Attempt implements Transaction {
     if (table === undefined) return result;
     throw new QuorliteError(
       'BAD_REQUEST',
-      `this read cannot see what the transaction writes to ${table}: writes run when it commits`,
+      `this read cannot see the transaction's writes to ${table}: they are buffered until the commit`,
       {
-        hint: 'read before you write, or send the statements with txn, where later ones see earlier ones',
+        hint: 'read before you write, or use begin() or txn(), whose statements see earlier writes',
       },
     );
   }

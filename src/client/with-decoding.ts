@@ -20,7 +20,8 @@ const CALLS: readonly (readonly string[])[] = [
 ];
 
 /**
- * The same client, on the same connection, whose calls decode unless they say `decode: false`.
+ * Returns a client that shares the connection of `client` and uses `decode` by default. A call can
+ * opt out with `decode: false`.
  *
  * @example
  * const db = withDecoding(node.client);

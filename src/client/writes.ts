@@ -129,7 +129,7 @@ export function createWrites(
     },
     async batch<T = Row>(text: string, options?: BatchOptions) {
       const arrays = wantsArrays(options);
-      if (typeof text !== 'string') throw badRequest('batch takes SQL');
+      if (typeof text !== 'string') throw badRequest('batch expects a SQL string');
       const atomic = options?.atomic ?? true;
       return operate(
         { op: 'batch', sql: text, atomic, slow: options?.slow, distinct: !arrays },

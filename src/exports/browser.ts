@@ -1,5 +1,6 @@
 /**
- * Quorlite in browsers: what `import … from 'quorlite'` gives there, and `quorlite/browser` everywhere.
+ * `quorlite/browser`: nodes and clients in browsers. In a browser bundle, `quorlite` resolves to
+ * this.
  */
 
 export type { ConnectOptions } from '../client/remote/connect.ts';

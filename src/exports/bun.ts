@@ -1,6 +1,4 @@
-/**
- * Quorlite: a distributed SQL database for JavaScript. This is what `import … from 'quorlite'` gives on Bun.
- */
+/** `quorlite` on Bun: a distributed SQL database for JavaScript. */
 
 export type { NodeConfig } from '../config/node-config.ts';
 export { startNode } from '../runtime/bun/start-node.ts';

@@ -1,3 +1,3 @@
-/** For those who bring a `fetch` of their own: what `import … from 'quorlite/client/http'` gives. */
+/** `quorlite/client/http`: an HTTP transport that accepts a custom `fetch`. */
 
 export { type HttpOptions, overHttp } from '../client/remote/http-driver.ts';

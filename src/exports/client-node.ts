@@ -1,4 +1,6 @@
-/** The client alone where there are files and `ws`: what `import … from 'quorlite/client'` gives on Node.js, Deno and Bun. */
+/**
+ * `quorlite/client` on Node.js, Deno and Bun: the remote client, with TLS options and file access.
+ */
 
 export type { ConnectOptions } from '../client/remote/connect.ts';
 export { connect } from '../runtime/servers/connect.ts';

@@ -1,4 +1,4 @@
-/** SQL alone over plain requests, a third of the whole client: what `import … from 'quorlite/client/sql'` gives. */
+/** `quorlite/client/sql`: a small SQL-only client over HTTP. */
 
 export {
   connectSql,

@@ -1,4 +1,4 @@
-/** What `import … from 'quorlite/client'` gives in a Worker. */
+/** `quorlite/client` in a Cloudflare Worker: the remote client without the import code. */
 
 export { type ConnectOptions, connect } from '../client/remote/lean-connect.ts';
 export * from './shared-client.ts';

@@ -1,4 +1,4 @@
-/** The client alone, for every runtime: what `import … from 'quorlite/client'` gives. */
+/** `quorlite/client`: the remote client, without the database engine. */
 
 export { type ConnectOptions, connect } from '../client/remote/connect.ts';
 export * from './shared-client.ts';

@@ -1,4 +1,4 @@
-/** `quorlite/d1`: a `D1Database` over a client, and a migrator for wrangler's folder. */
+/** `quorlite/d1`: a `D1Database` backed by a client, and a migrator for Wrangler's migrations. */
 
 export { type D1Database, type D1DatabaseSession, d1 } from '../adapters/d1/database.ts';
 export type { D1Meta, D1Options } from '../adapters/d1/executor.ts';

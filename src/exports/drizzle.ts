@@ -1,4 +1,4 @@
-/** `quorlite/drizzle`: drizzle-orm over a client, and its migrator. */
+/** `quorlite/drizzle`: a driver and a migrator for Drizzle ORM. */
 
 export { type DrizzleOptions, drizzle, QuorliteDatabase } from '../adapters/drizzle/database.ts';
 export { type DrizzleMigrations, migrate } from '../adapters/drizzle/migrator.ts';

@@ -1,7 +1,10 @@
-/** `quorlite/import`: brings `db.import` and `POST /v1/import` into a Worker. Everywhere else they are loaded when they are used. */
+/** `quorlite/import`: adds data import to a Worker. Other runtimes load it on demand. */
 import { provideImporter } from '../client/importer.ts';
 
-/** Call it once, at the top of the Worker's script. */
+/**
+ * Enables `db.import` and `POST /v1/import` in a Worker. Call it once, at the top level of the
+ * script.
+ */
 export function enableImport(): void {
   provideImporter(() => import('../import/import.ts'));
 }

@@ -1,6 +1,4 @@
-/**
- * Quorlite: a distributed SQL database for JavaScript. This is what `import … from 'quorlite'` gives on Node.js.
- */
+/** `quorlite` on Node.js: a distributed SQL database for JavaScript. */
 
 export type { NodeConfig } from '../config/node-config.ts';
 export { startNode } from '../runtime/node/start-node.ts';

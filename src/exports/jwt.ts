@@ -1,4 +1,7 @@
-/** `quorlite/jwt`: JWTs for nodes in Durable Objects. Servers need no import. */
+/**
+ * `quorlite/jwt`: JWT authentication for nodes in Durable Objects. Node.js, Deno and Bun need no
+ * import.
+ */
 import { jwksVerifier } from '../api/access/credentials/jwks.ts';
 import { resolveJwt } from '../config/jwt.ts';
 import type { JwtConfig } from '../config/jwt-config.ts';
@@ -6,7 +9,8 @@ import type { JwtConfig } from '../config/jwt-config.ts';
 export type { JwtConfig };
 
 /**
- * The option `jwt` with its code. Throws `CONFIG_INVALID`.
+ * Returns a value for the `jwt` option of a node in a Worker, including the code that verifies
+ * JWTs. Throws `CONFIG_INVALID` for an invalid configuration.
  *
  * @example
  * const jwt = jwks({ jwksUrl: 'https://id.example/jwks.json', issuer: 'https://id.example', audience: 'db' });

@@ -1,7 +1,10 @@
-/** `quorlite/libsql`: lets the nodes of a Worker answer clients of libSQL. Servers need no import. */
+/** `quorlite/libsql`: adds libSQL's protocol to a Worker. Node.js, Deno and Bun need no import. */
 import { HRANA, provideProtocol } from '../api/protocols.ts';
 
-/** Call it once, at the top of the Worker's script. */
+/**
+ * Lets the nodes of a Worker serve libSQL clients (the Hrana protocol). Call it once, at the top
+ * level of the script.
+ */
 export function enableLibsql(): void {
   provideProtocol(HRANA, () => import('../api/hrana/routes.ts'));
 }

@@ -1,4 +1,4 @@
-/** `quorlite/prisma`: a driver adapter for Prisma, and a migrator for its folder. */
+/** `quorlite/prisma`: a driver adapter and a migrator for Prisma. */
 
 export type { ClientSource } from '../adapters/connection.ts';
 export type { Migrated, MigrationFile, MigrationSource } from '../adapters/migrations.ts';

@@ -1,10 +1,15 @@
-/** `quorlite/rqlite`: brings rqlite's API into a Worker, and the client of rqlite into Workers and pages. Servers load both when they are used. */
+/**
+ * `quorlite/rqlite`: rqlite's HTTP API for Workers, and the rqlite client for Workers and browsers.
+ * Node.js, Deno and Bun load both on demand.
+ */
 import { provideProtocol, RQLITE } from '../api/protocols.ts';
 
 export { connectRqlite } from '../client/rqlite/connect.ts';
 export type { RqliteOptions } from '../client/rqlite/options.ts';
 
-/** Call it once, at the top of the Worker's script. */
+/**
+ * Lets the nodes of a Worker serve rqlite's HTTP API. Call it once, at the top level of the script.
+ */
 export function enableRqlite(): void {
   provideProtocol(RQLITE, () => import('../api/rqlite/routes.ts'));
 }

@@ -1,4 +1,4 @@
-/** What every entry of the package gives: the client's types, `sql`, `ref`, `real`, `toDate`, errors, values. */
+/** Exports shared by all entry points that have a client: types, SQL helpers and errors. */
 
 export type {
   Backups,

@@ -1,4 +1,4 @@
-/** What every entry gives that can run a node. */
+/** Exports shared by the entry points for Node.js, Deno, Bun and browsers. */
 
 export type { BackupConfig } from '../config/backup-config.ts';
 export type { TlsConfig } from '../config/tls-config.ts';

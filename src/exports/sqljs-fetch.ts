@@ -1,5 +1,6 @@
 /**
- * `quorlite/sqljs` in browsers: the .wasm files are fetched from beside the engine's code while this module loads.
+ * `quorlite/sqljs` in browsers. Loading this module fetches the .wasm files next to the engine's
+ * code.
  */
 import type { Engine } from '../../wasm/engine.ts';
 import { createSqljsEngine } from '../../wasm/sqljs/engine.ts';
@@ -14,5 +15,5 @@ const [wasm, bridge, trampolines] = await Promise.all([
   compile(new URL('../../wasm/sqlite/trampolines.wasm', import.meta.url)),
 ]);
 
-/** sql.js's build of SQLite, under Quorlite's host. */
+/** The sql.js build of SQLite, for the `engine` option of a node. */
 export const sqljs: Engine = createSqljsEngine({ sqljs: wasm, bridge, trampolines });

@@ -1,14 +1,12 @@
-/**
- * `quorlite/sqljs`: the second SQL engine, as an object for `engine` in a node's configuration. All nodes of a cluster
- * run the same engine. This is the entry for runtimes that read files: Node.js, Deno, Bun.
- */
+/** `quorlite/sqljs` on Node.js, Deno and Bun: the alternative SQL engine. */
 import type { Engine } from '../../wasm/engine.ts';
 import { loadSqljsEngine } from '../../wasm/load/sqljs-node.ts';
 
 export type { Engine } from '../../wasm/engine.ts';
 
 /**
- * sql.js's build of SQLite, under Quorlite's host.
+ * The sql.js build of SQLite, for the `engine` option of a node. All nodes of a cluster must use
+ * the same engine.
  *
  * @example
  * import { startNode } from 'quorlite';

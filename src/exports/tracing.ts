@@ -1,4 +1,4 @@
-/** `quorlite/tracing`: what the option `tracing` of clients and nodes takes. */
+/** `quorlite/tracing`: values for the `tracing` option of clients and nodes. */
 export type {
   Span,
   SpanAttributes,

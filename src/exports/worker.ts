@@ -1,12 +1,13 @@
 /**
- * `quorlite/worker`: a node as a Durable Object, and the Worker in front of it.
+ * `quorlite/worker`: a node in a Durable Object, and the Worker that routes requests to it.
  *
- *     import { createWorker } from 'quorlite/worker';
- *     export { QuorliteNode } from 'quorlite/worker';
- *     export default createWorker();
+ * To run a node in your own Durable Object, call `startNode({ storage: durableObject(ctx) })`. To
+ * create a client inside a Worker, call `connect(env.QUORLITE)`.
  *
- * Or a node in an object of yours: `startNode({ storage: durableObject(ctx) })`. A client inside a Worker:
- * `connect(env.QUORLITE)`.
+ * @example
+ * import { createWorker } from 'quorlite/worker';
+ * export { QuorliteNode } from 'quorlite/worker';
+ * export default createWorker();
  */
 
 export type { NodeConfig } from '../config/node-config.ts';

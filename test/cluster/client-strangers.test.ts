@@ -55,11 +55,11 @@ describe.each([
   ['the SQL client', (url: string) => connectSql(url, PATIENT)],
 ])('over %s', (_way, open) => {
   test.each([
-    ['404', notFound, 'nginx answers with status 404 and text/html'],
+    ['404', notFound, 'nginx responded with status 404 and text/html'],
     [
       'a page for everything',
       ((_, response) => response.end('hello')) as RequestListener,
-      'another server answers with status 200',
+      'another server responded with status 200',
     ],
     [
       'problems of its own',
@@ -67,7 +67,7 @@ describe.each([
         response.writeHead(400, { 'content-type': 'application/problem+json' });
         response.end('{"type":"about:blank","title":"Bad Request"}');
       }) as RequestListener,
-      'answers with status 400',
+      'responded with status 400',
     ],
   ])('%s', async (_name, answer, says) => {
     const { url, asked } = await stranger(answer);
@@ -75,7 +75,7 @@ describe.each([
     undo.push(() => db.close());
     await expect(db.query('SELECT 1')).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',
-      message: expect.stringContaining(`there is no Quorlite at ${url}: `),
+      message: expect.stringContaining(`no Quorlite node at ${url}: `),
     });
     await expect(db.execute('SELECT 1')).rejects.toThrow(says);
     expect(asked.length).toBeLessThan(6);
@@ -112,7 +112,7 @@ test('a server that takes any WebSocket, and talks of other things', async () =>
   undo.push(() => db.close());
   await expect(db.query('SELECT 1')).rejects.toMatchObject({
     code: 'NOT_SUPPORTED',
-    message: expect.stringContaining('text comes over its WebSocket'),
+    message: expect.stringContaining('sends text messages'),
   });
 });
 
@@ -134,7 +134,7 @@ test('a path below which there is no node', async () => {
   undo.push(() => db.close());
   await expect(db.query('SELECT 1')).rejects.toMatchObject({
     code: 'NOT_FOUND',
-    message: `a Quorlite answers at ${node.url}/db, but not below this path`,
+    message: `${node.url}/db reaches a Quorlite node, but the path is wrong`,
   });
 });
 

@@ -42,7 +42,7 @@ export function testClientReads(fixture: ClientFixture): void {
       const twice = 'SELECT 1 AS a, 2 AS a';
       const refused = await expectCode(client.query(twice), 'BAD_REQUEST');
       expect(refused.message).toBe('two columns are named "a"');
-      expect(refused.hint).toContain('AS, or take queryRaw');
+      expect(refused.hint).toContain('AS, or use queryRaw');
       await expectCode(client.query(`${twice} WHERE 0`), 'BAD_REQUEST');
       await expectCode(collect(client.stream(twice)), 'BAD_REQUEST');
       await expectCode(

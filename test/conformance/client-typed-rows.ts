@@ -63,7 +63,7 @@ export function testClientTypedRows(fixture: ClientFixture): void {
     ])('a %s that holds %s is refused, unless a decoder takes it', async (type, value) => {
       const db = withDecoding(fixture.client);
       const table = await fixture.table(`v ${type}`);
-      const refused = { code: 'BAD_REQUEST', message: `a value of column "v" is no ${type}` };
+      const refused = { code: 'BAD_REQUEST', message: `cannot decode column "v" as ${type}` };
       const written = db.execute(`INSERT INTO ${table} VALUES (${value}) RETURNING v`);
       expect(await failure(written)).toMatchObject({ ...refused, outcome: 'applied' });
       const select = `SELECT v FROM ${table}`;

@@ -122,13 +122,13 @@ describe('queries', () => {
     const small = drizzle(connectSql(project.cluster.urls), OPTIONS);
     await add(small, 'a');
     expect(await small.$count(users)).toBe(1);
-    await expect(small.transaction(async () => {})).rejects.toThrow('this client has no begin()');
+    await expect(small.transaction(async () => {})).rejects.toThrow('does not support begin()');
   });
 
   test('mistakes are told at once', () => {
     expect(() => drizzle('http://127.0.0.1:1' as never)).toThrow('needs a client');
-    expect(() => drizzle(project.client, { shema: {} } as never)).toThrow('takes the options');
-    expect(() => drizzle(project.client, { consistency: 'x' as never })).toThrow('consistency is');
+    expect(() => drizzle(project.client, { shema: {} } as never)).toThrow('accepts only the options');
+    expect(() => drizzle(project.client, { consistency: 'x' as never })).toThrow('consistency must be');
   });
 });
 

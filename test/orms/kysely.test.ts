@@ -158,5 +158,5 @@ test('queries that an older kysely lets overlap a rollback do not run outside th
   await driver.releaseConnection(connection);
   await queued;
   expect(await names()).toEqual([]);
-  await expect(insert()).rejects.toThrow('has ended');
+  await expect(insert()).rejects.toThrow('already closed');
 });

@@ -197,7 +197,7 @@ test('a migration that Prisma left half done stops the others', async () => {
   await project.client.execute(
     "INSERT INTO _prisma_migrations (id, checksum, migration_name) VALUES ('', '', 'half')",
   );
-  await expect(migrate(project.client, { migrations: [] })).rejects.toThrow('"half" was begun');
+  await expect(migrate(project.client, { migrations: [] })).rejects.toThrow('"half" was started');
 });
 
 test('a transaction whose leader dies asks to be run again', async () => {

@@ -10,43 +10,45 @@ import { D1PreparedStatement, type D1Result, toD1Result } from './statement.ts';
 /** An index of the log, so wide that bookmarks sort as texts. */
 const BOOKMARK = /^q-([01][0-9a-f]{13})$/;
 
-/** What a database and a session share. */
+/** The methods that a D1 database and its sessions share. */
 class D1Queries {
   protected readonly executor: Executor;
 
+  /** @internal */
   constructor(executor: Executor) {
     this.executor = executor;
   }
 
+  /** Creates a prepared statement. Nothing is sent until the statement runs. */
   prepare(query: string): D1PreparedStatement {
-    if (typeof query !== 'string') throw d1Error('D1_TYPE_ERROR', 'prepare takes SQL as a string');
+    if (typeof query !== 'string') throw d1Error('D1_TYPE_ERROR', 'prepare expects a SQL string');
     return new D1PreparedStatement(this.executor, query, []);
   }
 
-  /** All or nothing. */
+  /** Runs prepared statements atomically, and returns their results in order. */
   async batch<T = unknown>(
     statements: readonly Pick<D1PreparedStatement, 'run'>[],
   ): Promise<D1Result<T>[]> {
     const list = statements as readonly D1PreparedStatement[];
     if (!Array.isArray(list) || !list.every((one) => typeof one?.statement === 'string')) {
-      throw d1Error('D1_TYPE_ERROR', 'batch takes a list of prepared statements');
+      throw d1Error('D1_TYPE_ERROR', 'batch expects an array of prepared statements');
     }
     return (await this.executor.send(list)).map(toD1Result<T>);
   }
 }
 
-/** Queries that never see less than the one before, at any node. */
+/** A D1 session. Each query sees at least the state that the previous one saw, on any node. */
 export class D1DatabaseSession extends D1Queries {
-  /** Where a later session goes on; null before the first query. */
+  /** Returns a bookmark from which `withSession` can continue, or null before the first query. */
   getBookmark(): string | null {
     const { seen } = this.executor;
     return seen ? `q-${seen.toString(16).padStart(14, '0')}` : null;
   }
 }
 
-/** What passes for a binding of D1. */
+/** A replacement for a Cloudflare D1 binding, created by {@link d1}. */
 export class D1Database extends D1Queries {
-  /** A script, all or nothing. Its statements may span lines. */
+  /** Runs a SQL script atomically. Statements may span lines. */
   async exec(query: string): Promise<{ count: number; duration: number }> {
     const start = performance.now();
     const count = await runScript(this.executor.connection, query).catch((error) =>
@@ -55,7 +57,10 @@ export class D1Database extends D1Queries {
     return { count, duration: performance.now() - start };
   }
 
-  /** Takes `first-unconstrained` (default), `first-primary` or a bookmark. One of D1 itself counts as `first-primary`. */
+  /**
+   * Starts a session from `first-unconstrained` (default), `first-primary` or a bookmark. A
+   * bookmark issued by Cloudflare D1 is treated as `first-primary`.
+   */
   withSession(constraintOrBookmark?: string | null): D1DatabaseSession {
     const start = constraintOrBookmark?.trim() || 'first-unconstrained';
     const index = start === 'first-unconstrained' ? '0' : BOOKMARK.exec(start)?.[1];
@@ -64,7 +69,7 @@ export class D1Database extends D1Queries {
     );
   }
 
-  /** The database as a SQLite file, in memory. */
+  /** Returns the whole database as a SQLite file in memory. */
   async dump(): Promise<ArrayBuffer> {
     const parts: Uint8Array<ArrayBuffer>[] = [];
     try {
@@ -100,7 +105,8 @@ function isSyntaxError(error: unknown): boolean {
 }
 
 /**
- * A `D1Database` over any client, on any runtime. Throws `BAD_REQUEST`.
+ * Creates a `D1Database` backed by a Quorlite client, on any runtime. Throws `BAD_REQUEST` for
+ * invalid options.
  *
  * @example
  * const DB = d1(connect(env.QUORLITE));

@@ -21,19 +21,24 @@ const DOUBLE_QUOTED_MAX = 100;
 
 /** Options of `d1`. */
 export interface D1Options extends StatementDefaults {
-  /** Takes `"text"` for a string where no column has that name, as D1 does. That hides misspelt columns; default false. */
+  /**
+   * Treats `"text"` as a string literal if no column has that name, as D1 does. This hides
+   * misspelled column names. Default: `false`.
+   */
   readonly doubleQuotedStrings?: boolean | undefined;
 }
 
-/** What D1 tells of a statement. */
+/** Statistics of a statement, in D1's format. */
 export type D1Meta = {
-  /** Of the whole call as the client saw it, milliseconds. */
+  /** The duration of the whole call in milliseconds, measured by the client. */
   duration: number;
+  /** The number of rows inserted, updated or deleted. */
   changes: number;
-  /** Of the last insert through this database or session. */
+  /** The rowid of the last insert made through this database object or session. */
   last_row_id: number;
+  /** Whether the statement changed rows or the schema. */
   changed_db: boolean;
-  /** Rows that were returned, not those that were scanned. */
+  /** The number of rows returned. Unlike in D1, scanned rows are not counted. */
   rows_read: number;
   /** The same as `changes`. */
   rows_written: number;

@@ -13,7 +13,9 @@ import {
 } from '../migrations.ts';
 
 /**
- * Applies the files that `d1_migrations` does not have. A table that is rebuilt keeps the rows that refer to it.
+ * Applies the pending Wrangler migrations and records them in `migrationsTable` (default
+ * `d1_migrations`). It replaces `wrangler d1 migrations apply`. Rebuilding a table keeps the rows
+ * that reference it.
  *
  * @example
  * await migrate(client, { migrationsFolder: './migrations' });
@@ -39,7 +41,7 @@ export async function migrate(
 
 function readFolder(folder: string): MigrationFile[] {
   const names = listFolder(folder).filter((path) => /^[^/]+\.sql$/.test(path));
-  if (names.length === 0) throw badRequest(`${folder} holds no .sql file`);
+  if (names.length === 0) throw badRequest(`${folder} contains no .sql file`);
   names.sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10) || 0);
   return names.map((name) => ({ name, sql: readText(`${folder}/${name}`) }));
 }

@@ -4,31 +4,38 @@ import type { SqlValue } from '../../wire/value.ts';
 import { d1Error } from './errors.ts';
 import type { Answer, D1Meta, Executor } from './executor.ts';
 
-/** What `run`, `all` and `batch` answer. */
+/** The result of `run` and `all`, and of each statement of `batch`. */
 export interface D1Result<T = unknown> {
+  /** Always true; a failed statement throws. */
   success: true;
+  /** Statistics of the statement. */
   meta: D1Meta;
+  /** The returned rows. */
   results: T[];
 }
 
-/** It never changes: `bind` gives another one. */
+/** An immutable prepared statement, created by `prepare`. */
 export class D1PreparedStatement {
+  /** The SQL of the statement. */
   readonly statement: string;
+  /** The bound parameter values. */
   readonly params: readonly unknown[];
   // Not `#`: tracers wrap statements in proxies.
   private readonly executor: Executor;
 
+  /** @internal */
   constructor(executor: Executor, statement: string, params: readonly unknown[]) {
     this.executor = executor;
     this.statement = statement;
     this.params = params;
   }
 
+  /** Returns a new statement with these parameter values. */
   bind(...values: unknown[]): D1PreparedStatement {
     return new D1PreparedStatement(this.executor, this.statement, values.map(toParameter));
   }
 
-  /** The first row, or one of its values; null without rows. */
+  /** Returns the first row, or the value of `column` in it. Returns null if there are no rows. */
   first<T = unknown>(column: string): Promise<T | null>;
   first<T = Record<string, unknown>>(): Promise<T | null>;
   async first(column?: string): Promise<unknown> {
@@ -44,15 +51,20 @@ export class D1PreparedStatement {
     });
   }
 
+  /** Runs the statement, and returns its rows and statistics. */
   async run<T = Record<string, unknown>>(): Promise<D1Result<T>> {
     return toD1Result(await this.answer());
   }
 
+  /** The same as `run`. */
   async all<T = Record<string, unknown>>(): Promise<D1Result<T>> {
     return toD1Result(await this.answer());
   }
 
-  /** Rows as arrays, which keep columns of one name. */
+  /**
+   * Returns the rows as arrays, so columns may share a name. With `columnNames`, the first array
+   * contains the names.
+   */
   raw<T = unknown[]>(options: { columnNames: true }): Promise<[string[], ...T[]]>;
   raw<T = unknown[]>(options?: { columnNames?: false }): Promise<T[]>;
   async raw(options?: { columnNames?: boolean }): Promise<unknown[]> {

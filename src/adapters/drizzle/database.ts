@@ -28,12 +28,15 @@ import {
 
 const OPTIONS = ['schema', 'logger', 'casing', 'cache', 'transactionMode'];
 
-/** drizzle's own options, and those of the adapter. */
+/**
+ * Options of `drizzle`: Drizzle's `schema`, `logger`, `casing` and `cache`, and the adapter
+ * options.
+ */
 export interface DrizzleOptions<S extends Schema = Record<string, never>>
   extends DrizzleConfig<S>,
     AdapterOptions {}
 
-/** drizzle's database over a client. */
+/** A Drizzle database backed by a Quorlite client, created by {@link drizzle}. */
 export class QuorliteDatabase<
   S extends Schema = Record<string, never>,
   C extends AnyClient = Client,
@@ -41,10 +44,11 @@ export class QuorliteDatabase<
   static {
     Object.assign(QuorliteDatabase, { [entityKind]: 'QuorliteDatabase' });
   }
-  /** The client, for what drizzle does not know: locks, caches, live queries, `close`. */
+  /** The underlying client, for locks, caches, live queries and `close`. */
   readonly $client: C;
   declare private readonly session: Session<S>;
 
+  /** @internal */
   constructor(parts: SessionParts<S>) {
     super('async', parts.dialect, new Session(parts, parts.connection), parts.schema);
     const { cache, connection } = parts;
@@ -52,14 +56,20 @@ export class QuorliteDatabase<
     if (cache) this.$cache = Object.assign(cache, { invalidate: cache.onMutate });
   }
 
-  /** All or nothing, in one request. */
+  /**
+   * Runs queries atomically, and returns their results in order. A batch that writes is one
+   * request.
+   */
   batch<U extends BatchItem<'sqlite'>, T extends Readonly<[U, ...U[]]>>(
     queries: T,
   ): Promise<BatchResponse<T>> {
     return this.session.batch(queries) as Promise<BatchResponse<T>>;
   }
 
-  /** Commits when `body` returns, and rolls back when it throws. */
+  /**
+   * Runs `body` in an interactive transaction. Commits when `body` returns, and rolls back when it
+   * throws.
+   */
   override transaction<T>(
     body: (tx: QuorliteTransaction<S>) => Promise<T>,
     config?: TransactionConfig,
@@ -69,7 +79,8 @@ export class QuorliteDatabase<
 }
 
 /**
- * drizzle over any client, embedded or remote. Throws `BAD_REQUEST`.
+ * Creates a Drizzle database from an embedded or remote client. Throws `BAD_REQUEST` for invalid
+ * options.
  *
  * @example
  * const db = drizzle(connect(urls, { token }), { schema });

@@ -12,14 +12,20 @@ import type { ArrayResult, Connection, OpenTransaction, Runner } from '../connec
 import { SqliteError, throwAsSqlite } from '../sqlite-error.ts';
 import { type Observers, Prepared, type QueryParts, withObjects } from './prepared.ts';
 
-/** Tables and relations by their names. */
+/** A Drizzle schema: tables and relations by name. */
 export type Schema = Record<string, unknown>;
 
 /** Options of `db.transaction`. */
 export interface TransactionConfig {
-  /** Default: the adapter's `transactionMode`. `exclusive` is `immediate`. */
+  /**
+   * The transaction mode. `exclusive` is the same as `immediate`. Default: the adapter's
+   * `transactionMode`.
+   */
   readonly behavior?: TransactionMode | 'exclusive';
-  /** How often the body runs again after a conflict or a lost leader, when nothing was written; default 0. */
+  /**
+   * How many times to run the callback again after a conflict or a leader change, if nothing was
+   * applied. Default: 0.
+   */
   readonly retries?: number;
 }
 
@@ -30,6 +36,7 @@ export interface SessionParts<S extends Schema> extends Observers {
   readonly schema: RelationalSchemaConfig<ExtractTablesWithRelations<S>> | undefined;
 }
 
+/** The callback of a Drizzle transaction. */
 type Body<S extends Schema, T> = (tx: QuorliteTransaction<S>) => Promise<T>;
 
 /** Where drizzle's queries go. */
@@ -69,7 +76,7 @@ export class Session<S extends Schema> extends SQLiteSession<
     checkOptions('transaction', config, ['behavior', 'retries']);
     const { behavior, retries = 0 } = config;
     if (!Number.isInteger(retries) || retries < 0)
-      throw badRequest('retries is a whole number from 0');
+      throw badRequest('retries must be a non-negative integer');
     let mode = behavior === 'exclusive' ? 'immediate' : behavior;
     for (let left = retries; ; left--) {
       try {
@@ -120,7 +127,7 @@ export class Session<S extends Schema> extends SQLiteSession<
   }
 }
 
-/** The `tx` of `db.transaction`. One inside it is a savepoint. */
+/** The `tx` argument of the callback of Drizzle's `db.transaction`. */
 export class QuorliteTransaction<
   S extends Schema = Record<string, never>,
 > extends SQLiteTransaction<'async', ExecuteResult, S, ExtractTablesWithRelations<S>> {
@@ -130,12 +137,17 @@ export class QuorliteTransaction<
   private running = 0;
   private overlapped = false;
 
+  /** @internal */
   constructor(parts: SessionParts<S>, open: OpenTransaction, depth: number) {
     super('async', parts.dialect, new Session(parts, open), parts.schema, depth);
     this.parts = parts;
     this.open = open;
   }
 
+  /**
+   * Runs `body` in a savepoint. If nested transactions overlap and one fails, the whole transaction
+   * is rolled back.
+   */
   override async transaction<T>(body: Body<S, T>): Promise<T> {
     const { parts, open, nestedIndex } = this;
     const name = `sp${nestedIndex}`;

@@ -15,7 +15,8 @@ import { type AdapterOptions, type ClientSource, checkAdapterOptions } from '../
 import { type KyselyConnection, KyselyDriver } from './driver.ts';
 
 /**
- * kysely over any client, embedded or remote. Throws `BAD_REQUEST`.
+ * A Kysely dialect for an embedded or remote client. The constructor throws `BAD_REQUEST` for
+ * invalid options.
  *
  * @example
  * const db = new Kysely<Database>({ dialect: new QuorliteDialect(connect(urls, { token })) });
@@ -30,18 +31,22 @@ export class QuorliteDialect implements Dialect {
     this.#options = options;
   }
 
+  /** Called by Kysely. Creates the driver, which runs queries concurrently. */
   createDriver(): Driver {
     return new KyselyDriver(this.#source, this.#options);
   }
 
+  /** Called by Kysely. Creates Kysely's SQLite query compiler. */
   createQueryCompiler(): QueryCompiler {
     return new SqliteQueryCompiler();
   }
 
+  /** Called by Kysely. Creates the adapter, which runs migrations under a distributed lock. */
   createAdapter(): DialectAdapter {
     return new Adapter();
   }
 
+  /** Called by Kysely. Creates Kysely's SQLite introspector. */
   createIntrospector(db: Kysely<unknown>): DatabaseIntrospector {
     return new SqliteIntrospector(db);
   }

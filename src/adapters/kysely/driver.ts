@@ -157,7 +157,8 @@ export class KyselyConnection implements DatabaseConnection {
   }
 
   #runner(): Runner {
-    if (this.#isReleased) throw badRequest('the transaction or connection of this query has ended');
+    if (this.#isReleased)
+      throw badRequest('the transaction or connection of this query is already closed');
     return this.#open ?? this.#connection;
   }
 
@@ -182,7 +183,7 @@ export class KyselyConnection implements DatabaseConnection {
   /** False for savepoints, which are statements of the transaction. */
   async #obey(sql: string): Promise<boolean> {
     if (sql === BEGIN || sql === BEGIN_READ_ONLY) {
-      if (this.#open) throw badRequest('this connection is in a transaction already');
+      if (this.#open) throw badRequest('this connection is already in a transaction');
       this.#open = await this.#connection.begin(sql === BEGIN ? undefined : 'readonly');
       return true;
     }

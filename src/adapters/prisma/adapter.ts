@@ -22,18 +22,24 @@ const NAME = 'quorlite/prisma';
 
 /** Options of `PrismaQuorlite`. */
 export interface PrismaOptions extends AdapterOptions {
-  /** How a DateTime is stored; default `iso8601`. Prisma without a driver adapter wrote `unixepoch-ms`. */
+  /**
+   * How a `DateTime` is stored. Use `'unixepoch-ms'` for a database that Prisma wrote without a
+   * driver adapter. Default: `'iso8601'`.
+   */
   readonly timestampFormat?: TimestampFormat | undefined;
 }
 
 /**
- * Prisma over any client, embedded or remote. Throws `BAD_REQUEST`.
+ * A Prisma driver adapter for an embedded or remote client. The constructor throws `BAD_REQUEST`
+ * for invalid options.
  *
  * @example
  * const prisma = new PrismaClient({ adapter: new PrismaQuorlite(connect(urls, { token })) });
  */
 export class PrismaQuorlite {
+  /** The provider that the Prisma schema must use. */
   readonly provider = 'sqlite';
+  /** The name of the adapter, `quorlite/prisma`. */
   readonly adapterName: string = NAME;
   readonly #source: ClientSource;
   readonly #options: PrismaOptions;
@@ -43,14 +49,14 @@ export class PrismaQuorlite {
     checkAdapterOptions('PrismaQuorlite', options, ['timestampFormat', 'transactionMode']);
     const { timestampFormat = 'iso8601' } = options;
     if (timestampFormat !== 'iso8601' && timestampFormat !== 'unixepoch-ms') {
-      throw badRequest("timestampFormat is 'iso8601' or 'unixepoch-ms'");
+      throw badRequest("timestampFormat must be 'iso8601' or 'unixepoch-ms'");
     }
     this.#source = client;
     this.#options = options;
     this.#format = timestampFormat;
   }
 
-  /** Prisma calls it. */
+  /** Called by Prisma to open the connection. */
   async connect(): Promise<PrismaConnection> {
     const { connection, close } = await openSource(this.#source, this.#options);
     const format = this.#format;

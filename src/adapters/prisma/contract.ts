@@ -51,7 +51,7 @@ export interface PrismaTransaction extends PrismaQueryable {
   releaseSavepoint(name: string): Promise<void>;
 }
 
-/** A connected adapter. */
+/** A connected driver adapter. Only Prisma calls its methods. */
 export interface PrismaConnection extends PrismaQueryable {
   executeScript(script: string): Promise<void>;
   startTransaction(isolationLevel?: string): Promise<PrismaTransaction>;

@@ -16,7 +16,8 @@ const FILE = /^([^/]+)\/migration\.sql$/;
 const NOW = 'unixepoch() * 1000';
 
 /**
- * Applies the migrations that `_prisma_migrations` does not have. A table that is rebuilt keeps the rows that refer to it.
+ * Applies the pending Prisma migrations and records them in `_prisma_migrations`. It replaces
+ * `prisma migrate deploy`. Rebuilding a table keeps the rows that reference it.
  *
  * @example
  * await migrate(client, { migrationsFolder: './prisma/migrations' });
@@ -47,7 +48,7 @@ export async function migrate(client: AnyClient, source: MigrationSource): Promi
 
 function readFolder(folder: string): MigrationFile[] {
   const names = listFolder(folder).flatMap((path) => FILE.exec(path)?.[1] ?? []);
-  if (names.length === 0) throw badRequest(`${folder} holds no NAME/migration.sql`);
+  if (names.length === 0) throw badRequest(`${folder} contains no NAME/migration.sql`);
   return names.map((name) => ({ name, sql: readText(`${folder}/${name}/migration.sql`) }));
 }
 
@@ -55,7 +56,7 @@ function readFolder(folder: string): MigrationFile[] {
 function halfApplied(name: string): QuorliteError {
   return new QuorliteError(
     'MIGRATION_MISMATCH',
-    `migration "${name}" was begun and never finished`,
+    `migration "${name}" was started but never finished`,
     {
       hint: 'finish or undo it, then set its finished_at or rolled_back_at in _prisma_migrations',
     },

@@ -5,7 +5,7 @@ import { isWholeReal } from '../../wire/whole-reals.ts';
 import type { ArrayResult } from '../connection.ts';
 import { type ColumnType, type PrismaRows, TYPE } from './contract.ts';
 
-/** Text that ends in `+00:00`, or milliseconds since 1970. */
+/** An ISO 8601 string that ends in `+00:00`, or milliseconds since the Unix epoch. */
 export type TimestampFormat = 'iso8601' | 'unixepoch-ms';
 
 /** Declared types that say more than the values do. */

@@ -44,7 +44,8 @@ export class ClientTransactions {
   async begin(options: BeginOptions = {}): Promise<InteractiveTransaction> {
     checkOptions('begin', options, OF_BEGIN);
     const { mode = 'deferred', slow, signal } = options;
-    if (!MODES.includes(mode)) throw badRequest("mode is 'deferred', 'immediate' or 'readonly'");
+    if (!MODES.includes(mode))
+      throw badRequest("mode must be 'deferred', 'immediate' or 'readonly'");
     const limits = this.#parts.callLimits(options);
     const handle = new TransactionHandle(this.#parts.driver.write, this.#prefix + this.#count++);
     const stop =
@@ -102,7 +103,7 @@ class Calls implements InteractiveTransaction {
     sql: string,
     options?: StatementOptions,
   ): Promise<{ results: ExecuteResult<T>[] }> => {
-    if (typeof sql !== 'string') throw badRequest('batch takes SQL');
+    if (typeof sql !== 'string') throw badRequest('batch expects a SQL string');
     return { results: await this.#run<T>(true, [sql, undefined, options]) };
   };
 
@@ -122,7 +123,7 @@ class Calls implements InteractiveTransaction {
   }
 
   async #run<T>(script: boolean, [text, given, options]: Asked): Promise<ExecuteResult<T>[]> {
-    checkOptions('a statement of a transaction', options, OF_STATEMENT);
+    checkOptions('a statement in a transaction', options, OF_STATEMENT);
     const { integers = this.#parts.integers, decode = this.#defaults.decode } = options ?? {};
     const arrays = wantsArrays(options);
     const limits = this.#limits(options);

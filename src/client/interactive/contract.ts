@@ -14,63 +14,97 @@ import type {
   WriteOptions,
 } from '../statements.ts';
 
-/** Options of `begin`. `timeoutMs` and `decode` hold for each of its calls; `signal` rolls it back. */
+/**
+ * Options of `begin`. `timeoutMs` and `decode` apply to each call of the transaction. Aborting
+ * `signal` rolls the transaction back.
+ */
 export interface BeginOptions extends WriteOptions, DecodeOptions {
   /**
-   * `deferred` (default) reads a snapshot and takes the write lock at its first write, which fails with `CONFLICT` if what it has
-   * read has changed. `immediate` waits for the lock at once. `readonly` never takes it.
+   * `deferred` (default) reads a snapshot and takes the write lock at the first write, which fails
+   * with `CONFLICT` if the rows read have changed. `immediate` waits for the lock in `begin`.
+   * `readonly` never takes the lock.
    */
   readonly mode?: TransactionMode | undefined;
 }
 
-/** Options of a statement in a transaction. One that is aborted or not answered in time ends the transaction. */
+/**
+ * Options of a statement in an interactive transaction. A statement that is aborted or times out
+ * rolls the transaction back.
+ */
 export interface StatementOptions extends Omit<ExecuteOptions, 'slow'> {
+  /** How integers are returned. Default: the client's setting. */
   readonly integers?: IntegerMode | undefined;
 }
 
+/** Statement options without `format`. */
 type RowOptions = Omit<StatementOptions, 'format'>;
+/** The arguments of a query in an interactive transaction. */
 type Asked<T> = [sql: Query<T>, params?: Params | undefined, options?: RowOptions | undefined];
 
 /**
- * A transaction whose statements answer at once and see each other. Calls run in the order in which they are made. A statement that
- * fails is undone and leaves the transaction open, as in SQLite. The `index` of its results is 0: nothing is in the log yet.
+ * An open transaction, returned by {@link Client.begin}. Statements run in call order, return their
+ * results immediately and see earlier writes. A statement that fails is undone and leaves the
+ * transaction open, as in SQLite. The `index` of each result is 0, because nothing is in the log
+ * before the commit.
  */
 export interface InteractiveTransaction {
-  /** False once it is known to have ended: by `commit`, `rollback`, or an error that rolled it back. */
+  /**
+   * False once the client knows that the transaction was committed or rolled back, including by an
+   * error.
+   */
   readonly isOpen: boolean;
-  /** Any one statement, also SAVEPOINT, RELEASE and ROLLBACK TO. */
+  /** Runs one statement, and returns its rows as arrays. */
   execute(
     sql: string | Sql,
     params: Params | undefined,
     options: AsArrays<StatementOptions>,
   ): Promise<ExecuteResult<SqlValue[]>>;
+  /** Runs one statement of any kind, including SAVEPOINT, RELEASE and ROLLBACK TO. */
   execute<T = Row>(
     sql: Query<T>,
     params?: Params,
     options?: StatementOptions,
   ): Promise<ExecuteResult<T>>;
+  /** Runs one statement, which may be a write with `RETURNING`, and returns all rows. */
   query<T = Row>(...asked: Asked<T>): Promise<T[]>;
+  /** Returns the only row. Rejects with `NO_ROWS` or `TOO_MANY_ROWS`. */
   queryOne<T = Row>(...asked: Asked<T>): Promise<T>;
+  /** Returns the only row, or `undefined` if there is none. Rejects with `TOO_MANY_ROWS`. */
   queryOptional<T = Row>(...asked: Asked<T>): Promise<T | undefined>;
+  /** Returns the first column of the only row. Rejects with `NO_ROWS` or `TOO_MANY_ROWS`. */
   queryValue<T = SqlValue>(...asked: Asked<unknown>): Promise<T>;
+  /** Returns the first column of every row. */
   queryColumn<T = SqlValue>(...asked: Asked<unknown>): Promise<T[]>;
-  /** A script without parameters. It stops at its first error; the statements before that stay in the transaction. */
+  /** Runs a SQL script, and returns its rows as arrays. */
   batch(
     sql: string,
     options: AsArrays<StatementOptions>,
   ): Promise<{ readonly results: readonly ExecuteResult<SqlValue[]>[] }>;
+  /**
+   * Runs a SQL script without parameters. It stops at the first error; the statements before the
+   * error stay in the transaction.
+   */
   batch(
     sql: string,
     options?: StatementOptions,
   ): Promise<{ readonly results: readonly ExecuteResult[] }>;
+  /** Creates a savepoint. */
   savepoint(name: string): Promise<void>;
-  /** Undoes what came after the savepoint, which stays. */
+  /** Undoes all changes made after the savepoint. The savepoint remains. */
   rollbackTo(name: string): Promise<void>;
+  /** Removes the savepoint and keeps the changes made after it. */
   release(name: string): Promise<void>;
-  /** Makes it durable on a majority, once, however often that is retried. It has ended afterwards, also when this fails. */
+  /**
+   * Commits the transaction on a majority of the voters, and returns its log index. The commit is
+   * applied at most once, even across retries. The transaction is closed afterwards, even if the
+   * commit fails.
+   */
   commit(options?: CallOptions): Promise<{ readonly index: number }>;
-  /** Never fails, and does nothing when the transaction has ended. */
+  /**
+   * Rolls the transaction back. It never rejects, and does nothing if the transaction is already
+   * closed.
+   */
   rollback(): Promise<void>;
-  /** Rolls back what was not committed. */
+  /** Rolls back unless the transaction was committed. Called by `await using`. */
   [Symbol.asyncDispose](): Promise<void>;
 }

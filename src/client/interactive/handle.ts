@@ -157,9 +157,13 @@ export function handleOver(service: Pick<NodeService, 'write'>): TransactionHand
 }
 
 function usedAfter(call: string): QuorliteError {
-  return new QuorliteError('TRANSACTION_ENDED', `the transaction has ended with its ${call}`, {
-    retryable: false,
-  });
+  return new QuorliteError(
+    'TRANSACTION_ENDED',
+    `the transaction is closed: ${call} was already called`,
+    {
+      retryable: false,
+    },
+  );
 }
 
 function endedBy(error: QuorliteError): QuorliteError {

@@ -2,75 +2,97 @@
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Column } from '../../wire/result.ts';
 
-/** What `live` takes beside the options of a read. */
+/** Options of `live` in addition to those of a read. */
 export interface FollowOptions {
-  /** The column, or columns, that tell rows apart. Without one, a row that changes is removed and added. */
+  /**
+   * The column or columns that identify a row. Without a key, a changed row is reported as removed
+   * and added.
+   */
   readonly key?: string | readonly string[] | undefined;
-  /** Rows as objects (default) or as arrays. */
+  /** Returns rows as objects (default) or as arrays. */
   readonly format?: 'objects' | 'arrays' | undefined;
-  /** Called with the reason when the rows cannot be kept up to date, and with null when they are again. */
+  /**
+   * Called with an error when the rows cannot be kept up to date, and with null when they are
+   * current again.
+   */
   readonly onStale?: ((reason: QuorliteError | null) => void) | undefined;
 }
 
-/** All rows of a live query, and how they differ from those before. A row that has not changed is the same object as before. */
+/**
+ * One result of a live query: all rows, and the difference from the previous result. An unchanged
+ * row keeps its object identity.
+ */
 export interface LiveRows<T> extends Array<T> {
-  /** Index of the log that they are as of. */
+  /** The log index that the rows reflect. */
   readonly index: number;
+  /** The names and declared types of the columns. */
   readonly columns: readonly Column[];
-  /** Rows with a new key; the first time, all. */
+  /** Rows with a new key. In the first result, all rows. */
   readonly added: readonly T[];
-  /** Rows whose key had other values before. */
+  /** Rows with an existing key and new values. */
   readonly changed: readonly T[];
-  /** Rows whose key is gone, as they were. */
+  /** Rows whose key is no longer in the result, with their last values. */
   readonly removed: readonly T[];
 }
 
-/** The results of a live query, one after the other. */
+/** An async iterator over the successive results of a live query. */
 export interface LiveQuery<T> extends AsyncIterableIterator<LiveRows<T>> {
-  /** Ends it at once, also while a loop waits: that loop ends without an error. */
+  /**
+   * Stops the live query immediately. A loop that is waiting for a result exits without an error.
+   */
   return(): Promise<IteratorResult<LiveRows<T>>>;
 }
 
-/** Whether a read uses the query cache, and how old an entry it takes. */
+/**
+ * Whether a query uses the query cache. `{ ttlMs }` also sets the maximum age of a cached result.
+ */
 export type CacheChoice = boolean | { readonly ttlMs: number };
 
-/** How the query cache works. */
+/** Options of the query cache. */
 export interface QueryCacheOptions {
-  /** Whether reads use it that do not say; default false. */
+  /** Whether queries without a `cache` option use the cache. Default: `false`. */
   readonly byDefault?: boolean | undefined;
-  /** For how long rows are used after they were read; default 60,000. */
+  /** TTL of a cached result in milliseconds. Default: 60,000. */
   readonly ttlMs?: number | undefined;
-  /** Default 1,000. Beyond it, or beyond `maxBytes`, the least recently used entries go. */
+  /** Maximum number of entries; the least recently used are evicted first. Default: 1,000. */
   readonly maxEntries?: number | undefined;
-  /** Memory of all entries, roughly; default 16 MiB. */
+  /** Approximate memory limit for all entries, in bytes. Default: 16 MiB. */
   readonly maxBytes?: number | undefined;
 }
 
-/** What the query cache has, and has done since the client was made. */
+/** The size of the query cache, and its counters since the client was created. */
 export interface QueryCacheStats {
-  /** Reads that were answered with kept rows. */
+  /** Queries served with cached rows. */
   readonly hits: number;
-  /** Hits for which no node was asked. */
+  /** Hits that needed no request to a node. */
   readonly localHits: number;
-  /** Reads whose statement ran. */
+  /** Queries whose statement had to run. */
   readonly misses: number;
-  /** Misses whose rows could not be kept. */
+  /** Misses whose result could not be cached. */
   readonly uncacheable: number;
-  /** Entries that went because a table, the schema or the leader had changed. */
+  /** Entries removed because a table, the schema or the leader changed. */
   readonly invalidations: number;
-  /** Entries that went because of their age. */
+  /** Entries removed because their TTL expired. */
   readonly expirations: number;
-  /** Entries that went for want of room. */
+  /** Entries evicted to stay within `maxEntries` and `maxBytes`. */
   readonly evictions: number;
+  /** The current number of entries. */
   readonly entries: number;
+  /** The approximate memory of all entries, in bytes. */
   readonly bytes: number;
 }
 
 /** The query cache of one client. */
 export interface QueryCache {
-  /** Changes the options that are given. Rejects with `BAD_REQUEST`. */
+  /**
+   * Changes the given options and keeps the others. Rejects with `BAD_REQUEST` for invalid options.
+   */
   configure(options: QueryCacheOptions): Promise<void>;
+  /** Returns the current statistics. */
   stats(): Promise<QueryCacheStats>;
-  /** Frees its memory. It is never needed to get fresh rows. */
+  /**
+   * Removes all entries to free memory. Invalidation is automatic, so you never need this to get
+   * fresh rows.
+   */
   clear(): Promise<void>;
 }

@@ -76,7 +76,7 @@ export class Differences {
     } catch {
       // Of another shape, as below.
     }
-    throw this.#refuse("the node's answer is malformed");
+    throw this.#refuse("the node's response is malformed");
   }
 
   /** A row that went and one that came with its key are one that changed. */
@@ -92,7 +92,7 @@ export class Differences {
       const key = keyOf(rows[at]!);
       if (this.#keys.has(key)) {
         throw this.#refuse(
-          `two rows have the same key (${this.#key}): name columns that are unique together`,
+          `two rows have the same key (${this.#key}): choose key columns that are unique together`,
         );
       }
       this.#keys.add(key);
@@ -106,7 +106,7 @@ export class Differences {
     const places = this.#key.map((name) => {
       if (names.includes(name)) return names.indexOf(name);
       throw this.#refuse(
-        `the key "${name}" is no column of the result, which has ${names.join(', ')}`,
+        `the key "${name}" is not a column of the result, which has ${names.join(', ')}`,
       );
     });
     return (row) => valuesText(places.map((at) => row[at]!));

@@ -47,9 +47,10 @@ export async function* follow<T>(
     format = 'objects',
   } = followed;
   const refuse = (what: string): Error => new tools.QuorliteError('BAD_REQUEST', what);
-  if (format !== 'objects' && format !== 'arrays') throw refuse("format is 'objects' or 'arrays'");
+  if (format !== 'objects' && format !== 'arrays')
+    throw refuse("format must be 'objects' or 'arrays'");
   if (all.size >= CLIENT_QUERIES) {
-    const what = `a client follows at most ${CLIENT_QUERIES} live queries: end some, or use another client`;
+    const what = `a client can run at most ${CLIENT_QUERIES} live queries: stop some, or use another client`;
     throw new tools.QuorliteError('OVERLOADED', what);
   }
   const abort = (): void => {

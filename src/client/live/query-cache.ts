@@ -93,13 +93,15 @@ export class CachedReads {
   }
 
   configure(options: QueryCacheOptions): void {
-    if (typeof options !== 'object' || options === null) this.#refuse('options are an object');
+    if (typeof options !== 'object' || options === null) this.#refuse('options must be an object');
     const given = Object.entries(options).filter(([, value]) => value !== undefined);
     for (const [name, value] of given) {
       if (!Object.hasOwn(DEFAULTS, name)) {
-        this.#refuse(`there is no option '${name}', only ${Object.keys(DEFAULTS).join(', ')}`);
+        this.#refuse(
+          `unknown option '${name}'; valid options: ${Object.keys(DEFAULTS).join(', ')}`,
+        );
       } else if (name === 'byDefault') {
-        if (typeof value !== 'boolean') this.#refuse('byDefault is true or false');
+        if (typeof value !== 'boolean') this.#refuse('byDefault must be true or false');
       } else if (!isPositive(value)) this.#refuse(`${name} must be a number above 0`);
     }
     this.options = { ...this.options, ...Object.fromEntries(given) };
@@ -130,7 +132,7 @@ export class CachedReads {
   #ttlOf({ cache }: DriverQuery): number {
     const ttlMs = !cache || cache === true ? this.options.ttlMs : cache.ttlMs;
     if (isPositive(ttlMs)) return ttlMs;
-    this.#refuse('the option cache is true, false or { ttlMs: n } with n above 0');
+    this.#refuse('the cache option must be true, false or { ttlMs: n } with n above 0');
   }
 
   #find(key: string, readAfter: number): Entry | undefined {

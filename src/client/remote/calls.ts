@@ -144,7 +144,7 @@ export class WriteCall extends Call {
   }
 
   answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered {
-    if (type !== StreamFrame.outcome) throw malformed(`a frame of type ${type} answers a write`);
+    if (type !== StreamFrame.outcome) throw malformed(`unexpected frame type ${type} for a write`);
     const outcome = readConstraintNotes(input, end, readOutcome(input));
     saw(outcome.index);
     if (!outcome.ok) {
@@ -212,7 +212,7 @@ export class ReadCall extends Call {
   }
 
   answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered {
-    if (type !== StreamFrame.result) throw malformed(`a frame of type ${type} answers a read`);
+    if (type !== StreamFrame.result) throw malformed(`unexpected frame type ${type} for a read`);
     const result = readResult(input, end);
     saw(result.index);
     this.#done(null, result);
@@ -259,7 +259,7 @@ export class JsonCall extends Call {
   }
 
   answer(type: number, input: ByteReader): Answered {
-    if (type !== StreamFrame.reply) throw malformed(`a frame of type ${type} answers a call`);
+    if (type !== StreamFrame.reply) throw malformed(`unexpected frame type ${type} for a call`);
     this.#done(null, readJsonText(input));
     return DONE;
   }

@@ -8,14 +8,16 @@ import { type ConnectOptions, remoteClient } from './remote-client.ts';
 export type { ConnectOptions } from './remote-client.ts';
 
 /**
- * A client of a cluster, given the URL of at least one node. It returns at once and connects with the first call; calls
- * find the leader, survive failovers and are retried safely until their `timeoutMs`.
+ * Creates a client from the URL of at least one node. It returns immediately and connects on the
+ * first call. The client finds the leader, survives failovers, and retries each call safely until
+ * its `timeoutMs` expires.
  *
- * Throws `BAD_REQUEST` for a URL that is none and for an option that there is not.
+ * Throws `BAD_REQUEST` for an invalid URL or an unknown option.
  *
  * @example
  * const db = connect(['http://127.0.0.1:4001', 'http://127.0.0.1:4002'], { token });
  * const users = await db.query('SELECT * FROM users');
+ * await db.close();
  */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
   provideImporter(() => import('../../import/import.ts'));

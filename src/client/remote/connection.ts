@@ -123,7 +123,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     const { runtime, limits } = this.#options;
     this.#unwatch();
     this.#unwatch = afterPatience(runtime.timers, limits.connectMs, () => {
-      this.#fail(unreachable(this.url, `no answer within ${limits.connectMs} ms`));
+      this.#fail(unreachable(this.url, `no response within ${limits.connectMs} ms`));
     });
   }
 
@@ -203,7 +203,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
         this.#fail(readError(input));
         return;
       default:
-        throw new QuorliteError('NOT_SUPPORTED', `frames of type ${type} are not known here`);
+        throw new QuorliteError('NOT_SUPPORTED', `unknown frame type ${type}`);
     }
   }
 
@@ -251,7 +251,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
       const overdueMs = this.#askedMs - limits.pongMs;
       if (overdueMs < 0 || (overdueMs < limits.graceMs && isUrgent && !this.#canMove()))
         this.#watchSilence();
-      else this.#fail(unreachable(this.url, 'the node fell silent'));
+      else this.#fail(unreachable(this.url, 'the node stopped responding'));
     });
     this.#unwatch = () => runtime.timers.cancel(timer);
   }
@@ -332,7 +332,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
 
 /** What does not even greet as a node is none. */
 function stranger(url: string, cause: QuorliteError): QuorliteError {
-  return new QuorliteError('NOT_SUPPORTED', `there is no Quorlite at ${url}: ${cause.message}`, {
+  return new QuorliteError('NOT_SUPPORTED', `no Quorlite node at ${url}: ${cause.message}`, {
     cause,
   });
 }
@@ -340,8 +340,8 @@ function stranger(url: string, cause: QuorliteError): QuorliteError {
 function unreachable(url: string, reason: string): QuorliteError {
   return new QuorliteError('NO_QUORUM', `${url}: ${reason}`, {
     hint: /certificate/.test(reason)
-      ? 'say whom to trust: the option tls, or --tls sha256:…'
-      : 'a node must run there: start one (quorlite dev, quorlite serve), or name the URL of another',
+      ? 'to trust this certificate, pass the tls option or --tls sha256:…'
+      : 'check the URL, or start a node (quorlite dev, quorlite serve)',
   });
 }
 

@@ -122,7 +122,7 @@ export class Dispatcher implements Dispatching {
     const share = call.isStep ? 2 : 1;
     const tooMany = this.#calls.size >= calls * share;
     if (tooMany || (this.#bytes > 0 && this.#bytes + call.bytes > callBytes * share)) {
-      return new QuorliteError('OVERLOADED', 'too many calls of this client are unanswered');
+      return new QuorliteError('OVERLOADED', 'this client has too many pending calls');
     }
     return null;
   }
@@ -284,7 +284,10 @@ export class Dispatcher implements Dispatching {
       return;
     }
     const cause = reason ?? undefined;
-    this.#giveUp(call, new QuorliteError('TIMEOUT', 'no answer came in time', { outcome, cause }));
+    this.#giveUp(
+      call,
+      new QuorliteError('TIMEOUT', 'timed out waiting for a response', { outcome, cause }),
+    );
   }
 
   /** Ends a call whose answer is not wanted any more. */
@@ -299,7 +302,7 @@ export class Dispatcher implements Dispatching {
 
   abandon(call: Call): void {
     if (call.settled) return;
-    this.#giveUp(call, new QuorliteError('ABORTED', 'the loop was left'));
+    this.#giveUp(call, new QuorliteError('ABORTED', 'the stream was closed by its consumer'));
   }
 
   #fail(call: Call, error: QuorliteError): void {
@@ -351,7 +354,7 @@ function isKeyed(call: Call): call is WriteCall {
 function tooLarge({ bytes, outcome }: Call, limit: number): QuorliteError {
   return new QuorliteError(
     'ENTRY_TOO_LARGE',
-    `the call has ${bytes} bytes, the node takes ${limit} (its limit maxBodyBytes)`,
-    { outcome, hint: 'send it in smaller pieces' },
+    `the request has ${bytes} bytes, but the node accepts ${limit} (limits.maxBodyBytes)`,
+    { outcome, hint: 'split it into smaller requests' },
   );
 }

@@ -71,20 +71,24 @@ export function withOutcome(error: QuorliteError, outcome: Outcome): QuorliteErr
 /** The connection was lost before the answer, and the call cannot be sent again. */
 export function connectionLost(cause: QuorliteError, outcome: Outcome): QuorliteError {
   if (cause.code === 'UNAUTHENTICATED') return withOutcome(cause, outcome);
-  return new QuorliteError('LEADER_CHANGED', 'the connection was lost before the answer', {
-    outcome,
-    cause,
-  });
+  return new QuorliteError(
+    'LEADER_CHANGED',
+    'the connection was lost before the response arrived',
+    {
+      outcome,
+      cause,
+    },
+  );
 }
 
 /** No node took the call before its deadline. */
 export function notServed(cause: QuorliteError | null, outcome: Outcome): QuorliteError {
   if (cause === null) {
-    return new QuorliteError('NO_QUORUM', 'no node could be reached in time', { outcome });
+    return new QuorliteError('NO_QUORUM', 'no node was reachable before the timeout', { outcome });
   }
   const { code, hint } = cause;
   const isAnswer = PASSING.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);
-  return new QuorliteError(isAnswer ? code : 'NO_QUORUM', `not served in time: ${cause.message}`, {
+  return new QuorliteError(isAnswer ? code : 'NO_QUORUM', `timed out: ${cause.message}`, {
     outcome,
     hint,
     cause,

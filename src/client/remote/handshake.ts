@@ -50,7 +50,10 @@ export class ClientHandshake {
     const { version, iterations, salt } = readChallenge(input, end);
     const { oldest, newest } = STREAM_PROTOCOL;
     if (version < oldest || version > newest) {
-      throw new QuorliteError('NOT_SUPPORTED', `the node chose version ${version} of the protocol`);
+      throw new QuorliteError(
+        'NOT_SUPPORTED',
+        `the node chose unsupported protocol version ${version}`,
+      );
     }
     if (this.#credentials === null) return new Uint8Array(0);
     // A random token needs no stretching.
@@ -66,11 +69,15 @@ export class ClientHandshake {
   welcome(input: ByteReader, end: number, carried: boolean): StreamWelcome {
     const welcome = readWelcome(input, end);
     if (this.#credentials && !this.#expected && !carried)
-      throw malformed('a welcome before its challenge');
+      throw malformed('welcome frame before the challenge');
     if (this.#expected && !equalBytes(this.#expected, welcome.signature)) {
-      throw new QuorliteError('UNAUTHENTICATED', 'the node does not know the token', {
-        hint: 'somebody else may answer at this address',
-      });
+      throw new QuorliteError(
+        'UNAUTHENTICATED',
+        'the node failed to prove that it knows the token',
+        {
+          hint: 'check the URL: another server may be impersonating the node',
+        },
+      );
     }
     return welcome;
   }
@@ -80,13 +87,16 @@ function checkIterations(iterations: number): void {
   if (iterations === 0) {
     throw new QuorliteError(
       'UNAUTHENTICATED',
-      'the node asks for no token, so it cannot prove itself',
+      'the node has no API secret, so the client cannot authenticate it',
       {
-        hint: 'leave the token away, or give the node its API secret',
+        hint: 'omit the token, or set secretApi on the node',
       },
     );
   }
   if (iterations < PROOF_ITERATIONS_MIN || iterations > PROOF_ITERATIONS_MAX) {
-    throw new QuorliteError('UNAUTHENTICATED', `the node asks for ${iterations} rounds of hashing`);
+    throw new QuorliteError(
+      'UNAUTHENTICATED',
+      `the node requests an unacceptable number of hash iterations: ${iterations}`,
+    );
   }
 }

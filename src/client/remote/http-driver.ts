@@ -5,17 +5,19 @@ import { createRemoteDriver } from './driver.ts';
 import { DEFAULT_REMOTE_LIMITS } from './limits.ts';
 import { webRuntime } from './web-runtime.ts';
 
-/** What requests are made with. */
+/** Options of `overHttp`. */
 export interface HttpOptions {
+  /** The URLs of the nodes. */
   readonly urls: readonly string[];
-  /** Goes along with every request. */
+  /** The API secret or a token. It is sent with every request. */
   readonly token: string | undefined;
-  /** Default: the global one. */
+  /** The `fetch` function to use. Default: the global one. */
   readonly fetch?: typeof fetch | undefined;
 }
 
 /**
- * For `connect`'s option `http`: reaches the cluster by plain requests, and stays with the nodes given.
+ * A transport for the `http` option of `connect`. It uses plain HTTP requests, and contacts only
+ * the given URLs.
  *
  * @example
  * import { overHttp } from 'quorlite/client/http';

@@ -55,9 +55,9 @@ export class HttpExchange {
     const outcome = call.key ? 'applied' : 'not-applied';
     if (typeof answer.history === 'string' && answer.history) {
       if (this.history && this.history !== answer.history) {
-        throw new QuorliteError('CLUSTER_MISMATCH', 'the answer is of another cluster', {
+        throw new QuorliteError('CLUSTER_MISMATCH', 'the response is from a different cluster', {
           outcome,
-          hint: 'make a new client',
+          hint: 'create a new client',
         });
       }
       this.history = answer.history;
@@ -124,7 +124,7 @@ export class HttpExchange {
       if (cause instanceof QuorliteError) throw cause;
       const outcome = key ? 'unknown' : 'not-applied';
       if (timer.aborted) {
-        throw new QuorliteError('TIMEOUT', 'no answer came in time', { outcome, cause });
+        throw new QuorliteError('TIMEOUT', 'timed out waiting for a response', { outcome, cause });
       }
       throw (
         (await refusedPage(url, send)) ??
@@ -139,7 +139,7 @@ export class HttpExchange {
     }
     const strangers = await loadStrangers();
     if (strangers === null) {
-      const message = `${url}: the answer with status ${response.status} is not Quorlite's`;
+      const message = `${url}: the response with status ${response.status} is not from Quorlite`;
       throw new QuorliteError('NO_QUORUM', message, { outcome: 'unknown' });
     }
     const { code, detail, hint } = await strangers.explainAnswer(response, url);
@@ -150,7 +150,7 @@ export class HttpExchange {
 /** What is not an error of ours was thrown over an answer of another shape. */
 function ofAnswer(cause: unknown, outcome: Outcome): QuorliteError {
   if (cause instanceof QuorliteError) return cause;
-  return new QuorliteError('CORRUPT', "the answer is not Quorlite's", { outcome, cause });
+  return new QuorliteError('CORRUPT', 'the response is not from Quorlite', { outcome, cause });
 }
 
 /** What the API answers is an object; anything else comes from somebody else. */

@@ -167,7 +167,7 @@ class HttpLink implements ClientLink {
     this.#posts.add(post);
     const pieces = frames.map(({ bytes }) => bytes);
     this.#exchange(post, concatBytes(pieces, length)).then(
-      () => this.#ended(post, 'the answer ended early'),
+      () => this.#ended(post, 'the response was truncated'),
       (error) => this.#ended(post, describe(error)),
     );
   }
@@ -263,7 +263,7 @@ class HttpLink implements ClientLink {
   /** Only when everything was answered it is as it should be. */
   #ended(post: Post, reason: string): void {
     if (!this.#posts.delete(post) || this.#closed) return;
-    if (post.waiting.size > 0 || reason !== 'the answer ended early') {
+    if (post.waiting.size > 0 || reason !== 'the response was truncated') {
       this.close();
       this.#events.closed(reason);
     } else if (this.#gathered.length > 0 && this.#posts.size < BUSY) {

@@ -5,7 +5,10 @@ import { type ConnectOptions, remoteClient } from './remote-client.ts';
 
 export type { ConnectOptions } from './remote-client.ts';
 
-/** See `connect` of the client. */
+/**
+ * Creates a client from the URL of at least one node. In a Worker, `db.import` also needs
+ * `enableImport()` from `quorlite/import`.
+ */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
   return remoteClient(urls, options, openDispatcher);
 }

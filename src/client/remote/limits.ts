@@ -7,43 +7,72 @@
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Every queue, buffer and wait of a remote client. */
+/** The queue sizes, buffer sizes and timeouts of a remote client. Times are in milliseconds. */
 export interface RemoteLimits {
-  /** Calls that are unanswered at a time; beyond, `OVERLOADED`. */
+  /** Maximum number of pending calls. Further calls fail with `OVERLOADED`. Default: 16,384. */
   readonly calls: number;
-  /** Bytes of unanswered calls; beyond, `OVERLOADED`. */
+  /** Maximum total size of pending calls. Further calls fail with `OVERLOADED`. Default: 64 MiB. */
   readonly callBytes: number;
-  /** Sequences between the oldest unanswered write and the newest one. */
+  /**
+   * Maximum distance between the sequence numbers of the oldest and the newest pending write.
+   * Default: 1,024.
+   */
   readonly sessionWindow: number;
-  /** Bytes on their way out; beyond, calls wait here. */
+  /** Maximum size of the send buffer. When it is full, calls wait in the client. Default: 8 MiB. */
   readonly bufferedBytes: number;
-  /** Bytes that are sent at once instead of after the turn. */
+  /**
+   * Buffered bytes that trigger an immediate send, rather than one after the current event-loop
+   * tick. Default: 256 KiB.
+   */
   readonly flushBytes: number;
-  /** Bytes of rows that may be on their way to one stream. */
+  /** Maximum bytes of rows in flight per stream. Default: 512 KiB. */
   readonly streamCreditBytes: number;
-  /** Milliseconds for connecting until the challenge, and again from the proof until the welcome. */
+  /**
+   * Timeout of each half of the handshake: from connecting to the challenge, and from the proof to
+   * the welcome. Default: 3,000.
+   */
   readonly connectMs: number;
-  /** Milliseconds after which a second node is dialled while the first one has not answered. */
+  /**
+   * Delay before the client also tries a second node while the first has not responded. Default:
+   * 300.
+   */
   readonly hedgeMs: number;
-  /** Least milliseconds between two moves away from a node that cannot serve. */
+  /**
+   * Minimum interval between two switches away from a node that cannot serve requests. Default:
+   * 250.
+   */
   readonly avoidMs: number;
-  /** Milliseconds without a byte, while calls wait, after which the node is asked for a sign of life. */
+  /**
+   * Time without incoming data, while calls are pending, before the client pings the node. Default:
+   * 500.
+   */
   readonly silenceMs: number;
-  /** The same while all of those calls listen; also the `avoidMs` of a client that only listens. */
+  /**
+   * Replaces `silenceMs` and `avoidMs` while all pending calls are subscriptions. Default: 3,000.
+   */
   readonly listenMs: number;
-  /** Milliseconds without a byte on an idle connection, after which the node is asked. */
+  /**
+   * Time without incoming data on an idle connection before the client pings the node. Default:
+   * 30,000.
+   */
   readonly idleMs: number;
-  /** Milliseconds that the sign of life may take. */
+  /** Timeout of a ping. Default: 700. */
   readonly pongMs: number;
-  /** So many more while only calls wait that no other node can take over, such as a restore or a stream that has begun. */
+  /**
+   * Extra time for a ping while no pending call can move to another node, such as a restore or a
+   * started stream. Default: 5,000.
+   */
   readonly graceMs: number;
-  /** Shortest and longest pause before the same node is dialled again, milliseconds. */
+  /** Minimum and maximum backoff before reconnecting to the same node. Default: `[50, 2000]`. */
   readonly redialMs: readonly [number, number];
-  /** Shortest and longest pause before the leader is dialled again while another node serves, milliseconds. */
+  /**
+   * Minimum and maximum backoff before reconnecting to the leader while another node serves the
+   * client. Default: `[200, 30000]`.
+   */
   readonly followMs: readonly [number, number];
-  /** Shortest and longest pause before a refused attempt is repeated, milliseconds. */
+  /** Minimum and maximum backoff before retrying a rejected call. Default: `[10, 500]`. */
   readonly retryMs: readonly [number, number];
-  /** Milliseconds that closing may take for ending the session. */
+  /** Time that `close` waits for the session to close. Default: 500. */
   readonly closeMs: number;
 }
 

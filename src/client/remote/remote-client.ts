@@ -16,45 +16,62 @@ import type { ClientRuntime } from './runtime.ts';
 import { webClock } from './web-clock.ts';
 import type { WebSocketConstructor } from './websocket.ts';
 
-/** Whom a client trusts, and what it shows. `ca`, `cert` and `key` are paths of PEM files, or the PEM itself. */
+/** TLS options of a client. `ca`, `cert` and `key` are paths of PEM files, or PEM strings. */
 export interface ClientTls {
-  /** Of the cluster's own authority, as `quorlite config init` prints it; several while that is replaced. */
+  /**
+   * The fingerprint of the cluster's own certificate authority, as printed by
+   * `quorlite config init`. Pass several during a rotation.
+   */
   readonly fingerprint?: string | readonly string[] | undefined;
-  /** Authorities that are trusted, instead of the runtime's. */
+  /** Certificate authorities to trust instead of the runtime's defaults. */
   readonly ca?: string | undefined;
-  /** For nodes that demand a certificate of their clients. */
+  /** The client certificate, for nodes that require mutual TLS. */
   readonly cert?: string | undefined;
+  /** The private key of `cert`. */
   readonly key?: string | undefined;
 }
 
-/** How to connect. */
+/** Options of `connect`. */
 export interface ConnectOptions extends DecodeOptions {
-  /** The API secret or a token. With it, a node that cannot prove that it knows the token is refused. */
+  /**
+   * The API secret or a token. During the WebSocket handshake, the client rejects a node that
+   * cannot prove that it knows this credential.
+   */
   readonly token?: string | undefined;
-  /** On Node, Deno and Bun; pages and Workers cannot choose whom they trust, and refuse it. With it, nothing is sent plain. */
+  /**
+   * TLS options for Node.js, Deno and Bun. When set, nothing is sent unencrypted. Browsers and
+   * Workers cannot configure trust, and reject this option.
+   */
   readonly tls?: ClientTls | undefined;
-  /** How integers come out; default `auto`. */
+  /** How integers are returned. Default: `'auto'`. */
   readonly integers?: IntegerMode | undefined;
-  /** How long calls wait unless they say otherwise; default 10,000. */
+  /** The default timeout of calls in milliseconds. Default: 10,000. */
   readonly timeoutMs?: number | undefined;
   /**
-   * A WebSocket constructor, where the runtime has none or another one is wanted. Where upgrades are refused, plain
-   * requests are made instead; `false`: from the beginning. They carry the token, and do so by themselves only over https
-   * and to this machine.
+   * A WebSocket constructor to use instead of the runtime's, or `false` to use only HTTP requests.
+   * The client also falls back to HTTP when an upgrade is refused. HTTP requests carry the token,
+   * so with a token the automatic fallback requires https or a loopback address.
    */
   readonly webSocket?: WebSocketConstructor | false | undefined;
-  /** What to use instead where there is no WebSocket: `overHttp`, with a `fetch` of its own. */
+  /**
+   * The transport to use when there is no WebSocket: `overHttp` from `quorlite/client/http`,
+   * optionally with a custom `fetch`.
+   */
   readonly http?:
     | ((options: { urls: readonly string[]; token: string | undefined }) => Driver)
     | undefined;
-  /** Whether to move to the leader, which saves writes a hop; default true. False stays with the nodes given. */
+  /**
+   * Whether to connect to the leader, which saves one network hop per write. With `false`, the
+   * client uses only the given URLs. Default: `true`.
+   */
   readonly followLeader?: boolean | undefined;
-  /** What the nodes' logs call this client. */
+  /** The name of this client in the logs of the nodes. */
   readonly agent?: string | undefined;
-  /** Makes a span of each call: `openTelemetry(api)` of `quorlite/tracing`. */
+  /** Records a span for each call. Pass `openTelemetry(api)` from `quorlite/tracing`. */
   readonly tracing?: Tracing | undefined;
+  /** Overrides the client's queue sizes, buffer sizes and timeouts. */
   readonly limits?: Partial<RemoteLimits> | undefined;
-  /** Time, chance and connections of its own, for simulations and tests. */
+  /** Replaces the clock, randomness and connections, for simulations and tests. */
   readonly runtime?: ClientRuntime | undefined;
 }
 
@@ -92,7 +109,7 @@ export function remoteClient(
   const { token, integers = 'auto', timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   checkIntegers(integers);
   if (options.tracing && !options.tracing.client)
-    throw badRequest("tracing comes from 'quorlite/tracing'");
+    throw badRequest("tracing must be created with 'quorlite/tracing'");
   const { http, runtime, webSocket = globalThis.WebSocket } = options;
   const limits = { ...DEFAULT_REMOTE_LIMITS, ...options.limits };
   const driver =
@@ -110,13 +127,13 @@ export function remoteClient(
 /** A mistyped option that silently did nothing would be found out in production. */
 function checkNames(given: object, known: object, prefix: string): void {
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-    throw badRequest('options are an object, such as { token }');
+    throw badRequest('options must be an object, such as { token }');
   }
   const unknown = Object.keys(given).find((name) => !Object.hasOwn(known, name));
   if (unknown === undefined) return;
   const near = didYouMean(unknown, Object.keys(known));
-  throw new QuorliteError('BAD_REQUEST', `there is no option '${prefix}${unknown}'${near}`, {
-    hint: `known are ${Object.keys(known).join(', ')}`,
+  throw new QuorliteError('BAD_REQUEST', `unknown option '${prefix}${unknown}'${near}`, {
+    hint: `valid options: ${Object.keys(known).join(', ')}`,
   });
 }
 
@@ -129,8 +146,8 @@ function nodeUrl(text: string): string {
     // Said below, with the schemes that are accepted.
   }
   if (!url || !/^(https?|wss?):$/.test(url.protocol)) {
-    throw new QuorliteError('BAD_REQUEST', `'${withoutUser(text)}' is no URL of a node`, {
-      hint: 'write it like http://127.0.0.1:4001',
+    throw new QuorliteError('BAD_REQUEST', `'${withoutUser(text)}' is not a valid node URL`, {
+      hint: 'use a URL such as http://127.0.0.1:4001',
     });
   }
   const scheme = url.protocol.replace(/^ws/, 'http');

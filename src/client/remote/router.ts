@@ -167,8 +167,8 @@ export class Router implements ConnectionEvents {
     if (this.history !== '') {
       throw new QuorliteError(
         'CLUSTER_MISMATCH',
-        `the node belongs to cluster ${history}, this client has worked with ${this.history}`,
-        { hint: 'make a new client' },
+        `the node belongs to cluster ${history}, but this client has already used cluster ${this.history}`,
+        { hint: 'create a new client' },
       );
     }
     this.history = history;

@@ -31,7 +31,9 @@ export interface ClientClock {
   readonly entropy: Entropy;
 }
 
-/** Time, chance and connections of a remote client; tests bring their own. */
+/**
+ * The clock, randomness and network access of a remote client. Simulations and tests replace it.
+ */
 export interface ClientRuntime extends ClientClock {
   /** Opens a link to a WebSocket URL; failures come as `closed`. */
   dial(url: string, events: ClientLinkEvents): ClientLink;

@@ -35,7 +35,7 @@ import {
   statementsFromJson,
 } from './http-json.ts';
 
-/** What this client does of the whole one's interface. */
+/** The subset of {@link Client} that `connectSql` implements. */
 export type SqlClient = Pick<
   Client,
   | 'execute'
@@ -50,15 +50,15 @@ export type SqlClient = Pick<
   | 'close'
 >;
 
-/** How to connect. */
+/** Options of `connectSql`. */
 export interface SqlClientOptions {
-  /** The API secret or a token; goes along with every request, so that it wants https. */
+  /** The API secret or a token. It is sent with every request, so use https. */
   readonly token?: string | undefined;
-  /** How integers come out; default `auto`. */
+  /** How integers are returned. Default: `'auto'`. */
   readonly integers?: IntegerMode | undefined;
-  /** How long calls wait unless they say otherwise; default 10,000. */
+  /** The default timeout of calls in milliseconds. Default: 10,000. */
   readonly timeoutMs?: number | undefined;
-  /** Default: the global one. */
+  /** The `fetch` function to use. Default: the global one. */
   readonly fetch?: typeof fetch | undefined;
 }
 
@@ -68,7 +68,9 @@ const RETURNING = /returning/i;
 const KEY_BYTES = 16;
 
 /**
- * A small client of a cluster: the same calls as those of `connect`, over requests. Throws `BAD_REQUEST` without a URL.
+ * Creates a small SQL-only client that sends each call as an HTTP request. Use it where bundle size
+ * or cold start matters. It retries writes with an idempotency key, so each is applied at most
+ * once. Throws `BAD_REQUEST` if `urls` is empty.
  *
  * @example
  * import { connectSql } from 'quorlite/client/sql';

@@ -158,7 +158,7 @@ export class RowsCall extends PartsCall<SqlValue[][]> {
       this.#opened?.();
       return MORE;
     }
-    if (type !== StreamFrame.rows) throw malformed(`a frame of type ${type} answers a stream`);
+    if (type !== StreamFrame.rows) throw malformed(`unexpected frame type ${type} for a stream`);
     const done = input.u8() === 1;
     this.arrived(readRows(input, this.#columns.length), bytes);
     if (done) this.finished();
@@ -193,7 +193,7 @@ export class ExportCall extends PartsCall<Uint8Array> {
   }
 
   answer(type: number, input: ByteReader, end: number): Answered {
-    if (type !== StreamFrame.chunk) throw malformed(`a frame of type ${type} answers an export`);
+    if (type !== StreamFrame.chunk) throw malformed(`unexpected frame type ${type} for an export`);
     this.begun();
     const chunk = input.raw(end - input.at).slice();
     if (chunk.length === 0) {

@@ -105,7 +105,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
     }
 
     const stopWaiting = afterPatience(timers, PATIENCE_MS, () =>
-      overHttp('no answer to the upgrade'),
+      overHttp('no response to the WebSocket upgrade'),
     );
     const socket: ClientLink = dialWebSocket(webSocket, url, {
       opened() {
@@ -117,7 +117,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       },
       message: (bytes) => events.message(bytes),
       refused: ({ detail }) => {
-        refuse({ code: 'NOT_SUPPORTED', detail: `there is no Quorlite at ${url}: ${detail}` });
+        refuse({ code: 'NOT_SUPPORTED', detail: `no Quorlite node at ${url}: ${detail}` });
       },
       closed: (reason) => (isOpen ? events.closed(reason) : overHttp(reason)),
     });

@@ -13,7 +13,9 @@ export interface WebSocketLike {
   onclose: ((event: never) => void) | null;
 }
 
-/** Makes WebSockets, such as the global `WebSocket` or the one of the package `ws`. */
+/**
+ * The constructor of a standard WebSocket, or of a compatible one such as that of the `ws` package.
+ */
 export type WebSocketConstructor = new (url: string) => unknown;
 
 const NORMAL = 1000;
@@ -47,7 +49,7 @@ export function dialWebSocket(
   socket.onmessage = ({ data }: { readonly data: unknown }) => {
     if (over) return;
     if (data instanceof ArrayBuffer) events.message(new Uint8Array(data));
-    else refuse('text comes over its WebSocket');
+    else refuse('its WebSocket sends text messages');
   };
   socket.onerror = (event: { readonly message?: unknown }) => {
     if (typeof event.message === 'string') problem = event.message;

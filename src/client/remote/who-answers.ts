@@ -22,30 +22,30 @@ export async function explainAnswer(response: Response, url: string): Promise<No
   if (problem === null) response.body?.cancel().catch(() => {});
   const { status } = response;
   if (problem === null && (PASSING.has(status) || status > LAST_STATUS)) {
-    const detail = `${base}: the answer with status ${status} is not Quorlite's`;
+    const detail = `${base}: the response with status ${status} is not from Quorlite`;
     return { code: 'NO_QUORUM', detail };
   }
   if (response.redirected) {
     return {
       code: 'NOT_SUPPORTED',
-      detail: `${base} answers with a redirect to ${baseOf(response.url)}`,
-      hint: 'name the URL of the node itself',
+      detail: `${base} redirects to ${baseOf(response.url)}`,
+      hint: 'use the URL of the node itself',
     };
   }
   // A database that is not there is told by its name.
   if (problem?.code === 'NOT_FOUND' && !base.includes('/databases/')) {
     return {
       code: 'NOT_FOUND',
-      detail: `a Quorlite answers at ${base}, but not below this path`,
-      hint: problem.hint ?? 'its URL ends where its routes begin, before /v1',
+      detail: `${base} reaches a Quorlite node, but the path is wrong`,
+      hint: problem.hint ?? 'use the part of the URL before /v1',
     };
   }
   if (problem !== null) return problem;
   const server = response.headers.get('server') ?? 'another server';
   return {
     code: 'NOT_SUPPORTED',
-    detail: `there is no Quorlite at ${base}: ${server} answers with status ${status}${type && ` and ${type}`}`,
-    hint: 'name the URL of a node, with the path below which it is mounted',
+    detail: `no Quorlite node at ${base}: ${server} responded with status ${status}${type && ` and ${type}`}`,
+    hint: 'use the URL of a node, including its mount path',
   };
 }
 
@@ -76,7 +76,7 @@ export async function whoAnswers(
 function refusedOrigin(base: string, origin: string): NodeProblem {
   return {
     code: 'FORBIDDEN',
-    detail: `${new URL(base).host} is there, but not for pages of ${origin}`,
+    detail: `${new URL(base).host} is reachable, but does not allow the origin ${origin} (CORS)`,
     hint: `add ${origin} to origins in the configuration of the nodes`,
   };
 }

@@ -29,11 +29,11 @@ export function parseAddress(texts: readonly string[]): Address {
       if (user) login = decodeURIComponent(user);
     } catch {
       throw badRequest(
-        'write all nodes like rqlite://user:password@host:4001,host2:4001?level=weak|linearizable|strong',
+        'invalid rqlite URL: use rqlite://user:password@host:4001,host2:4001?level=weak|linearizable|strong',
       );
     }
     if (database && database !== 'main') {
-      throw new QuorliteError('NOT_FOUND', `there is no database '${database}', only 'main'`);
+      throw new QuorliteError('NOT_FOUND', `there is no database '${database}': use 'main'`);
     }
     level = named;
   }

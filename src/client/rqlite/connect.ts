@@ -16,7 +16,9 @@ export function isRqlite(urls: string | readonly string[]): boolean {
 }
 
 /**
- * A client of a cluster of rqlite, with the calls that run SQL; others fail with `NOT_SUPPORTED`. Throws `BAD_REQUEST`.
+ * Creates a client for an rqlite cluster. It supports the query methods, `stream`, `execute`,
+ * `run`, `txn` and `batch`; other calls fail with `NOT_SUPPORTED`. Throws `BAD_REQUEST` for an
+ * invalid URL or option.
  *
  * @example
  * const db = connectRqlite('rqlite://10.0.0.1:4001,10.0.0.2:4001');
@@ -25,7 +27,7 @@ export function connectRqlite(
   urls: string | readonly string[],
   options: RqliteOptions = {},
 ): Client {
-  checkOptions('a client of rqlite', options, [...OPTIONS, 'fetch']);
+  checkOptions('an rqlite client', options, [...OPTIONS, 'fetch']);
   const { fetch: _, ...shared } = options;
   const address = parseAddress([urls].flat());
   const http = (): Driver => driverOf(address, options);
@@ -90,8 +92,8 @@ function driverOf(address: Address, options: RqliteOptions): Driver {
 }
 
 function refuse(): never {
-  throw new QuorliteError('NOT_SUPPORTED', 'rqlite cannot do this', {
-    hint: 'it has queries, stream, execute, run, txn and batch',
+  throw new QuorliteError('NOT_SUPPORTED', 'this call is not supported with rqlite', {
+    hint: 'use the query methods, stream, execute, run, txn or batch',
   });
 }
 

@@ -53,9 +53,9 @@ export function requestError(
     .slice(0, MESSAGE_UNITS)
     .replace(/\p{Cc}+/gu, ' ')
     .trim();
-  const message = `${url} answered ${status === 200 ? '' : `${status} `}${said}`.trim();
+  const message = `${url} responded with ${status === 200 ? '' : `${status} `}${said}`.trim();
   const code = OF_STATUS[status] ?? REFUSALS.find(([pattern]) => pattern.test(said))?.[1];
-  const hint = status === 401 ? "check user, password and the user's permissions" : undefined;
+  const hint = status === 401 ? 'check the user name, password and permissions' : undefined;
   if (code !== undefined && !said.includes('(outcome: '))
     return new QuorliteError(code, message, { hint });
   return unsettled(/leadership/.test(said) ? 'LEADER_CHANGED' : 'NOT_READY', message, inDoubt);
@@ -64,13 +64,13 @@ export function requestError(
 /** What may be tried again only when it was certainly not applied. */
 export function unsettled(code: ErrorCode, message: string, outcome: Outcome): QuorliteError {
   if (outcome === 'not-applied') return new QuorliteError(code, message);
-  const hint = 'rqlite would apply it twice if it were sent again: look whether it is there';
+  const hint = 'rqlite does not deduplicate retries: check whether the write was applied first';
   return new QuorliteError(code, message, { outcome, retryable: false, hint });
 }
 
 /** Of an answer that does not fit its request. */
 export function strangeAnswer(outcome: Outcome): QuorliteError {
-  return new QuorliteError('CORRUPT', 'the answer is not that of rqlite: check host and port', {
+  return new QuorliteError('CORRUPT', 'the response is not from rqlite: check the host and port', {
     outcome,
   });
 }

@@ -77,7 +77,7 @@ export class Exchange {
       if (signal?.aborted) throw aborted(signal, outcome);
       if (this.#isClosed) throw clientClosed(outcome);
       if (failure?.outcome === 'not-applied') throw failure;
-      throw unsettled('TIMEOUT', `rqlite did not answer within ${timeoutMs} ms`, outcome);
+      throw unsettled('TIMEOUT', `rqlite did not respond within ${timeoutMs} ms`, outcome);
     });
   }
 
@@ -106,9 +106,13 @@ export class Exchange {
           inDoubt,
         );
       if (!asks)
-        throw new QuorliteError('NOT_LEADER', `${url} redirects, and is not followed`, {
-          retryable: false,
-        });
+        throw new QuorliteError(
+          'NOT_LEADER',
+          `${url} sent an unexpected redirect, which was not followed`,
+          {
+            retryable: false,
+          },
+        );
       // A page is not told where to, and a leader may name an address of a private network.
       if (
         redirects >= MAX_REDIRECTS ||
@@ -166,14 +170,15 @@ export class Exchange {
       });
       const text = await response.text();
       // Where the connection was to be closed, `fetch` takes a cut for the end.
-      if (text.startsWith('{') && !text.trimEnd().endsWith('}')) throw new Error('it was cut off');
+      if (text.startsWith('{') && !text.trimEnd().endsWith('}'))
+        throw new Error('the response was truncated');
       return { response, text };
     } catch (error) {
       if (error instanceof QuorliteError && error.code === 'CONFIG_INVALID') throw error;
       this.#failed(url);
       const reason = reasonOf(error);
       const outcome = NOT_CONNECTED.test(reason) ? 'not-applied' : inDoubt;
-      throw unsettled('NOT_READY', `no answer from ${url}: ${reason}`, outcome);
+      throw unsettled('NOT_READY', `no response from ${url}: ${reason}`, outcome);
     }
   }
 

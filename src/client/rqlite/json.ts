@@ -59,7 +59,7 @@ function inOrder(sql: string): string {
 function valueJson(value: BoundValue | Ref): string {
   if (typeof value === 'string' && value.length % 2 === 1 && /^x'[0-9a-f]*'$/i.test(value)) {
     throw badRequest(
-      "rqlite would store a text like x'01' as bytes: pass its bytes to CAST(? AS TEXT)",
+      "rqlite would store a string like x'01' as a blob: pass its bytes to CAST(? AS TEXT)",
     );
   }
   if (typeof value === 'string' || value === null) return JSON.stringify(value);
@@ -68,11 +68,11 @@ function valueJson(value: BoundValue | Ref): string {
   if (typeof value === 'object' && '$ref' in value) {
     throw new QuorliteError(
       'NOT_SUPPORTED',
-      'rqlite has no ref: use last_insert_rowid() or a subquery',
+      'rqlite does not support ref(): use last_insert_rowid() or a subquery',
     );
   }
   const real = typeof value === 'number' ? value : value.$real;
-  if (!Number.isFinite(real)) throw badRequest('rqlite takes no infinity as a parameter');
+  if (!Number.isFinite(real)) throw badRequest('rqlite does not accept Infinity as a parameter');
   return real.toExponential();
 }
 

@@ -4,8 +4,11 @@ import type { ConnectOptions } from '../remote/remote-client.ts';
 /** Those that it shares with `connect`. */
 export const OPTIONS = ['token', 'integers', 'decode', 'timeoutMs', 'followLeader'] as const;
 
-/** How to connect. `token` is `user:password`, unless the URL has them. */
+/**
+ * Options of `connectRqlite`. `token` has the form `user:password`, and is needed only if the URL
+ * has no credentials.
+ */
 export interface RqliteOptions extends Pick<ConnectOptions, (typeof OPTIONS)[number]> {
-  /** Default: the global one. */
+  /** The `fetch` function to use. Default: the global one. */
   readonly fetch?: typeof fetch | undefined;
 }

@@ -49,7 +49,7 @@ export class Rqlite {
         if (operation.guard || operation.statements.some(({ call, expect }) => call || expect)) {
           throw new QuorliteError(
             'NOT_SUPPORTED',
-            'a txn for rqlite holds SQL alone, without expect, guard or lock',
+            'with rqlite, txn supports only SQL statements, without expect, guard or lock',
           );
         }
         return this.#txn(operation.statements, limits);
@@ -141,7 +141,7 @@ function statementsOf(script: string): Sent[] {
 function alone<S extends Sent>(statement: S): S {
   const { length } = statementsOf(statement.sql);
   if (length === 1) return statement;
-  if (length === 0) throw badRequest('the text holds no statement');
+  if (length === 0) throw badRequest('the SQL contains no statement');
   throw new QuorliteError('SQL_ERROR', 'more than one statement: send a batch or a transaction');
 }
 
@@ -154,7 +154,7 @@ function refuseOutOfPlace(sql: string): void {
   if (verb === 'SELECT' || verb === 'VALUES') {
     throw new QuorliteError(
       'NOT_SUPPORTED',
-      `rqlite gives no rows for ${verb} in a write: use query, or RETURNING`,
+      `rqlite returns no rows for ${verb} in a write: use query, or RETURNING`,
     );
   }
 }
