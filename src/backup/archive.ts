@@ -23,7 +23,7 @@ export async function* archiveOf(
       'NOT_FOUND',
       `there is no backup ${JSON.stringify(name.slice(0, 64))}`,
       {
-        hint: 'quorlite backup list shows their names',
+        hint: 'run quorlite backup list to see the backup names',
       },
     );
   }

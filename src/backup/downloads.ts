@@ -34,14 +34,14 @@ export class Downloads {
 
   #begin(store: BackupStore, name: string): Download['pages'] {
     if (this.#waiting.size + this.#reading < MAX_DOWNLOADS) return inPages(archiveOf(store, name));
-    throw new QuorliteError('OVERLOADED', `${MAX_DOWNLOADS} backups are being downloaded already`);
+    throw new QuorliteError('OVERLOADED', `${MAX_DOWNLOADS} backup downloads are already running`);
   }
 
   #resume(cursor: string): Download['pages'] {
     const download = this.#waiting.get(cursor);
     this.close(cursor);
     if (download !== undefined) return download.pages;
-    const why = 'the download paused for a minute, or the leader changed: begin it again';
+    const why = 'the download was idle for a minute, or the leader changed: restart the download';
     throw new QuorliteError('SNAPSHOT_TOO_OLD', why);
   }
 

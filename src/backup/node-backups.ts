@@ -194,7 +194,7 @@ export class NodeBackups implements BackupPart {
     const known = shipper === undefined && this.#heard !== null ? this.#heard : this.#own(shipper);
     const lagMs = this.#lagMs();
     const isLate = continuous && lagMs > interval + ALARM_MS;
-    const late = isLate ? `writes of the last ${Math.round(lagMs / 1000)} s are in no backup` : '';
+    const late = isLate ? `writes of the last ${Math.round(lagMs / 1000)} s are not backed up` : '';
     return { ...known, lagMs, problem: this.#problem || known.problem || late };
   }
 
@@ -231,11 +231,11 @@ export class NodeBackups implements BackupPart {
 
   async ask(request: BackupRequest, timeoutMs: number, isForwarded = false): Promise<unknown> {
     const late = (): Error =>
-      new QuorliteError('TIMEOUT', `the backups did not answer within ${timeoutMs} ms`, {
+      new QuorliteError('TIMEOUT', `the backup request timed out after ${timeoutMs} ms`, {
         outcome: 'unknown',
         hint: /restore|verify/.test(request.op)
-          ? 'it is given up, unless its last step has begun'
-          : 'what was begun goes on: quorlite backup status shows it',
+          ? 'the operation is cancelled unless its final step has started'
+          : 'the operation continues in the background: see quorlite backup status',
       });
     try {
       checkRequest(request);
@@ -304,7 +304,7 @@ export class NodeBackups implements BackupPart {
     within(this.#timers, LAST_MS, shipper.flush(), () => new Error(`not finished in ${LAST_MS} ms`))
       .catch(({ message }: Error) => {
         const fields = { shippedTo: this.#safe, error: message };
-        this.#node.options.logger.warn('the last entries are in no backup yet', fields);
+        this.#node.options.logger.warn('the last log entries are not backed up yet', fields);
       })
       .finally(done);
   }

@@ -22,12 +22,12 @@ const MEMBERS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]
 
 /** Throws `BAD_REQUEST`. */
 export function checkRequest({ op, ...rest }: BackupRequest): void {
-  if (!Object.hasOwn(MEMBERS, op)) throw badRequest(`backups have no operation '${op}'`);
+  if (!Object.hasOwn(MEMBERS, op)) throw badRequest(`unknown backup operation '${op}'`);
   const types = new Map(Object.entries(MEMBERS[op]));
   const given = new Map(Object.entries(rest));
   for (const name of [...given.keys(), ...types.keys()]) {
     const type = types.get(name);
-    if (type === undefined) throw badRequest(`'${name}' is not known here`);
+    if (type === undefined) throw badRequest(`unknown field '${name}'`);
     if (!type.includes(typeof given.get(name))) throw badRequest(`${name} must be a ${type}`);
   }
 }
@@ -36,7 +36,7 @@ export function checkRequest({ op, ...rest }: BackupRequest): void {
 export async function leaderBackups(node: NodeInside): Promise<BackupStatus> {
   const status = (await askLeader(node, { op: 'status' }, STATUS_MS)) as ClusterStatus;
   if (status.backup !== undefined) return status.backup;
-  const problem = `node ${status.node} leads and writes no backups: configure them on every voter`;
+  const problem = `node ${status.node} is the leader but has no backup configured: configure backup on every voter`;
   throw new QuorliteError('NOT_SUPPORTED', problem);
 }
 

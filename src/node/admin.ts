@@ -67,7 +67,7 @@ export class Admin {
     };
     const cancel = this.#after(timeoutMs, () => {
       const what =
-        'the change did not finish in time; what the leader has proposed of it may still take effect';
+        'the membership change timed out; steps that the leader has already proposed may still take effect';
       finish(new QuorliteError('TIMEOUT', what, { outcome: 'unknown' }));
     });
     if (this.#stopped) {
@@ -185,17 +185,15 @@ export class Admin {
 
   #member(node: number): { replica: ReplicaId; node: number; url: string } {
     const member = this.#raft.membership.members.find((one) => one.node === node);
-    if (!member) throw new QuorliteError('NOT_FOUND', `there is no member with number ${node}`);
+    if (!member)
+      throw new QuorliteError('NOT_FOUND', `node ${node} is not a member of the cluster`);
     return member;
   }
 
   #transfer(to: number | undefined, deadline: number, done: Done): void {
     const raft = this.#raft;
     if (to === undefined && raft.membership.voters.length === 1) {
-      throw new QuorliteError(
-        'BAD_REQUEST',
-        'no other node votes: there is nobody to hand over to',
-      );
+      throw new QuorliteError('BAD_REQUEST', 'cannot transfer leadership: there is no other voter');
     }
     const target = to === undefined ? bestSuccessor(raft) : this.#member(to).replica;
     if (target === raft.id) {
@@ -210,18 +208,16 @@ export class Admin {
       this.#after(RETRY_MS, () => {
         if (this.#stopped) done(this.#stopped);
         else if (this.#raft.role === 'leader') this.lead({ op: 'transfer', to }, deadline, done);
-        else done(new QuorliteError('NOT_LEADER', 'this node does not lead (any more)'));
+        else done(new QuorliteError('NOT_LEADER', 'this node is not the leader'));
       });
       return;
     }
     if (refused === 'invalid') {
-      done(new QuorliteError('BAD_REQUEST', `node ${to} does not vote: promote it first`));
+      done(new QuorliteError('BAD_REQUEST', `node ${to} is not a voter: promote it first`));
       return;
     }
     if (refused !== null) {
-      done(
-        new QuorliteError('MEMBERSHIP_BUSY', `leadership cannot be handed over now: ${refused}`),
-      );
+      done(new QuorliteError('MEMBERSHIP_BUSY', `cannot transfer leadership now: ${refused}`));
       return;
     }
     const finish: Done = (error) => {
@@ -232,7 +228,9 @@ export class Admin {
     this.#transfers.add(finish);
     this.#onLeaderChange.push((leader) => {
       finish(
-        leader === target ? null : new QuorliteError('LEADER_CHANGED', 'another node leads now'),
+        leader === target
+          ? null
+          : new QuorliteError('LEADER_CHANGED', 'a node other than the target became leader'),
       );
     });
     const cancel = this.#after(leftMs, () => finish(this.#lateTransfer(target!)));
@@ -244,8 +242,8 @@ export class Admin {
       this.#transfers.size === 1 &&
       this.#node.replica.withRaft((raft) => raft.withdrawTransfer(target));
     return isWithdrawn
-      ? new QuorliteError('TIMEOUT', 'the successor did not catch up in time; the leader stays')
-      : new QuorliteError('TIMEOUT', 'the transfer did not finish in time', { outcome: 'unknown' });
+      ? new QuorliteError('TIMEOUT', 'the target did not catch up in time; the leader is unchanged')
+      : new QuorliteError('TIMEOUT', 'the leadership transfer timed out', { outcome: 'unknown' });
   }
 
   /** Answers everything: the node stops. */
@@ -280,7 +278,7 @@ function isInForce(request: AdminRequest, status: ClusterStatus, term: number): 
 }
 
 function noLeader(): QuorliteError {
-  return new QuorliteError('NO_QUORUM', 'no leader could be found in time');
+  return new QuorliteError('NO_QUORUM', 'timed out waiting for a leader');
 }
 
 /** Whether the next leader may do it. */

@@ -2,43 +2,53 @@
 import type { LogIndex } from '../wire/entry.ts';
 import type { RestoreRequest, VerifyRequest } from './restore-contract.ts';
 
-/** How the backups of a cluster are doing. Times are ISO 8601. */
+/** The state of a cluster's backups. Times are ISO 8601 strings. */
 export interface BackupStatus {
-  /** Where they go. */
+  /** The location of the backup store. */
   readonly to: string;
-  /** The node that writes them, which is the leader; null while none is known to. */
+  /** The id of the node that writes the backups, which is the leader. Null if no node is known to write them. */
   readonly node: number | null;
+  /** Whether the log is uploaded continuously. */
   readonly continuous: boolean;
-  /** Fingerprints of the public keys; none: not encrypted. */
+  /** The fingerprints of the public keys. Empty if backups are not encrypted. */
   readonly keys: readonly string[];
-  /** The newest backup, and the last entry that it restores; null and 0 before the first. */
+  /** The name of the newest backup, or null before the first. */
   readonly name: string | null;
+  /** The last log index that can be restored, or 0 before the first backup. */
   readonly index: LogIndex;
-  /** For how long an applied entry has been in no backup, milliseconds. */
+  /** The age in milliseconds of the oldest applied log entry that is not backed up. */
   readonly lagMs: number;
-  /** When the newest full copy was taken, when the schedule asks for the next, and whether one is being written. */
+  /** When the newest full backup was taken, or null before the first. */
   readonly copiedAt: string | null;
+  /** When the next full backup is scheduled, or null if none is scheduled. */
   readonly nextCopyAt: string | null;
+  /** Whether a full backup is in progress. */
   readonly copying: boolean;
-  /** What is wrong, in a sentence; '' when nothing is. */
+  /** A description of the current problem, or an empty string if backups are healthy. */
   readonly problem: string;
 }
 
-/** An entry of the log, and its time. */
+/** A point in the history of a backup. */
 export interface BackupMoment {
+  /** The log index. */
   readonly index: LogIndex;
+  /** The time of that log entry, in ISO 8601. */
   readonly time: string;
 }
 
-/** One backup: full copies and the log between and behind them. */
+/** A backup: one or more full backups and the log entries between and after them. */
 export interface BackupEntry {
+  /** The name of the backup, which is also its directory in the store. */
   readonly name: string;
+  /** The id of the cluster that wrote it. */
   readonly cluster: string;
-  /** Every moment between these two can be restored. */
+  /** The earliest point that can be restored. */
   readonly from: BackupMoment;
+  /** The latest point that can be restored. */
   readonly to: BackupMoment;
-  /** Oldest first, with their bytes as stored. */
+  /** The full backups, oldest first, with their stored size in bytes. */
   readonly copies: readonly (BackupMoment & { readonly bytes: number })[];
+  /** The fingerprints of the public keys. Empty if the backup is not encrypted. */
   readonly keys: readonly string[];
 }
 

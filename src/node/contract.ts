@@ -18,7 +18,14 @@ import type { BackupPart, BackupStatus } from './backup-contract.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 import type { Watchers } from './watchers.ts';
 
-/** How fresh a read must be. */
+/**
+ * The consistency level of a read.
+ *
+ * - `linearizable` (default): sees every write that was acknowledged before the read started.
+ * - `session`: sees at least the log index `minIndex`, which gives a client read-your-writes consistency.
+ * - `stale`: reads the node's current state without contacting the leader.
+ * - `{ maxLagMs }`: reads the node's current state, and fails if it may lag the leader by more than `maxLagMs`.
+ */
 export type Consistency = 'linearizable' | 'session' | 'stale' | { readonly maxLagMs: number };
 
 /** A write. Without `session` and `key` it takes a sequence of the node's own session. */
@@ -100,54 +107,77 @@ export interface QueryStream {
   close(): void;
 }
 
-/** One member as `GET /v1/cluster` shows it. */
+/** A member of the cluster, as returned by `GET /v1/cluster`. */
 export interface MemberStatus {
+  /** The node id. */
   readonly id: number;
-  /** Replica ids are shown as strings of 14 hexadecimal digits. */
+  /** The replica id, as 14 hexadecimal digits. It changes when the node restarts with an empty data directory. */
   readonly replica: string;
+  /** The URL that the member advertises. */
   readonly url: string;
+  /** The member's Raft role, as known to the reporting node. */
   readonly role: 'leader' | 'follower' | 'learner' | 'candidate' | 'unknown';
+  /** Whether the member votes and counts towards the quorum. */
   readonly voter: boolean;
-  /** Known to the leader only; null elsewhere. */
+  /**
+   * The last log index that the member is known to store. Only the leader knows it for other members; otherwise null.
+   */
   readonly matchIndex: LogIndex | null;
+  /** An upper bound on the replication lag in milliseconds, or null if unknown. */
   readonly lagMs: number | null;
+  /** Whether the reporting node is connected to the member. */
   readonly reachable: boolean;
-  /** A learner that is not reachable because it sleeps, until there is something new or somebody asks it. */
+  /** True for a hibernating learner. It is unreachable until new log entries or a request wake it. */
   readonly asleep?: boolean | undefined;
-  /** What people should know of its data: damage that was set aside, a disk too small for a snapshot. */
+  /**
+   * A warning about the member's storage, such as damaged data that was set aside or a disk too small for a snapshot.
+   */
   readonly note?: string | undefined;
 }
 
-/** The feature level: what the entries of the log may do, so that releases can run beside each other. */
+/**
+ * The feature level of the cluster. It determines how log entries are applied, so that different releases can run
+ * together.
+ */
 export interface FeatureStatus {
-  /** In force. */
+  /** The current feature level. */
   readonly level: number;
-  /** The newest one that this node's release can apply. */
+  /** The highest feature level that this node's release supports. */
   readonly newest: number;
-  /** What a higher level waits for; '' when it waits for nothing. */
+  /** What prevents a higher level, or an empty string. */
   readonly waiting: string;
 }
 
-/** The cluster as this node sees it. */
+/** The state of the cluster as seen by one node. */
 export interface ClusterStatus {
-  /** 14 hexadecimal digits, '' before founding. */
+  /** The cluster id, as 14 hexadecimal digits. Empty before bootstrap. */
   readonly clusterId: string;
-  /** Number of the leader, null when unknown. */
+  /** The node id of the leader, or null if no leader is known. */
   readonly leader: number | null;
+  /** The URL of the leader, or null if no leader is known. */
   readonly leaderUrl: string | null;
+  /** The current Raft term. */
   readonly term: Term;
+  /** The last log index that the reporting node has applied. */
   readonly index: LogIndex;
+  /** The id of the reporting node. */
   readonly node: number;
+  /** The replica id of the reporting node, as 14 hexadecimal digits. */
   readonly replica: string;
+  /** The role of the reporting node. */
   readonly role: 'leader' | 'follower' | 'learner' | 'candidate' | 'observer' | 'unknown';
+  /** All voters and learners, ordered by node id. */
   readonly members: readonly MemberStatus[];
-  /** A sentence about what the node waits for, '' when it serves. */
+  /** Why the node is not ready, or an empty string if it is ready. */
   readonly waiting: string;
-  /** How clients write a Date here, null until the node knows it; absent: `iso`, the node is of the first release. */
+  /**
+   * The format in which clients write a `Date`, or null until the node knows it. Nodes of release 0.1 omit it and use
+   * `iso`.
+   */
   readonly dates?: DateForm | null | undefined;
-  /** Absent: the node is of the first release. */
+  /** The feature level. Nodes of release 0.1 omit it. */
   readonly features?: FeatureStatus | undefined;
-  /** Absent: this node has no `backup` in its configuration. */
+  /** The state of the backups. Absent if the node has no `backup` option. */
   readonly backup?: BackupStatus | undefined;
 }
 
@@ -158,13 +188,15 @@ export interface ClusterSummary {
   readonly leader: number | null;
 }
 
-/** Health with reasons. */
+/** The result of a health check. */
 export interface Health {
+  /** Whether the check passed. */
   readonly ok: boolean;
+  /** The reasons for a failure, and any warnings. */
   readonly reasons: readonly string[];
 }
 
-/** What the leader is asked to do to the cluster; any node forwards it. */
+/** A membership change or leadership transfer. Any node accepts it and forwards it to the leader. */
 export type AdminRequest =
   | { readonly op: 'addMember'; readonly id: number; readonly url: string; readonly voter: boolean }
   | { readonly op: 'removeMember'; readonly id: number }
@@ -218,16 +250,19 @@ export interface LogPage {
   readonly applied: LogIndex;
 }
 
-/** More of the log was applied here. */
+/** The argument of an `onApplied` listener, which is called after the node has applied new log entries. */
 export interface AppliedChange {
+  /** The last applied log index. */
   readonly index: LogIndex;
-  /** The tables asked for that may have changed, lower-case; null when everything may have (a snapshot came in). */
+  /**
+   * The watched tables that may have changed, in lower case. Null if any table may have changed, as after a snapshot.
+   */
   readonly tables: readonly string[] | null;
 }
 
 /**
- * Calls `listener` when more was applied, with `tables` only when one of them may have changed; returns a function that
- * withdraws it. Throws `BAD_REQUEST`.
+ * Calls `listener` after the node has applied new log entries. With `tables`, calls it only if one of those tables
+ * may have changed. Returns a function that removes the listener. Throws `BAD_REQUEST` for invalid arguments.
  */
 export type OnApplied = (
   listener: (change: AppliedChange) => void,
@@ -333,15 +368,18 @@ export interface NodeService {
   shutdown(done: (error: Error | null) => void): void;
 }
 
-/** One sample for Prometheus. */
+/** One Prometheus sample. */
 export interface Metric {
-  /** Such as `quorlite_raft_commit_index`. */
+  /** The metric name, such as `quorlite_raft_commit_index`. */
   readonly name: string;
+  /** The Prometheus metric type. */
   readonly type: 'counter' | 'gauge';
-  /** The histogram of which it is a bucket, the sum or the count. */
+  /** The name of the histogram, if this sample is one of its buckets, its sum or its count. */
   readonly histogram?: string | undefined;
-  /** What it is, for people; '' until `metric-texts.ts` has filled it in. */
+  /** A description of the metric. */
   readonly help: string;
+  /** The current value, in the unit that the name indicates. */
   readonly value: number;
+  /** The label values by name. */
   readonly labels?: { readonly [name: string]: string } | undefined;
 }

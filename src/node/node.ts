@@ -330,7 +330,7 @@ export class Node implements NodeParts {
   #recoverAlone(): void {
     if (!this.lostMajority.inVain()) return;
     this.options.logger.warn(
-      'a majority of the voters lost what was not synced: going on with what is left',
+      'a majority of voters lost unsynced log entries: continuing with the remaining log',
       { index: this.replica.raft.lastIndex },
     );
     const timeouts = this.lostMajority.patience();

@@ -14,7 +14,7 @@ test('a transfer waits for the code, and the log can be read when it is here', a
   const leader = cluster.leader()!.id;
   const [follower] = others(cluster, leader);
   const { service } = cluster.member(follower!);
-  expect(() => service.log!({ limit: 1 })).toThrow('the code that answers this has not come yet');
+  expect(() => service.log!({ limit: 1 })).toThrow('still loading');
   const answers: (ClusterStatus | null)[] = [];
   service.admin({ op: 'transfer', to: follower }, 5000, (_, status) => answers.push(status));
   cluster.world.run(100);

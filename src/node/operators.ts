@@ -60,7 +60,7 @@ export class Operators {
 
   get #code(): Seldom {
     if (this.seldom !== null) return this.seldom;
-    throw new QuorliteError('NOT_READY', 'the code that answers this has not come yet', {
+    throw new QuorliteError('NOT_READY', 'the code for this request is still loading', {
       hint: 'try again in a moment',
     });
   }

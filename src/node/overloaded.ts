@@ -5,6 +5,6 @@ import { QuorliteError } from '../wire/error.ts';
 /** This node has no room for more of `what` at a time; `limit` says how much it has. */
 export function overloaded(what: string, limit: LimitName): QuorliteError {
   return new QuorliteError('OVERLOADED', `${what} (limit ${limit})`, {
-    hint: `try again soon, with fewer at once, or raise limits.${limit} of the node`,
+    hint: `retry later, reduce concurrency, or raise limits.${limit} on the node`,
   });
 }

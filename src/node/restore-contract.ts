@@ -1,49 +1,58 @@
 /** What is asked of a restore or a verification, and what they answer. */
 import type { LogIndex } from '../wire/entry.ts';
 
-/** A state in the backups; the newest one when nothing is given. */
+/** Selects a point in the backups. The default is the latest point. */
 export interface RestorePoint {
-  /** The last state up to this time: ISO 8601 with its zone, or a time before now such as `10m ago`. */
+  /**
+   * Selects the last state at or before this time: a `Date`, ISO 8601 with a time zone, or a relative time such as
+   * `10m ago`.
+   */
   readonly at?: string | Date | undefined;
-  /** The state behind this entry of the log. */
+  /** Selects the state after this log entry was applied. Cannot be combined with `at`. */
   readonly index?: LogIndex | undefined;
-  /** Id of the cluster whose backups are meant, or its beginning; or the name of one backup. */
+  /** Selects the backups of a cluster by its id or an id prefix, or one backup by its name. */
   readonly cluster?: string | undefined;
 }
 
-/** What a running cluster is asked to verify. */
+/** Options for verifying a backup. */
 export interface VerifyRequest extends RestorePoint {
-  /** The private key of encrypted backups. The node forgets it afterwards. */
+  /** The private key for encrypted backups. The node does not store it. */
   readonly key?: string | undefined;
 }
 
-/** What it is asked to restore. */
+/** Options for restoring a backup into a running cluster. */
 export interface RestoreRequest extends VerifyRequest {
-  /** Replays and checks the backup, and changes nothing. */
+  /** Replays and checks the backup without changing the cluster's data. */
   readonly dryRun?: boolean | undefined;
 }
 
-/** A state that was made anew from a backup. */
+/** Describes the state that was rebuilt from a backup. */
 export interface Verification {
+  /** The id of the cluster that wrote the backup. */
   readonly cluster: string;
+  /** The last log index that was replayed. */
   readonly index: LogIndex;
-  /** The time of its last write, in ISO 8601. */
+  /** The time of the last replayed write, in ISO 8601. */
   readonly at: string;
+  /** The hash of the rebuilt state. */
   readonly hash: string;
-  /** The last index at which a hash was recorded, and found equal: `index`, except just before a restart of the backup's writer. */
+  /**
+   * The last log index whose recorded hash was compared and matched. Equals `index`, except for points just before a
+   * restart of the node that wrote the backup.
+   */
   readonly verifiedIndex: LogIndex;
-  /** Of the database. */
+  /** The size of the database in bytes. */
   readonly bytes: number;
-  /** Entries of the log that were applied to the whole copy. */
+  /** The number of log entries that were replayed on top of the full backup. */
   readonly entries: number;
-  /** Damage that was got around. */
+  /** Problems that did not prevent the replay, such as a damaged full backup that was skipped. */
   readonly warnings: readonly string[];
 }
 
-/** What came of a restore into a running cluster. */
+/** The result of a restore into a running cluster. */
 export interface RestoreResult extends Verification {
-  /** The entry that replaced the data; null after a dry run. */
+  /** The index of the log entry that replaced the data. Null after a dry run. */
   readonly appliedIndex: LogIndex | null;
-  /** Restoring this brings back what was replaced; null after a dry run. */
+  /** The undo point. Restore it to get the replaced data back. Null after a dry run. */
   readonly undo: { readonly cluster: string; readonly index: LogIndex } | null;
 }

@@ -358,5 +358,5 @@ class Service implements NodeService {
 }
 
 function gaveUp(outcome: 'unknown' | 'not-applied'): QuorliteError {
-  return new QuorliteError('ABORTED', 'the caller gave up', { outcome });
+  return new QuorliteError('ABORTED', 'the caller aborted the request', { outcome });
 }

@@ -46,7 +46,7 @@ export function handOver(node: NodeParts, next: () => void): void {
     const asked = to !== null && node.replica.withRaft((core) => core.transferLeadership(to));
     if (asked === null && !told) {
       told = true;
-      logger.info('handing leadership over', { peer: numberOf(node, to) });
+      logger.info('transferring leadership', { peer: numberOf(node, to) });
     }
     platform.timers.after(LOOK_MS, look);
   };

@@ -60,7 +60,7 @@ function checkCommitted({ log }: Core, append: Message): void {
     assert(
       own === null || own === term,
       () =>
-        `entry ${index} of term ${own} is committed here, and the leader of term ${append.term} has another one: the cluster went on without what this replica holds; wipe its data folder, and it will join anew`,
+        `entry ${index} of term ${own} is committed here, and the leader of term ${append.term} has a different one: this replica has diverged from the cluster; empty its data directory so that it rejoins as a new replica`,
     );
   }
 }

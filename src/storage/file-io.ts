@@ -65,9 +65,9 @@ export function storageFailed(label: string, error: FileError, outcome: Outcome)
 
 function remedyFor({ kind, message }: FileError): string {
   if (kind === 'no-space')
-    return 'free space on this disk, then start the node again; nothing acknowledged is lost';
+    return 'free space on this disk, then start the node again; no acknowledged write is lost';
   const remedy = message.includes('EACCES')
-    ? "give the folder and its files to the node's user (chown -R)"
+    ? "make the node's user the owner of the data directory (chown -R)"
     : 'check the disk and its file system';
   return `${remedy}, then start the node again`;
 }

@@ -251,7 +251,7 @@ function loadEntries(storage: RowStorage, compacted: LogIndex): Entry[] {
     }
     const bytes = blobOf(row['bytes']);
     if (at !== index || part !== parts.length || bytes === null) {
-      throw corrupt(`there is part ${part} of entry ${at}, expected was entry ${index}`);
+      throw corrupt(`expected entry ${index}, found part ${part} of entry ${at}`);
     }
     parts.push(bytes);
   }

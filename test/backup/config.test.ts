@@ -35,18 +35,18 @@ test.each([
   ['keep=7d', 'backup.to is missing'],
   ['b,publickey=age1a', 'did you mean publicKey'],
   ['b,publicKey=', 'public keys'],
-  ['b,publicKey=age1cutoff', 'cut off'],
+  ['b,publicKey=age1cutoff', 'truncated'],
   ['b,publicKey=AGE-SECRET-KEY-1HIDDEN', 'public keys'],
   ['b,privateKey=AGE-SECRET-KEY-1HIDDEN', 'encrypts nothing'],
-  ['b,publicKey=age1a,privateKey=AGE-SECRET-KEY-1HIDDEN', 'cut off'],
+  ['b,publicKey=age1a,privateKey=AGE-SECRET-KEY-1HIDDEN', 'truncated'],
   ['b,verifyEvery=24', 'from 1s'],
   ['b,keep=30', 'from 1h'],
-  ['b,cron=nightly', 'no schedule'],
-  ['b,cron=0 0 31 2 *', 'no schedule'],
+  ['b,cron=nightly', 'not a valid schedule'],
+  ['b,cron=0 0 31 2 *', 'not a valid schedule'],
   ['b,continuous=false,interval=5s', 'does nothing'],
   ['b,accessKeyId=a,secretAccessKey=HIDDEN', 'does nothing'],
   ['b,s3://other', 'one place'],
-  ['gs://b/p', 'cannot be kept at gs:'],
+  ['gs://b/p', 'unsupported backup location gs:'],
 ])('--backup %s is refused', async (value, said) => {
   const { code, stderr } = await runHere(['config', 'check', '--backup', value]);
   expect([code, stderr]).toEqual([2, expect.stringContaining(said)]);
@@ -60,7 +60,7 @@ test('a private key that would not open the backups is refused', async () => {
   const check = (file: string) =>
     runHere(['config', 'check', '--backup', `b,publicKey=${publicKey},privateKey=file:${file}`]);
   expect((await check(own)).code).toBe(0);
-  expect((await check(other)).stderr).toContain('does not open');
+  expect((await check(other)).stderr).toContain('does not match');
 });
 
 test('where nobody would write backups the key is refused', () => {

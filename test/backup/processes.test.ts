@@ -53,7 +53,7 @@ describe.skipIf(NO_PYTHON)('moto', () => {
   test('keeps the contract with four rights, and refuses a wrong key', async () => {
     await expectStore(openServerStore(moto.to('contract'), moto.keys));
     const wrong = openServerStore(moto.to('contract'), { ...moto.keys, secretAccessKey: 'wrong' });
-    await expect(wrong.get('top')).rejects.toThrow('the secret key is wrong');
+    await expect(wrong.get('top')).rejects.toThrow('the secret key or the region');
   });
 
   test('the next leader ships what a killed one had not, and any node serves the backup', async () => {
@@ -137,7 +137,7 @@ test('a leader without backups is an alarm on the others', async () => {
   await Promise.all([nodes[0]!.start(), nodes[1]!.start({ args: ['--backup', scratch()] })]);
   await db.execute(CREATE);
   if ((await db.status()).leader !== 1) await db.cluster.transfer(1);
-  await nodes[1]!.says(/node 1 leads and writes no backups/);
+  await nodes[1]!.says(/node 1 is the leader but has no backup/);
   expect(await runHere(['backup', 'status', nodes[1]!.url])).toMatchObject({ code: 1 });
 });
 
@@ -157,7 +157,7 @@ test('a voter with a folder or a key of its own raises the alarm, and restores n
   }
   const said = async (i: number) => (await runHere(['backup', 'status', nodes[i]!.url])).stdout;
   await eventually(async () => (await said(1)).includes('do not share'));
-  await eventually(async () => (await said(2)).includes('another backup.publicKey'));
+  await eventually(async () => (await said(2)).includes('a different backup.publicKey'));
   const verified = await fetch(`${nodes[1]!.url}/v1/backups/verify`, { method: 'POST' });
   expect(await verified.text()).toContain('do not share');
 });

@@ -70,10 +70,10 @@ describe('addresses, of which nothing is asked', () => {
   });
 
   test.each([
-    ['s3://id:hidden@b/p', 'without keys in it'],
-    ['s3://b?endpoint=https://id:hidden@s3.example', 'without keys in it'],
+    ['s3://id:hidden@b/p', 'without credentials'],
+    ['s3://b?endpoint=https://id:hidden@s3.example', 'without credentials'],
     ['s3://b?regoin=hidden', 'did you mean region'],
-    ['s3://b?endpoint=', 'one word'],
+    ['s3://b?endpoint=', 'a value without spaces'],
     ['s3://b/../c', 'in its path'],
     ['s3://b?style=virtual', 'style=path'],
   ])('%s is refused', (text, said) => {
@@ -145,9 +145,9 @@ describe('bad luck', () => {
     const to = s3.to('p');
     const ask = (at: string, keys = {}) =>
       expect(openServerStore(at, { ...s3.keys, ...keys }).get('k')).rejects;
-    await ask(to.replace('test-1', 'eu-9')).toThrow(/region eu-9.*put region=test-1/);
+    await ask(to.replace('test-1', 'eu-9')).toThrow(/region eu-9.*add region=test-1/);
     await ask(to, { secretAccessKey: 'other' }).toThrow(
-      'the secret key is wrong, or the region test-1',
+      'the secret key or the region test-1 is wrong',
     );
     await ask(to, { accessKeyId: 'other' }).toThrow('does not know this access key');
     await ask(to.replace('backups', 'other')).toThrow('create the bucket');
@@ -157,8 +157,8 @@ describe('bad luck', () => {
   test('a server that says yes to everything is found out', async () => {
     const [s3, store] = await open();
     s3.fault = () => 'not stored';
-    await expect(store.put('k', SMALL)).rejects.toThrow('is this S3?');
-    await expect(store.folders()).rejects.toThrow('is this S3?');
+    await expect(store.put('k', SMALL)).rejects.toThrow('S3-compatible');
+    await expect(store.folders()).rejects.toThrow('S3-compatible');
   });
 
   test('a storage class goes with each upload', async () => {

@@ -142,7 +142,7 @@ async function replaceLostNode(site: Site): Promise<void> {
 
 async function takeBackIn(site: Site): Promise<void> {
   site.launch(4);
-  await eventually(() => site.node(4).output.includes('takes it in again'));
+  await eventually(() => site.node(4).output.includes('to add it again'));
   expect(await site.node(4).isReady()).toBe(false);
   await site.cluster('add', `4=${site.url(4)}`);
   await site.hasVoters([...FOUNDERS, 4]);

@@ -136,7 +136,7 @@ test('damage among others heals: flipped bytes, a file that was cut, a log, chec
     await untilVoter(node!);
     expect(await rowsAt(node!)).toBe(rows);
     const { members } = (await node!.status())!;
-    expect(members.find(({ id }) => id === node!.id)!.note).toMatch(/came back without its data/);
+    expect(members.find(({ id }) => id === node!.id)!.note).toMatch(/restarted without its data/);
     const metrics = await (await fetch(`${node!.url}/metrics`)).text();
     expect(metrics).toMatch(/^quorlite_damage_set_aside 1$/m);
     // The newest damage is kept, and only that.
@@ -154,7 +154,7 @@ test('without autoHeal it stops, with what to do about it', async () => {
   node!.launch();
   expect(await node!.ended).toBe(FAILED);
   expect(node!.output).toContain(`error CORRUPT: ${file} at offset`);
-  expect(node!.output).toMatch(/it rejoins as a new replica and is filled by its peers/);
+  expect(node!.output).toMatch(/it rejoins as a new replica/);
 }, 120_000);
 
 test('two of three damaged at once: both stop, and nothing is touched', async () => {
@@ -169,9 +169,7 @@ test('two of three damaged at once: both stop, and nothing is touched', async ()
   for (const node of two) node.launch();
   for (const node of two) {
     expect(await node.ended).toBe(FAILED);
-    expect(node.output).toMatch(
-      /nothing was set aside, for the other nodes are no majority without this one/,
-    );
+    expect(node.output).toMatch(/the other nodes have no quorum without this one/);
   }
   expect(two.map((node) => filesOf(node, /^(log|checkpoint|identity)/).sort())).toEqual(before);
 }, 120_000);

@@ -97,7 +97,7 @@ test('a folder restored from an old copy is refused by whoever remembers, and jo
 
   node!.launch();
   const [said] = await node!.says(/its disk was restored from an old copy[^"]*/);
-  expect(said).toContain('wipe its data folder, and it will join anew');
+  expect(said).toContain('empty its data directory');
   // The leader writes its own line after it has told the node.
   await leader.says(/its disk was restored from an old copy/);
   // It serves nothing meanwhile, and the others go on.
@@ -118,9 +118,7 @@ test('a removed node with an empty folder stays out until it is added', async ()
   await node!.stop('SIGKILL');
   node!.wipe();
   node!.launch();
-  await node!.says(
-    /was removed from the cluster: quorlite cluster add \d=http:\S+ takes it in again/,
-  );
+  await node!.says(/was removed from the cluster: run quorlite cluster add \d=http:\S+ /);
   await write(1);
   const { members } = (await (await cluster.leader(node)).status())!;
   expect(members.map(({ id }) => id)).not.toContain(node!.id);

@@ -46,15 +46,15 @@ test('node 1 waits for the others, says for whom, and a founder that dies on the
   cluster = await ProcessCluster.create(3);
   const [one, two, three] = cluster.nodes;
   one!.launch();
-  const reason = await waits(one!, /^waiting for node 2, 3 to found the cluster/);
-  expect(reason).toContain('--found-with 1');
+  const reason = await waits(one!, /^waiting for node 2, 3 to bootstrap the cluster/);
+  expect(reason).toContain('--bootstrap-with 1');
   two!.launch();
-  await waits(one!, /^waiting for node 3 to found the cluster.*--found-with 1,2$/);
+  await waits(one!, /^waiting for node 3 to bootstrap the cluster.*--bootstrap-with 1,2 /);
   await one!.stop('SIGKILL');
   three!.launch();
   one!.launch();
   // As soon as it has decided, and with luck before anybody has heard of it.
-  await one!.says(/founding cluster/);
+  await one!.says(/bootstrapping cluster/);
   await one!.stop('SIGKILL');
   one!.launch();
   const id = await expectOneCluster();
@@ -74,6 +74,6 @@ test('a node that expects a cluster founds none', async () => {
   cluster = await ProcessCluster.create(1);
   const [node] = cluster.nodes;
   node!.launch({ args: ['--expect-existing'] });
-  await waits(node!, /^waiting for a member of the cluster to answer$/);
-  expect(node!.output).not.toMatch(/founding/);
+  await waits(node!, /^waiting for a member of an existing cluster to respond$/);
+  expect(node!.output).not.toMatch(/bootstrapping/);
 }, 120_000);

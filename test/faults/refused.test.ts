@@ -76,7 +76,7 @@ describe('at start', () => {
     const listen = ['--listen', new URL(two.url).host, '--secret-raft', RAFT_SECRET];
     const changed = cluster.guest(3, two.url, two.dataDir, [...args, ...listen]);
     const output = await refusedAtStart(changed, USAGE);
-    expect(output).toContain('this data folder belongs to node 2');
+    expect(output).toContain('this data directory belongs to node 2');
     expect(output).toContain('start with --id 2');
     await expectHealthy();
   });
@@ -147,12 +147,12 @@ describe('at the connection', () => {
 
   test('a release that cannot apply what the cluster does', async () => {
     const { refused } = await knock({ ...newcomer(14, engine), levels: undefined });
-    expect(refused).toMatch(/the cluster has feature level \d, node 14 applies level 1: run/);
+    expect(refused).toMatch(/the cluster has feature level \d, but node 14 supports level 1: run/);
   });
 
   test('the number of a live replica', async () => {
     const { refused } = await knock(newcomer(2, engine));
-    expect(refused).toMatch(/CONFIG_INVALID: number 2 belongs to a live replica/);
+    expect(refused).toMatch(/CONFIG_INVALID: node id 2 is in use/);
   });
 
   test('a node of another cluster that is configured into this one', async () => {

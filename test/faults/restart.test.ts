@@ -46,7 +46,7 @@ test('a leader that is asked to stop hands leadership over', async () => {
   const others = nodes.filter((node) => node !== leader);
   const { term } = (await leader.status())!;
   expect(await leader.stop('SIGTERM')).toBe(0);
-  expect(leader.output).toMatch(/handing leadership over/);
+  expect(leader.output).toMatch(/transferring leadership/);
   const seen = await eventually(async () => {
     const status = await others[0]!.status();
     return status?.leader !== null && status?.leader !== leader.id ? status : null;

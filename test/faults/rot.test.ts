@@ -58,7 +58,7 @@ test('rot in the middle of the log: refused, with what to do about it, which the
   node.launch();
   expect(await node.ended).toBe(FAILED);
   expect(node.output).toMatch(/error CORRUPT: .*\.seg/);
-  expect(node.output).toMatch(/it rejoins as a new replica and is filled by its peers/);
+  expect(node.output).toMatch(/it rejoins as a new replica/);
   expect(node.output).not.toMatch(/^ready/m);
   node.wipe();
   await node.start();
@@ -70,7 +70,7 @@ test('a newest write that is torn is dropped, and the node goes on', async () =>
   spoil(node, `row ${ROWS - 1}`);
   node.launch();
   // The last batch may or may not be claimed as synced by a record behind it: both are named, neither is served.
-  const [said] = await node.says(/unfinished write at the end of the log was cut off|CORRUPT/);
+  const [said] = await node.says(/discarded an incomplete write|CORRUPT/);
   if (said === 'CORRUPT') {
     expect(await node.ended).toBe(FAILED);
     node.wipe();

@@ -181,7 +181,7 @@ test.each([0, 16])(
     cluster.world.run(5000);
     expect(cut).toBeGreaterThan(0);
     const { members } = cluster.elect().service.status();
-    expect(members.find(({ id }) => id === late.id)!.note).toMatch(/cannot take the snapshot/);
+    expect(members.find(({ id }) => id === late.id)!.note).toMatch(/cannot install the snapshot/);
     expect(late.service.live().ok).toBe(true);
     expect(late.service.readiness().ok).toBe(false);
     expect(rowsAt(cluster, late.id)).toBe(2);

@@ -1,4 +1,4 @@
-/** Three processes are killed with all their disks and come back from a real S3 server, by the commands of "When all is lost" as they stand. */
+/** Three processes are killed with all their disks and come back from a real S3 server, by the commands of the disaster recovery guide. */
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ const unused = new Set(
   fencedBlocks('docs/guides/disaster-recovery.md').filter(({ language }) => language !== 'text'),
 );
 
-describe.skipIf(NO_PYTHON)('when all is lost', { timeout: 90_000 }, () => {
+describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
   let moto: Moto;
   let cluster: ProcessCluster;
   let env: { [name: string]: string };

@@ -172,7 +172,7 @@ test.each([
   ['fails its checksum', -2, (site: Site, key: string) => site.damage(key)],
   ['has no valid first line', -1, (site: Site, key: string) => site.damage(key, 40)],
   ['is missing', -2, (site: Site, key: string) => rmSync(join(site.backups, key))],
-  ['leads to the hash', -2, misrecord],
+  ['produces the hash', -2, misrecord],
 ])('a piece that %s is named; the moment before it works', async (problem, at, spoil) => {
   const site = new Site();
   const { client: db } = await site.begin();

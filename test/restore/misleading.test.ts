@@ -72,7 +72,7 @@ test('an outdated copy stands neither for a later moment nor for a fresh proof',
   const { client: db } = await new Site().begin({ continuous: false });
   await db.execute('INSERT INTO t (n) VALUES (1)');
   await eventually(async () => (await db.status()).backup!.lagMs > 50);
-  await expect(db.backups.restore({ at: new Date() })).rejects.toThrow('no backup holds');
+  await expect(db.backups.restore({ at: new Date() })).rejects.toThrow('no backup covers');
   await db.backups.verify();
   const values = new Map((await db.metrics()).map(({ name, value }) => [name, value]));
   expect(values.get('quorlite_backup_verified_age_ms')).toBe(values.get('quorlite_backup_lag_ms'));

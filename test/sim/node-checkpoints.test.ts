@@ -185,7 +185,7 @@ test('a follower without room for a snapshot is asked more and more seldom, and 
   expect(refused.length).toBeGreaterThan(5);
   expect(refused.length).toBeLessThan(15);
   const note = cluster.status(leader.id).members.find((member) => member.id === id)!.note;
-  expect(note).toMatch(/cannot take the snapshot that it needs/);
+  expect(note).toMatch(/cannot install the snapshot that it needs/);
   expect(cluster.leader()!.id).toBe(leader.id);
   process.disk.plan = null;
   cluster.converge(100_000);
@@ -206,7 +206,7 @@ test('whoever adds a node without room for the snapshot is told', () => {
   const add = { op: 'addMember', id: 4, url: urlOf(4), voter: true } as const;
   expect(administer(cluster, leader.id, add)).toMatchObject({
     code: 'TIMEOUT',
-    message: expect.stringMatching(/^node 4 did not catch up .* it cannot take the snapshot/),
+    message: expect.stringMatching(/^node 4 did not catch up .* it cannot install the snapshot/),
   });
 });
 

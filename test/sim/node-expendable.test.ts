@@ -64,11 +64,11 @@ test('two of three, and one of two: they cannot', () => {
   const [one, two] = others(three, three.leader()!.id);
   three.member(one!).process.kill();
   three.member(two!).process.kill();
-  expect(answerOf(three, one!)).toMatch(/no majority without this one \(node \d can be reached\)/);
+  expect(answerOf(three, one!)).toMatch(/no quorum without this one \(node \d can be reached\)/);
 
   const pair = founded(5, { size: 2 });
   pair.member(2).process.kill();
-  expect(answerOf(pair, 2)).toMatch(/no majority without this one/);
+  expect(answerOf(pair, 2)).toMatch(/no quorum without this one/);
 });
 
 test('a majority that is lost while it is asked is none', () => {
@@ -80,12 +80,12 @@ test('a majority that is lost while it is asked is none', () => {
   cluster.world.run(ELECTION_MS);
   cluster.member(last!).process.kill();
   cluster.until(() => asked.answer !== undefined, 60_000, 'no answer');
-  expect(asked.answer).toMatch(/no majority without this one/);
+  expect(asked.answer).toMatch(/no quorum without this one/);
 });
 
 test('nobody answers, and a number that is nobody’s', () => {
   const cluster = founded(7);
-  expect(answerOf(cluster, 9)).toBe('the cluster has no member 9 (any more)');
+  expect(answerOf(cluster, 9)).toBe('node 9 is not a member of the cluster');
   for (const { process } of cluster.members) process.kill();
   expect(answerOf(cluster, 1)).toMatch(/^no other node can be reached/);
 });

@@ -110,7 +110,7 @@ describe('a cluster with nodes of an older release', () => {
     cluster.world.run(10_000);
     expect(cluster.status(1).members).toHaveLength(3);
     expect(cluster.member(4).service.readiness().reasons.join()).toContain(
-      `the cluster has feature level ${NEWEST}, node 4 applies level 1`,
+      `the cluster has feature level ${NEWEST}, but node 4 supports level 1`,
     );
   });
 });

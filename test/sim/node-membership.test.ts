@@ -278,7 +278,7 @@ describe('whoever is not let in yet is never told to found a cluster of its own'
     cluster.world.run(5000);
     const { waiting } = cluster.status(3);
     expect(waiting).toMatch(/^waiting for node 1, 2 .*; a connection was refused: .*secretRaft/);
-    expect(waiting).not.toContain('--found-with');
+    expect(waiting).not.toContain('--bootstrap-with');
   });
 });
 
@@ -336,7 +336,7 @@ describe('a member that was taken out and comes back with an empty disk', () => 
     const { cluster, gone } = returned();
     cluster.world.run(10_000);
     expect(cluster.status(gone).waiting).toMatch(
-      `node ${gone} was removed from the cluster: quorlite cluster add ${gone}=${urlOf(gone)} takes it in again`,
+      `node ${gone} was removed from the cluster: run quorlite cluster add ${gone}=${urlOf(gone)} to add it again`,
     );
     // The next leader knows it too, from a checkpoint.
     for (const id of others(cluster, gone)) {

@@ -162,7 +162,7 @@ describe('recovering', () => {
     cluster.execute(lost[0]!, 'CREATE TABLE IF NOT EXISTS after (x)');
     cluster.world.network.healAll();
     cluster.until(() => !cluster.member(whole.id).service.live().ok, 5000, 'does not stop');
-    expect(whole.service.live().reasons.join()).toContain('wipe its data folder');
+    expect(whole.service.live().reasons.join()).toContain('empty its data directory');
     whole.process.kill();
     whole.process.wipe();
     whole.process.restart();

@@ -33,7 +33,7 @@ test.each([1, 2, 5])(
     }
     expect(cluster.leader()).toBeNull();
     expect(cluster.status(restored!.id).waiting).toMatch(
-      /restored from an old copy .*; wipe its data/,
+      /restored from an old copy .*; empty its data/,
     );
 
     leader.process.restart();

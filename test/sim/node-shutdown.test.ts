@@ -232,7 +232,7 @@ describe('entries that take long to apply', () => {
       10_000,
       'not ready',
     );
-    expect(reasons).toContain('its log is applied: N of N entries');
+    expect(reasons).toContain('replaying the log: N of N entries');
     expect(cluster.rows(1, 'SELECT count(*) FROM t', 'stale')).toEqual([[20]]);
   });
 

@@ -273,7 +273,7 @@ test('nodes that keep all pages in memory are not sent more than they can hold',
   cluster.execute(1, FILL, [200, 0]);
   const copy = await cluster.copy();
   cluster.execute(1, 'UPDATE t SET era = 1');
-  await expect(drive(cluster.world, cluster.restore(copy))).rejects.toThrow('needs room');
+  await expect(drive(cluster.world, cluster.restore(copy))).rejects.toThrow('needs at least');
   cluster.execute(1, FILL, [1, 1]);
   expect(cluster.rows(1, ERAS)).toEqual([[1, 201]]);
 });

@@ -139,7 +139,9 @@ test('reading changes nothing: the node goes on as it was', async () => {
 
 test('--before cuts the log; the checkpoint cannot be cut', async () => {
   const config = resolveNodeConfig({ dataDir });
-  await expect(openSurvivorFolder(config, 2)).rejects.toThrow('the checkpoint already holds index');
+  await expect(openSurvivorFolder(config, 2)).rejects.toThrow(
+    'the checkpoint already includes index',
+  );
   await expect(
     openSurvivorFolder(resolveNodeConfig({ dataDir, id: 2, nodes: { 2: 'http://a:1' } }), null),
   ).rejects.toThrow('belongs to node 1');
@@ -181,7 +183,7 @@ test('a file of the log that was cut: nobody can tell how much is lost', async (
   truncateSync(file, entryOffsets(readFileSync(file)).at(-2)!);
   const survivor = await openSurvivorFolder(resolveNodeConfig({ dataDir }), null);
   expect(survivor.report).toMatchObject({
-    damage: expect.stringContaining('the file was cut'),
+    damage: expect.stringContaining('truncated'),
     lost: { from: lastIndex - 1, to: null },
   });
   await survivor.close();

@@ -141,7 +141,7 @@ function requireKey({ opensFor }: Codec, { keys }: Base): void {
     'FORBIDDEN',
     `the backup is encrypted to the key ${keys.join(', ')}, ${given}`,
     {
-      hint: 'give the file that quorlite backup keygen wrote: it names its fingerprint',
+      hint: 'pass the key file from quorlite backup keygen that contains this fingerprint',
     },
   );
 }

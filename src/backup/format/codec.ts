@@ -52,13 +52,9 @@ export async function createCodec(
   const own = await Promise.all(identities.map(recipientOf));
   const encrypter = await encrypterTo(recipients);
   if (encrypter !== null && own.length > 0 && !own.some((key) => recipients.includes(key))) {
-    throw new QuorliteError(
-      'CONFIG_INVALID',
-      'backup.privateKey does not open what backup.publicKey encrypts',
-      {
-        hint: `its public key is ${own[0]}`,
-      },
-    );
+    throw new QuorliteError('CONFIG_INVALID', 'backup.privateKey does not match backup.publicKey', {
+      hint: `its public key is ${own[0]}`,
+    });
   }
   const decrypter = await decrypterWith(identities);
   return {
@@ -91,7 +87,7 @@ async function encrypterTo(recipients: readonly string[]): Promise<Encrypter | n
     // It is not repeated: it may be the private key.
     throw new QuorliteError(
       'CONFIG_INVALID',
-      'backup.publicKey is cut off, mistyped or no public key',
+      'backup.publicKey is not a valid public key; it may be truncated or mistyped',
       {
         hint: 'quorlite backup keygen FILE prints one: age1…',
       },

@@ -12,7 +12,7 @@ export function parseIdentities(text: string): string[] {
   const identities = text.match(/AGE-SECRET-KEY-[A-Z\d-]+/g);
   if (identities !== null) return identities;
   throw new QuorliteError('CONFIG_INVALID', 'the private key has no line AGE-SECRET-KEY-1…', {
-    hint: 'give the file that quorlite backup keygen wrote; age1… is the public key',
+    hint: 'pass the key file from quorlite backup keygen; age1… is the public key',
   });
 }
 
@@ -23,7 +23,7 @@ export async function recipientOf(identity: string): Promise<string> {
     return await identityToRecipient(identity);
   } catch {
     // The library's message repeats the key.
-    throw new QuorliteError('CONFIG_INVALID', 'the private key is cut off or mistyped');
+    throw new QuorliteError('CONFIG_INVALID', 'the private key is truncated or mistyped');
   }
 }
 

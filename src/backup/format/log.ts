@@ -98,7 +98,7 @@ function readRecords(key: string, { first, index }: PieceHeader, bytes: Bytes): 
   }
   const inOrder = records.every(({ entry }, i) => entry.index === first + i);
   if (inOrder && records.length === index - first + 1) return records;
-  throw damaged(key, `does not hold the entries ${first} to ${index}`);
+  throw damaged(key, `does not contain the entries ${first} to ${index}`);
 }
 
 /** The same pieces as they are stored, which needs no key. */

@@ -132,7 +132,7 @@ function decodeLine<H>(key: string, bytes: Bytes): { header: H; hash: string } {
   if (json === undefined || sum !== checksum(json)) throw damaged(key, 'has no valid first line');
   if (Number(format) !== BACKUP_FORMAT) {
     throw new QuorliteError('NOT_SUPPORTED', `${key} has the backup format ${format}`, {
-      hint: 'a newer release wrote it: use that one',
+      hint: 'use the newer Quorlite release that wrote it',
     });
   }
   const { key: own, sha256: hash, ...header } = fieldsOf(key, json);

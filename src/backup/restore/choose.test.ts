@@ -42,4 +42,6 @@ test.each([
   '5m',
   '1MiB ago',
   '48211',
-])('%j is no time', (at) => expect(() => boundOf({ at }, NOW)).toThrow('is no time'));
+])('%j is not a valid time', (at) =>
+  expect(() => boundOf({ at }, NOW)).toThrow('is not a valid time'),
+);

@@ -23,13 +23,13 @@ export interface Bound {
 /** Throws `BAD_REQUEST`. */
 export function boundOf({ at, index, cluster }: RestorePoint, now: number): Bound {
   if (at !== undefined && index !== undefined)
-    throw badRequest('give a time or an index, not both');
+    throw badRequest('pass either a time or an index, not both');
   if (index !== undefined && !(Number.isSafeInteger(index) && index > 0)) {
-    throw badRequest('index is a whole number from 1 on');
+    throw badRequest('index must be a positive integer');
   }
   if (cluster !== undefined && !/^[\da-f]{1,14}$/.test(cluster) && !parseChainName(cluster)) {
     throw badRequest(
-      'cluster is an id of up to 14 hexadecimal digits or the name of a backup, as quorlite backup list shows it',
+      'cluster must be a cluster id (up to 14 hexadecimal digits) or a backup name from quorlite backup list',
     );
   }
   return { index: index ?? Infinity, wall: at === undefined ? Infinity : timeOf(at, now) };
@@ -38,12 +38,18 @@ export function boundOf({ at, index, cluster }: RestorePoint, now: number): Boun
 function timeOf(at: string | Date, now: number): number {
   const wall = typeof at === 'string' ? parseTime(at, now) : at.getTime();
   if (wall > now + SKEW_MS) {
-    throw badRequest(`that time has not come yet: it is ${new Date(now).toISOString()} now`);
+    throw badRequest(
+      `that time is in the future: the current time is ${new Date(now).toISOString()}`,
+    );
   }
   if (wall >= 0) return wall;
-  throw new QuorliteError('BAD_REQUEST', `${JSON.stringify(String(at).slice(0, 60))} is no time`, {
-    hint: 'write it with its zone, as 2027-01-31T02:55Z or 2027-01-31T03:55:30+01:00, or as "10m ago"',
-  });
+  throw new QuorliteError(
+    'BAD_REQUEST',
+    `${JSON.stringify(String(at).slice(0, 60))} is not a valid time`,
+    {
+      hint: 'include the time zone, as in 2027-01-31T02:55Z or 2027-01-31T03:55:30+01:00, or use a relative time such as "10m ago"',
+    },
+  );
 }
 
 function parseTime(text: string, now: number): number {
@@ -111,7 +117,7 @@ function whichHistory(chains: readonly Chain[]): QuorliteError {
   const listed = chains.map(({ name, end }) => `${name} up to ${positionText(end)}`).join(', ');
   const problem = 'backups of this cluster overlap, as when a disk was cloned or rolled back';
   return new QuorliteError('BAD_REQUEST', `${problem}: ${listed}`, {
-    hint: 'say which one is meant: --cluster NAME',
+    hint: 'select one with --cluster NAME',
   });
 }
 
@@ -122,7 +128,7 @@ function lastCluster(chains: readonly Chain[]): string {
   const isEarlier = (other: Chain): boolean =>
     areRelated(other.cluster, cluster) && other.writtenAt <= since;
   if (chains.every((chain) => chain.cluster === cluster || isEarlier(chain))) return cluster;
-  throw whichCluster('several clusters keep backups there', chains);
+  throw whichCluster('the store contains backups of several clusters', chains);
 }
 
 function whichCluster(problem: string, chains: readonly Chain[]): QuorliteError {
@@ -131,14 +137,14 @@ function whichCluster(problem: string, chains: readonly Chain[]): QuorliteError 
     newest.values(),
     ({ cluster, end }) => `${cluster} up to ${positionText(end)}`,
   );
-  return new QuorliteError('BAD_REQUEST', `${problem}; there are: ${listed.join(', ')}`, {
-    hint: 'say which one is meant: --cluster ID; once the folders of the others are moved away, nobody is asked',
+  return new QuorliteError('BAD_REQUEST', `${problem}; available: ${listed.join(', ')}`, {
+    hint: 'select one with --cluster ID, or move the directories of the other clusters out of the store',
   });
 }
 
 /** No backup has the state that was asked for. */
 export function notHeld(instead: string): QuorliteError {
-  return new QuorliteError('NOT_FOUND', `no backup holds that moment: ${instead}`, {
-    hint: 'name one that is held with --index; quorlite backup list shows all',
+  return new QuorliteError('NOT_FOUND', `no backup covers that point in time: ${instead}`, {
+    hint: 'select an available point with --index; quorlite backup list shows the ranges',
   });
 }

@@ -123,7 +123,7 @@ export class NodeRestores {
 
   async verify(request: VerifyRequest, timeoutMs?: number): Promise<Verification> {
     if (this.#running.has('verifying')) {
-      throw new QuorliteError('CONFLICT', 'this node is verifying a backup already');
+      throw new QuorliteError('CONFLICT', 'this node is already verifying a backup');
     }
     const report = await this.#work('verifying', request, timeoutMs, async (place) =>
       verifyBackup(
@@ -147,7 +147,7 @@ export class NodeRestores {
     this.#tools.signal.throwIfAborted();
     const stop = new AbortController();
     const { signal } = stop;
-    const late = new QuorliteError('TIMEOUT', `${prefix} was given up after ${timeoutMs} ms`);
+    const late = new QuorliteError('TIMEOUT', `${prefix} timed out after ${timeoutMs} ms`);
     const { timers } = node.options.platform;
     const timer = timeoutMs === undefined ? null : timers.after(timeoutMs, () => stop.abort(late));
     this.#running.set(prefix, stop);
@@ -198,7 +198,7 @@ export class NodeRestores {
       const { code, message, hint } = asQuorliteError(thrown);
       this.problem = `the last verification failed: ${message}`;
       if (!signal.aborted)
-        node.options.logger.error('backup not verified', { error: message, hint });
+        node.options.logger.error('backup verification failed', { error: message, hint });
       // Log behind damage is worthless until there is a new copy. The status tells of a failure.
       if (code === 'CORRUPT') await ask({ op: 'create' }, AGAIN_MS).catch(() => {});
     }
@@ -218,5 +218,5 @@ export class NodeRestores {
 /** Without the log, "ten minutes ago" must not come to mean last night. */
 function refuseUncopied({ index, copiedAt }: BackupStatus, wall: number, applied: LogIndex): void {
   if (copiedAt !== null && wall > Date.parse(copiedAt) && index < applied)
-    throw notHeld(`the newest copy is index ${index} (${copiedAt})`);
+    throw notHeld(`the newest full backup is at index ${index} (${copiedAt})`);
 }

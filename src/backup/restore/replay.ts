@@ -170,7 +170,7 @@ class Replay {
       } catch (error) {
         if (!isDamage(error)) throw error;
         if (bases.length === 0) {
-          throw amendError(error, { hint: 'quorlite backup list shows whether there are others' });
+          throw amendError(error, { hint: 'run quorlite backup list to look for other backups' });
         }
         this.#warnings.push(error.message);
       }
@@ -236,7 +236,7 @@ class Replay {
         state.page(page);
       }
     } catch (error) {
-      throw machine.failure ? damaged(key, `is not whole: ${machine.failure.message}`) : error;
+      throw machine.failure ? damaged(key, `is incomplete: ${machine.failure.message}`) : error;
     } finally {
       state.release();
     }
@@ -274,7 +274,10 @@ class Replay {
     if (recorded === '') return;
     const [{ index }, hash] = [machine.applied, machine.databaseHash()];
     if (hash !== recorded) {
-      throw damaged(key, `leads to the hash ${hash} at index ${index}; ${recorded} was recorded`);
+      throw damaged(
+        key,
+        `produces the hash ${hash} at index ${index}, but ${recorded} was recorded`,
+      );
     }
     this.#verifiedIndex = index;
   }
@@ -303,8 +306,10 @@ class Replay {
 function requireRoom(folder: FileFolder, bytes: number): void {
   const free = folder.freeBytes?.() ?? Infinity;
   if (free >= bytes) return;
-  const what = `the backup needs ${formatBytes(bytes)}, ${folder.label} has ${formatBytes(free)} free`;
-  throw new QuorliteError('STORAGE_FAILED', what, { hint: 'nothing was changed: make room there' });
+  const what = `the backup needs ${formatBytes(bytes)}, but ${folder.label} has ${formatBytes(free)} free`;
+  throw new QuorliteError('STORAGE_FAILED', what, {
+    hint: 'nothing was changed: free disk space and retry',
+  });
 }
 
 function isDamage(error: unknown): error is QuorliteError {
@@ -320,14 +325,14 @@ function noBackup(
   const whose = cluster === undefined ? '' : ` of cluster ${cluster}`;
   const name = store.label.split(/[\\/ ]/).find(parseChainName);
   return new QuorliteError('NOT_FOUND', `there is no backup${whose} in ${store.label}`, {
-    hint: name && `name the folder above, and add --cluster ${name}`,
+    hint: name && `pass the parent directory, and add --cluster ${name}`,
   });
 }
 
 function otherEngine(written: string, own: string): QuorliteError {
   return new QuorliteError(
     'ENGINE_MISMATCH',
-    `the backup was written by ${written}, this is ${own}`,
+    `the backup was written by ${written}, but this engine is ${own}`,
     {
       hint: 'restore it with that engine (--engine); export and import move data between engines',
     },

@@ -65,14 +65,14 @@ export async function replaceWith(
 }
 
 function refuseMisfit(restored: StateMachine, current: StateMachine): void {
-  const hint = 'restore into a folder instead';
+  const hint = 'restore into a data directory instead';
   if (current.level < 2) {
     const what = 'a restore into a running cluster needs Quorlite 0.2 or newer on all nodes';
     throw new QuorliteError('NOT_SUPPORTED', what, { hint });
   }
   const { dateForm, maxPageCount } = current.settings();
   if (restored.settings()['dateForm'] !== dateForm) {
-    const what = 'the backup has its dates in another form than this cluster (dateForm)';
+    const what = 'the backup and this cluster have different dateForm settings';
     throw new QuorliteError('NOT_SUPPORTED', what, { hint });
   }
   const pages = restored.stats()['pages']!;
@@ -80,9 +80,9 @@ function refuseMisfit(restored: StateMachine, current: StateMachine): void {
 }
 
 function noRoom(pages: number, limit: string): QuorliteError {
-  const what = `the restore needs room for ${pages} pages of ${PAGE_SIZE} bytes or more`;
+  const what = `the restore needs at least ${pages} pages of ${PAGE_SIZE} bytes`;
   return new QuorliteError('TRANSACTION_TOO_LARGE', what, {
-    hint: `raise ${limit}, or restore into a folder`,
+    hint: `raise ${limit}, or restore into a data directory`,
   });
 }
 
@@ -116,7 +116,7 @@ class Replacement {
       const appliedIndex = await this.#call(SWITCH, [pageCount, pageHash, this.#floor], SWITCH_MS);
       return { ...report, appliedIndex, undo };
     } catch (error) {
-      const hint = `restoring index ${index} again does no harm; what was there before is index ${undo.index}`;
+      const hint = `restoring index ${index} again is safe; the undo point is index ${undo.index}`;
       throw amendError(asQuorliteError(error), { hint });
     }
   }

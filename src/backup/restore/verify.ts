@@ -20,7 +20,7 @@ export async function verifyBackup(
   await discardReplay(place);
   if (report.warnings.some((warning) => concerns(warning, report.cluster, base))) {
     throw new QuorliteError('CORRUPT', report.warnings.join('; '), {
-      hint: `index ${report.index} can be restored all the same; take a new backup: quorlite backup create`,
+      hint: `index ${report.index} can still be restored; take a new backup: quorlite backup create`,
     });
   }
   if (point.at !== undefined || point.index !== undefined) return report;
@@ -32,7 +32,10 @@ export async function verifyBackup(
     // Whoever may only read the store has verified it nevertheless.
     return {
       ...report,
-      warnings: [...report.warnings, `the proof was not noted: ${asQuorliteError(error).message}`],
+      warnings: [
+        ...report.warnings,
+        `the verification could not be recorded in the store: ${asQuorliteError(error).message}`,
+      ],
     };
   }
 }

@@ -15,7 +15,7 @@ export interface Flushed {
 /** Reads the newest copy and the log up to `index`. Throws `CORRUPT`. */
 export async function checkWayBack(store: BackupStore, { name, index }: Flushed): Promise<void> {
   const base = (await readChain(store, name))?.bases.at(-1);
-  if (base === undefined) throw damaged(name, 'has no full copy');
+  if (base === undefined) throw damaged(name, 'has no full backup');
   for await (const _ of storedBase(store, base));
   if (base.index >= index) return;
   for await (const { header } of storedPieces(store, base)) if (header.index >= index) return;

@@ -64,7 +64,7 @@ export class ChainWriter {
     const { store, codec, spool } = this.#tools;
     while (this.end.index < index && this.broken === '') {
       const piece = spool.pieceBehind(this.end);
-      if (piece === null) this.broken = 'more log than backup.spoolBytes could not be shipped';
+      if (piece === null) this.broken = 'the log waiting for upload exceeded backup.spoolBytes';
       else if (await writePiece(store, codec, this.name, piece)) {
         this.#contested ??= piece.header;
         this.logBytes += piece.bytes.length;
@@ -79,7 +79,7 @@ export class ChainWriter {
     const found = await this.#header(pieceKey(this.name, first));
     if (found !== null && found.index > spool.last) await catchUp();
     if (found !== null && spool.crcAt(found.index) === found.crc) await this.#reached(found);
-    else this.broken = 'another writer has continued it, such as a copy of this cluster';
+    else this.broken = 'another writer has continued it, such as a clone of this cluster';
   }
 
   async #reached(piece: PieceHeader): Promise<void> {
@@ -102,11 +102,11 @@ export class ChainWriter {
   async check(): Promise<void> {
     if (this.base === null) return;
     if ((await this.#header(baseKey(this.name, this.base.name))) === null) {
-      this.broken ||= 'its newest copy is gone from the store';
+      this.broken ||= 'its newest full backup is missing from the store';
       this.base = null;
     } else if (this.#contested !== null && this.#contested.first >= this.base.piece) {
       const found = await this.#header(pieceKey(this.name, this.#contested.first));
-      if (found?.crc !== this.#contested.crc) this.broken ||= 'one of its pieces was replaced';
+      if (found?.crc !== this.#contested.crc) this.broken ||= 'one of its log objects was replaced';
     }
   }
 

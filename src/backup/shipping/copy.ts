@@ -58,7 +58,10 @@ export function cutCheckpoint({
           const moment = taken && moments.get(taken.index);
           // Nobody checks a copy on its arrival.
           if (moment) resolve({ ...moment, snapshot: must(options.storage.snapshots.read(true)) });
-          else reject(error ?? new QuorliteError('NOT_READY', 'the state was replaced meanwhile'));
+          else
+            reject(
+              error ?? new QuorliteError('NOT_READY', 'the state was replaced during the backup'),
+            );
         }),
     );
   });
@@ -81,7 +84,7 @@ export async function writeCopy(
       } catch (error) {
         if (!(error instanceof QuorliteError && error.retryable) || attempt === ATTEMPTS)
           throw error;
-        const message = `${error.message}; the copy goes on trying`;
+        const message = `${error.message}; the full backup is being retried`;
         stalled(amendError(error, { message, outcome: 'unknown' }));
         await pause(AGAIN_MS, signal, timers);
       }

@@ -14,8 +14,8 @@ export function parseSchedule(text: string): Schedule {
       throw new Error('it never recurs');
     return (wallMs) => cron.nextRun(new Date(wallMs))?.getTime() ?? Number.POSITIVE_INFINITY;
   } catch (error) {
-    throw configError('backup', `.cron is no schedule: ${(error as Error).message}`, {
-      hint: '"0 3 * * *" is every day at 03:00 UTC, "off" is never',
+    throw configError('backup', `.cron is not a valid schedule: ${(error as Error).message}`, {
+      hint: '"0 3 * * *" runs every day at 03:00 UTC; "off" disables the schedule',
     });
   }
 }

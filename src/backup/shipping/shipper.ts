@@ -142,7 +142,10 @@ export class Shipper {
       this.copyAt = schedule(found.bases.at(-1)!.takenAt);
     } else if (own.length === 0 && foreign.length > 0) {
       const fields = { to: store.label, backups: foreign.length };
-      node.options.logger.warn('backups of another cluster are here, and are left alone', fields);
+      node.options.logger.warn(
+        'the store contains backups of another cluster, which are not modified',
+        fields,
+      );
     }
   }
 
@@ -190,7 +193,7 @@ export class Shipper {
       await chain.shipTo(index);
       if (chain.broken === '') return { chain, piece: chain.pieceBehind(index) };
       const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
-      node.options.logger.warn('a backup ends, and a new one begins', fields);
+      node.options.logger.warn('cannot continue the backup, starting a new one', fields);
     }
     const name = newChainName(
       idText(node.identity.cluster),

@@ -28,7 +28,7 @@ export class Standby {
   problemWith({ name, node, keys }: BackupStatus, ownKeys: readonly string[]): string {
     if (name === null) return '';
     if (keys.join() !== ownKeys.join())
-      return `node ${node} leads with another backup.publicKey: give every voter the same`;
+      return `node ${node} is the leader and has a different backup.publicKey: use the same key on every voter`;
     if (name !== this.#found && this.#clock.monotonicMs() >= this.#lookAt) void this.#look(name);
     return name === this.#found ? '' : this.#problem;
   }
@@ -46,5 +46,5 @@ export class Standby {
 
 /** What is said when a node does not find the backup that is being written. */
 export function notShared(name: string, { label }: BackupStore): string {
-  return `the leader's backup ${name} is not in ${label}: it was deleted, or the voters do not share that place`;
+  return `the leader's backup ${name} is not in ${label}: it was deleted, or the voters do not share that store`;
 }

@@ -24,8 +24,8 @@ export function openByUrl(
   const scheme = /^([a-z][a-z\d+]+):/i.exec(to)?.[1];
   if (scheme === undefined) return null;
   if (scheme !== 's3') {
-    throw new QuorliteError('CONFIG_INVALID', `backups cannot be kept at ${scheme}:…`, {
-      hint: 'name a folder, or s3://BUCKET/PATH?endpoint=URL for any service that speaks S3',
+    throw new QuorliteError('CONFIG_INVALID', `unsupported backup location ${scheme}:…`, {
+      hint: 'use a directory, or s3://BUCKET/PATH?endpoint=URL for an S3-compatible service',
     });
   }
   const address = parseS3Address(to, variables);

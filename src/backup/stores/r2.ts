@@ -10,11 +10,15 @@ interface Listing {
   readonly cursor?: string;
 }
 
-/** As much of an `R2Bucket` as backups use. */
+/** The part of Cloudflare's `R2Bucket` interface that backups use. */
 export interface BackupBucket {
+  /** Writes an object. Resolves to null if a precondition fails. */
   put(key: string, value: Uint8Array, options?: object): Promise<object | null>;
+  /** Reads an object. Resolves to null if it does not exist. */
   get(key: string, options?: object): Promise<{ arrayBuffer(): Promise<ArrayBuffer> } | null>;
+  /** Lists objects. */
   list(options?: object): Promise<Listing>;
+  /** Deletes an object. */
   delete(key: string): Promise<void>;
 }
 

@@ -27,7 +27,7 @@ export function parseS3Address(text: string, variables: Variables): S3Address {
   // The text is not repeated in messages: people put keys into it.
   const [, bucket, path = '', query] =
     /^s3:\/\/(\w[\w.-]*)(\/[^?#]*)?(?:\?([^#]*))?$/.exec(text) ?? [];
-  if (bucket === undefined) throw invalid('must be s3://BUCKET/PATH, without keys in it');
+  if (bucket === undefined) throw invalid('must be s3://BUCKET/PATH, without credentials');
   const names = path.split('/').filter((name) => name !== '');
   if (names.some((name) => /^\.\.?$|[\p{Cc}\p{Cs}]/u.test(name))) {
     throw invalid('has ".", ".." or a control character in its path');
@@ -59,7 +59,7 @@ function readOptions(query: string | undefined): URLSearchParams {
   options.forEach((value, name) => {
     if (!OPTIONS.includes(name))
       throw invalid(`has no option "${name}"${didYouMean(name, OPTIONS)}`);
-    if (!/^[!-~]+$/.test(value)) throw invalid(`needs one word behind ${name}=`);
+    if (!/^[!-~]+$/.test(value)) throw invalid(`needs a value without spaces after ${name}=`);
   });
   return options;
 }
@@ -67,7 +67,7 @@ function readOptions(query: string | undefined): URLSearchParams {
 function readEndpoint(text: string): URL {
   const whole = text.includes('://') ? text : `https://${text}`;
   if (/^https?:\/\/[^@?#]+$/.test(whole) && URL.canParse(whole)) return new URL(whole);
-  throw invalid('needs an endpoint such as https://s3.example.com, without keys in it');
+  throw invalid('needs an endpoint such as https://s3.example.com, without credentials');
 }
 
 function regionOf(host: string): string | undefined {
@@ -75,7 +75,7 @@ function regionOf(host: string): string | undefined {
 }
 
 function invalid(problem: string): QuorliteError {
-  return new QuorliteError('CONFIG_INVALID', `the address of the backups ${problem}`, {
-    hint: 'such as s3://backups/shop?endpoint=https://s3.example.com&region=eu-1',
+  return new QuorliteError('CONFIG_INVALID', `the backup URL ${problem}`, {
+    hint: 'for example s3://backups/shop?endpoint=https://s3.example.com&region=eu-1',
   });
 }

@@ -126,7 +126,7 @@ export class S3Requests {
   #watchdog(extraMs: number): { signal: AbortSignal; feed(): void; end(): void } {
     const { signal, silenceMs = SILENCE_MS } = this.#options;
     const controller = new AbortController();
-    const abort = (): void => controller.abort(new Error('no answer in time'));
+    const abort = (): void => controller.abort(new Error('the request timed out'));
     const withdraw = whenAborted(signal, abort);
     let timer = setTimeout(abort, silenceMs + extraMs);
     return {
@@ -210,11 +210,12 @@ function isAnswer({ expects = [] }: S3Request, answer: S3Answer): boolean {
 function adviceFor(answer: S3Answer, signed: string): string {
   const code = wordIn(answer, 'Code');
   const region = answer.headers.get('x-amz-bucket-region') ?? wordIn(answer, 'Region');
-  if (/^[\w-]+$/.test(region) && region !== signed) return `put region=${region} into the address`;
+  if (/^[\w-]+$/.test(region) && region !== signed) return `add region=${region} to the backup URL`;
   if (code === 'NoSuchBucket') return 'create the bucket';
   if (code === 'InvalidAccessKeyId') return 'the service does not know this access key id';
-  if (code === 'SignatureDoesNotMatch') return `the secret key is wrong, or the region ${signed}`;
-  if (code === 'AccessDenied') return 'the key needs the rights to get, put, delete and list';
+  if (code === 'SignatureDoesNotMatch') return `the secret key or the region ${signed} is wrong`;
+  if (code === 'AccessDenied')
+    return 'the access key needs permission to get, put, delete and list objects';
   return answer.status < 400 ? 'redirects are not followed: check endpoint and region' : '';
 }
 

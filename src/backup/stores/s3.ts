@@ -25,7 +25,7 @@ export function findCredentials(
     });
   }
   if (/[^!-~]/.test(accessKeyId + (sessionToken ?? ''))) {
-    const problem = 'the access key id or session token for S3 has a space or a line end in it';
+    const problem = 'the access key id or session token for S3 contains a space or a line break';
     throw new QuorliteError('CONFIG_INVALID', problem);
   }
   return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
@@ -71,7 +71,11 @@ export class S3Store implements BackupStore {
     if (status >= 300 || headers.has('etag')) return status;
     const stored = await this.get(request.key);
     if (stored?.length === request.body?.length) return status;
-    throw this.#requests.failure(request, 'it was accepted, but is not there: is this S3?', false);
+    throw this.#requests.failure(
+      request,
+      'the object was accepted but cannot be read back: check that the service is S3-compatible',
+      false,
+    );
   }
 
   async get(key: string, maxBytes?: number): Promise<Bytes | null> {
@@ -109,13 +113,18 @@ export class S3Store implements BackupStore {
       const request = { method: 'GET', query: { 'list-type': '2', ...query, ...page } } as const;
       const xml = new TextDecoder().decode((await this.#requests.send(request)).body);
       if (!/<\/List\w+>\s*$/.test(xml)) {
-        throw this.#requests.failure(request, 'the answer is no listing: is this S3?', false);
+        throw this.#requests.failure(
+          request,
+          'the response is not a listing: check that the service is S3-compatible',
+          false,
+        );
       }
       for (const [, key] of xml.matchAll(element)) yield key!.split('/').slice(depth).join('/');
       token = /<NextContinuationToken>([^<]+)</.exec(xml)?.[1];
       const goesOn = token !== undefined || xml.includes('<IsTruncated>true<');
       if (goesOn && tokens.has(token)) {
-        const reason = 'it names no next page that is new: the service must know ListObjectsV2';
+        const reason =
+          'the response has no new continuation token: the service must support ListObjectsV2';
         throw this.#requests.failure(request, reason, false);
       }
       tokens.add(token);

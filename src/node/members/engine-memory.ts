@@ -31,7 +31,7 @@ export function foundingSettings(bounds: readonly number[]): MemorySettings | nu
     const least = margin + SETTINGS.softMemoryBytes.min;
     throw new QuorliteError(
       'CONFIG_INVALID',
-      `a node needs ${mib(least)} for the SQL engine, not ${mib(bound)}`,
+      `the SQL engine needs at least ${mib(least)} of memory, but only ${mib(bound)} is available`,
     );
   }
   return { softMemoryBytes, hardMemoryBytes: Math.floor(bound) };
@@ -45,7 +45,7 @@ export function memoryRefusal(
 ): string | null {
   const needed = settings['hardMemoryBytes'] ?? 0;
   if (bound === 0 || bound >= needed) return null;
-  return `node ${node} has ${mib(bound)} for the SQL engine, and the cluster setting hardMemoryBytes is ${mib(needed)}: lower hardMemoryBytes and softMemoryBytes first`;
+  return `node ${node} has ${mib(bound)} for the SQL engine, but the cluster setting hardMemoryBytes is ${mib(needed)}: lower hardMemoryBytes and softMemoryBytes first`;
 }
 
 function mib(bytes: number): string {

@@ -131,7 +131,7 @@ class Question {
     }
     const own = status.members.find(({ id }) => id === node);
     if (own === undefined) {
-      this.#end(`the cluster has no member ${node} (any more)`);
+      this.#end(`node ${node} is not a member of the cluster`);
       return;
     }
     const now = platform.clock.monotonicMs();
@@ -148,7 +148,7 @@ class Question {
     const answering = nodes.map((one) => one.node).sort((a, b) => a - b);
     if (answering.length > 0) {
       const who = `node${answering.length > 1 ? 's' : ''} ${answering.join(', ')}`;
-      return `the other nodes are no majority without this one (${who} can be reached)`;
+      return `the other nodes have no quorum without this one (${who} can be reached)`;
     }
     return this.#refusal === ''
       ? 'no other node can be reached'

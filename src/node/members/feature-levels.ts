@@ -38,7 +38,7 @@ export function levelRefusal(
   if (level >= oldest && level <= newest) return null;
   const can = oldest === newest ? `level ${newest}` : `levels ${oldest} to ${newest}`;
   const fix = level > newest ? `run ${releaseOf(level)} on it` : 'run an older release on it first';
-  return `NOT_SUPPORTED: the cluster has feature level ${level}, node ${node} applies ${can}: ${fix}`;
+  return `NOT_SUPPORTED: the cluster has feature level ${level}, but node ${node} supports ${can}: ${fix}`;
 }
 
 /** The highest level that all of these can apply. */
@@ -68,7 +68,7 @@ export class FeatureLevels {
     const entry = this.#node.replica.withRaft((core) => core.propose(bytes, EntryKind.level));
     if (typeof entry === 'string') return;
     this.#proposed = { term: entry.term, index: entry.index, level };
-    this.#node.options.logger.info('feature level rises', { to: level, index: entry.index });
+    this.#node.options.logger.info('raising feature level', { to: level, index: entry.index });
   }
 
   /** Whoever comes in by a change that is not applied yet was not asked. */
@@ -120,7 +120,7 @@ export class FeatureLevels {
     const held = (options.featureLevel ?? FEATURE_LEVELS[1]) < FEATURE_LEVELS[1];
     if (newest <= level) {
       const waiting =
-        held && level < FEATURE_LEVELS[1] ? 'held back by featureLevel of this node' : '';
+        held && level < FEATURE_LEVELS[1] ? 'limited by the featureLevel option of this node' : '';
       return { level, newest: FEATURE_LEVELS[1], waiting };
     }
     return { level, newest: FEATURE_LEVELS[1], waiting: this.#waitsFor(level) };
@@ -131,8 +131,9 @@ export class FeatureLevels {
     const reasons: string[] = [];
     for (const { replica, node } of members) {
       const range = this.#rangeOf(replica);
-      if (range === null) reasons.push(`node ${node}, which is away`);
-      else if (range[1] <= level) reasons.push(`node ${node}, which applies up to ${range[1]}`);
+      if (range === null) reasons.push(`node ${node}, which is unreachable`);
+      else if (range[1] <= level)
+        reasons.push(`node ${node}, which supports up to level ${range[1]}`);
     }
     return reasons.length === 0 ? '' : `waits for ${reasons.join('; ')}`;
   }

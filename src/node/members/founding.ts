@@ -54,20 +54,21 @@ export class Founding {
     if (member) {
       return `waiting to join the cluster of node ${member.hello.node}`;
     }
-    if (expectExisting || role !== 'voter') return 'waiting for a member of the cluster to answer';
+    if (expectExisting || role !== 'voter')
+      return 'waiting for a member of an existing cluster to respond';
     const connected = new Set(this.#node.peers.all().map((peer) => peer.hello.node));
     const missing = required.filter((id) => id !== node && !connected.has(id));
     if (missing.length > 0) {
-      const what = `waiting for node ${missing.join(', ')} to found the cluster`;
+      const what = `waiting for node ${missing.join(', ')} to bootstrap the cluster`;
       if (refused) return what;
       const present = required.filter((id) => !missing.includes(id)).join(',');
-      return `${what}; to found without, set foundWith: --found-with ${present}`;
+      return `${what}; to bootstrap with fewer nodes (risks split brain), use --bootstrap-with ${present} (option foundWith)`;
     }
     const differing = this.#differing();
     if (differing) {
-      return `node ${differing.node} is configured with nodes ${differing.nodes.join(', ')}, this one with ${this.#configured.join(', ')}: make them equal`;
+      return `node ${differing.node} is configured with nodes ${differing.nodes.join(', ')}, this one with ${this.#configured.join(', ')}: use the same list on all nodes`;
     }
-    return `waiting for node ${Math.min(...required)} to found the cluster`;
+    return `waiting for node ${Math.min(...required)} to bootstrap the cluster`;
   }
 
   /** Somebody who belongs to a cluster already. */

@@ -58,7 +58,7 @@ export class Invitations {
         this.#open.delete(node);
         this.#changed();
       }
-      const error = new QuorliteError('TIMEOUT', `node ${node} did not answer at ${url}`);
+      const error = new QuorliteError('TIMEOUT', `node ${node} did not respond at ${url}`);
       for (const { done } of late) done(error, null);
     }
   }

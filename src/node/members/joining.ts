@@ -76,7 +76,7 @@ export class Joining {
     const { storage, logger, platform } = node.options;
     const entries = this.#firstEntries(members);
     const hardState = { term: 1, vote: 0, commit: entries.length };
-    logger.info('founding cluster', { cluster: idText(cluster), members: members.length });
+    logger.info('bootstrapping cluster', { cluster: idText(cluster), members: members.length });
     if (!node.memory.save({ ...node.identity, cluster })) return;
     this.#writing = true;
     const write = { token: 0, hardState, entries, mustSync: true };

@@ -21,7 +21,7 @@ import { type FeatureLevels, levelRefusal, levelsOf } from './feature-levels.ts'
 /** A learner this close to the commit index may be promoted. */
 const PROMOTION_GAP = 64;
 /** Why nothing could be proposed. */
-const BUSY = 'another change of the cluster did not end in time';
+const BUSY = 'timed out waiting for another membership change';
 
 type Done = (error: QuorliteError | null) => void;
 
@@ -78,7 +78,7 @@ export class MembershipManager {
     }
     const { node, url } = member;
     const add = `quorlite cluster add ${node}=${url || 'URL'}`;
-    const what = `node ${node} was removed from the cluster: ${add} takes it in again`;
+    const what = `node ${node} was removed from the cluster: run ${add} to add it again`;
     done(new QuorliteError('NOT_READY', what));
   }
 
@@ -120,7 +120,7 @@ export class MembershipManager {
     if (!holder) return null;
     return new QuorliteError(
       'CONFIG_INVALID',
-      `number ${node} belongs to a live replica at ${holder.url || 'another address'}; give the new node a number of its own`,
+      `node id ${node} is in use by a running node at ${holder.url || 'another address'}: give the new node another id`,
     );
   }
 
@@ -129,7 +129,7 @@ export class MembershipManager {
     for (const member of this.#raft.membership.members) {
       if ((member.node === node) === (member.url === url) || !this.#lives(member)) continue;
       const whose = `node ${member.node} is a member at ${member.url || 'another address'}`;
-      return new QuorliteError('BAD_REQUEST', `${whose}: take another number and address`);
+      return new QuorliteError('BAD_REQUEST', `${whose}: use another id and address`);
     }
     return null;
   }
@@ -148,7 +148,7 @@ export class MembershipManager {
     const holders = this.#holders(node);
     const holder = holders.find((one) => !this.#lives(one)) ?? holders[0];
     if (!holder) {
-      done(new QuorliteError('NOT_FOUND', `there is no member with number ${node}`));
+      done(new QuorliteError('NOT_FOUND', `node ${node} is not a member of the cluster`));
       return;
     }
     const { voters } = this.#raft.membership;
@@ -173,8 +173,11 @@ export class MembershipManager {
     this.#node.replica.wake();
     done(
       refused === null
-        ? new QuorliteError('LEADER_CHANGED', 'leadership is being handed over first')
-        : new QuorliteError('MEMBERSHIP_BUSY', 'no other voter can take leadership over yet'),
+        ? new QuorliteError(
+            'LEADER_CHANGED',
+            'the leader is transferring leadership before it is removed',
+          )
+        : new QuorliteError('MEMBERSHIP_BUSY', 'no other voter is ready to become leader'),
     );
   }
 
@@ -182,7 +185,7 @@ export class MembershipManager {
   step(): void {
     const raft = this.#raft;
     if (raft.role !== 'leader') {
-      this.stop(new QuorliteError('NOT_LEADER', 'this node does not lead (any more)'));
+      this.stop(new QuorliteError('NOT_LEADER', 'this node is not the leader'));
       return;
     }
     const now = this.#node.now();
@@ -238,7 +241,7 @@ export class MembershipManager {
     const slow = isLearner ? `node ${node} did not catch up in time` : BUSY;
     const why = refused ? `${slow}; it ${cannotTake(refused)}` : slow;
     if (task.proposed !== 'learner' || !isLearner) return timedOut(task, why);
-    const what = `${why}; it was added as a learner, and gets no vote unless that is asked again`;
+    const what = `${why}; it was added as a learner: repeat the request to make it a voter`;
     return new QuorliteError('TIMEOUT', what, { outcome: 'unknown' });
   }
 
@@ -362,7 +365,8 @@ function beingRemoved({ node }: MemberInfo): QuorliteError {
 
 /** `why` nothing was proposed, if that is so. */
 function timedOut({ proposed }: Task, why: string): QuorliteError {
-  if (!proposed) return new QuorliteError('TIMEOUT', `${why}; nothing was changed: ask again`);
-  const what = 'the change was proposed and not committed in time; it may still take effect';
+  if (!proposed)
+    return new QuorliteError('TIMEOUT', `${why}; nothing was changed: retry the request`);
+  const what = 'the change was proposed but not committed in time; it may still take effect';
   return new QuorliteError('TIMEOUT', what, { outcome: 'unknown' });
 }

@@ -44,7 +44,7 @@ export function ownHello(node: ConnectedNode): Hello {
 /** What people should know of this node's data; '' when all is well. */
 export function ownNote({ options, company }: ConnectedNode): string {
   const damage = options.storage.damage?.() ?? '';
-  const lost = damage && `came back without its data: ${damage}`;
+  const lost = damage && `restarted without its data: ${damage}`;
   return [lost, company?.installer.problem].filter(Boolean).join('; ').slice(0, NOTE_CHARS);
 }
 
@@ -56,15 +56,15 @@ export function refusalOf(
   const engine = engineOf(node.options.engine);
   if (hello.engine !== engine) {
     const same = hello.engine.split('/')[0] === engine.split('/')[0];
-    const fix = same ? 'run the same release on all nodes' : 'give all nodes the same engine';
-    return `ENGINE_MISMATCH: node ${hello.node} runs ${hello.engine}, this node ${engine}: ${fix}`;
+    const fix = same ? 'run the same release on all nodes' : 'use the same engine on all nodes';
+    return `ENGINE_MISMATCH: node ${hello.node} runs ${hello.engine}, but this node runs ${engine}: ${fix}`;
   }
   if (hello.node === node.options.node) {
-    return `CONFIG_INVALID: both nodes have the number ${hello.node}: give one of them another id`;
+    return `CONFIG_INVALID: both nodes have the id ${hello.node}: give one of them another id`;
   }
   const twin = node.peers.byNode(hello.node);
   if (twin && twin.hello.replica !== hello.replica) {
-    return `CONFIG_INVALID: number ${hello.node} belongs to a live replica at ${twin.hello.url}: give the new node another id`;
+    return `CONFIG_INVALID: node id ${hello.node} is in use by a running node at ${twin.hello.url}: give the new node another id`;
   }
   const level = node.pristine ? null : levelRefusal(node.features.coming, hello.node, hello.levels);
   return level ?? memoryRefusalOf(node, hello) ?? node.peers.contradiction(hello);

@@ -45,7 +45,7 @@ export class PeerDirectory {
     if (!known) return null;
     const loss = lossOf(hello, known);
     if (loss === null) return null;
-    return `node ${hello.node} came back ${loss}: its disk was restored from an old copy or lost writes; wipe its data folder, and it will join anew`;
+    return `node ${hello.node} restarted ${loss}: its disk was restored from an old copy or lost writes; empty its data directory so that it rejoins as a new replica`;
   }
 
   /** Notes a connection; returns true when the peer began a new boot since it was last seen. */
@@ -84,10 +84,10 @@ export class PeerDirectory {
 /** What the storage behind `hello` has lost of what is remembered of it, or null. */
 function lossOf(hello: Hello, known: Remembered): string | null {
   if (!livedThrough(hello, known)) {
-    return `without the boot in which it was seen last (${known.boot})`;
+    return `with no record of its last known boot (${known.boot})`;
   }
   if (hello.sync === 'durable' && !hello.recovering && hello.index < known.index) {
-    return `with less log (${hello.index}) than it had acknowledged (${known.index})`;
+    return `with a shorter log (index ${hello.index}) than it had acknowledged (index ${known.index})`;
   }
   return null;
 }

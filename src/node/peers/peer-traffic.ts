@@ -253,7 +253,7 @@ export class PeerTraffic {
           );
           this.#node.operators.lead(request.request as AdminRequest, deadline, reply);
         } else {
-          reply(new QuorliteError('NOT_LEADER', 'this node does not lead (any more)'));
+          reply(new QuorliteError('NOT_LEADER', 'this node is not the leader'));
         }
         return;
       case 'backup':
@@ -269,10 +269,10 @@ export class PeerTraffic {
   #promise({ cluster, founder }: Promised): QuorliteError | null {
     const node = this.#node;
     if (!node.pristine || node.replica.raft.lastIndex > 0) {
-      return new QuorliteError('CLUSTER_MISMATCH', 'this node belongs to a cluster already');
+      return new QuorliteError('CLUSTER_MISMATCH', 'this node already belongs to a cluster');
     }
     if (node.joining.promise({ cluster, founder })) return null;
-    return new QuorliteError('STORAGE_FAILED', 'the promise could not be stored');
+    return new QuorliteError('STORAGE_FAILED', 'could not store the bootstrap state');
   }
 
   #join(request: PeerRequest & { readonly op: 'join' }, reply: Reply): void {

@@ -54,7 +54,7 @@ export class PeerRequests {
 
   expire(): void {
     const now = this.#now();
-    this.#fail(({ deadline }) => deadline <= now, 'TIMEOUT', 'the peer did not answer in time');
+    this.#fail(({ deadline }) => deadline <= now, 'TIMEOUT', 'the peer did not respond in time');
   }
 
   /** Answers everything: the node stops. */

@@ -78,7 +78,7 @@ export class FirstLooks {
   /** Looks in a later turn. Returns how to give up. */
   wait(look: Look): () => void {
     if (this.#queues.length >= this.#host.limits.maxPendingReads) {
-      look.refuse(overloaded('too many reads wait', 'maxPendingReads'));
+      look.refuse(overloaded('too many reads are waiting', 'maxPendingReads'));
       return () => {};
     }
     const key = look.client ?? NOBODY;
@@ -107,7 +107,7 @@ export class FirstLooks {
 
   #isAnswered(look: Look): boolean {
     if (look.deadline > this.#host.now()) return look.look();
-    look.refuse(new QuorliteError('TIMEOUT', 'the read could not be served in time'));
+    look.refuse(new QuorliteError('TIMEOUT', 'the read timed out'));
     return true;
   }
 

@@ -4,5 +4,5 @@ import type { QuorliteError } from '../../wire/error.ts';
 
 /** The error of a read that runs when the request's own time is over. */
 export function overdue(): QuorliteError {
-  return ranTooLong('the statement did not end within the timeoutMs of its request');
+  return ranTooLong('the statement did not finish within the timeoutMs of its request');
 }

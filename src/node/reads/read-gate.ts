@@ -46,7 +46,7 @@ function nothing(): void {}
 /** The deadline of a read has passed. */
 export function lateRead(leaderKnown: boolean): QuorliteError {
   return leaderKnown
-    ? new QuorliteError('TIMEOUT', 'the read could not be served in time')
+    ? new QuorliteError('TIMEOUT', 'the read timed out')
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable');
 }
 
@@ -144,7 +144,7 @@ export class ReadGate {
       return () => {};
     }
     if (this.#waiting.size >= this.#host.limits.maxPendingReads) {
-      pass(overloaded('too many reads wait on this node', 'maxPendingReads'));
+      pass(overloaded('too many reads are waiting on this node', 'maxPendingReads'));
       return () => {};
     }
     const maxLagMs = typeof consistency === 'object' ? consistency.maxLagMs : Infinity;
@@ -169,7 +169,10 @@ export class ReadGate {
     const mayWait = consistency === 'linearizable' || minIndex > 0;
     const isStranger = history !== undefined && this.#host.history() === '';
     if (!isStranger && (mayWait || this.#host.applyWaiters.applied > 0)) return null;
-    return new QuorliteError('NOT_READY', 'this node has nothing of its cluster yet');
+    return new QuorliteError(
+      'NOT_READY',
+      'this node has not received any data from its cluster yet',
+    );
   }
 
   /** What this read has to see is behind an entry that waits for a file of the engine. */
@@ -186,7 +189,7 @@ export class ReadGate {
     if (history === undefined || history === this.#host.history()) return null;
     return new QuorliteError(
       'CLUSTER_MISMATCH',
-      `minIndex belongs to the history ${history}, this cluster is ${this.#host.history()}`,
+      `minIndex belongs to cluster ${history}, but this is cluster ${this.#host.history()}`,
     );
   }
 
@@ -283,7 +286,7 @@ export class ReadGate {
   stateReplaced(): void {
     const error = new QuorliteError(
       'SNAPSHOT_TOO_OLD',
-      'this replica was brought up to date by a snapshot while it read: read again',
+      'this node installed a snapshot during the read: retry the read',
     );
     this.#long.endRunning(error);
     this.streams.endAll(error);

@@ -59,7 +59,7 @@ export class ReadPlaces {
     refuse: (error: QuorliteError) => void,
   ): Place {
     if (this.#queues.length >= this.#host.limits.maxPendingReads) {
-      refuse(overloaded('too many long reads wait', 'maxPendingReads'));
+      refuse(overloaded('too many long-running reads are waiting', 'maxPendingReads'));
       return { leave() {} };
     }
     const key: Client = client ?? {};
@@ -118,7 +118,7 @@ export class ReadPlaces {
     if (this.#queues.length === 0) return;
     const now = this.#host.now();
     const late = this.#queues.takeAll(({ deadline }) => deadline <= now);
-    const error = new QuorliteError('TIMEOUT', 'the read found no place among long ones in time');
+    const error = new QuorliteError('TIMEOUT', 'timed out waiting for a long-running read slot');
     for (const one of late) one.refuse(error);
     this.#fill();
   }

@@ -90,7 +90,7 @@ export class ReadStreams {
       const { pageBytes = 0, pages = 0 } = this.#host.stateMachine().stats();
       // Page versions that only readers still need.
       if (pageBytes - pages * PAGE_SIZE <= maxPinBytes) return;
-      this.#end(held, `was the oldest while readers held more than ${maxPinBytes} bytes`);
+      this.#end(held, `was the oldest when readers held more than ${maxPinBytes} bytes`);
     }
   }
 
@@ -104,7 +104,7 @@ export class ReadStreams {
       held,
       new QuorliteError(
         'SNAPSHOT_TOO_OLD',
-        `the snapshot of this read ${why}: read again, in smaller parts`,
+        `the snapshot of this read ${why}: retry with smaller reads`,
       ),
     );
   }
@@ -116,7 +116,7 @@ export class ReadStreams {
 }
 
 function endless(pinMs: number): QuorliteError {
-  return ranTooLong(`the statement gave no row within ${pinMs} ms (limit pinMs)`);
+  return ranTooLong(`the statement returned no row within ${pinMs} ms (limit pinMs)`);
 }
 
 /** One open stream. */

@@ -212,7 +212,7 @@ export class ReaderThread {
     running.lateSince ??= now;
     if (now - running.lateSince < STOP_MS) return;
     const { isStopped } = running;
-    this.#kill(isStopped ? 'did not stop' : 'ran beyond its deadline', !isStopped);
+    this.#kill(isStopped ? 'did not stop' : 'exceeded its deadline', !isStopped);
   }
 
   #isLate({ isStopped, startedAt, deadlineMs }: Running): boolean {
@@ -224,7 +224,7 @@ export class ReaderThread {
 
   #kill(why: string, overtime: boolean): void {
     this.#thread.terminate();
-    this.#fail(new Error(`the thread ${why} and was ended`), overtime);
+    this.#fail(new Error(`the thread ${why} and was terminated`), overtime);
   }
 
   #fail(error: Error, overtime: boolean): void {

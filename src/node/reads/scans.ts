@@ -22,7 +22,14 @@ export class Scans {
   run<T>(work: Steps<T>, timeoutMs: number, done: Callback<T>): () => void {
     const scan = this.#within(work, this.#platform.clock.monotonicMs() + timeoutMs, done);
     if (this.#line.size < MAX_SCANS) this.#line.add(scan);
-    else done(new QuorliteError('OVERLOADED', `${MAX_SCANS} long lists wait on this node`), null);
+    else
+      done(
+        new QuorliteError(
+          'OVERLOADED',
+          `${MAX_SCANS} list operations are already waiting on this node`,
+        ),
+        null,
+      );
     if (!this.#busy) {
       this.#busy = true;
       // Not at once: many short ones would share a turn.
@@ -48,7 +55,7 @@ export class Scans {
       do {
         yield;
         if (this.#platform.clock.monotonicMs() > deadline) {
-          throw new QuorliteError('TIMEOUT', 'the list could not be made in time');
+          throw new QuorliteError('TIMEOUT', 'the list operation timed out');
         }
         step = work.next();
       } while (!step.done);

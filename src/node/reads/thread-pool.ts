@@ -209,7 +209,7 @@ export class ThreadPool {
       this.#breakDown(error, job);
       return;
     }
-    this.#host.logger.warn('a thread that reads has ended', { reason: error.message });
+    this.#host.logger.warn('reader thread exited', { reason: error.message });
     if (job !== null && !thread.isReady) this.#refuse(job);
     this.#fill();
   }
@@ -217,9 +217,12 @@ export class ThreadPool {
   /** From now on reads run where they came from. */
   #breakDown(error: Error, job: Job | null = null): void {
     this.#problem = error;
-    this.#host.logger.warn('threads cannot be started: long reads run in slices', {
-      reason: error.message,
-    });
+    this.#host.logger.warn(
+      'cannot start reader threads: long reads run on the main thread in time slices',
+      {
+        reason: error.message,
+      },
+    );
     const jobs = this.#waiting.takeAll();
     if (job !== null) jobs.unshift(job);
     for (const member of this.#members) {
@@ -256,7 +259,7 @@ export class ThreadPool {
     const now = this.#host.now();
     for (const job of this.#waiting.takeAll(({ read }) => read.until <= now)) {
       job.over = true;
-      const late = new QuorliteError('TIMEOUT', 'the read found no free thread in time');
+      const late = new QuorliteError('TIMEOUT', 'timed out waiting for a reader thread');
       job.read.events.ended(late, []);
     }
     for (const job of [...this.#running].filter(({ read }) => read.until <= now)) {
@@ -272,7 +275,7 @@ export class ThreadPool {
       if (job !== null && job.read.until <= now) this.#end(job, this.#host.overdue());
       if (now - idleSince < START_MS) return;
       thread.close();
-      this.#ended(member, new Error('the thread does not start'));
+      this.#ended(member, new Error('the thread did not start'));
       return;
     }
     thread.watch();

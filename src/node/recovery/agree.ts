@@ -49,13 +49,13 @@ function openCheckpoint(
     const newest = snapshots.open();
     const { fellBack = false, damage = '' } = newest ?? {};
     if (fellBack) {
-      logger.warn('newest checkpoint is damaged, using the one before it', { error: damage });
+      logger.warn('newest checkpoint is damaged, using the previous one', { error: damage });
     }
     return { content: newest?.content ?? null, damage };
   } catch (error) {
     const whole = log.compacted.index === 0 && log.entries.length > 0;
     if (!whole || !(error instanceof QuorliteError) || error.code !== 'CORRUPT') throw error;
-    logger.warn('no checkpoint can be read, using all of the log', { error: error.message });
+    logger.warn('no checkpoint can be read, replaying the whole log', { error: error.message });
     return { content: null, damage: error.message };
   }
 }
@@ -68,9 +68,7 @@ function checkIdentity(
 ): void {
   if (cluster !== 0) return;
   if (checkpoint === null && entries.length === 0 && compacted.index === 0) return;
-  throw lost(
-    'the identity (file identity) that belongs to this log and its checkpoints is missing',
-  );
+  throw lost('the identity file of this log and its checkpoints is missing');
 }
 
 /**
@@ -87,14 +85,14 @@ function agree(
   const { index, term } = checkpoint?.meta ?? { index: 0, term: 0 };
   if (log.hardState.term < term) {
     throw lost(
-      `the log that belongs to the checkpoint at index ${index} is missing: the one that is there ends in term ${log.hardState.term}, before term ${term}`,
+      `the log for the checkpoint at index ${index} is missing: the existing log ends in term ${log.hardState.term}, before term ${term}`,
     );
   }
   if (log.compacted.index > index) {
     const newest =
-      index === 0 ? 'there is no checkpoint' : `the newest good checkpoint is at index ${index}`;
-    const why = damage === '' ? 'one is missing' : damage;
-    throw lost(`the log begins behind index ${log.compacted.index}, but ${newest}: ${why}`);
+      index === 0 ? 'there is no checkpoint' : `the newest valid checkpoint is at index ${index}`;
+    const why = damage === '' ? 'a checkpoint is missing' : damage;
+    throw lost(`the log starts after index ${log.compacted.index}, but ${newest}: ${why}`);
   }
   if (checkpoint === null || log.compacted.index === index) return log;
   const entry = log.entries[index - log.compacted.index - 1];

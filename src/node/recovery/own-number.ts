@@ -19,9 +19,9 @@ export function checkOwnNumber(
   if (own === undefined || own.node === node) return;
   throw new QuorliteError(
     'CONFIG_INVALID',
-    `this data folder belongs to node ${own.node}, this node is configured as number ${node}`,
+    `this data directory belongs to node ${own.node}, but the configured id is ${node}`,
     {
-      hint: `start with --id ${own.node}, or give node ${node} a data folder of its own (--data-dir)`,
+      hint: `start with --id ${own.node}, or give node ${node} its own data directory (--data-dir)`,
     },
   );
 }

@@ -76,7 +76,7 @@ function openIdentity(
   const known = loaded ?? pristineIdentity(platform);
   if (known.promise === OBSERVER_NOTE) {
     throw new QuorliteError('CONFIG_INVALID', 'this storage belongs to an observer', {
-      hint: 'give each node a place of its own',
+      hint: 'use separate storage for each node',
     });
   }
   const recovering = lostBoot(known, platform);
@@ -183,7 +183,7 @@ function recoverFrom({ opened, log, checkpoint }: ReadStorage, options: RecoverO
   const identity = settleIdentity(opened, options);
   const membership = meta?.membership ?? EMPTY_MEMBERSHIP;
   checkOwnNumber(options.node, identity.replica, membership, log.entries);
-  if (log.torn) logger.warn('an unfinished write at the end of the log was cut off');
+  if (log.torn) logger.warn('discarded an incomplete write at the end of the log');
   const stateMachine = openMachine(options, checkpoint, true);
   checkpoint?.close();
   const pristine = meta === null && log.entries.length === 0;
@@ -222,8 +222,8 @@ function checkEngine({ engine: known }: Identity, engine: Engine, log: Recovered
   if (known === undefined || known === own || pristine) return;
   throw new QuorliteError(
     'ENGINE_MISMATCH',
-    `this data folder belongs to the engine ${known}, this node runs ${own}`,
-    { hint: 'start it with the engine that it was written with, or with an empty data folder' },
+    `this data directory was written by the engine ${known}, but this node runs ${own}`,
+    { hint: 'start the node with that engine, or with an empty data directory' },
   );
 }
 

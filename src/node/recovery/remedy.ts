@@ -36,15 +36,15 @@ export function asDamage(error: unknown, identity: Identity | null, place: Damag
 function remedy(shared: boolean, dataDir: string | undefined): string {
   if (shared) {
     return (
-      'this data was synced once, so it must not be cut off: keep a copy of it, then start the node with an empty ' +
-      `${dataDir === undefined ? 'storage' : 'folder'}, it rejoins as a new replica and is filled by its peers`
+      'the damaged data was synced, so truncating it is unsafe: keep a copy, then start the node with an empty ' +
+      `${dataDir === undefined ? 'storage' : 'data directory'}; it rejoins as a new replica and receives the data from its peers`
     );
   }
   if (dataDir === undefined) {
-    return 'no other node has this data: restore a backup into an empty storage';
+    return 'no other node has this data: restore a backup into empty storage';
   }
   return (
-    'no other node has this data, and an empty folder would be an empty database: restore a backup, or see what is left ' +
+    'no other node has this data, and an empty data directory would start an empty database: restore a backup, or check what is recoverable ' +
     `with: quorlite cluster recover --data-dir ${dataDir}`
   );
 }

@@ -67,11 +67,11 @@ function nothingLeft(
   { identity, message }: DamagedStorage,
 ): QuorliteError {
   if (identity === null && pieces.every(({ entries }) => entries.length === 0)) {
-    return new QuorliteError('CONFIG_INVALID', 'this data folder belongs to no cluster', {
-      hint: 'name the folder of a node that was a member: --data-dir',
+    return new QuorliteError('CONFIG_INVALID', 'this data directory does not belong to a cluster', {
+      hint: 'pass the data directory of a former member as --data-dir',
     });
   }
-  return new QuorliteError('CORRUPT', `nothing is left to go on from: ${message}`, {
+  return new QuorliteError('CORRUPT', `nothing can be recovered: ${message}`, {
     outcome: 'unknown',
     hint: 'neither a checkpoint nor the beginning of the log can be read: restore a backup',
   });

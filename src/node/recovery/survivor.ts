@@ -153,7 +153,7 @@ function readRemains(asked: SurvivorOptions): Remains {
 }
 
 function lostIdentity(): QuorliteError {
-  return new QuorliteError('CORRUPT', 'the identity of this storage (file identity) is missing', {
+  return new QuorliteError('CORRUPT', 'the identity file of this storage is missing', {
     outcome: 'unknown',
   });
 }
@@ -166,8 +166,8 @@ function keptEntries(
   if (before !== null && before <= checkpointIndex) {
     throw new QuorliteError(
       'CONFIG_INVALID',
-      `the checkpoint already holds index ${checkpointIndex}: nothing before it can be cut off`,
-      { hint: `--before must be above ${checkpointIndex}, or left out` },
+      `the checkpoint already includes index ${checkpointIndex}: entries up to that index cannot be discarded`,
+      { hint: `--before must be greater than ${checkpointIndex}, or omitted` },
     );
   }
   return entries.filter(({ index }) => before === null || index < before);
@@ -181,7 +181,7 @@ async function applied(stateMachine: StateMachine, entry: Entry): Promise<void> 
     throw new QuorliteError('CORRUPT', `index ${entry.index} cannot be applied: ${message}`, {
       outcome: 'unknown',
       cause: error,
-      hint: `--before ${entry.index} cuts it off, and everything behind it`,
+      hint: `--before ${entry.index} discards this entry and all later entries`,
     });
   }
 }

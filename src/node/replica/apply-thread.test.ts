@@ -134,7 +134,7 @@ test('an entry whose thread ends is applied without it', async () => {
     if (looks++ === 20) threads.running[0]!.crash();
   });
   expect(left()).toBe(1);
-  expect(said).toEqual(['the thread that applies has ended']);
+  expect(said).toEqual(['apply thread exited']);
   await apply([execute('UPDATE t SET name = id')]);
   expect(left()).toBe(2);
   expect(threads.started).toBe(2);
@@ -146,7 +146,7 @@ test('where no thread starts, nothing is left to one again', async () => {
   await apply([execute(FILL)]);
   await apply([execute('UPDATE t SET name = id')]);
   expect(threads.started).toBe(1);
-  expect(said).toEqual(['no thread can be started: long entries hold up others']);
+  expect(said).toEqual(['cannot start the apply thread: long writes will delay other requests']);
 });
 
 test('a machine that is closed meanwhile hears nothing more', async () => {

@@ -92,7 +92,7 @@ class ApplyThread implements EntryThread {
 
   #start(): void {
     const { engine, clock, timers } = this.#host;
-    this.#timer = timers.after(START_MS, () => this.#fail(new Error('it does not start')));
+    this.#timer = timers.after(START_MS, () => this.#fail(new Error('the thread did not start')));
     try {
       const slot = new PageSlot(() => clock.monotonicMs());
       const thread = this.#threads.start({
@@ -177,7 +177,7 @@ class ApplyThread implements EntryThread {
         this.#finish(task, message.result);
         return;
       case 'failed':
-        this.#host.logger.warn('a thread could not apply an entry: it is applied here', {
+        this.#host.logger.warn('apply thread failed on an entry: applying it on the main thread', {
           index: 'index' in task.work ? task.work.index : undefined,
           reason: message.reason,
         });
@@ -202,10 +202,12 @@ class ApplyThread implements EntryThread {
     this.#end();
     // What never started will not start the next time.
     this.isUsable &&= isReady;
-    if (isReady) logger.warn('the thread that applies has ended', { reason: error.message });
+    if (isReady) logger.warn('apply thread exited', { reason: error.message });
     else {
       const reason = error.message;
-      logger.warn('no thread can be started: long entries hold up others', { reason });
+      logger.warn('cannot start the apply thread: long writes will delay other requests', {
+        reason,
+      });
     }
     task?.store.abort();
     task?.done(null);

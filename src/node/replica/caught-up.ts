@@ -20,6 +20,6 @@ export class Arrival {
     if (role === 'leader') return '';
     if (leader === 0 || this.#target === null) return 'no leader is known';
     if (applied >= this.#target) return '';
-    return `it catches up: ${applied} of ${this.#target} entries`;
+    return `catching up: ${applied} of ${this.#target} entries`;
   }
 }

@@ -367,7 +367,7 @@ export class Replica {
     this.stateMachine.apply(entry, listener, (error) => {
       done();
       if (this.#stopped) return;
-      if (waits) this.#options.logger.info('the file has come: applying goes on', { index });
+      if (waits) this.#options.logger.info('file loaded: applying entries again', { index });
       this.clock.renew();
       if (error) this.fail(error);
       else this.#appliedEntry(entry);
@@ -375,7 +375,10 @@ export class Replica {
     const { awaited } = this.stateMachine;
     if (!awaited) return;
     waits = true;
-    this.#options.logger.warn('applying waits for a file', { index, reason: awaited.message });
+    this.#options.logger.warn('waiting for a file to apply an entry', {
+      index,
+      reason: awaited.message,
+    });
   }
 
   #appliedEntry(entry: Entry): void {

@@ -2,5 +2,5 @@
 
 /** The sentence, without its subject. */
 export function cannotTake(reason: string): string {
-  return `cannot take the snapshot that it needs: ${reason}`;
+  return `cannot install the snapshot that it needs: ${reason}`;
 }

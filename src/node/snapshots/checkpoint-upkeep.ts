@@ -43,7 +43,7 @@ export class CheckpointUpkeep {
     const stop = storage.snapshots.merge?.(this.#slice, (error) => {
       this.#stopMerging = null;
       if (this.#stopped) return;
-      this.problem = error === null ? '' : `checkpoints are not merged: ${error.message}`;
+      this.problem = error === null ? '' : `merging checkpoints failed: ${error.message}`;
       if (error === null) return;
       logger.error('merging checkpoints failed', { error: error.message });
       if ((error as QuorliteError).code === 'CORRUPT') this.#node.replica.fail(error);

@@ -151,7 +151,7 @@ export class Checkpointer {
     this.#asked.add(answer);
     if (timeoutMs !== undefined) {
       timer = timers.after(timeoutMs, () => {
-        const what = 'the checkpoint was not finished in time';
+        const what = 'the checkpoint did not finish in time';
         answer(new QuorliteError('TIMEOUT', what, { outcome: 'unknown' }), null);
       });
     }
@@ -193,7 +193,7 @@ export class Checkpointer {
       return;
     }
     if (index === 0) {
-      done(new QuorliteError('NOT_READY', 'there is nothing to take a checkpoint of yet'), null);
+      done(new QuorliteError('NOT_READY', 'there is no state to checkpoint yet'), null);
       return;
     }
     this.#running = true;

@@ -166,7 +166,7 @@ export class SnapshotSender {
     const heir = heirs[randomId(options.platform.entropy) % heirs.length]!.replica;
     if (replica.withRaft((core) => core.transferLeadership(heir)) !== null) return;
     this.#handedOverAt = now;
-    options.logger.info('handing leadership over', { peer: numberOf(this.#node, heir) });
+    options.logger.info('transferring leadership', { peer: numberOf(this.#node, heir) });
   }
 
   #send(to: ReplicaId, parts: readonly Uint8Array[]): boolean {

@@ -206,7 +206,7 @@ export class TransactionGate implements WriteGate {
       if (why !== null || !mayLog) throw why ?? gone();
       propose(LOST_TRANSCRIPT);
     } else if (transaction.answer === null || (transaction.needsLog && !mayLog)) {
-      const why = transactionEnded('its commit came before the answer to its last statement');
+      const why = transactionEnded('the commit arrived before its last statement had finished');
       this.#open.end(transaction, why);
       throw why;
     } else if (transaction.needsLog) this.#open.commit(transaction, propose);
@@ -249,11 +249,11 @@ export class TransactionGate implements WriteGate {
     for (const transaction of [...this.#byId.values()]) {
       const isDismissed = shuttingDown && transaction.begunAt < Infinity;
       const why = isDismissed
-        ? transactionEnded('the leader stops')
+        ? transactionEnded('the leader is shutting down')
         : this.#overdue(transaction, now);
       if (why === null) continue;
       if (transaction.holdsLock) {
-        options.logger.warn('the write lock was taken back', { reason: why.message });
+        options.logger.warn('write lock revoked', { reason: why.message });
         this.#open.callTheRoll();
       }
       this.#open.end(transaction, why);
@@ -269,13 +269,13 @@ export class TransactionGate implements WriteGate {
     if (now - idleSince > transactionIdleMs) {
       return transactionEnded(
         `it was idle for ${transactionIdleMs} ms (limit transactionIdleMs)`,
-        'wait for nothing else while it is open; a write outside of it waits for its end',
+        'do not await other work while a transaction is open; a write outside it blocks until the transaction finishes',
       );
     }
     if (now - begunAt <= transactionMs) return null;
     return transactionEnded(
       `it was open for ${transactionMs} ms (limit transactionMs)`,
-      'make smaller transactions, or raise that limit on all nodes',
+      'use shorter transactions, or raise that limit on all nodes',
     );
   }
 
@@ -306,5 +306,5 @@ function gone(): QuorliteError {
 }
 
 function outOfTurn(): QuorliteError {
-  return badRequest('a transaction runs one statement at a time, and each of them once');
+  return badRequest('the statements of a transaction must be sent sequentially, and only once');
 }

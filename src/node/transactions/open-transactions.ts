@@ -133,7 +133,11 @@ export class OpenTransactions {
       if (transaction.waiting.some(({ done }) => done !== null)) run();
       else if (this.#node.now() < this.#rollCallEndsAt)
         this.#node.options.platform.timers.after(ROLL_CALL.lookMs, granted);
-      else this.end(transaction, transactionEnded('its client left while it waited for the lock'));
+      else
+        this.end(
+          transaction,
+          transactionEnded('the client disconnected while waiting for the write lock'),
+        );
     };
     this.lock.acquire(transaction, granted);
   }
@@ -143,7 +147,11 @@ export class OpenTransactions {
    * forwarded steps go back: those that are still wanted come again, and keep their place in line.
    */
   callTheRoll(): void {
-    const again = notDone('LEADER_CHANGED', 'the leader asks who still waits', 'not-applied');
+    const again = notDone(
+      'LEADER_CHANGED',
+      'the leader returned this waiting request: send it again',
+      'not-applied',
+    );
     for (const write of this.lock.waiters.flatMap(({ waiting }) => waiting)) {
       if (write.deadline !== Infinity) continue;
       this.#rollCallEndsAt = this.#node.now() + ROLL_CALL.ms;
@@ -221,13 +229,17 @@ function bytesOf(answer: Answer): number {
 }
 
 function notKept(): CommandOutcome {
-  return notDone('RESULT_NOT_KEPT', 'the answer was lost, and too large to be kept', 'not-applied');
+  return notDone(
+    'RESULT_NOT_KEPT',
+    'the response was lost, and the result was too large to keep for a retry',
+    'not-applied',
+  );
 }
 
 function cannotWrite(): QuorliteError {
   return new QuorliteError('SQL_READ_ONLY', 'attempt to write in a read-only transaction', {
     sqliteCode: 'SQLITE_READONLY',
-    hint: "begin it with another mode than 'readonly', and with a token that may write",
+    hint: "use a mode other than 'readonly' and a token with write access",
   });
 }
 
@@ -235,6 +247,6 @@ function tooLong(entryBytes: number): QuorliteError {
   return new QuorliteError(
     'ENTRY_TOO_LARGE',
     `the transaction has ended: its statements do not fit into one log entry of ${entryBytes} bytes`,
-    { hint: 'make smaller transactions, or raise the cluster setting entryBytes' },
+    { hint: 'use smaller transactions, or raise the cluster setting entryBytes' },
   );
 }

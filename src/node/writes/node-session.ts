@@ -106,7 +106,7 @@ export class NodeSession {
   }
 
   #wait(request: WriteRequest, done: Done, handle: WriteHandle): void {
-    if (this.#waiting.length >= MAX_WAITING) throw overloaded('writes wait for a leader');
+    if (this.#waiting.length >= MAX_WAITING) throw overloaded('writes are waiting for a leader');
     const deadline = this.#node.now() + request.timeoutMs;
     this.#waiting.push({ request, deadline, done, handle });
     this.open();
@@ -140,7 +140,7 @@ export class NodeSession {
     const { sessionWindow = 1024 } = this.#node.replica.stateMachine.settings();
     const session = this.#session!;
     if (session.sequence - session.acknowledged >= sessionWindow) {
-      throw overloaded('writes of this node are unanswered (cluster setting sessionWindow)');
+      throw overloaded('writes of this node are pending (cluster setting sessionWindow)');
     }
     const write = this.#proposals().submit(request, session, (outcome) => {
       if (outcome.ok || outcome.error.code !== 'SESSION_EXPIRED') done(outcome);
@@ -156,7 +156,7 @@ export class NodeSession {
     const timeoutMs = Math.min(write.deadline - this.#node.now(), request.timeoutMs);
     if (write.attempts > 1 || handle.abandoned || timeoutMs <= 0) {
       const outcome = write.attempts > 1 ? 'unknown' : 'not-applied';
-      const message = "the node's session ended meanwhile";
+      const message = "the node's session expired during the write";
       done(refused(new QuorliteError('SESSION_EXPIRED', message), outcome));
       return;
     }

@@ -171,7 +171,7 @@ export class Proposals {
   /** Commands that another node forwarded; answers go through `done` without a deadline of their own. */
   submitForwarded(command: Uint8Array, done: (outcome: CommandOutcome) => void): void {
     if (!this.#leading) {
-      done(notDone('NOT_LEADER', 'this node does not lead (any more)', 'not-applied'));
+      done(notDone('NOT_LEADER', 'this node is not the leader', 'not-applied'));
       return;
     }
     try {

@@ -10,7 +10,7 @@ export function notDone(code: ErrorCode, message: string, outcome: Outcome): Com
 /** The deadline passed. */
 export function noAnswer(leaderKnown: boolean, outcome: Outcome): QuorliteError {
   return leaderKnown
-    ? new QuorliteError('TIMEOUT', 'the write was not answered in time', { outcome })
+    ? new QuorliteError('TIMEOUT', 'the write timed out', { outcome })
     : new QuorliteError('NO_QUORUM', 'no leader is known: a majority of nodes is not reachable', {
         outcome,
       });
@@ -20,7 +20,7 @@ export function noAnswer(leaderKnown: boolean, outcome: Outcome): QuorliteError 
 export function tooLarge(bytes: number): QuorliteError {
   return new QuorliteError(
     'ENTRY_TOO_LARGE',
-    `the operation has ${bytes} bytes, more than one log entry may hold (cluster setting entryBytes); split it`,
+    `the operation has ${bytes} bytes, more than the maximum size of a log entry (cluster setting entryBytes); split it`,
     { hint: 'send it in smaller pieces, or raise the cluster setting entryBytes' },
   );
 }

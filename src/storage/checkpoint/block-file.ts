@@ -88,7 +88,7 @@ export class BlockReader {
       const start = at - number * CHECKPOINT_BLOCK_BYTES;
       const block = this.block(number);
       const count = Math.min(out.length - done, block.length - start);
-      if (count <= 0) throw corruptFile(this.#label, at, 'the file ends too early');
+      if (count <= 0) throw corruptFile(this.#label, at, 'unexpected end of file');
       out.set(block.subarray(start, start + count), done);
       done += count;
     }
@@ -97,11 +97,11 @@ export class BlockReader {
   #load(number: number): void {
     const start = number * CHECKPOINT_BLOCK_BYTES;
     const length = Math.min(CHECKPOINT_BLOCK_BYTES, this.#file.bytes - start);
-    if (length <= 0) throw corruptFile(this.#label, start, 'the file ends too early');
+    if (length <= 0) throw corruptFile(this.#label, start, 'unexpected end of file');
     this.#current = -1;
     const block = this.#buffer.subarray(0, length);
     if (readFully(this.#handle, block, start) < length) {
-      throw corruptFile(this.#label, start, 'the file was cut');
+      throw corruptFile(this.#label, start, 'the file is truncated');
     }
     if (this.#check && crc32c(block) !== this.#file.blocks[number]) {
       throw corruptFile(this.#label, start, 'a block fails its checksum');
@@ -134,7 +134,7 @@ export class BlockCursor {
       const byte = this.#byte();
       value += (byte & 127) * scale;
       if (!Number.isSafeInteger(value))
-        throw corruptFile('a checkpoint', this.#at, 'a section has a length that is none');
+        throw corruptFile('a checkpoint', this.#at, 'a section has an invalid length');
       if (byte < 128) return value;
     }
   }
@@ -142,7 +142,7 @@ export class BlockCursor {
   /** The next `count` bytes: a copy. */
   raw(count: number): Uint8Array {
     if (count > this.#end - this.#at)
-      throw corruptFile('a checkpoint', this.#at, 'a section ends too early');
+      throw corruptFile('a checkpoint', this.#at, 'a section is truncated');
     const bytes = new Uint8Array(count);
     this.#reader.read(bytes, this.#at);
     this.#at += count;
@@ -150,7 +150,7 @@ export class BlockCursor {
   }
 
   #byte(): number {
-    if (this.done) throw corruptFile('a checkpoint', this.#at, 'a section ends too early');
+    if (this.done) throw corruptFile('a checkpoint', this.#at, 'a section is truncated');
     const number = Math.floor(this.#at / CHECKPOINT_BLOCK_BYTES);
     const byte = this.#reader.block(number)[this.#at - number * CHECKPOINT_BLOCK_BYTES]!;
     this.#at++;

@@ -249,7 +249,7 @@ export class GenerationReader {
   readImageInPlace(image: number, out: Uint8Array): void {
     const offset = image * PAGE_SIZE;
     if (readFully(this.#handle, out, offset) < out.length) {
-      throw corruptFile(this.#label, offset, 'the file was cut');
+      throw corruptFile(this.#label, offset, 'the file is truncated');
     }
   }
 
@@ -310,6 +310,6 @@ export class GenerationReader {
   }
 
   #misshapen(): QuorliteError {
-    return corruptFile(this.#label, this.file.bytes - TAIL_BYTES, 'this is no checkpoint file');
+    return corruptFile(this.#label, this.file.bytes - TAIL_BYTES, 'not a checkpoint file');
   }
 }

@@ -37,7 +37,7 @@ export function openReader(
           return out;
         }
         const count = readFully(handles[file], out, offset);
-        if (count < length) throw new FileError('io', `${name} ends too early`);
+        if (count < length) throw new FileError('io', `${name} is truncated`);
         return out;
       } catch (error) {
         if (error instanceof FileError) throw storageFailed(files.label, error, 'unknown');

@@ -90,7 +90,7 @@ export class Receiver implements SnapshotReceiver {
     assert(this.#state === 'open', 'a receiver that ended takes nothing');
     assert(next?.file === file && next.offset === offset && part, 'chunks come in order');
     if (offset + bytes.length > part.file.bytes) {
-      throw new QuorliteError('BAD_REQUEST', 'a snapshot has more bytes than its manifest says');
+      throw new QuorliteError('BAD_REQUEST', 'the snapshot is larger than its manifest declares');
     }
     for (let at = 0; at < bytes.length; ) {
       const room = CHECKPOINT_BLOCK_BYTES - (part.filled % CHECKPOINT_BLOCK_BYTES);

@@ -199,7 +199,7 @@ describe('file log and rot', () => {
     }
     expect(reopened(2).entries).toEqual([]);
     // It would have worked with the salt known.
-    expect(() => reopened(1)).toThrow('says that it was synced');
+    expect(() => reopened(1)).toThrow('shows that it was synced');
   });
 
   function saltedLog(

@@ -61,7 +61,7 @@ export function openLog(
 }
 
 function missingLog(folder: FileFolder, pool: SegmentPool): QuorliteError {
-  const what = `the log is missing: no file ${pool.pattern} in ${folder.label} holds a record`;
+  const what = `the log is missing: no file ${pool.pattern} in ${folder.label} contains a record`;
   return new QuorliteError('CORRUPT', what, { outcome: 'unknown' });
 }
 

@@ -119,14 +119,14 @@ function liveSegments(
 ): ScannedSegment[] {
   const { oldestGeneration, generation } = newest.records.at(-1)!.header;
   if (oldestGeneration > generation)
-    throw corruptFile(labelOf(folder, newest), newest.end, 'the log begins behind its end');
+    throw corruptFile(labelOf(folder, newest), newest.end, 'the start of the log is after its end');
   const live: ScannedSegment[] = [];
   for (let g = oldestGeneration; g <= generation; g++) {
     const segment = byGeneration.get(g);
     if (segment === undefined) throw missingSegment(folder, segments, g);
     const { header } = segment.records[0]!;
     if (segment.content.length < header.segmentBytes) {
-      const what = `the file was cut from ${header.segmentBytes} bytes`;
+      const what = `the file was truncated from ${header.segmentBytes} bytes`;
       throw corruptFile(labelOf(folder, segment), segment.content.length, what);
     }
     const before = live.at(-1);
@@ -150,10 +150,10 @@ function missingSegment(
     ) ??
     startless.find(({ content }) => content.length < LOG_SEGMENT_BYTES_MIN || !isZero(content));
   if (damaged === undefined) {
-    const what = `${folder.label}: a file of the log (segment ${generation}) is missing`;
+    const what = `${folder.label}: log segment ${generation} is missing`;
     return new QuorliteError('CORRUPT', what, { outcome: 'unknown' });
   }
-  const what = `the first record of segment ${generation} of the log is bad`;
+  const what = `the first record of log segment ${generation} is corrupt`;
   return corruptFile(labelOf(folder, damaged), 0, what);
 }
 
@@ -175,7 +175,7 @@ function joinSegments(folder: FileFolder, before: ScannedSegment, opening: Recor
     }
     if (header.count > 0) break;
   }
-  throw corruptFile(labelOf(folder, before), before.end, 'a record of the log is bad');
+  throw corruptFile(labelOf(folder, before), before.end, 'a log record is corrupt');
 }
 
 /** Throws when a record anywhere behind the good ones claims that record `sequence` was synced. */
@@ -204,7 +204,7 @@ function refuseClaims(
       throw missingSegment(folder, segments, generation);
     }
     const bad = newest ?? segment;
-    const what = `a record of the log is bad, but a later one (${labelOf(folder, segment)} at ${claim}) says that it was synced`;
+    const what = `a log record is corrupt, and a later record (${labelOf(folder, segment)} at ${claim}) shows that it was synced`;
     throw corruptFile(labelOf(folder, bad), bad.end, what);
   }
 }
@@ -249,7 +249,7 @@ function joinEntries(
       const keep = header.firstIndex - firstIndex;
       const reset = keep > entries.length;
       if (reset && header.compactedIndex !== header.firstIndex - 1) {
-        throw corruptFile(labelOf(folder, segment), at, 'entries of the log are missing');
+        throw corruptFile(labelOf(folder, segment), at, 'log entries are missing');
       }
       if (reset || keep < 0) {
         entries = [];
@@ -263,11 +263,7 @@ function joinEntries(
   const newest = live.at(-1)!;
   const { compactedIndex } = newest.records.at(-1)!.header;
   if (compactedIndex + 1 < firstIndex) {
-    throw corruptFile(
-      labelOf(folder, newest),
-      newest.end,
-      'the first entries of the log are missing',
-    );
+    throw corruptFile(labelOf(folder, newest), newest.end, 'the first log entries are missing');
   }
   const kept = entries.slice(compactedIndex + 1 - firstIndex);
   return { entries: kept, firstIndex: compactedIndex + 1 };

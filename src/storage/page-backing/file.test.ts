@@ -88,7 +88,7 @@ describe('pages in a file', () => {
     openFileBacking(memory).write(Int32Array.of(0), pages, 1);
     memory.kill();
     const backing = openFileBacking(memory);
-    expect(() => backing.read(0, new Uint8Array(PAGE_SIZE))).toThrow(/no page at place 0/);
+    expect(() => backing.read(0, new Uint8Array(PAGE_SIZE))).toThrow(/no page in slot 0/);
     backing.close();
     expect(memory.list()).toEqual([]);
     openFileBacking(memory).write(Int32Array.of(0), pages, 1);

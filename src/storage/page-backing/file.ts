@@ -47,7 +47,7 @@ class FileBacking implements PageBacking {
   read(place: number, out: Uint8Array): void {
     guarded(this.#label, () => {
       const count = readFully(this.#handle, out, place * PAGE_SIZE);
-      if (count < out.length) throw new FileError('io', `there is no page at place ${place}`);
+      if (count < out.length) throw new FileError('io', `there is no page in slot ${place}`);
     });
   }
 

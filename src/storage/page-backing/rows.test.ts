@@ -32,7 +32,7 @@ describe('pages in rows', () => {
       2,
     );
     const second = openRowBacking(storage);
-    expect(() => second.read(0, new Uint8Array(PAGE_SIZE))).toThrow(/no page at place 0/);
+    expect(() => second.read(0, new Uint8Array(PAGE_SIZE))).toThrow(/no page in slot 0/);
   });
 
   test('cost nothing while there are none', () => {
@@ -42,7 +42,7 @@ describe('pages in rows', () => {
     const backing = openRowBacking(storage);
     backing.write(new Int32Array(0), [], 0);
     backing.truncate(7);
-    expect(() => backing.read(0, new Uint8Array(PAGE_SIZE))).toThrow(/no page at place 0/);
+    expect(() => backing.read(0, new Uint8Array(PAGE_SIZE))).toThrow(/no page in slot 0/);
     backing.close();
     expect(written).toEqual([]);
   });

@@ -57,7 +57,7 @@ class RowBacking implements PageBacking {
     const sql = `SELECT page FROM ${TABLE} WHERE place = ?`;
     const [row] = this.#hasTable ? this.#exec(sql, place) : [];
     const bytes = bytesOf(row?.['page']);
-    if (bytes?.length !== PAGE_SIZE) throw failed(`there is no page at place ${place}`, 'unknown');
+    if (bytes?.length !== PAGE_SIZE) throw failed(`there is no page in slot ${place}`, 'unknown');
     out.set(bytes);
   }
 
