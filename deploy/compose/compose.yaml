@@ -1,4 +1,4 @@
-# Three nodes with TLS between them, and a proxy at http://127.0.0.1:4000. docs/guides/containers.md shows how to write .env.
+# Three nodes with TLS between them, and a proxy at http://127.0.0.1:4000. See docs/guides/containers.md for .env.
 name: quorlite
 
 x-container: &container
@@ -12,7 +12,8 @@ x-container: &container
 x-node: &node
   <<: *container
   healthcheck:
-    # On loopback and without a secret, so the certificate does not matter. No spaces: Podman splits the command at them.
+    # The check uses loopback and sends no secret, so it skips certificate verification.
+    # The script must not contain spaces, because Podman splits the command at them.
     test:
       - CMD
       - node
@@ -23,12 +24,12 @@ x-node: &node
     start_period: 10m
 
 x-cluster: &cluster
-  # The founders. Further nodes join through them, so this stays as it is.
+  # The initial members. New nodes join through them, so this list does not change when the cluster grows.
   QUORLITE_NODES: 1=https://node1:4001,2=https://node2:4001,3=https://node3:4001
   QUORLITE_TLS: auto
   QUORLITE_EXPECT_EXISTING: ${QUORLITE_EXPECT_EXISTING:-false}
-  QUORLITE_SECRET_RAFT: ${QUORLITE_SECRET_RAFT:?write it into .env}
-  QUORLITE_SECRET_API: ${QUORLITE_SECRET_API:?write it into .env}
+  QUORLITE_SECRET_RAFT: ${QUORLITE_SECRET_RAFT:?set it in .env}
+  QUORLITE_SECRET_API: ${QUORLITE_SECRET_API:?set it in .env}
 
 services:
   node1:
@@ -58,7 +59,7 @@ services:
     command: [proxy, --listen, "0.0.0.0:4000"]
     environment:
       QUORLITE_URL: https://node1:4001,https://node2:4001,https://node3:4001
-      QUORLITE_TLS: ${FINGERPRINT:?write it into .env}
+      QUORLITE_TLS: ${FINGERPRINT:?set it in .env}
     ports: ["127.0.0.1:4000:4000"]
 
 volumes: { node1: {}, node2: {}, node3: {}, node4: {}, node5: {} }

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Lays out all files of the image in a folder: Quorlite, Node.js and their libraries. No shell, no package manager.
-# Run it in a checkout that is built.
+# Copies the files of the image into a directory: Quorlite, Node.js and their libraries, without a shell or package manager.
+# Run it in a checkout after building.
 set -eu
-root=${1:?usage: assemble.sh FOLDER}
+root=${1:?usage: assemble.sh DIRECTORY}
 app=$root/opt/quorlite
 mkdir -p "$app" "$root/usr/bin" "$root/etc"
 
@@ -14,7 +14,7 @@ done
 find "$app" -type f \( -name '*.map' -o -name '*.ts' -o -name '*.[cm]ts' \) -delete
 ln -s /opt/quorlite/dist/node/quorlite.js "$root/usr/bin/quorlite"
 
-# env starts the command. flock keeps a second container out of a volume.
+# env starts the command. flock prevents two containers from using the same volume.
 node=$(node -p process.execPath)
 for program in "$node" "$(command -v env)" "$(command -v flock)"; do
   cp "$program" "$root/usr/bin/"

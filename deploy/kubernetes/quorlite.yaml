@@ -3,8 +3,8 @@ kind: StatefulSet
 metadata: { name: quorlite }
 spec:
   serviceName: quorlite
-  replicas: 3 # before you lower it: quorlite cluster remove N
-  podManagementPolicy: Parallel # no pod is ready until the others run
+  replicas: 3 # before scaling down, run quorlite cluster remove N
+  podManagementPolicy: Parallel # no pod is ready until the others are running
   minReadySeconds: 10
   selector: { matchLabels: { app: quorlite } }
   template:
@@ -27,7 +27,7 @@ spec:
             - { name: QUORLITE_NODE_ID, value: hostname } # quorlite-0 is node 1
             - { name: QUORLITE_TLS, value: "auto=true,hosts=quorlite-api.$(NS).svc" }
             - { name: QUORLITE_ADVERTISE, value: "https://$(POD).quorlite.$(NS).svc:4001" }
-            - name: QUORLITE_NODES # the founders; further pods join through them
+            - name: QUORLITE_NODES # the initial members; new pods join through them
               value: 1=https://quorlite-0.quorlite.$(NS).svc:4001,2=https://quorlite-1.quorlite.$(NS).svc:4001,3=https://quorlite-2.quorlite.$(NS).svc:4001
           ports: [{ name: https, containerPort: 4001 }]
           livenessProbe: { httpGet: { scheme: HTTPS, port: 4001, path: /livez }, timeoutSeconds: 5, failureThreshold: 6 }
@@ -39,13 +39,13 @@ spec:
     - metadata: { name: data }
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 10Gi } } }
 ---
-# The names of the pods. They must find each other before they are ready.
+# Headless service for the DNS names of the pods, which must resolve before the pods are ready.
 apiVersion: v1
 kind: Service
 metadata: { name: quorlite }
 spec: { clusterIP: None, publishNotReadyAddresses: true, selector: { app: quorlite }, ports: [{ name: https, port: 4001 }] }
 ---
-# For clients: any pod that is ready.
+# Service for clients. Routes to any ready pod.
 apiVersion: v1
 kind: Service
 metadata: { name: quorlite-api }

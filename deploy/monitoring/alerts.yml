@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. A job is one cluster. "critical" is worth waking somebody.
+# Alert rules for Prometheus. Each job is one cluster. Alerts with severity "critical" should page the on-call engineer.
 groups:
   - name: quorlite
     rules:
@@ -7,48 +7,48 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.job }} has no leader, so nothing can be written'
-          description: Start a majority of the voters. quorlite doctor URL names those that are away.
+          summary: '{{ $labels.job }} has no leader and cannot accept writes'
+          description: Start a majority of the voters. Run quorlite doctor URL to list the unreachable nodes.
 
       - alert: QuorliteNodeDown
         expr: up{job=~".*quorlite.*"} == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} does not answer Prometheus'
-          description: Start it. If it runs, check the token and the certificate that Prometheus has.
+          summary: 'Prometheus cannot scrape {{ $labels.instance }}'
+          description: Start the node. If it is running, check the token and CA certificate in the Prometheus configuration.
 
       - alert: QuorliteVoterMissing
         expr: (quorlite_raft_voters - quorlite_raft_voters_reachable > 0) and quorlite_raft_is_leader == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The leader of {{ $labels.job }} misses {{ $value }} of its voters'
-          description: Start them, or take those that are gone for good out with quorlite cluster remove N.
+          summary: 'The leader of {{ $labels.job }} cannot reach {{ $value }} of its voters'
+          description: Start the missing nodes, or remove permanently lost ones with quorlite cluster remove N.
 
       - alert: QuorliteNodeNotReady
         expr: quorlite_ready == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} runs, but cannot serve'
-          description: Its /readyz says what it waits for.
+          summary: '{{ $labels.instance }} is running but not ready'
+          description: GET /readyz on the node returns the reason.
 
       - alert: QuorliteFrequentElections
         expr: max by (job) (changes(quorlite_raft_term[15m])) > 5
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.job }} keeps electing leaders'
-          description: Look for a slow disk, a busy processor or lost packets. Between distant nodes raise electionMs.
+          summary: '{{ $labels.job }} has frequent leader elections'
+          description: Check for a slow disk, high CPU usage or packet loss. If the nodes are far apart, raise electionMs.
 
       - alert: QuorliteReplicaLagging
         expr: quorlite_replica_lag_ms > 10000
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} is more than 10 s behind'
-          description: quorlite top shows whether its processor or its disk is the limit.
+          summary: '{{ $labels.instance }} has a replication lag of more than 10 s'
+          description: Run quorlite top to see whether the CPU or the disk is the bottleneck.
 
       - alert: QuorliteRequestsFailing
         expr: >-
@@ -57,32 +57,32 @@ groups:
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.job }} fails {{ $value | humanizePercentage }} of its requests'
-          description: Mistakes of clients are not counted. quorlite top shows the codes.
+          summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} are failing'
+          description: Client errors are not counted. Run quorlite top to see the error codes.
 
       - alert: QuorliteRequestsSlow
         expr: histogram_quantile(0.99, sum by (job, operation, le) (rate(quorlite_request_duration_seconds_bucket{operation!="admin"}[5m]))) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'One {{ $labels.operation }} in a hundred takes {{ $value | humanizeDuration }} in {{ $labels.job }}'
-          description: quorlite top shows slow queries with their plans.
+          summary: 'The p99 latency of {{ $labels.operation }} in {{ $labels.job }} is {{ $value | humanizeDuration }}'
+          description: Run quorlite top to see slow queries and their plans.
 
       - alert: QuorliteSyncsSlow
         expr: histogram_quantile(0.99, rate(quorlite_sync_duration_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'One sync in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}'
-          description: Give it a faster disk. If it leads, run quorlite cluster transfer meanwhile.
+          summary: 'The p99 log sync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}'
+          description: Move the node to a faster disk. If it is the leader, run quorlite cluster transfer in the meantime.
 
       - alert: QuorliteDiskLow
         expr: quorlite_disk_free_bytes / quorlite_disk_size_bytes < 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left'
-          description: Make room, or enlarge it. A node stops when its disk is full.
+          summary: 'The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space'
+          description: Free disk space or enlarge the disk. A node stops when its disk is full.
 
       - alert: QuorliteDiskFillingUp
         expr: predict_linear(quorlite_disk_free_bytes[1h], 4 * 3600) < 0 and quorlite_disk_free_bytes / quorlite_disk_size_bytes < 0.4
@@ -90,14 +90,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within four hours'
-          description: Make room, or enlarge it. The disks of all nodes fill at the same pace.
+          description: Free disk space or enlarge the disk. The disks of all nodes fill at the same rate.
 
       - alert: QuorliteDatabaseNearlyFull
         expr: max by (job) (quorlite_pages / quorlite_pages_limit) > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The database of {{ $labels.job }} has {{ $value | humanizePercentage }} of the size it may have'
+          summary: 'The database of {{ $labels.job }} is at {{ $value | humanizePercentage }} of its size limit'
           description: Raise the limit with quorlite settings maxPageCount=N.
 
       - alert: QuorliteBackupsFailing
@@ -105,32 +105,32 @@ groups:
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: 'The backups of {{ $labels.job }} fail or lag'
-          description: quorlite backup status says why.
+          summary: 'The backups of {{ $labels.job }} are failing or lagging'
+          description: Run quorlite backup status to see the cause.
 
       - alert: QuorliteDataDamaged
         expr: quorlite_damage_set_aside == 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} found damaged data and replaced it from its peers'
-          description: Check its disk. quorlite cluster status says where the damaged files are kept.
+          summary: '{{ $labels.instance }} detected corrupt data and replaced it from its peers'
+          description: Check the disk of the node. quorlite cluster status shows where the damaged files are kept.
 
       - alert: QuorliteClockSkew
         expr: abs(quorlite_time_seconds - timestamp(quorlite_time_seconds)) > 2
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off'
-          description: Run NTP there, and where Prometheus runs.
+          summary: 'The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}'
+          description: Run NTP on the node and on the Prometheus server.
 
       - alert: QuorliteCertificateExpiring
         expr: quorlite_tls_certificate_expiry_seconds < 14 * 86400
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'
-          description: Replace the files of tls.cert and tls.key. The node reads them by itself.
+          summary: 'The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: Replace the files of tls.cert and tls.key. The node reloads them automatically.
 
       - alert: QuorliteMixedVersions
         expr: count by (job) (count by (job, version) (quorlite_build_info)) > 1
@@ -138,20 +138,20 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The nodes of {{ $labels.job }} run different releases'
-          description: Finish the upgrade. quorlite doctor URL names the older ones.
+          description: Finish the upgrade. Run quorlite doctor URL to list the nodes on the older release.
 
       - alert: QuorliteReloadFailed
         expr: quorlite_config_reload_ok == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} refused its configuration, and would not start with it'
-          description: quorlite config reload URL says what is wrong.
+          summary: '{{ $labels.instance }} rejected its new configuration and would fail to restart'
+          description: Run quorlite config reload URL to see the error.
 
       - alert: QuorliteLogLinesDropped
         expr: increase(quorlite_log_lines_dropped_total[10m]) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} cannot write its log'
-          description: Check the file or program that takes its standard error.
+          summary: '{{ $labels.instance }} is dropping log lines'
+          description: Check the file or program that receives the standard error of the node.

@@ -1,4 +1,4 @@
-# One job for each cluster, with "quorlite" in its name. Scrape the nodes themselves, not a proxy.
+# Use one job per cluster, with "quorlite" in its name. Scrape the nodes directly, not through a proxy.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -8,9 +8,9 @@ rule_files:
 
 scrape_configs:
   - job_name: quorlite
-    # A token with the right to read, in a file beside this one.
+    # A token with read access, in a file next to this one.
     authorization: { credentials_file: quorlite.token }
-    # With TLS; `quorlite tls ca` prints the file.
+    # Uncomment for TLS. `quorlite tls ca` prints the contents of ca.pem.
     # scheme: https
     # tls_config: { ca_file: ca.pem }
     static_configs:

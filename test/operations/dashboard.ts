@@ -68,7 +68,7 @@ function graph(title: string, unit: string, expr: string, legend = NODE): Graph 
 function rows(): { readonly [title: string]: readonly (Stat | Graph)[] } {
   const leads = `${of('raft_is_leader')} == 1`;
   return {
-    Now: [
+    Overview: [
       stat(
         'Leader',
         'none',
@@ -77,22 +77,27 @@ function rows(): { readonly [title: string]: readonly (Stat | Graph)[] } {
         'node {{node_id}}',
       ),
       stat(
-        'Voters that may fail',
+        'Failure tolerance',
         'none',
         `max(${of('raft_voters_reachable')} - floor(${of('raft_voters')} / 2) - 1)`,
         { red: null, orange: 0, green: 1 },
       ),
-      stat('Database, of its limit', 'percentunit', `max(${of('pages')} / ${of('pages_limit')})`, {
-        green: null,
-        orange: 0.8,
-      }),
       stat(
-        'Least free disk',
+        'Database size, % of limit',
+        'percentunit',
+        `max(${of('pages')} / ${of('pages_limit')})`,
+        {
+          green: null,
+          orange: 0.8,
+        },
+      ),
+      stat(
+        'Lowest free disk space',
         'percentunit',
         `min(${of('disk_free_bytes')} / ${of('disk_size_bytes')})`,
         { red: null, green: 0.1 },
       ),
-      stat('Backups work', 'bool_yes_no', `min(${of('backup_ok')} and ${leads})`, {
+      stat('Backups healthy', 'bool_yes_no', `min(${of('backup_ok')} and ${leads})`, {
         red: null,
         green: 1,
       }),
@@ -105,28 +110,32 @@ function rows(): { readonly [title: string]: readonly (Stat | Graph)[] } {
       ),
     ],
     Requests: [
-      graph('By operation', 'reqps', rate('requests_total', 'operation'), '{{operation}}'),
-      graph('By protocol', 'reqps', rate('requests_total', 'protocol'), '{{protocol}}'),
+      graph('Requests by operation', 'reqps', rate('requests_total', 'operation'), '{{operation}}'),
+      graph('Requests by protocol', 'reqps', rate('requests_total', 'protocol'), '{{protocol}}'),
       graph('Errors', 'reqps', rate('requests_total', 'code', ', code!="OK"'), '{{code}}'),
       graph('Latency, median', 's', quantile(0.5, 'request', 'operation'), '{{operation}}'),
       graph('Latency, p99', 's', quantile(0.99, 'request', 'operation'), '{{operation}}'),
       graph('Slow queries', 'reqps', rate('slow_queries_total', 'instance')),
     ],
     Replication: [
-      graph('Sync, p99', 's', quantile(0.99, 'sync', 'instance')),
-      graph('Apply, p99', 's', quantile(0.99, 'apply', 'instance')),
-      graph('Lag', 'ms', `${of('replica_lag_ms')} >= 0`),
-      graph('Writes waiting', 'short', of('writes_pending')),
-      graph('Term: rises with each election', 'none', of('raft_term')),
-      graph('Sent to peers', 'Bps', rate('peer_bytes_sent_total', 'instance')),
+      graph('Log sync latency, p99', 's', quantile(0.99, 'sync', 'instance')),
+      graph('Apply latency, p99', 's', quantile(0.99, 'apply', 'instance')),
+      graph('Replication lag', 'ms', `${of('replica_lag_ms')} >= 0`),
+      graph('Pending writes', 'short', of('writes_pending')),
+      graph('Raft term', 'none', of('raft_term')),
+      graph('Traffic to peers', 'Bps', rate('peer_bytes_sent_total', 'instance')),
     ],
     Resources: [
-      graph('Processor, of one core', 'percentunit', rate('process_cpu_seconds_total', 'instance')),
+      graph(
+        'CPU usage, % of one core',
+        'percentunit',
+        rate('process_cpu_seconds_total', 'instance'),
+      ),
       graph('Memory', 'bytes', of('process_resident_bytes')),
-      graph('Free disk', 'bytes', of('disk_free_bytes')),
-      graph('Database', 'bytes', `${of('pages')} * 4096`),
+      graph('Free disk space', 'bytes', of('disk_free_bytes')),
+      graph('Database size', 'bytes', `${of('pages')} * 4096`),
       graph('Connected clients', 'short', of('client_connections')),
-      graph('Oldest write in no backup', 'ms', `${of('backup_lag_ms')} and ${leads}`),
+      graph('Backup lag', 'ms', `${of('backup_lag_ms')} and ${leads}`),
     ],
   };
 }
