@@ -1,0 +1,108 @@
+/** The pages of the API reference, and the types that it does not expand. */
+
+/**
+ * Each declaration appears once, on the first page that lists one of its `entries` (keys of
+ * `exports` in package.json) and whose `from` pattern, if any, matches its source file.
+ */
+export const PAGES = [
+  {
+    name: 'client',
+    title: 'Client API',
+    summary: 'Connecting, queries, writes, transactions, values and errors.',
+    entries: ['./client', './client/sql', './client/http'],
+    from: /^src\/(client\/|wire\/(?!grant|module-operation))/,
+  },
+  {
+    name: 'client-features',
+    title: 'Client API: caches, counters, locks, pub/sub and change data capture',
+    summary:
+      'Options and results of caches, counters, locks, topics, the change feed and webhooks.',
+    entries: ['./client'],
+    from: /^src\/(modules\/(?!tokens)|wire\/module-operation)/,
+  },
+  {
+    name: 'client-admin',
+    title: 'Client API: administration',
+    summary: 'Options and results of tokens, backups, restores, imports and cluster status.',
+    entries: ['./client'],
+  },
+  {
+    name: 'node',
+    title: 'Node API for Node.js, Deno and Bun',
+    summary: '`startNode`, the node configuration and logging.',
+    entries: ['.'],
+  },
+  {
+    name: 'browser',
+    title: 'Browser API',
+    summary: 'Nodes in browser tabs, their storage and WebRTC links.',
+    entries: ['./browser'],
+  },
+  {
+    name: 'worker',
+    title: 'Cloudflare Workers API',
+    summary:
+      'Nodes in Durable Objects, and the optional features that a Worker imports explicitly.',
+    entries: ['./worker', './backup', './import', './jwt', './libsql', './rqlite'],
+  },
+  {
+    name: 'drizzle',
+    title: 'Drizzle driver API',
+    summary: 'The driver and migrator for Drizzle ORM, and the types that all adapters share.',
+    entries: ['./drizzle'],
+  },
+  {
+    name: 'kysely',
+    title: 'Kysely dialect API',
+    summary: 'The Kysely dialect.',
+    entries: ['./kysely'],
+  },
+  {
+    name: 'prisma',
+    title: 'Prisma adapter API',
+    summary: 'The driver adapter and migrator for Prisma.',
+    entries: ['./prisma'],
+  },
+  {
+    name: 'd1',
+    title: 'D1 adapter API',
+    summary: "A `D1Database` backed by Quorlite, and a migrator for Wrangler's migrations.",
+    entries: ['./d1'],
+  },
+  {
+    name: 'sqljs',
+    title: 'sql.js engine API',
+    summary: 'The alternative SQL engine.',
+    entries: ['./sqljs'],
+  },
+  {
+    name: 'tracing',
+    title: 'Tracing API',
+    summary: 'Tracing with OpenTelemetry.',
+    entries: ['./tracing'],
+  },
+];
+
+/** Entry points that have no TypeScript source, with their text in the index. */
+export const OTHER_ENTRIES = {
+  './console': '`consoleFiles`, the value of the `console` option for nodes without a file system',
+  './package.json': 'The package manifest',
+};
+
+/**
+ * Implementation types that appear in public signatures. The reference neither lists their members
+ * nor follows the types that they mention.
+ */
+export const OPAQUE = new Set([
+  'BunWebSockets',
+  'ClientRuntime',
+  'Clock',
+  'Driver',
+  'Engine',
+  'NodeService',
+  'NodeTracing',
+  'OpenTelemetryApi',
+  'PrismaConnection',
+  'UpgradeRequest',
+  'UpgradeSocket',
+]);
