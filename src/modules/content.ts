@@ -9,7 +9,7 @@ export function writeContent(value: unknown, rule: string): string | Uint8Array 
   try {
     json = JSON.stringify(value);
   } catch (error) {
-    throw badRequest(`the value cannot be written as JSON: ${(error as Error).message}`);
+    throw badRequest(`the value cannot be serialized as JSON: ${(error as Error).message}`);
   }
   if (json !== undefined) return json;
   throw badRequest(`${rule}, not ${typeof value}`);

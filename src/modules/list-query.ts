@@ -10,9 +10,9 @@ import type { SqlInput } from '../wire/value.ts';
 
 /** What stands in the URL. */
 export const LIST_QUERY = {
-  prefix: 'how they begin',
-  after: 'those behind this one: the last one of the answer before',
-  limit: 'up to 1,000; 100 unless given',
+  prefix: 'List only names with this prefix',
+  after: 'List only names after this one; pass the last name of the previous response',
+  limit: 'Maximum number of results, up to 1,000. Default: 100',
 } as const;
 
 /** The arguments of a list. */

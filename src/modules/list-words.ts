@@ -10,7 +10,7 @@ export function readListWords(words: readonly string[], usage: string): ListOpti
   const [prefix, ...more] = words.filter((word) => !isAfter(word));
   const [after, ...others] = words.filter(isAfter);
   if (more.length + others.length > 0) {
-    throw new UsageError(usage, 'quotes keep blanks: "after=two words"');
+    throw new UsageError(usage, 'quote arguments that contain spaces: "after=two words"');
   }
   return { prefix, after: after?.slice(AFTER.length), limit: 1000 };
 }

@@ -132,7 +132,10 @@ export class Applier {
       if (!machine.awaited) return;
       const reason = machine.awaited.message;
       const index = machine.applied.index + 1;
-      this.#host.logger.warn('applying waits for a file', { index, reason });
+      this.#host.logger.warn('waiting for a file to load before applying the log entry', {
+        index,
+        reason,
+      });
     });
   }
 }

@@ -150,8 +150,8 @@ export class ClusterWay {
 /** A token that the cluster refuses is the observer's own: whoever asks it here has shown a right one. */
 function forClients(error: QuorliteError): QuorliteError {
   if (error.code !== 'UNAUTHENTICATED') return error;
-  return new QuorliteError('NOT_READY', `the cluster refuses this observer: ${error.message}`, {
-    hint: 'start the observer with a token of the cluster',
+  return new QuorliteError('NOT_READY', `the cluster rejected this observer: ${error.message}`, {
+    hint: 'start the observer with a valid token for the cluster',
     outcome: error.outcome,
     retryable: false,
   });
@@ -163,8 +163,8 @@ function translated<T>(done: Callback<T>): Callback<T> {
 }
 
 function keyed(): QuorliteError {
-  return new QuorliteError('NOT_SUPPORTED', 'an observer takes no idempotency keys', {
-    hint: 'send requests that bring their own keys to a member of the cluster',
+  return new QuorliteError('NOT_SUPPORTED', 'observers do not support idempotency keys', {
+    hint: 'send requests with an idempotency key to a cluster member',
   });
 }
 

@@ -45,27 +45,33 @@ export interface ObserverOptions extends Required<Pick<ModuleReadHost, 'live'>> 
   readonly openApplyThread?: OpenApplyThread | undefined;
 }
 
-/** How an observer stands. */
+/** The replication status of an observer. */
 export interface ObserverState {
-  /** Cluster id, '' while it has nothing. */
+  /** The cluster id, or `''` before the observer has received any data. */
   readonly history: string;
+  /** The last applied log index. */
   readonly index: LogIndex;
-  /** The node that feeds it, null while there is none. */
+  /** The URL of the node that the observer replicates from, or null while it is not connected. */
   readonly feeder: string | null;
-  /** What it waits for, '' when it follows. */
+  /** What the observer is waiting for, or `''` while it replicates normally. */
   readonly waiting: string;
-  /** Snapshots received, pages and bytes of them, entries applied, feeders left, since it was opened. */
+  /** Replication statistics since the observer started. */
   readonly counters: ObserverCounters;
 }
 
-/** Counters for metrics. */
+/** The replication statistics of an observer. */
 export interface ObserverCounters {
+  /** Snapshots installed. */
   snapshots: number;
+  /** Database pages received in snapshots. */
   snapshotPages: number;
+  /** Bytes received from source nodes. */
   feedBytes: number;
+  /** Log entries applied. */
   entries: number;
+  /** Connections established to a source node. */
   feeders: number;
-  /** Snapshots that put right pages which differed from the cluster's. */
+  /** The number of times that the local database differed from the cluster's and a repair was started. */
   repairs: number;
 }
 

@@ -187,7 +187,7 @@ export class Feeders implements ConnectionEvents {
     if (connection !== this.#connection || request !== this.#request) return;
     if (type === StreamFrame.error) this.#failed(readError(input));
     else if (type === StreamFrame.feed) this.#feed(input, end);
-    else throw malformed(`a frame of type ${type} answers an observer`);
+    else throw malformed(`unexpected frame type ${type} in an observer feed`);
   }
 
   #feed(input: ByteReader, end: number): void {
@@ -202,7 +202,7 @@ export class Feeders implements ConnectionEvents {
     }
     const position = readPosition(input, end);
     const askedAt = this.#asks[position.asked - this.#asksGone - 1];
-    if (askedAt === undefined) throw malformed('a position that was not asked for');
+    if (askedAt === undefined) throw malformed('unrequested position in an observer feed');
     this.#asks.splice(0, position.asked - this.#asksGone);
     this.#asksGone = position.asked;
     events.position(position, askedAt);
@@ -258,7 +258,7 @@ export class Feeders implements ConnectionEvents {
     feeder.history = history;
     return new QuorliteError(
       'CLUSTER_MISMATCH',
-      `${feeder.url} belongs to cluster ${history}, what is here to ${this.#options.events.history()}`,
+      `${feeder.url} belongs to cluster ${history}, but the local data belongs to cluster ${this.#options.events.history()}`,
     );
   }
 

@@ -46,7 +46,7 @@ export class Freshness {
     let stop: () => void = () => {};
     const timer = this.#after(request.timeoutMs, () => {
       this.#first.delete(go);
-      const what = `nothing has come in yet: ${this.#options.observer.waiting()}`;
+      const what = `this observer has no data yet: ${this.#options.observer.waiting()}`;
       pass(new QuorliteError('NOT_READY', what), null);
     });
     const go = (): void => {

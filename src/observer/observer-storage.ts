@@ -28,15 +28,17 @@ export class Keeper {
     const { identity: store } = options.storage;
     const known = store.load();
     if (known !== null && known.promise !== OBSERVER_NOTE) {
-      throw new QuorliteError('CONFIG_INVALID', 'this storage belongs to a member of a cluster', {
-        hint: 'give the observer a place of its own',
+      throw new QuorliteError('CONFIG_INVALID', 'this storage belongs to a cluster member', {
+        hint: 'give the observer its own data directory or storage',
       });
     }
     const own = engineOf(options.engine);
     this.identity = { ...(known ?? this.#mint()), boot: (known?.boot ?? 0) + 1 };
     // What another engine wrote cannot be gone on with.
     if (known !== null && known.engine !== own) {
-      this.#options.logger.warn('another engine wrote what is here: starting over');
+      this.#options.logger.warn(
+        'local data was written by another engine: discarding it and resynchronizing',
+      );
       this.identity = { ...this.identity, cluster: 0, engine: own };
     }
     store.save(this.identity);
@@ -76,7 +78,9 @@ export class Keeper {
     } catch (error) {
       const { code, message } = asQuorliteError(error);
       if (code !== 'CORRUPT') throw error;
-      logger.warn('no checkpoint here can be read: starting over', { error: message });
+      logger.warn('no local checkpoint is readable: resynchronizing from the cluster', {
+        error: message,
+      });
       this.belongsTo(0);
       return null;
     }
@@ -104,7 +108,13 @@ export class Keeper {
   take(machine: StateMachine, done: Done): void {
     machine.whenStill((open) => {
       if (open) this.#takeNow(machine, done);
-      else done(new QuorliteError('SHUTTING_DOWN', 'the state was closed before its checkpoint'));
+      else
+        done(
+          new QuorliteError(
+            'SHUTTING_DOWN',
+            'the database was closed before the checkpoint was written',
+          ),
+        );
     });
   }
 

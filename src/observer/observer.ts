@@ -119,14 +119,16 @@ export class Observer implements FeedersEvents, ApplierHost {
   /** What it waits for, '' when it follows. */
   waiting(): string {
     const { awaited } = this.machine;
-    if (awaited) return `an entry of the cluster's log waits: ${awaited.message}`;
+    if (awaited) return `a log entry cannot be applied yet: ${awaited.message}`;
     if (this.feeders.current === null) {
       const reason = this.feeders.lastError?.message;
-      return reason === undefined ? 'no node feeds yet' : `no node feeds: ${reason}`;
+      return reason === undefined
+        ? 'not connected to a source node yet'
+        : `not connected to a source node: ${reason}`;
     }
     const { coming } = this.#renewal;
-    if (coming !== null) return `a snapshot of index ${coming.index} comes in`;
-    return this.machine.applied.index === 0 ? 'nothing has come in yet' : '';
+    if (coming !== null) return `receiving a snapshot at index ${coming.index}`;
+    return this.machine.applied.index === 0 ? 'no data received yet' : '';
   }
 
   request(): ObserveRequest {
@@ -149,12 +151,13 @@ export class Observer implements FeedersEvents, ApplierHost {
     if (this.#cluster === 0 && history !== '') this.#cluster = Number.parseInt(history, 16);
     this.#cutOffSince = null;
     this.#lostFor = '';
-    this.logger.info('fed by', { url, index: this.machine.applied.index });
+    this.logger.info('replicating from source node', { url, index: this.machine.applied.index });
   }
 
   lost(url: string, error: QuorliteError): void {
     const { code, message: reason } = error;
-    if (reason !== this.#lostFor) this.logger.warn('feeder lost', { url, code, reason });
+    if (reason !== this.#lostFor)
+      this.logger.warn('lost connection to source node', { url, code, reason });
     this.#lostFor = reason;
     this.#applier.clear();
     this.#expected = null;
@@ -166,10 +169,13 @@ export class Observer implements FeedersEvents, ApplierHost {
   }
 
   otherCluster(history: string): void {
-    this.logger.error('CLUSTER_MISMATCH: what is here is of another cluster: starting over', {
-      had: this.history(),
-      cluster: history,
-    });
+    this.logger.error(
+      'CLUSTER_MISMATCH: local data belongs to another cluster: discarding it and resynchronizing',
+      {
+        had: this.history(),
+        cluster: history,
+      },
+    );
     this.#cluster = 0;
     this.keeper.belongsTo(0);
     this.#renewal.askForAll();
@@ -190,7 +196,7 @@ export class Observer implements FeedersEvents, ApplierHost {
         return;
       case FeedPart.behind:
         // The entries that come next are gone: pages instead, on top of a checkpoint of what is here.
-        this.logger.info('too far behind: asking for pages');
+        this.logger.info('too far behind the log: requesting a snapshot');
         this.#askForSnapshot();
         return;
       case FeedPart.snapshot:
@@ -240,7 +246,7 @@ export class Observer implements FeedersEvents, ApplierHost {
     const hash = this.machine.databaseHash();
     if (expected.index !== index || expected.hash === hash) return true;
     this.counters.repairs++;
-    this.logger.error('the database differs from the cluster: it is put right', {
+    this.logger.error('the local database differs from the cluster: repairing it from a snapshot', {
       index,
       hash,
       cluster: expected.hash,
@@ -285,7 +291,7 @@ export class Observer implements FeedersEvents, ApplierHost {
   #isCutOff(): void {
     this.#cutOffSince ??= this.#now;
     if (this.#now - this.#cutOffSince < CUT_OFF_MS || this.feeders.others === 0) return;
-    this.feeders.leave(new QuorliteError('NO_QUORUM', 'the feeder knows of no leader'));
+    this.feeders.leave(new QuorliteError('NO_QUORUM', 'the source node knows of no leader'));
   }
 
   #askForSnapshot(): void {
@@ -344,7 +350,7 @@ export class Observer implements FeedersEvents, ApplierHost {
   /** Keeps what is applied by now. Not while a snapshot comes in, which does that itself. */
   checkpoint(done: (error: QuorliteError | null) => void): void {
     if (this.#renewal.coming !== null) {
-      done(new QuorliteError('NOT_READY', 'a snapshot is coming in'));
+      done(new QuorliteError('NOT_READY', 'this observer is receiving a snapshot'));
       return;
     }
     this.#pace.restart();
@@ -370,6 +376,6 @@ export class Observer implements FeedersEvents, ApplierHost {
     this.#stopped = true;
     this.#pace.stop();
     this.feeders.close();
-    this.#renewal.fail(new QuorliteError('SHUTTING_DOWN', 'the observer stops'));
+    this.#renewal.fail(new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down'));
   }
 }

@@ -3,13 +3,13 @@ import type { OnApplied } from '../node/contract.ts';
 import { onAppliedOf } from '../node/observers/asked-tables.ts';
 import type { ObserverService, ObserverState } from './contract.ts';
 
-/** See the file's comment. */
+/** Status and control of a node that runs as an observer (read replica). */
 export interface Observing {
-  /** The same as `onApplied` of the node. */
+  /** The same function as the node's `onApplied`. */
   readonly onApplied: OnApplied;
-  /** Whom it follows, how far it is, what it waits for. */
+  /** Returns the replication status: the source node, the applied log index and what the observer is waiting for. */
   state(): ObserverState;
-  /** The platform woke up, or is online again: what was waited for is tried at once. */
+  /** Retries the connection to the cluster immediately. Call it when the device resumes or comes back online. */
   wake(): void;
 }
 

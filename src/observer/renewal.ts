@@ -83,7 +83,7 @@ export class Renewal {
   /** The next request is for everything. */
   askForAll(): void {
     this.#wants = 'whole';
-    this.fail(new QuorliteError('CLUSTER_MISMATCH', 'starting over'));
+    this.fail(new QuorliteError('CLUSTER_MISMATCH', 'resynchronizing from another cluster'));
   }
 
   /** The feeder is lost: whoever comes next is asked anew. */
@@ -96,10 +96,13 @@ export class Renewal {
     if (this.#intake !== null) throw malformed('a second snapshot');
     const { engine, platform, storage, logger } = this.#options;
     if (snapshot.engine !== engineOf(engine)) {
-      throw new QuorliteError('ENGINE_MISMATCH', `the snapshot was written by ${snapshot.engine}`);
+      throw new QuorliteError(
+        'ENGINE_MISMATCH',
+        `the snapshot was written by engine ${snapshot.engine}`,
+      );
     }
     const { index, pages } = snapshot;
-    logger.info('snapshot begins', { index, pages: pages.length, of: snapshot.pageCount });
+    logger.info('receiving snapshot', { index, pages: pages.length, of: snapshot.pageCount });
     this.#intake = new SnapshotIntake({
       snapshot,
       base: this.#base,
@@ -126,7 +129,7 @@ export class Renewal {
   }
 
   get #receiving(): SnapshotIntake {
-    if (this.#intake === null) throw malformed('a part of no snapshot');
+    if (this.#intake === null) throw malformed('snapshot part without a snapshot');
     return this.#intake;
   }
 

@@ -84,7 +84,7 @@ export class SnapshotIntake {
     if (hash === undefined) return;
     const { lo, hi } = bytes === null ? { lo: 0, hi: 0 } : hash(page, bytes);
     if (lo === hashLo && hi === hashHi) return;
-    throw new QuorliteError('CORRUPT', `page ${page} of a snapshot is damaged`);
+    throw new QuorliteError('CORRUPT', `page ${page} of the snapshot is corrupt`);
   }
 
   #expect(holds: boolean): void {
@@ -151,7 +151,7 @@ export class SnapshotIntake {
       page: (page) => {
         if (this.#error !== null) throw this.#error;
         const next = this.#pages.shift();
-        assert(next?.page === page, () => `page ${page} of a snapshot is written out of turn`);
+        assert(next?.page === page, () => `page ${page} of a snapshot is written out of order`);
         if (this.hasRoom) taken();
         return next;
       },

@@ -144,7 +144,7 @@ describe('an observer in Node.js', proves('observers', 'Node 20'), () => {
       message: expect.stringContaining('the token is wrong'),
     });
     // Whose token it is: not that of who asks the observer.
-    const refused = { code: 'NOT_READY', message: expect.stringMatching(/refuses this observer/) };
+    const refused = { code: 'NOT_READY', message: expect.stringMatching(/rejected this observer/) };
     await expect(stranger.client.query('SELECT 1')).rejects.toMatchObject(refused);
     const write = stranger.client.execute('DELETE FROM t');
     await expect(write).rejects.toMatchObject({ ...refused, outcome: 'not-applied' });

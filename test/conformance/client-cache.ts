@@ -102,8 +102,8 @@ export function testClientCache(fixture: ClientFixture): void {
       test('mistakes name the argument and what it takes', async () => {
         const cache = fixture.client.cache('wrong', kind);
         const wrong: [() => Promise<unknown>, string][] = [
-          [() => cache.set('a', undefined), 'bytes and JSON, not undefined'],
-          [() => cache.set('a', 1n), 'cannot be written as JSON'],
+          [() => cache.set('a', undefined), 'bytes or JSON, not undefined'],
+          [() => cache.set('a', 1n), 'cannot be serialized as JSON'],
           [() => cache.set('a', 1, { ttlMs: 0 }), 'ttlMs must be a whole number'],
           [
             () => cache.set('a', 1, { onlyIf: 'never' as 'absent' }),

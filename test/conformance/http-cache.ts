@@ -100,7 +100,7 @@ export function describeCache(api: () => HttpCaller): void {
     ['?ifVersion=x', '1', {}, 'ifVersion must be a version'],
     ['?swap=yes', '1', {}, 'swap must be true or false'],
     ['?ttl=5', '1', {}, 'unknown field "ttl"'],
-    ['', '1', { 'if-match': '5' }, 'If-Match takes one version in quotes'],
+    ['', '1', { 'if-match': '5' }, 'If-Match must be * or one quoted version'],
     ['', '{', {}, 'the body is not JSON'],
     ['', '', {}, 'the body is not JSON'],
     ['', '1', { 'content-type': 'text/plain' }, 'text/plain is refused'],

@@ -120,7 +120,7 @@ describe('use', () => {
     const other = { key: { ...key, hash: new Uint8Array(16).fill(1) } };
     expect(() => change(cluster, 1, { clear: true }, other)).toThrow('used for another request');
     const farAhead = { session: { ...session, sequence: 2 ** 40 } };
-    expect(() => change(cluster, 1, { clear: true }, farAhead)).toThrow('too many writes');
+    expect(() => change(cluster, 1, { clear: true }, farAhead)).toThrow('too many pending writes');
     for (const bytes of [[168], [168, 1, 9], [171, 1, 0], [255, 0]]) {
       const broken = { operation: Uint8Array.from(bytes), code: undefined };
       expect(() => change(cluster, 1, { clear: true }, broken)).toThrow('malformed');
@@ -399,5 +399,5 @@ test('a client may be as far ahead of its answers as with SQL, and no further', 
   const ahead = (sequence: number) => () =>
     change(cluster, 1, { key: 'a', set: 1 }, { session: { id: 9, sequence, acknowledged: 1 } });
   expect(ahead(4096)).not.toThrow();
-  expect(ahead(4097)).toThrow('too many writes');
+  expect(ahead(4097)).toThrow('too many pending writes');
 });

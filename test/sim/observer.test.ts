@@ -396,7 +396,7 @@ describe('trouble', () => {
     const observer = new VirtualObserver(cluster, { token: 'a token nobody knows', logger });
     cluster.world.run(20_000);
     expect(observer.service.readiness().ok).toBe(false);
-    expect(said.filter((message) => message === 'feeder lost')).toHaveLength(1);
+    expect(said.filter((message) => message === 'lost connection to source node')).toHaveLength(1);
   });
 
   test('bounds: observers of a node', () => {

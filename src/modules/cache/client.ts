@@ -21,70 +21,87 @@ import {
   SET,
 } from './operations.ts';
 
-/** What a cache holds below a key. */
+/** A cached value with its version. */
 export interface CacheEntry<T = unknown> {
+  /** The stored value. */
   readonly value: T;
-  /** Grows with every write; no two writes to caches of one kind have the same one. */
+  /** Increases with every write. Unique among all durable caches, or among all volatile caches. */
   readonly version: number;
 }
 
-/** What became of an entry. */
+/** The result of a cache write. */
 export interface CacheResult {
-  /** The one that is there now; 0 when there is none. */
+  /** The entry's current version, or 0 if the entry does not exist. */
   readonly version: number;
-  /** False when nothing was done: `onlyIf` did not let it, or there was nothing to delete. */
+  /** False if `onlyIf` was not met or there was nothing to delete. */
   readonly changed: boolean;
-  /** Index of the log entry; 0 in a volatile cache. */
+  /** The log index of the write. Always 0 for a volatile cache. */
   readonly index: number;
 }
 
-/** Options of `delete`. */
+/** Options for `Cache.delete`. */
 export interface CacheDeleteOptions extends CallOptions, Pick<CacheChange, 'onlyIf'> {}
 
-/** Options of `set` and `swap`. */
+/** Options for `Cache.set` and `Cache.swap`. */
 export interface CacheSetOptions
   extends CallOptions,
     Pick<CacheChange, 'ttlMs' | 'keepTtl' | 'onlyIf'> {}
 
-/** A cache. Values come back as they were given: a `Uint8Array` as one, all else as JSON brings it. */
+/**
+ * A replicated key-value cache, returned by `db.cache(name)`. A `Uint8Array` is stored as bytes. Any other value is
+ * stored as JSON.
+ */
 export interface Cache<T = unknown> {
+  /**
+   * Returns the value of a key, or `undefined` if the key does not exist or has expired.
+   *
+   * @example
+   * const session = await db.cache<Session>('sessions').get(id, { consistency: 'stale' });
+   */
   get(key: string, options?: ReadOptions): Promise<T | undefined>;
-  /** The value with its version. */
+  /** Returns the value of a key with its version, or `undefined`. Pass the version to `onlyIf` for compare-and-set. */
   getEntry(key: string, options?: ReadOptions): Promise<CacheEntry<T> | undefined>;
-  /** The values below up to 1,000 keys, as of one moment and in their order; `undefined` where there is none. */
+  /**
+   * Reads up to 1,000 keys atomically. Returns their values in the order of `keys`, with `undefined` for a missing key.
+   */
   getMany(keys: readonly string[], options?: ReadOptions): Promise<(T | undefined)[]>;
-  /** The keys in their order, up to 100 unless `limit` says otherwise; `after` the last one come the next. */
+  /** Lists keys in sorted order, 100 by default. To get the next result page, pass the last key as `after`. */
   keys(options?: ListOptions & ReadOptions): Promise<string[]>;
   /**
-   * The value below a key; where there is none, what `make` gives, which then is. However many ask in the whole cluster, one of them
-   * makes it, and the others wait. What `make` throws its caller hears, and the next one makes it.
+   * Returns the value of a key. On a miss, calls `make`, stores its result and returns it.
+   *
+   * Only one caller in the cluster runs `make` for a key, and the others wait for the value. If `make` throws, its
+   * caller receives the error and a waiting caller runs its own `make`.
    *
    * @example
    * const rates = await cache.getOrSet('rates', () => fetchRates(), { ttlMs: 60_000 });
    */
   getOrSet(key: string, make: () => T | Promise<T>, options?: GetOrSetOptions): Promise<T>;
   /**
-   * Writes an entry. It lives for `ttlMs`, else until it is deleted or evicted; with `keepTtl` as long as it did before.
+   * Writes an entry. With `ttlMs`, the entry expires after that time. With `keepTtl`, an existing entry keeps its
+   * expiry time. Otherwise the entry remains until it is deleted or evicted.
    *
    * @example
    * const { version } = await cache.set('ada', session);
    * const { changed } = await cache.set('ada', next, { onlyIf: { version } });
    */
   set(key: string, value: T, options?: CacheSetOptions): Promise<CacheResult>;
-  /** `set` that also tells what was there before. */
+  /** Like `set`, but also returns the previous value as `previous`. */
   swap(key: string, value: T, options?: CacheSetOptions): Promise<CacheResult & { previous?: T }>;
-  /** Removes an entry and gives its value: to one caller only, however many ask. */
+  /** Atomically deletes an entry and returns its value. Of several concurrent callers, only one receives the value. */
   take(key: string, options?: CallOptions): Promise<T | undefined>;
+  /** Deletes an entry. `changed` is false if the entry did not exist or `onlyIf` was not met. */
   delete(key: string, options?: CacheDeleteOptions): Promise<CacheResult>;
-  /** Removes all entries, however many, in one step. */
+  /** Atomically deletes all entries of this cache. */
   clear(options?: CallOptions): Promise<CacheResult>;
 }
 
-/** Which kind of cache is meant. */
+/** Options for `db.cache`. */
 export interface CacheOptions {
   /**
-   * It is replicated in memory alone: faster, no part of transactions, and empty after a majority of the nodes stopped at once. Volatile
-   * caches have names of their own.
+   * Selects a volatile cache, which is replicated in memory only. Its writes do not wait for a disk, it cannot be part
+   * of a transaction, and it loses all entries if a majority of the voters stop at the same time. Volatile and durable
+   * caches have separate namespaces. Default: false.
    */
   readonly volatile?: boolean | undefined;
 }
@@ -122,7 +139,7 @@ export function createCaches(
           const params: SqlInput[] = [
             cache,
             key,
-            writeContent(value, 'a cache holds bytes and JSON'),
+            writeContent(value, 'a cache value must be bytes or JSON'),
           ];
           if (options || previous) {
             checkOptions('set', options, ['ttlMs', 'keepTtl', 'onlyIf', 'timeoutMs', 'signal']);

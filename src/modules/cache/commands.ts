@@ -22,7 +22,7 @@ const WORDS: { readonly [verb: string]: readonly [number, number] } = {
 /** See the file's comment. */
 export const cacheCommand: DotCommand = {
   usage: USAGE,
-  help: 'an entry of a cache, or change it',
+  help: 'Read, write or list cache entries',
   async run(shell, [name, ...given], signal) {
     const volatile = given[0] === 'volatile';
     const [verb = '', ...words] = given.slice(Number(volatile));
@@ -50,7 +50,9 @@ export const cacheCommand: DotCommand = {
   },
 };
 
-function usage(hint: string = 'quotes keep blanks: .cache "two words" get key'): UsageError {
+function usage(
+  hint: string = 'quote arguments that contain spaces: .cache "two words" get key',
+): UsageError {
   return new UsageError(USAGE, hint);
 }
 
@@ -58,7 +60,7 @@ function parsed(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch {
-    throw usage(`the value is JSON, in quotes of the other kind: '{"a": 1}', '"text"'`);
+    throw usage(`the value must be JSON; put it in single quotes: '{"a": 1}', '"text"'`);
   }
 }
 

@@ -13,7 +13,7 @@ const CLAIM_MS = 10_000;
 const LOOK_MS = 10;
 const LOOK_MAX_MS = 250;
 
-/** Options of `getOrSet`. */
+/** Options for `Cache.getOrSet`. */
 export type GetOrSetOptions = Omit<CacheSetOptions, 'onlyIf' | 'keepTtl'>;
 
 /** A cache as its client knows it. */

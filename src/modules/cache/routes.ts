@@ -33,14 +33,16 @@ import {
 
 const BYTES = 'application/octet-stream';
 const COMMON = {
-  volatile: 'true: the volatile cache of this name, which is kept in memory alone',
-  timeoutMs: 'how long to wait, milliseconds',
+  volatile: 'If true, use the volatile (memory-only) cache with this name',
+  timeoutMs: 'Request timeout in milliseconds',
 };
-const IF_VERSION = { ifVersion: 'only when the entry has this version; 0: when there is none' };
+const IF_VERSION = {
+  ifVersion: 'Apply only if the entry has this version; 0 requires that it does not exist',
+};
 
 /** Any JSON. */
 export const valueJson: Shape<unknown> = {
-  schema: { description: 'the value: any JSON' },
+  schema: { description: 'Any JSON value' },
   // Numbers as every reader of JSON takes them.
   read: (value) =>
     JSON.parse(
@@ -57,7 +59,7 @@ const conditionShape: Shape<CacheCondition> = {
       { enum: ['absent', 'present'] },
       { type: 'object', properties: { version: { type: 'integer' } }, required: ['version'] },
     ],
-    description: 'what must be there',
+    description: 'Condition that the current entry must meet',
   },
   // Whoever makes the operation looks at it.
   read: (value) => value as CacheCondition,
@@ -66,21 +68,21 @@ const conditionShape: Shape<CacheCondition> = {
 /** A change of a cache among the statements of a transaction. */
 export const cachePart: Shape<CacheChange> = object<CacheChange>(
   {
-    cache: text('its name', 1, 1024),
-    key: text('of the entry', 1, 1024),
+    cache: text('Cache name', 1, 1024),
+    key: text('Entry key', 1, 1024),
     set: valueJson,
-    delete: flag('removes the entry'),
-    clear: flag('removes all entries'),
-    ttlMs: integer('how long the entry lives, milliseconds', 1),
-    keepTtl: flag('an entry that is there keeps its end'),
+    delete: flag('Delete the entry'),
+    clear: flag('Delete all entries of the cache'),
+    ttlMs: integer('TTL in milliseconds', 1),
+    keepTtl: flag('Keep the expiry time of an existing entry'),
     onlyIf: conditionShape,
   },
   ['cache'],
 );
 
 const CHANGE = {
-  version: { type: 'integer', description: 'of the entry that is there now; 0: none' },
-  changed: { type: 'boolean', description: 'false when there was nothing to remove' },
+  version: { type: 'integer', description: 'Current version; 0 if the entry does not exist' },
+  changed: { type: 'boolean', description: 'False if there was nothing to delete' },
   ...POSITION_SCHEMA,
 };
 const changeAnswer = described('CacheChangeAnswer', {
@@ -94,7 +96,7 @@ const entriesAnswer = described('CacheEntriesAnswer', {
   properties: {
     keys: {
       type: 'array',
-      description: 'when the request names none',
+      description: 'Key listing; present if the request has no key parameter',
       items: {
         type: 'object',
         required: ['key', 'version'],
@@ -103,13 +105,13 @@ const entriesAnswer = described('CacheEntriesAnswer', {
     },
     entries: {
       type: 'array',
-      description: 'in the order of the keys; null where there is none',
+      description: 'Entries in the order of the requested keys; null for a missing key',
       items: {
         type: ['object', 'null'],
         required: ['version'],
         properties: {
           version: { type: 'integer' },
-          value: { description: 'JSON' },
+          value: { description: 'The value, if it is JSON' },
           bytes: { type: 'string', contentEncoding: 'base64' },
         },
       },
@@ -204,7 +206,7 @@ function changeResponse(call: Call<unknown>, { version, changed, index }: Change
 /** Throws what an unmet condition comes to. */
 function requireMet(condition: SqlInput, { changed, version }: Changed): void {
   if (changed || condition === null) return;
-  const is = version === 0 ? 'there is no such entry' : `the entry has version ${version}`;
+  const is = version === 0 ? 'the entry does not exist' : `the entry has version ${version}`;
   throw new QuorliteError('VERSION_MISMATCH', `nothing was changed: ${is}`);
 }
 
@@ -264,13 +266,13 @@ function conditionIn({ query, request }: Call): number | 'present' | null {
   if (match === null) {
     if (version === null) return null;
     if (/^\d{1,16}$/.test(version)) return Number(version);
-    throw badRequest('ifVersion must be a version, or 0 for none');
+    throw badRequest('ifVersion must be a version number, or 0 for a missing entry');
   }
-  if (version !== null) throw badRequest('ifVersion stands instead of If-Match');
+  if (version !== null) throw badRequest('pass either ifVersion or If-Match, not both');
   if (match === '*') return 'present';
   const quoted = /^"(\d{1,16})"$/.exec(match)?.[1];
   if (quoted !== undefined) return Number(quoted);
-  throw badRequest('If-Match takes one version in quotes, as the ETag has it, or *');
+  throw badRequest('If-Match must be * or one quoted version, as returned in the ETag header');
 }
 
 /** See the file's comment. */
@@ -278,7 +280,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/cache',
-    summary: 'Caches that have entries, by their names',
+    summary: 'List non-empty caches, ordered by name',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...COMMON },
     answer: listAnswer('CachesAnswer', 'caches', { cache: { type: 'string' } }),
@@ -287,7 +289,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/cache/:cache/:key',
-    summary: 'The value in a cache: JSON, or bytes; its version is the ETag',
+    summary: 'Get a cache value as JSON or bytes; the ETag is its version',
     access: 'read',
     query: { ...FRESHNESS_QUERY, ...COMMON },
     answer: BYTES,
@@ -297,23 +299,28 @@ export const cacheRoutes: readonly AnyRoute[] = [
     method: 'GET',
     path: '/v1/cache/:cache',
     summary:
-      'Several values of a cache, as of one moment: ?key=a&key=b; without, its keys in their order',
+      'Get several cache values atomically (?key=a&key=b), or list the keys if none is given',
     access: 'read',
-    query: { key: 'up to 1,000 times', ...LIST_QUERY, ...FRESHNESS_QUERY, ...COMMON },
+    query: {
+      key: 'Key to read; repeat for up to 1,000 keys',
+      ...LIST_QUERY,
+      ...FRESHNESS_QUERY,
+      ...COMMON,
+    },
     answer: entriesAnswer,
     handle: getMany,
   }),
   route({
     method: 'PUT',
     path: '/v1/cache/:cache/:key',
-    summary: 'Put a value into a cache: the body, JSON or bytes by its content type',
+    summary: 'Set a cache value to the request body (JSON or bytes, by content type)',
     access: 'write',
     takes: ['application/json', BYTES],
     query: {
-      ttlMs: 'how long it lives, milliseconds',
-      keepTtl: 'true: an entry that is there keeps its end',
+      ttlMs: 'TTL in milliseconds',
+      keepTtl: 'If true, keep the expiry time of an existing entry',
       ...IF_VERSION,
-      swap: 'true: answers the value that was there, or 204 for none',
+      swap: 'If true, return the previous value, or status 204 if there was none',
       ...COMMON,
     },
     keyed: true,
@@ -323,9 +330,13 @@ export const cacheRoutes: readonly AnyRoute[] = [
   route({
     method: 'DELETE',
     path: '/v1/cache/:cache/:key',
-    summary: 'Remove an entry of a cache',
+    summary: 'Delete a cache entry',
     access: 'write',
-    query: { take: 'true: answers the value that was there, or 404', ...IF_VERSION, ...COMMON },
+    query: {
+      take: 'If true, return the deleted value, or status 404 if there was none',
+      ...IF_VERSION,
+      ...COMMON,
+    },
     keyed: true,
     answer: changeAnswer,
     handle: remove,
@@ -333,7 +344,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
   route({
     method: 'DELETE',
     path: '/v1/cache/:cache',
-    summary: 'Remove all entries of a cache',
+    summary: 'Delete all entries of a cache',
     access: 'write',
     query: COMMON,
     keyed: true,

@@ -12,59 +12,83 @@ export const LAG_MS = 5000;
 /** How much longer than its wait a read may take. */
 export const PATIENCE_MS = 10_000;
 
-/** Which row has changed. */
+/** Identifies the row that a change affects. */
 interface ChangedRow {
+  /** The table name. */
   readonly table: string;
-  /** Its primary key; with `rowid` where the table has none, or where it holds a NULL. */
+  /** The primary key columns. Includes `rowid` if the table has no primary key or the key contains a NULL. */
   readonly key: Row;
-  /** Absent in tables WITHOUT ROWID. */
+  /** The rowid. Absent for `WITHOUT ROWID` tables. */
   readonly rowid?: number | bigint;
 }
 
-/** What happened to a row or to a table. `T` is what rows look like. */
+/** One change to a row or a table, discriminated by `op`. `T` is the row type. */
 export type Change<T = Row> =
-  | (ChangedRow & { readonly op: 'insert'; readonly after: T })
-  /** `oldKey` is there when the key has changed. */
   | (ChangedRow & {
-      readonly op: 'update';
-      readonly oldKey?: Row;
-      readonly before: T;
+      /** A row was inserted. */
+      readonly op: 'insert';
+      /** The new row. */
       readonly after: T;
     })
-  | (ChangedRow & { readonly op: 'delete'; readonly before: T })
-  /** `to` is the new name of a table that was renamed. */
+  | (ChangedRow & {
+      /** A row was updated. */
+      readonly op: 'update';
+      /** The previous key. Present only if the key changed. */
+      readonly oldKey?: Row;
+      /** The row before the update. */
+      readonly before: T;
+      /** The row after the update. */
+      readonly after: T;
+    })
+  | (ChangedRow & {
+      /** A row was deleted. */
+      readonly op: 'delete';
+      /** The deleted row. */
+      readonly before: T;
+    })
   | {
+      /** A table was created or altered. */
       readonly op: 'create' | 'alter';
+      /** The table name; for a rename, the old name. */
       readonly table: string;
+      /** The SQL of the schema change. */
       readonly sql: string;
+      /** The new name. Present only if the table was renamed. */
       readonly to?: string;
     }
-  /** `reset`: the table has changed in ways that are not told; who keeps a copy reads it again. */
-  | { readonly op: 'drop' | 'reset'; readonly table: string };
+  | {
+      /** `drop`: the table was dropped. `reset`: the feed cannot report the changed rows, so reload the table. */
+      readonly op: 'drop' | 'reset';
+      /** The table name. */
+      readonly table: string;
+    };
 
-/** What one transaction has changed, or a piece of that. */
+/** The changes made by one transaction. A large transaction is split into several events. */
 export interface ChangeEvent<T = Row> {
-  /** Where it stands: `after` it a listener goes on, at any node. */
+  /** The event's position in the feed. Pass it as `after` to resume on any node. */
   readonly id: string;
-  /** Index of the log entry: a read with this `minIndex` sees the changes. */
+  /** The log index of the transaction. A read with this `minIndex` sees the changes. */
   readonly index: number;
-  /** The leader's clock, milliseconds since 1970. */
+  /** The time of the transaction on the leader's clock, in Unix milliseconds. 0 in progress events. */
   readonly time: number;
-  /** In the order in which they were made. */
+  /** The changes, in the order in which they were made. */
   readonly changes: readonly Change<T>[];
-  /** The transaction goes on in the next event. */
+  /** Set if the transaction continues in the next event. */
   readonly more?: true;
 }
 
-/** Options of `changes`. */
+/** Options for `db.changes`. */
 export interface ChangeOptions {
-  /** Absent: all. */
+  /** The tables to follow. Default: all tables. */
   readonly tables?: readonly string[] | undefined;
-  /** The `id` of the last event that was handled, or an index of the log; 0 for all that is kept; absent: from now on. */
+  /** The event `id` or log index to resume after, or 0 for all retained changes. Default: only new changes. */
   readonly after?: string | number | undefined;
-  /** Also yields events without changes, whose `id` says how far the feed is: for those who store their position. */
+  /**
+   * Also yields empty events whose `id` is the current feed position, so that a stored position stays within the
+   * retention period while the tables are idle. Default: false.
+   */
   readonly progress?: boolean | undefined;
-  /** Ends the loop with `ABORTED`. */
+  /** Aborts the iteration with `ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -75,11 +99,14 @@ export type ReadPage = (
   consistency?: ReadOptions['consistency'],
 ) => Promise<readonly (readonly SqlValue[])[]>;
 
-/** The change feed of one client. */
+/** The change data capture (CDC) API of a client. */
 export interface ChangeFeed {
   /**
-   * What transactions change, in the order of the log, once the cluster setting `changeMs` has turned the feed on. The loop goes on over
-   * failures of nodes; who was away for so long that changes are gone gets `INDEX_GONE`.
+   * Streams committed row and schema changes in log order. The cluster setting `changeMs` must be set to enable the
+   * feed.
+   *
+   * The iterator reconnects after node failures. It throws `INDEX_GONE` if changes after its position have expired, and
+   * `NOT_SUPPORTED` if the feed is disabled.
    *
    * @example
    * for await (const { id, changes } of db.changes({ tables: ['orders'], after })) await handle(changes);

@@ -15,7 +15,7 @@ export function tablesAndOptions<N extends string>(
   const tables = words.filter((word) => !word.includes('='));
   const options = words.filter((word) => word.includes('=')).map((word) => word.split('='));
   if (options.some(([name]) => !names.includes(name as N))) {
-    throw new UsageError(usage, `its options are ${names.join(' and ')}`);
+    throw new UsageError(usage, `valid options: ${names.join(' and ')}`);
   }
   return { ...Object.fromEntries(options), ...(tables.length > 0 && { tables }) };
 }
@@ -23,11 +23,11 @@ export function tablesAndOptions<N extends string>(
 /** `.changes`. */
 export const changesCommand: DotCommand = {
   usage: USAGE,
-  help: 'show what is changed, each change behind the id of its event',
+  help: 'Stream the change feed; each line is an event id and one change',
   async run({ client, output }, words, signal) {
     const { count = 'Infinity', ...options } = tablesAndOptions(words, ['after', 'count'], USAGE);
     let left = Number(count);
-    if (!(left >= 1)) throw new UsageError(USAGE, 'count is a number of events from 1 on');
+    if (!(left >= 1)) throw new UsageError(USAGE, 'count must be a number of events, 1 or more');
     for await (const { id, changes } of client.changes({ ...options, signal })) {
       for (const change of changes) output.line(`${id} ${displayValue(changeJson(change))}`);
       if (--left < 1) break;

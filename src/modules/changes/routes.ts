@@ -52,12 +52,12 @@ export const changeRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/changes',
-    summary: 'What transactions change, as Server-Sent Events, from now on or behind a position',
+    summary: 'Stream the change feed (CDC) as Server-Sent Events',
     access: 'read',
     query: {
       after:
-        'id of the last event that was handled, or an index of the log; 0 for all that is kept',
-      tables: 'names with commas between them; all unless given',
+        'Event id or log index to resume after; 0 for all retained changes. Default: only new changes',
+      tables: 'Comma-separated table names. Default: all tables',
     },
     answer: EVENT_STREAM,
     handle: streamChanges,

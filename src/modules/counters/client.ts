@@ -4,41 +4,49 @@ import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
 import { type CounterChange, counterCall, GET, type Integer, LIST } from './operations.ts';
 
-/** What became of a counter. */
+/** The result of a counter write. */
 export interface CounterResult {
-  /** What it holds now. */
+  /** The counter's value after the call. */
   readonly value: Integer;
-  /** False when nothing was done: the bounds did not let it, or there was nothing to delete. */
+  /** False if `min` or `max` prevented the change, or there was nothing to delete. */
   readonly changed: boolean;
-  /** Index of the log entry. */
+  /** The log index of the write. */
   readonly index: number;
 }
 
-/** Options of `add`. */
+/** Options for `Counter.add`. */
 export interface AddOptions extends CallOptions, Pick<CounterChange, 'ttlMs' | 'min' | 'max'> {}
 
-/** Options of `set`. */
+/** Options for `Counter.set`. */
 export interface SetOptions extends CallOptions, Pick<CounterChange, 'ttlMs'> {}
 
-/** A counter of 64 bits. One that was never set, was deleted or has expired is 0. */
+/**
+ * An atomic signed 64-bit counter, returned by `db.counter(name)`. A counter that was never set, was deleted or has
+ * expired reads as 0.
+ */
 export interface Counter {
   /**
-   * Adds `by`, 1 unless given. Beyond `min` and `max` nothing changes, and `changed` is false; beyond 64 bits it is
-   * `COUNTER_OVERFLOW`. `ttlMs` counts from the moment at which the counter begins.
+   * Atomically adds `by` (default 1). If the result would be outside `min` and `max`, the counter is unchanged and
+   * `changed` is false. `ttlMs` applies only if this call creates the counter. Throws `COUNTER_OVERFLOW` if the result
+   * does not fit in 64 bits.
    *
    * @example
    * const { changed } = await db.counter(`tries:${ip}`).add(1, { max: 10, ttlMs: 60_000 });
    */
   add(by?: Integer, options?: AddOptions): Promise<CounterResult>;
+  /** Returns the current value. Values beyond ±(2^53 − 1) are bigints. */
   get(options?: ReadOptions): Promise<Integer>;
-  /** Begins anew with a value, and with a life of `ttlMs` or none. */
+  /** Sets the value and replaces the TTL. Without `ttlMs`, the counter does not expire. */
   set(value: Integer, options?: SetOptions): Promise<CounterResult>;
+  /** Deletes the counter. `changed` is false if it did not exist. */
   delete(options?: CallOptions): Promise<CounterResult>;
 }
 
-/** A counter in a list. */
+/** A counter, as listed by `db.counters`. */
 export interface CounterEntry {
+  /** The counter name. */
   readonly name: string;
+  /** The current value. */
   readonly value: Integer;
 }
 

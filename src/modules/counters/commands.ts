@@ -12,7 +12,7 @@ const COUNTERS_USAGE = '.counters [PREFIX] [after=NAME]';
 /** `.counter`. */
 export const counterCommand: DotCommand = {
   usage: COUNTER_USAGE,
-  help: 'the value of a counter, or change it',
+  help: 'Read or change a counter',
   async run(shell, words, signal) {
     const { counter: name, add, set, delete: remove, ...options } = readCounterWords(words);
     const { timeoutMs, client, settings } = shell;
@@ -32,7 +32,7 @@ export const counterCommand: DotCommand = {
 /** `.counters`. */
 export const countersCommand: DotCommand = {
   usage: COUNTERS_USAGE,
-  help: 'counters by name, 1,000 at a time',
+  help: 'List up to 1,000 counters by name',
   async run({ timeoutMs, client, settings, output }, words, signal) {
     const { consistency, format } = settings;
     const options = readListWords(words, COUNTERS_USAGE);

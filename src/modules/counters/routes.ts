@@ -18,16 +18,16 @@ import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
 import { type CounterChange, counterCall, GET, LIST } from './operations.ts';
 
 const CHANGE = {
-  add: int64Shape('what to add'),
-  set: int64Shape('what it is from now on, with a life of its own'),
-  ttlMs: integer('how long a counter lives that begins with this, milliseconds', 1),
-  min: int64Shape('nothing is added when it would be below'),
-  max: int64Shape('nothing is added when it would be above'),
+  add: int64Shape('Amount to add; may be negative'),
+  set: int64Shape('New value; replaces the previous TTL'),
+  ttlMs: integer('TTL in milliseconds; add applies it only when it creates the counter', 1),
+  min: int64Shape('Add nothing if the result would be less than this'),
+  max: int64Shape('Add nothing if the result would be greater than this'),
 };
 
 /** A counter among the statements of a transaction. */
 export const counterPart: Shape<CounterChange> = object<CounterChange>(
-  { counter: text('its name', 1, 512), delete: flag('removes it'), ...CHANGE },
+  { counter: text('Counter name', 1, 512), delete: flag('Delete the counter'), ...CHANGE },
   ['counter'],
 );
 
@@ -52,7 +52,10 @@ const changeAnswer = described('CounterChangeAnswer', {
   required: [...REQUIRED, 'changed'],
   properties: {
     ...VALUE,
-    changed: { type: 'boolean', description: 'false when min, max or its absence did not let it' },
+    changed: {
+      type: 'boolean',
+      description: 'False if min or max prevented the change, or there was nothing to delete',
+    },
   },
 });
 
@@ -95,9 +98,9 @@ export const counterRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/counters',
-    summary: 'Counters in the order of their names',
+    summary: 'List counters, ordered by name',
     access: 'read',
-    query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'how long to wait, milliseconds' },
+    query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
     answer: listAnswer('CountersAnswer', 'counters', {
       name: { type: 'string' },
       value: valueShape.schema,
@@ -107,9 +110,9 @@ export const counterRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/counters/:name',
-    summary: 'The value of a counter; 0 when it was never set',
+    summary: 'Get the value of a counter; 0 if it does not exist',
     access: 'read',
-    query: { ...FRESHNESS_QUERY, timeoutMs: 'how long to wait, milliseconds' },
+    query: { ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
     answer: counterAnswer,
     handle: get,
   }),
@@ -126,9 +129,9 @@ export const counterRoutes: readonly AnyRoute[] = [
   route({
     method: 'DELETE',
     path: '/v1/counters/:name',
-    summary: 'Remove a counter',
+    summary: 'Delete a counter',
     access: 'write',
-    query: { timeoutMs: 'how long to wait, milliseconds' },
+    query: { timeoutMs: 'Request timeout in milliseconds' },
     keyed: true,
     answer: changeAnswer,
     handle: (call) => change(call, { delete: true, timeoutMs: timeoutQuery(call) }),

@@ -25,7 +25,7 @@ export function readCounterWords([counter, verb, ...words]: readonly string[]): 
 }
 
 function usage(): UsageError {
-  return new UsageError(COUNTER_USAGE, 'quotes keep blanks in a name: .counter "two words"');
+  return new UsageError(COUNTER_USAGE, 'quote a name that contains spaces: .counter "two words"');
 }
 
 function isOption(word: string): boolean {

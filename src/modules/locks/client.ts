@@ -15,49 +15,61 @@ import type { Holding } from './hold.ts';
 const CLOSE_MS = 1000;
 const LEAD_OPTIONS = ['ttlMs', 'maxHoldMs', 'owner', 'permits', 'timeoutMs', 'signal'];
 
-/** Options of `lock`. */
+/** Options for `db.lock` and `db.semaphore`. */
 export interface LockOptions extends CallOptions {
-  /** How long the lock outlives its holder; default 10,000. It is renewed at a third of that, until it is released. */
+  /**
+   * The lease duration in milliseconds, up to one day. The client renews the lease at a third of this interval until
+   * the lock is released. Default: 10,000.
+   */
   readonly ttlMs?: number | undefined;
-  /** How long to wait for it, also `Infinity`; 0 to try; default 10,000. Then it is `LOCK_HELD`. */
+  /**
+   * How long to wait for the lock before failing with `LOCK_HELD`, in milliseconds. 0 does not wait, and `Infinity`
+   * waits indefinitely. Default: 10,000.
+   */
   readonly waitMs?: number | undefined;
-  /** After so long it is not renewed any more, so that a holder that hangs loses it. */
+  /** Stops renewing the lease after this many milliseconds, so that a hung holder loses the lock. Default: no limit. */
   readonly maxHoldMs?: number | undefined;
-  /** Who holds it, for people. */
+  /** A label for the holder, shown in lock listings. Up to 128 characters. */
   readonly owner?: string | undefined;
-  /** How many may hold it at a time, up to 1,000; default 1. */
+  /** The maximum number of concurrent holders, up to 1,000. Default: 1. */
   readonly permits?: number | undefined;
-  /** Takes over a lock that is held already, by the token that came with it. */
+  /** The fencing token of a lock that is already held. The call takes over that lock instead of acquiring a new one. */
   readonly token?: number | undefined;
 }
 
-/** Options of `lead`. Its `signal` ends the wait, and the work. */
+/** Options for `db.lead`. `signal` cancels the wait for leadership, or aborts the `lock.signal` of the running work. */
 export type LeadOptions = Omit<LockOptions, 'waitMs' | 'token'>;
 
 /**
- * A lock that this client holds. Its `token` grows from one holder to the next: who gets it can refuse an older one. In `txn` the
- * lock is the condition of a transaction.
+ * A distributed lock that this client holds. Pass it as the `lock` option of `txn` to commit only while the lock is
+ * held, or send its fencing `token` to external systems so that they can reject an earlier holder.
+ *
+ * @example
+ * await using lock = await db.lock('invoice:7');
+ * await db.txn([{ sql: 'INSERT INTO payments VALUES (7)' }], { lock });
  */
 export interface Lock extends HeldLock {
-  /** Fires when the lock is not held any more: it was released, or could not be renewed in time. */
+  /** Aborts when the lock is released, or is lost because its lease could not be renewed in time. */
   readonly signal: AbortSignal;
-  /** Frees it, which never fails: what nobody can be told ends with the lease. */
+  /** Releases the lock. Never rejects: if the cluster is unreachable, the lock is freed when its lease expires. */
   release(options?: CallOptions): Promise<void>;
+  /** Releases the lock at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** A holder of a lock in a list. */
+/** One holder of a lock, as listed by `db.locks`. */
 export interface LockEntry extends HeldLock {
+  /** The holder's `owner` label. */
   readonly owner: string;
-  /** When it got the lock by the leader's clock, milliseconds since 1970. */
+  /** When the lock was acquired, in Unix milliseconds on the leader's clock. */
   readonly since: number;
-  /** For how long it was held at the last entry of the log, milliseconds. */
+  /** How long the lock had been held as of the latest log entry, in milliseconds. */
   readonly heldMs: number;
-  /** What was left of its lease then, milliseconds. */
+  /** The remaining lease time as of the latest log entry, in milliseconds. */
   readonly leftMs: number;
-  /** How many wait for it. */
+  /** The number of waiters. */
   readonly waiting: number;
-  /** The owners of the first ten of them. */
+  /** The `owner` labels of the first ten waiters. */
   readonly waiters: readonly string[];
 }
 
@@ -87,7 +99,7 @@ export function createLocks(
     semaphore: (key, permits, options) => lock(key, { ...options, permits: Number(permits) || 0 }),
     async lead(key, work, options) {
       checkOptions('lead', options, LEAD_OPTIONS);
-      if (typeof work !== 'function') throw badRequest('lead takes a key and a function');
+      if (typeof work !== 'function') throw badRequest('lead requires a key and a function');
       return (await late()).lead(holding, key, work, options);
     },
     locks: async (options) => (await late()).listLocks(calls, options),

@@ -14,7 +14,7 @@ const OPTION = /^(waitMs|ttlMs|permits|owner)=(.*)$/s;
 /** `.lock`. */
 export const lockCommand: DotCommand = {
   usage: LOCK_USAGE,
-  help: 'hold a lock until .unlock, or until the shell ends',
+  help: 'Acquire a lock and hold it until .unlock or until the shell exits',
   async run(shell, [key, ...words], signal) {
     const given = words.map((word) => OPTION.exec(word)?.slice(1) ?? []);
     const isWrong = ([name, value = '']: string[]): boolean =>
@@ -44,7 +44,7 @@ export const lockCommand: DotCommand = {
 /** `.unlock`. */
 export const unlockCommand: DotCommand = {
   usage: UNLOCK_USAGE,
-  help: 'release a lock, whoever holds it',
+  help: 'Release a lock by its fencing token, even if another client holds it',
   async run({ client, timeoutMs }, [key, token = '', ...more], signal) {
     if (key === undefined || !/^\d{1,16}$/.test(token) || more.length > 0) {
       throw usage(UNLOCK_USAGE);
@@ -59,7 +59,7 @@ export const unlockCommand: DotCommand = {
 /** `.locks`. */
 export const locksCommand: DotCommand = {
   usage: LOCKS_USAGE,
-  help: 'who holds locks, for how long, and who waits',
+  help: 'List held locks with their holders and waiters',
   async run(shell, words, signal) {
     const { timeoutMs, client, settings } = shell;
     const { consistency } = settings;
@@ -76,7 +76,7 @@ export const locksCommand: DotCommand = {
 };
 
 function usage(line: string): UsageError {
-  return new UsageError(line, 'quotes keep blanks: .lock "two words"');
+  return new UsageError(line, 'quote arguments that contain spaces: .lock "two words"');
 }
 
 function show({ output, settings }: Shell, names: string[], rows: SqlValue[][]): void {

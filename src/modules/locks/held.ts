@@ -5,9 +5,11 @@ import type { CallStatement } from '../../wire/operation.ts';
 /** Key, token: fails with `LOCK_LOST` unless the token holds the lock. For transactions. */
 export const HOLD: ModuleOperation = { code: 53, name: 'locks.hold', since: 2, role: 'write' };
 
-/** A lock that somebody holds: its key, and the token that came with it. */
+/** Identifies one holder of a lock. Pass it as the `lock` option of a transaction. */
 export interface HeldLock {
+  /** The lock key. */
   readonly key: string;
+  /** The fencing token. Each new holder of the lock receives a greater one. */
   readonly token: number;
 }
 

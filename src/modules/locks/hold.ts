@@ -117,7 +117,7 @@ function keep(holding: Holding, { key, token, ...lease }: HeldLock & Lease): Loc
   };
   held.add(lock);
   const end = (): void => {
-    if (leave('was lost: its lease has ended')) lapsed.add(lock);
+    if (leave('was lost: its lease expired')) lapsed.add(lock);
   };
   const renewal = { operation: RENEW, params: [key, token] };
   renewUntilLost(holding, renewal, lease, gone.signal).then(end, end);

@@ -23,10 +23,10 @@ import { type HeldLock, holding } from './held.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from './operations.ts';
 import { isHeld, type TurnCalls, takeTurn } from './turn.ts';
 
-const ttlMs = integer('how long the lock is held unless it is renewed, milliseconds', 1);
-const token = integer('the one that came with the lock', 1);
+const ttlMs = integer('Lease duration in milliseconds', 1);
+const token = integer('Fencing token returned when the lock was acquired', 1);
 
-const heldShape: Shape<HeldLock> = object<HeldLock>({ key: text('its key', 1, 4096), token }, [
+const heldShape: Shape<HeldLock> = object<HeldLock>({ key: text('Lock key', 1, 4096), token }, [
   'key',
   'token',
 ]);
@@ -46,10 +46,10 @@ interface AcquireBody {
 
 const acquireBody: Shape<AcquireBody> = object<AcquireBody>(
   {
-    ttlMs: integer('how long it is held unless it is renewed, milliseconds; 10,000 if absent', 1),
-    waitMs: integer('how long to wait for it, milliseconds; 0: not at all; 10,000 if absent', 0),
-    owner: text('who holds it, for people', 0, 128),
-    permits: integer('how many may hold it at a time; 1 if absent', 1),
+    ttlMs: integer('Lease duration in milliseconds. Default: 10,000', 1),
+    waitMs: integer('Maximum wait in milliseconds; 0 does not wait. Default: 10,000', 0),
+    owner: text('Label for the holder, shown in lock listings', 0, 128),
+    permits: integer('Maximum number of concurrent holders. Default: 1', 1),
   },
   [],
 );
@@ -65,9 +65,12 @@ const renewBody: Shape<RenewBody> = object<RenewBody>({ token, ttlMs, timeoutMs:
 ]);
 
 const LOCK = {
-  token: { type: 'integer', description: 'renews and releases the lock' },
-  fence: { type: 'integer', description: 'the same number: it grows from one holder to the next' },
-  ttlMs: { type: 'integer', description: 'how long the lock is held unless it is renewed' },
+  token: { type: 'integer', description: 'Identifies the holder; pass it to renew or release' },
+  fence: {
+    type: 'integer',
+    description: 'Fencing token: equal to token, and greater for each new holder',
+  },
+  ttlMs: { type: 'integer', description: 'Lease duration in milliseconds' },
 } as const;
 
 const lockAnswer = described('LockAnswer', {
@@ -80,14 +83,14 @@ const ENTRY = {
   key: { type: 'string' },
   token: { type: 'integer' },
   owner: { type: 'string' },
-  since: { type: 'integer', description: 'when it got the lock, milliseconds since 1970' },
-  heldMs: { type: 'integer', description: 'for how long it is held' },
-  leftMs: { type: 'integer', description: 'what is left of its lease' },
-  waiting: { type: 'integer', description: 'how many wait for it' },
+  since: { type: 'integer', description: 'Acquisition time in Unix milliseconds' },
+  heldMs: { type: 'integer', description: 'Time held so far, in milliseconds' },
+  leftMs: { type: 'integer', description: 'Remaining lease time in milliseconds' },
+  waiting: { type: 'integer', description: 'Number of waiters' },
   waiters: {
     type: 'array',
     items: { type: 'string' },
-    description: 'the owners of the first ten',
+    description: 'Owner labels of the first ten waiters',
   },
 } as const;
 
@@ -160,14 +163,14 @@ function turnCalls(call: Call<unknown>): TurnCalls {
   };
 }
 
-const TIMEOUT_QUERY = { timeoutMs: 'how long to wait, milliseconds' } as const;
+const TIMEOUT_QUERY = { timeoutMs: 'Request timeout in milliseconds' } as const;
 
 /** See the file's comment. */
 export const lockRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/locks',
-    summary: 'Locks that are held, by their keys: by whom, for how long, and who waits',
+    summary: 'List held locks with their holders and waiters, ordered by key',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT_QUERY },
     answer: listAnswer('LocksAnswer', 'locks', ENTRY),
@@ -176,7 +179,7 @@ export const lockRoutes: readonly AnyRoute[] = [
   route<AcquireBody>({
     method: 'POST',
     path: '/v1/locks/:key',
-    summary: 'Wait for a lock; LOCK_HELD when it does not become free in time',
+    summary: 'Acquire a lock; fails with LOCK_HELD if it is not free within waitMs',
     access: 'write',
     body: acquireBody,
     keyed: true,
@@ -186,7 +189,7 @@ export const lockRoutes: readonly AnyRoute[] = [
   route<RenewBody>({
     method: 'POST',
     path: '/v1/locks/:key/renew',
-    summary: 'Hold a lock for longer; LOCK_LOST when it is not held any more',
+    summary: 'Renew the lease of a lock; fails with LOCK_LOST if the lock is no longer held',
     access: 'write',
     body: renewBody,
     keyed: true,
@@ -198,7 +201,7 @@ export const lockRoutes: readonly AnyRoute[] = [
     path: '/v1/locks/:key',
     summary: 'Release a lock',
     access: 'write',
-    query: { token: 'the one that came with the lock', ...TIMEOUT_QUERY },
+    query: { token: 'Fencing token returned when the lock was acquired', ...TIMEOUT_QUERY },
     keyed: true,
     answer: lockAnswer,
     handle: release,

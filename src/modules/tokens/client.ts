@@ -5,26 +5,29 @@ import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { Grant } from '../../wire/grant.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
 
-/** What a new token may do, and for how long. */
+/** The rights, scope, limits and TTL of a new token. */
 export interface TokenOptions extends Grant {
-  /** Absent: until it is revoked. */
+  /** The TTL in milliseconds. Default: the token is valid until it is revoked. */
   readonly ttlMs?: number | undefined;
 }
 
-/** A token in a list. */
+/** A token without its secret, as listed by `Tokens.list`. */
 export interface TokenEntry extends Grant {
+  /** The unique name given at creation. */
   readonly name: string;
-  /** The 12 characters behind `qlt_`, which are no secret. */
+  /** The 12 characters that follow `qlt_` in the token. They identify the token and are not secret. */
   readonly id: string;
-  /** Milliseconds since 1970. */
+  /** The creation time in Unix milliseconds. */
   readonly createdAt: number;
+  /** The expiry time in Unix milliseconds, or null if the token does not expire. */
   readonly expiresAt: number | null;
 }
 
-/** The tokens of a cluster. */
+/** Token management, available as `db.tokens`. All methods require the `admin` right. */
 export interface Tokens {
   /**
-   * Makes a token. It is made here, and never shown again: the cluster keeps only what checks it.
+   * Creates a token. The client generates the secret and the cluster stores only a verifier, so the returned `token`
+   * cannot be retrieved again. Throws `CONFLICT` if the name is in use.
    *
    * @example
    * const { token } = await db.tokens.create('reports', { rights: ['read'], tables: ['orders'] });
@@ -34,9 +37,9 @@ export interface Tokens {
     what: TokenOptions,
     options?: CallOptions,
   ): Promise<TokenEntry & { readonly token: string }>;
-  /** Those in force, by their names. */
+  /** Lists active tokens, ordered by name. */
   list(options?: ListOptions & CallOptions): Promise<TokenEntry[]>;
-  /** Ends a token, with its connections and streams. False when there was none. */
+  /** Revokes a token and closes its connections and streams. Returns false if no token has this name. */
   revoke(name: string, options?: CallOptions): Promise<boolean>;
 }
 

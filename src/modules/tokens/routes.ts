@@ -29,39 +29,44 @@ import { tokenCalls } from './late.ts';
 
 /** What each limit means. */
 const LIMIT_TEXTS: Readonly<Record<keyof TokenLimits, string>> = {
-  readsPerSecond: 'queries a second',
-  writesPerSecond: 'writes of SQL a second',
-  callsPerSecond: 'calls of caches, topics, counters, locks and the change feed a second',
-  rows: 'rows of one answer',
-  bytes: 'bytes of one write, and of one answer',
-  timeMs: 'milliseconds that a query may run; no slow writes',
-  concurrency: 'reads, and writes, that run at once',
-  connections: 'WebSockets',
-  sessions: 'sessions of clients that write',
-  liveQueries: 'live queries that are followed',
-  transactions: 'open transactions',
+  readsPerSecond: 'Maximum queries per second',
+  writesPerSecond: 'Maximum SQL writes per second',
+  callsPerSecond: 'Maximum cache, topic, counter, lock and change feed calls per second',
+  rows: 'Maximum rows per response',
+  bytes: 'Maximum size of a write and of a response, in bytes',
+  timeMs: 'Maximum query run time in milliseconds; also forbids slow writes',
+  concurrency: 'Maximum concurrent reads, and maximum concurrent writes',
+  connections: 'Maximum WebSocket connections',
+  sessions: 'Maximum client write sessions',
+  liveQueries: 'Maximum active live queries',
+  transactions: 'Maximum open interactive transactions',
 };
 
-const query = { timeoutMs: 'how long to wait, milliseconds' };
-const name = text('for people: in lists and in the audit');
-const rights = list(oneOf('a right', RIGHTS), 'what it may do', 1);
+const query = { timeoutMs: 'Request timeout in milliseconds' };
+const name = text('Token name, shown in listings and in the audit log');
+const rights = list(oneOf('A right', RIGHTS), 'Rights that the token grants', 1);
 
 const wanted = object<TokenOptions & { readonly name: string }>(
   {
     name,
     rights,
-    ...shapesOf(SCOPES, (help) => list(text('a name, or PREFIX*'), help)),
+    ...shapesOf(SCOPES, (help) =>
+      list(text('A name, or PREFIX* for all names with that prefix'), help),
+    ),
     limits: object<TokenLimits>(
       shapesOf(LIMIT_TEXTS, (help) => integer(help, 1)),
       [],
     ),
-    ttlMs: integer('how long it is in force; until revoked unless given', 1),
+    ttlMs: integer('TTL in milliseconds. Default: valid until revoked', 1),
   },
   ['name', 'rights'],
 );
 
 const STRING = { type: 'string' };
-const expiresAt = { type: ['integer', 'null'], description: 'milliseconds since 1970' };
+const expiresAt = {
+  type: ['integer', 'null'],
+  description: 'Expiry time in Unix milliseconds, or null',
+};
 const HOLDER = { name: STRING, rights: { type: 'array', items: STRING }, expiresAt };
 const ENTRY = { ...HOLDER, id: STRING, createdAt: { type: 'integer' } };
 
@@ -101,7 +106,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/whoami',
-    summary: 'Whose token this is, and what it may do',
+    summary: 'Get the name and rights of the calling token',
     access: 'read',
     answer: answerWith('WhoAmIAnswer', { ...HOLDER, kind: STRING, narrowed: { type: 'boolean' } }),
     handle: ({ api, caller }) => jsonResponse(api, JSON.stringify(whoAmI(api.gate, caller))),
@@ -109,13 +114,13 @@ export const tokenRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/tokens',
-    summary: 'Tokens that are in force',
+    summary: 'List active tokens',
     access: 'admin',
     query: {
       ...query,
-      prefix: 'how names begin',
-      after: 'those behind this name',
-      limit: 'up to 1000',
+      prefix: 'List only names with this prefix',
+      after: 'List only names after this one',
+      limit: 'Maximum number of results, up to 1,000. Default: 100',
     },
     answer: listAnswer('TokensAnswer', 'tokens', ENTRY),
     handle: listTokens,
@@ -123,7 +128,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',
     path: '/v1/tokens',
-    summary: 'Make a token, which is shown once',
+    summary: 'Create a token; its secret is returned only once',
     access: 'admin',
     query,
     body: wanted,
@@ -136,7 +141,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',
     path: '/v1/tokens/sse',
-    summary: 'A token for `?access_token=`, which opens streams of events for one minute',
+    summary: 'Create a one-minute token that opens event streams through `?access_token=`',
     access: 'read',
     answer: answerWith('EventTokenAnswer', { token: STRING, expiresAt }),
     handle: ({ api, caller }) => jsonResponse(api, JSON.stringify(api.gate.ticketFor(caller))),
@@ -144,7 +149,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
   route({
     method: 'DELETE',
     path: '/v1/tokens/:name',
-    summary: 'Revoke a token, with its connections and streams',
+    summary: 'Revoke a token and close its connections and streams',
     access: 'admin',
     query,
     keyed: true,

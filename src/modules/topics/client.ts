@@ -16,57 +16,62 @@ const LAG_MS = 5000;
 /** How much longer than its wait a read may take. */
 const PATIENCE_MS = 10_000;
 
-/** What somebody published. */
+/** An event that was published to a topic. */
 export interface TopicEvent<T = unknown> {
-  /** Where it stands: `after` it a listener goes on, at any node. */
+  /** The event's position in the topic. Pass it as `after` to resume on any node. */
   readonly id: string;
-  /** Index of the log entry: a read with this `minIndex` sees what was committed with the event. */
+  /** The log index of the event. A read with this `minIndex` sees the writes that were committed with the event. */
   readonly index: number;
+  /** The published value. */
   readonly value: T;
 }
 
-/** Options of `listen`. */
+/** Options for `db.listen`. */
 export interface ListenOptions {
-  /** The `id` of the last event that was handled, or an index of the log; 0 for all that is kept; absent: from now on. */
+  /** The event `id` or log index to resume after, or 0 for all retained events. Default: only new events. */
   readonly after?: string | number | undefined;
-  /** Ends the loop with `ABORTED`. */
+  /** Aborts the iteration with `ABORTED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A topic in a list. */
+/** A topic, as listed by `db.topics`. */
 export interface TopicEntry {
+  /** The topic name. */
   readonly topic: string;
-  /** How many events are kept. */
+  /** The number of retained events. */
   readonly events: number;
-  /** Index of the oldest one that is kept. */
+  /** The log index of the oldest retained event. */
   readonly oldest: number;
-  /** Index of the newest one. */
+  /** The log index of the newest event. */
   readonly newest: number;
 }
 
-/** Topics of one client. */
+/** The pub/sub API of a client: topics and consumer groups. */
 export interface Topics {
   /**
-   * Publishes a value: a `Uint8Array`, or what JSON can hold. Everybody who listens gets it. In `txn`, `{ topic, notify: value }`
-   * does the same if the transaction takes effect.
+   * Publishes a `Uint8Array` or a JSON-serializable value to all subscribers of a topic, and returns the log index of
+   * the event. To publish atomically with SQL, put `{ topic, notify: value }` in a `txn`.
    *
    * @example
    * await db.notify('orders', { id: 7 });
    */
   notify(topic: string, value: unknown, options?: CallOptions): Promise<{ readonly index: number }>;
   /**
-   * Events of a topic in the order of the log, each at least once. The loop goes on over failures of nodes; who was away for so long that
-   * events are gone gets `INDEX_GONE`.
+   * Subscribes to a topic. Events arrive in log order, at least once. The iterator reconnects after node failures. It
+   * throws `INDEX_GONE` if events after its position have expired.
    *
    * @example
    * for await (const { id, value } of db.listen<Order>('orders', { after })) await handle(value);
    */
   listen<T = unknown>(topic: string, options?: ListenOptions): AsyncIterableIterator<TopicEvent<T>>;
-  /** Topics that have events, by their names, up to 100 unless `limit` says otherwise. */
+  /** Lists topics with retained events, ordered by name. Returns up to 100 unless `limit` is set. */
   topics(options?: ListOptions & ReadOptions): Promise<TopicEntry[]>;
   /**
-   * Events of a topic as a member of a group: each goes to one member, at least once. An event is handled when the loop asks for the
-   * next one; that of a member that dies, throws or leaves the loop goes to another one.
+   * Joins a consumer group, and creates it if necessary. Each event is delivered to one consumer of the group, at least
+   * once.
+   *
+   * Requesting the next event acknowledges the current one. If the consumer crashes, throws or leaves the loop before
+   * acknowledging, the event is redelivered.
    *
    * @example
    * for await (const { value } of db.consume<Order>('orders', 'shipping')) await handle(value);
@@ -76,9 +81,9 @@ export interface Topics {
     group: string,
     options?: ConsumeOptions,
   ): AsyncIterableIterator<GroupEvent<T>>;
-  /** Groups, by `topic/group`, up to 100 unless `limit` says otherwise. */
+  /** Lists consumer groups, ordered by `topic/group`. Returns up to 100 unless `limit` is set. */
   groups(options?: ListOptions & ReadOptions): Promise<GroupEntry[]>;
-  /** Forgets a group and where it was; false when there is none. */
+  /** Deletes a consumer group and its position. Returns false if the group does not exist. */
   deleteGroup(topic: string, group: string, options?: CallOptions): Promise<boolean>;
 }
 

@@ -16,10 +16,13 @@ const OPTION = /^(?:after=(\d[\d.]{0,24})|count=(\d{1,15})|group=(.+))$/s;
 /** `.notify`. */
 export const notifyCommand: DotCommand = {
   usage: NOTIFY_USAGE,
-  help: 'publish a value to a topic',
+  help: 'Publish a value to a topic',
   async run({ client, timeoutMs, output }, [topic, json = '', ...more], signal) {
     if (topic === undefined || more.length > 0) {
-      throw new UsageError(NOTIFY_USAGE, 'quotes keep blanks: .notify "two words" 1');
+      throw new UsageError(
+        NOTIFY_USAGE,
+        'quote arguments that contain spaces: .notify "two words" 1',
+      );
     }
     const { index } = await client.notify(topic, parsed(json), { signal, timeoutMs });
     output.line(String(index));
@@ -30,11 +33,14 @@ export const notifyCommand: DotCommand = {
 /** `.listen`. */
 export const listenCommand: DotCommand = {
   usage: LISTEN_USAGE,
-  help: 'show what is published, each event behind its id',
+  help: 'Subscribe to a topic; each line is an event id and its value',
   async run({ client, output }, [topic, ...words], signal) {
     const options = words.map((word) => OPTION.exec(word));
     if (topic === undefined || options.includes(null)) {
-      throw new UsageError(LISTEN_USAGE, 'quotes keep blanks: .listen "two words"');
+      throw new UsageError(
+        LISTEN_USAGE,
+        'quote arguments that contain spaces: .listen "two words"',
+      );
     }
     const after = options.find((one) => one?.[1])?.[1];
     let left = Number(options.find((one) => one?.[2])?.[2] ?? Infinity);
@@ -57,7 +63,7 @@ export const listenCommand: DotCommand = {
 /** `.topics`. */
 export const topicsCommand: DotCommand = {
   usage: TOPICS_USAGE,
-  help: 'topics that have events',
+  help: 'List topics with retained events',
   async run({ client, settings, timeoutMs, output }, words, signal) {
     const { consistency, format } = settings;
     const options = readListWords(words, TOPICS_USAGE);
@@ -73,7 +79,7 @@ export const topicsCommand: DotCommand = {
 /** `.groups`. */
 export const groupsCommand: DotCommand = {
   usage: GROUPS_USAGE,
-  help: 'groups of topics, and what they have left to do',
+  help: 'List consumer groups and their backlogs',
   async run({ client, settings: { consistency, format }, timeoutMs, output }, words, signal) {
     const options = { ...readListWords(words, GROUPS_USAGE), consistency, signal, timeoutMs };
     const names = ['topic', 'group', 'waiting', 'taken', 'gaps'] as const;
@@ -87,13 +93,13 @@ export const groupsCommand: DotCommand = {
 /** `.ungroup`. */
 export const deleteGroupCommand: DotCommand = {
   usage: UNGROUP_USAGE,
-  help: 'forget a group and where it was',
+  help: 'Delete a consumer group and its position',
   async run({ client, timeoutMs, output }, [topic, group, ...more], signal) {
     if (topic === undefined || group === undefined || more.length > 0) {
-      throw new UsageError(UNGROUP_USAGE, '.groups lists them');
+      throw new UsageError(UNGROUP_USAGE, 'use .groups to list consumer groups');
     }
     const was = await client.deleteGroup(topic, group, { signal, timeoutMs });
-    output.line(was ? 'deleted' : 'there is no such group');
+    output.line(was ? 'deleted' : 'no such group');
     return undefined;
   },
 };
@@ -102,7 +108,7 @@ function parsed(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch {
-    const hint = `the value is JSON, in quotes of the other kind: '{"a": 1}', '"text"'`;
+    const hint = `the value must be JSON; put it in single quotes: '{"a": 1}', '"text"'`;
     throw new UsageError(NOTIFY_USAGE, hint);
   }
 }

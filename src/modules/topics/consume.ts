@@ -9,7 +9,7 @@ import type { ListOptions, ModuleOperation } from '../../wire/module-operation.t
 import { DEFAULT_TTL_MS, isLoss, type Leasing, renewUntilLost } from '../lease.ts';
 import { outlast } from '../outlast.ts';
 import type { TopicEvent } from './client.ts';
-import { DEFER, GROUPS, TAKE, UNGROUP, WORK } from './group-operations.ts';
+import { DEFER, GROUPS, gapMessage, TAKE, UNGROUP, WORK } from './group-operations.ts';
 import type { TopicReceipt } from './operations.ts';
 
 /** A member without work asks the leader again after so long, milliseconds: its own node may be cut off. */
@@ -17,41 +17,59 @@ const WAIT_MS = 20_000;
 /** How much longer than its wait a read may take. */
 const PATIENCE_MS = 10_000;
 
-/** Options of `consume`. */
+/** Options for `db.consume`. */
 export interface ConsumeOptions {
-  /** Where the group begins if it is new, as for `listen`; default 0, all that is kept. */
+  /**
+   * The event `id` or log index after which a new group starts. Ignored for an existing group. Default: 0, all retained
+   * events.
+   */
   readonly after?: string | number | undefined;
-  /** How long an event stays with a member that has died; default 10,000. A living one renews that. */
+  /**
+   * The lease duration of an event in milliseconds. The client renews the lease; if the consumer crashes, the event is
+   * redelivered when the lease expires. Default: 10,000.
+   */
   readonly ttlMs?: number | undefined;
-  /** After so long with one event it is not renewed any more, so that a member that hangs loses it. */
+  /**
+   * Stops renewing an event's lease after this many milliseconds, so that a hung consumer loses the event. Default: no
+   * limit.
+   */
   readonly maxHoldMs?: number | undefined;
-  /** Ends the loop with `ABORTED`, after the event in hand. */
+  /** Aborts the iteration with `ABORTED` after the current event. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** An event in the hands of one member of a group. */
+/** An event that is leased to one consumer of a consumer group. */
 export interface GroupEvent<T = unknown> extends TopicEvent<T> {
-  /** How often it was handed out, from 1 on. */
+  /** The delivery count, starting at 1. */
   readonly attempt: number;
-  /** Fires when the event is not this member's any more. */
+  /** Aborts when this consumer no longer holds the event's lease. */
   readonly signal: AbortSignal;
-  /** Among the statements of `txn` it acknowledges the event, so that they take effect exactly once. */
+  /**
+   * Put this in a `txn` to acknowledge the event atomically with the statements, which then take effect exactly once.
+   *
+   * @example
+   * await db.txn([event.receipt, { sql: 'INSERT INTO shipments VALUES (?)', params: [event.value.id] }]);
+   */
   readonly receipt: TopicReceipt;
-  /** Acknowledges it now, as before a `break`; false when it was not this member's any more. */
+  /**
+   * Acknowledges the event now, for example before a `break`. Returns false if this consumer no longer held the event.
+   */
   ack(): Promise<boolean>;
-  /** Gives it back: a member gets it again after `delayMs`, default 0. */
+  /** Releases the event for redelivery after `delayMs` milliseconds (default 0). */
   retry(delayMs?: number): Promise<void>;
 }
 
-/** A group in a list. */
+/** A consumer group, as listed by `db.groups`. */
 export interface GroupEntry {
+  /** The topic name. */
   readonly topic: string;
+  /** The group name. */
   readonly group: string;
-  /** Events that wait for a member. */
+  /** The number of events waiting for a consumer. */
   readonly waiting: number;
-  /** Events that members have in hand. */
+  /** The number of events delivered but not yet acknowledged. */
   readonly taken: number;
-  /** How often events went before they were handled. */
+  /** The number of times that events expired before the group handled them. */
   readonly gaps: number;
 }
 
@@ -108,7 +126,7 @@ async function take(
     try {
       const { rows, index: minIndex } = await calls.write(taking, { signal });
       const row = rows[0] as readonly unknown[] as Row | undefined;
-      if (row?.[0] === null) throw new QuorliteError('INDEX_GONE', row[1] as string);
+      if (row?.[0] === null) throw new QuorliteError('INDEX_GONE', gapMessage(topic, group));
       if (row !== undefined) return [row, askedAt];
       await calls.read(waiting, {
         consistency: 'session',
@@ -135,7 +153,7 @@ function keep<T>(
   let isSettled = false;
   function leave(): void {
     if (gone.signal.aborted) return;
-    gone.abort(new client.QuorliteError('LOCK_LOST', `event ${id} is not this member's any more`));
+    gone.abort(new client.QuorliteError('LOCK_LOST', `this consumer no longer holds event ${id}`));
   }
   function settle(operation: ModuleOperation, ...rest: number[]): ReturnType<ModuleCalls['write']> {
     isSettled = true;

@@ -28,3 +28,9 @@ export const UNGROUP: ModuleOperation = {
 
 /** All of them. */
 export const GROUP_OPERATIONS: readonly ModuleOperation[] = [TAKE, DEFER, WORK, GROUPS, UNGROUP];
+
+/** The message for the gap row of `TAKE`. The row's own text is part of a replicated result, so it cannot be reworded. */
+export function gapMessage(topic: string, group: string): string {
+  const name = JSON.stringify(`${topic}/${group}`);
+  return `events expired before consumer group ${name} handled them; the group continues with the retained events`;
+}

@@ -13,18 +13,21 @@ import { type Changed, change } from '../change.ts';
 import { DEFAULT_TTL_MS } from '../lease.ts';
 import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
 import { eventJson } from './events.ts';
-import { DEFER, GROUPS, TAKE, UNGROUP, WORK } from './group-operations.ts';
+import { DEFER, GROUPS, gapMessage, TAKE, UNGROUP, WORK } from './group-operations.ts';
 import { ACK, type TopicReceipt } from './operations.ts';
 
 const PATH = '/v1/topics/:topic/groups/:group';
 
-const receipt = text('what came with the event');
-const ttlMs = integer('how long no other member gets it, milliseconds; 10,000 if absent', 1);
-const delayMs = integer('when a member gets it again, milliseconds; 0 if absent', 0);
+const receipt = text('Receipt that was delivered with the event');
+const ttlMs = integer(
+  'Lease duration in milliseconds; no other consumer receives the event meanwhile. Default: 10,000',
+  1,
+);
+const delayMs = integer('Delay before redelivery in milliseconds. Default: 0', 0);
 
 /** A receipt among the statements of a transaction. */
 export const receiptPart: Shape<TopicReceipt> = object<TopicReceipt>(
-  { topic: text('its name'), group: text('its name'), receipt },
+  { topic: text('Topic name'), group: text('Consumer group name'), receipt },
   ['topic', 'group', 'receipt'],
 );
 
@@ -38,9 +41,11 @@ interface TakeBody {
 const takeBody: Shape<TakeBody> = object<TakeBody>(
   {
     ttlMs,
-    waitMs: integer('how long to wait for an event, milliseconds; 10,000 if absent', 0),
-    limit: integer('most events; 1 if absent', 1),
-    after: text('where the group begins if it is new; "0", all that is kept, if absent'),
+    waitMs: integer('Maximum wait for an event in milliseconds. Default: 10,000', 0),
+    limit: integer('Maximum number of events. Default: 1', 1),
+    after: text(
+      'Event id or log index after which a new group starts. Default: "0", all retained events',
+    ),
   },
   [],
 );
@@ -57,7 +62,9 @@ const CHANGE = { method: 'POST', access: 'write', keyed: true, answer: changedAn
 async function take(call: Call<TakeBody>): Promise<Answer> {
   const { ttlMs = DEFAULT_TTL_MS, waitMs, limit = null, after = null } = call.body;
   if (waitMs !== 0 && call.request.headers.has('idempotency-key')) {
-    throw badRequest('a take with an Idempotency-Key cannot wait: send waitMs 0, or no key');
+    throw badRequest(
+      'a take request with an Idempotency-Key cannot wait: set waitMs to 0 or omit the key',
+    );
   }
   // A wait is no longer than any other request.
   const until = call.api.monotonicMs() + timeoutOf(call, waitMs);
@@ -82,7 +89,8 @@ async function take(call: Call<TakeBody>): Promise<Answer> {
 /** Throws `INDEX_GONE`. */
 function answerEvents(call: Call<unknown>, { rows, index }: Changed): Answer {
   const events = rows.map(([id, value = null, attempt, receipt]) => {
-    if (id === null) throw new QuorliteError('INDEX_GONE', value as string);
+    if (id === null)
+      throw new QuorliteError('INDEX_GONE', gapMessage(call.path['topic']!, call.path['group']!));
     return `{"id":"${id}","value":${eventJson(value)},"attempt":${attempt},"receipt":"${receipt}"}`;
   });
   return answerAt(call, `"events":[${events}]`, index);
@@ -126,22 +134,22 @@ export const groupRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/groups',
-    summary: 'Groups of topics, by topic/group, and what they have left to do',
+    summary: 'List consumer groups and their backlogs, ordered by topic/group',
     access: 'read',
-    query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'how long to wait, milliseconds' },
+    query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
     answer: listAnswer('GroupsAnswer', 'groups', {
       topic: { type: 'string' },
       group: { type: 'string' },
-      waiting: { type: 'integer', description: 'events that wait for a member' },
-      taken: { type: 'integer', description: 'events that members have in hand' },
-      gaps: { type: 'integer', description: 'how often events went unhandled' },
+      waiting: { type: 'integer', description: 'Events waiting for a consumer' },
+      taken: { type: 'integer', description: 'Events delivered but not yet acknowledged' },
+      gaps: { type: 'integer', description: 'Number of times that unhandled events expired' },
     }),
     handle: list,
   }),
   route<TakeBody>({
     method: 'POST',
     path: `${PATH}/take`,
-    summary: 'Wait for events that no other member of the group has',
+    summary: 'Receive and lease the next events of a consumer group, waiting if there are none',
     access: 'write',
     body: takeBody,
     keyed: true,
@@ -156,21 +164,22 @@ export const groupRoutes: readonly AnyRoute[] = [
   route<{ receipt: string }>({
     ...CHANGE,
     path: `${PATH}/ack`,
-    summary: 'Say that an event is handled',
+    summary: 'Acknowledge an event',
     body: object({ receipt }, ['receipt']),
     handle: (call) => settle(call, ACK, call.body.receipt),
   }),
   route<{ receipt: string; ttlMs?: number }>({
     ...CHANGE,
     path: `${PATH}/renew`,
-    summary: 'Keep an event for longer; LOCK_LOST when another member has got it',
+    summary:
+      'Renew the lease of an event; fails with LOCK_LOST if another consumer has received it',
     body: object({ receipt, ttlMs }, ['receipt']),
     handle: (call) => settle(call, DEFER, call.body.receipt, call.body.ttlMs ?? DEFAULT_TTL_MS),
   }),
   route<{ receipt: string; delayMs?: number }>({
     ...CHANGE,
     path: `${PATH}/retry`,
-    summary: 'Give an event back to its group',
+    summary: 'Release an event for redelivery',
     body: object({ receipt, delayMs }, ['receipt']),
     handle: (call) => settle(call, DEFER, call.body.receipt, call.body.delayMs ?? 0, 1),
   }),
@@ -178,7 +187,7 @@ export const groupRoutes: readonly AnyRoute[] = [
     ...CHANGE,
     method: 'DELETE',
     path: PATH,
-    summary: 'Forget a group and where it was',
+    summary: 'Delete a consumer group and its position',
     handle: (call) => settle(call, UNGROUP),
   }),
 ];

@@ -19,11 +19,11 @@ import { LIST_QUERY, listAnswer, readList } from '../list-query.ts';
 import { streamEvents } from './events.ts';
 import { LIST, PUBLISH, type TopicNotice } from './operations.ts';
 
-const TIMEOUT = { timeoutMs: 'how long to wait, milliseconds' };
+const TIMEOUT = { timeoutMs: 'Request timeout in milliseconds' };
 
 /** An event among the statements of a transaction. */
 export const topicPart: Shape<TopicNotice> = object<TopicNotice>(
-  { topic: text('its name', 1, 512), notify: valueJson },
+  { topic: text('Topic name', 1, 512), notify: valueJson },
   ['topic', 'notify'],
 );
 
@@ -35,9 +35,9 @@ const publishAnswer = described('PublishAnswer', {
 
 const ENTRY = {
   topic: { type: 'string' },
-  events: { type: 'integer', description: 'how many are kept' },
-  oldest: { type: 'integer', description: 'index of the oldest one that is kept' },
-  newest: { type: 'integer', description: 'index of the newest one' },
+  events: { type: 'integer', description: 'Number of retained events' },
+  oldest: { type: 'integer', description: 'Log index of the oldest retained event' },
+  newest: { type: 'integer', description: 'Log index of the newest event' },
 } as const;
 
 async function publish(call: Call): Promise<Answer> {
@@ -65,7 +65,7 @@ export const topicRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/topics',
-    summary: 'Topics that have events, by their names',
+    summary: 'List topics with retained events, ordered by name',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT },
     answer: listAnswer('TopicsAnswer', 'topics', ENTRY),
@@ -74,7 +74,7 @@ export const topicRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',
     path: '/v1/topics/:topic',
-    summary: 'Publish the body to a topic: JSON or bytes by its content type',
+    summary: 'Publish the request body to a topic (JSON or bytes, by content type)',
     access: 'write',
     takes: ['application/json', 'application/octet-stream'],
     query: TIMEOUT,
@@ -85,11 +85,11 @@ export const topicRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/topics/:topic/events',
-    summary: 'Events of a topic as Server-Sent Events, from now on or behind a position',
+    summary: 'Subscribe to a topic as Server-Sent Events',
     access: 'read',
     query: {
       after:
-        'id of the last event that was handled, or an index of the log; 0 for all that is kept',
+        'Event id or log index to resume after; 0 for all retained events. Default: only new events',
     },
     answer: EVENT_STREAM,
     handle: streamEvents,

@@ -3,34 +3,47 @@ import { latePart } from '../../client/at-hand.ts';
 import type { CallOptions } from '../../client/contract.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 
-/** Where changes are sent, and which. */
+/** The configuration of a webhook. */
 export interface WebhookTarget {
+  /** The `http` or `https` URL that receives the changes. It must not contain a user name or password. */
   readonly url: string;
-  /** Signs each request: 16 characters or more, or `whsec_` and bytes in base64. It is never shown again. */
+  /**
+   * The secret that signs each request: `whsec_` followed by a base64 key of at least 18 bytes, or any other string of
+   * at least 16 characters. The cluster never returns it.
+   */
   readonly secret: string;
-  /** Absent: all. */
+  /** The tables whose changes are sent. Default: all tables. */
   readonly tables?: readonly string[] | undefined;
-  /** The `id` of an event or an index of the log, 0 for all that is kept. Absent: a new webhook begins now, another stays where it is. */
+  /**
+   * The event `id` or log index to resume after, or 0 for all retained changes. By default, a new webhook sends only
+   * new changes and an existing webhook keeps its position.
+   */
   readonly after?: string | number | undefined;
 }
 
-/** A webhook in a list. */
+/** A webhook and its delivery status, as listed by `Webhooks.list`. */
 export interface WebhookEntry {
+  /** The webhook name. */
   readonly name: string;
-  /** Scheme, host and port of its URL. */
+  /** The scheme, host and port of the URL. */
   readonly origin: string;
+  /** The tables whose changes are sent, or null for all tables. */
   readonly tables: readonly string[] | null;
-  /** Its receiver has taken everything up to here. */
+  /** The feed position up to which the receiver has accepted all events. */
   readonly after: string;
-  /** Attempts that failed since the last success, and why the last one did. */
+  /** The number of failed attempts since the last success. */
   readonly failures: number;
+  /** The reason for the last failure, or null. */
   readonly error: string | null;
 }
 
-/** The change feed for receivers that hold no connection: the leader posts it to them, in order and at least once. */
+/**
+ * Webhook management, available as `db.webhooks`. The leader posts the change feed to each webhook in order and at
+ * least once. All methods require the `admin` right.
+ */
 export interface Webhooks {
   /**
-   * Makes a webhook, or changes the one with this name.
+   * Creates a webhook, or updates the webhook with this name. Returns the log index of the change.
    *
    * @example
    * await db.webhooks.set('search', { url: 'https://search.example/hook', secret, tables: ['products'] });
@@ -40,9 +53,9 @@ export interface Webhooks {
     target: WebhookTarget,
     options?: CallOptions,
   ): Promise<{ readonly index: number }>;
-  /** False when there was none. */
+  /** Deletes a webhook. Returns false if it does not exist. */
   delete(name: string, options?: CallOptions): Promise<boolean>;
-  /** All of them, by their names. */
+  /** Lists all webhooks, ordered by name. */
   list(options?: CallOptions): Promise<WebhookEntry[]>;
 }
 

@@ -12,14 +12,14 @@ const FIELDS = ['name', 'origin', 'tables', 'after', 'failures', 'error'] as con
 /** `.webhook`. */
 export const webhookCommand: DotCommand = {
   usage: USAGE,
-  help: 'post changes to a URL; .webhook NAME delete ends that',
+  help: 'Create or update a webhook; .webhook NAME delete removes it',
   async run({ client, timeoutMs, output }, [name = '', url = '', file, ...words], signal) {
     const limits = { signal, timeoutMs };
     if (file !== undefined) {
       const target = { ...tablesAndOptions(words, ['after'], USAGE), url, secret: secretIn(file) };
       output.line(String((await client.webhooks.set(name, target, limits)).index));
     } else if (url === 'delete') output.line(String(await client.webhooks.delete(name, limits)));
-    else throw new UsageError(USAGE, '.webhook NAME delete removes one');
+    else throw new UsageError(USAGE, 'to delete a webhook, use .webhook NAME delete');
     return undefined;
   },
 };
@@ -27,7 +27,7 @@ export const webhookCommand: DotCommand = {
 /** `.webhooks`. */
 export const webhooksCommand: DotCommand = {
   usage: '.webhooks',
-  help: 'webhooks, and how far each has come',
+  help: 'List webhooks and their delivery status',
   async run({ client, settings, timeoutMs, output }, _words, signal) {
     const rows = (await client.webhooks.list({ signal, timeoutMs })).map((entry) =>
       FIELDS.map((name) => (name === 'tables' ? (entry.tables?.join() ?? null) : entry[name])),
@@ -43,6 +43,9 @@ function secretIn(file: string): string {
     return readTextFile(file, 'BAD_REQUEST').trim();
   } catch {
     // Its name is not repeated: it may be the secret itself.
-    throw new UsageError('SECRET_FILE cannot be read', 'name a file that holds the secret');
+    throw new UsageError(
+      'SECRET_FILE cannot be read',
+      'pass the path of a file that contains the secret',
+    );
   }
 }

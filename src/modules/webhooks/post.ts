@@ -51,7 +51,7 @@ export async function post(
     response.body?.cancel().catch(() => {});
     return response.ok ? null : `status ${response.status}`;
   } catch (error) {
-    if (request.signal.aborted) return `no answer within ${ANSWER_MS} ms`;
+    if (request.signal.aborted) return `no response within ${ANSWER_MS} ms`;
     const { code } = ((error as Error).cause ?? error) as { code?: unknown };
     return typeof code === 'string' ? `no connection: ${code.slice(0, 60)}` : 'no connection';
   } finally {

@@ -13,9 +13,9 @@ import type { WebhookTarget } from './client.ts';
 import { targetParams } from './late.ts';
 import { DELETE, LIST, SET } from './operations.ts';
 
-const query = { timeoutMs: 'how long to wait, milliseconds' };
-const id = text('id of an event');
-const index = integer('index of the log; 0 for all that is kept');
+const query = { timeoutMs: 'Request timeout in milliseconds' };
+const id = text('Event id to resume after');
+const index = integer('Log index to resume after; 0 for all retained changes');
 
 const position: Shape<string | number> = {
   schema: { anyOf: [id.schema, index.schema] },
@@ -24,9 +24,9 @@ const position: Shape<string | number> = {
 
 const target = object<WebhookTarget>(
   {
-    url: text('where changes are posted'),
-    secret: text('signs each request; never shown again'),
-    tables: list(text('a name'), 'all unless given', 1),
+    url: text('URL that receives the changes'),
+    secret: text('Secret that signs each request; never returned'),
+    tables: list(text('Table name'), 'Tables to send. Default: all tables', 1),
     after: position,
   },
   ['url', 'secret'],
@@ -42,8 +42,11 @@ const ENTRY = {
   name: { type: 'string' },
   origin: { type: 'string' },
   tables: { type: ['array', 'null'], items: { type: 'string' } },
-  after: { type: 'string', description: 'its receiver has taken everything up to here' },
-  failures: { type: 'integer', description: 'since the last success' },
+  after: {
+    type: 'string',
+    description: 'Position up to which the receiver has accepted all events',
+  },
+  failures: { type: 'integer', description: 'Failed attempts since the last success' },
   error: { type: ['string', 'null'] },
 } as const;
 
@@ -74,7 +77,7 @@ export const webhookRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/webhooks',
-    summary: 'Webhooks, and how far each has come',
+    summary: 'List webhooks and their delivery status',
     access: 'admin',
     query,
     answer: listAnswer('WebhooksAnswer', 'webhooks', ENTRY),
@@ -83,14 +86,14 @@ export const webhookRoutes: readonly AnyRoute[] = [
   route({
     ...ONE,
     method: 'PUT',
-    summary: 'Have the change feed posted to a URL',
+    summary: 'Create or update a webhook that posts the change feed to a URL',
     body: target,
     handle: (call) => run(call, SET, targetParams(call.path['name']!, call.body)),
   }),
   route({
     ...ONE,
     method: 'DELETE',
-    summary: 'Remove a webhook',
+    summary: 'Delete a webhook',
     handle: (call) => run(call, DELETE, [call.path['name']!]),
   }),
 ];

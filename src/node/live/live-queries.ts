@@ -96,7 +96,7 @@ export class LiveQueries implements LiveHost {
     const limits = { maxRows, maxBytes, timeoutMs, client: CLIENT };
     gate.live.runs++;
     return gate.query({ ...query, ...limits, consistency: 'stale' }, (error, result) => {
-      const hint = 'a live query is kept in memory: use LIMIT, or select fewer columns';
+      const hint = 'live query results are held in memory: use LIMIT, or select fewer columns';
       done(error?.code === 'RESULT_TOO_LARGE' ? amendError(error, { hint }) : error, result);
     });
   }
@@ -196,7 +196,7 @@ export class LiveQueries implements LiveHost {
 }
 
 function full(): QuorliteError {
-  const what = `this node keeps ${NODE_QUERIES} different live queries in ${NODE_BYTES} bytes, and has no room for more`;
+  const what = `this node has reached its limit of ${NODE_QUERIES} distinct live queries or ${NODE_BYTES} bytes of results`;
   return new QuorliteError('OVERLOADED', what, {
     hint: 'select fewer rows, or spread clients over nodes and observers',
   });

@@ -78,7 +78,11 @@ export class LiveQuery {
     const timer = this.#host.platform.timers.after(isKnown ? waitMs : timeoutMs, () => {
       this.remove(follower);
       if (isKnown) this.#host.tell(follower, withHead(JSON.stringify({ version })), this.#index, 0);
-      else follower.done(new QuorliteError('TIMEOUT', 'the live query had no rows in time'), null);
+      else
+        follower.done(
+          new QuorliteError('TIMEOUT', 'timed out waiting for the result of the live query'),
+          null,
+        );
     });
     this.#followers.set(follower, timer);
     // A newcomer must not be told an old time.

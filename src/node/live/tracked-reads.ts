@@ -94,10 +94,12 @@ function argumentsOf({ sql: name, params }: QueryRequest): [string, Uint8Array, 
   const [sql, encoded, version, waitMs = 0]: readonly unknown[] = Array.isArray(params)
     ? params
     : [];
-  if (name !== LIVE && name !== CACHED) throw badRequest(`there is no read ${name}`);
+  if (name !== LIVE && name !== CACHED) throw badRequest(`unknown read operation ${name}`);
   const areTexts = typeof sql === 'string' && typeof version === 'string';
   if (areTexts && encoded instanceof Uint8Array && typeof waitMs === 'number' && waitMs >= 0) {
     return [sql, encoded, version, waitMs];
   }
-  throw badRequest(`${name} takes SQL, encoded parameters, a version and milliseconds to wait`);
+  throw badRequest(
+    `${name} requires SQL, encoded parameters, a version and a wait time in milliseconds`,
+  );
 }

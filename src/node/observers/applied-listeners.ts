@@ -74,7 +74,7 @@ export class AppliedListeners {
     try {
       await run(change);
     } catch (error) {
-      this.#host.logger.error('a listener of onApplied failed', { reason: String(error) });
+      this.#host.logger.error('onApplied listener failed', { reason: String(error) });
     }
   }
 }

@@ -11,7 +11,10 @@ export function askedTables(
   if (typeof listener === 'function' && (isList || tables === null)) {
     return tables?.map((name) => name.toLowerCase()) ?? null;
   }
-  throw new QuorliteError('BAD_REQUEST', 'onApplied takes a function and a list of tables');
+  throw new QuorliteError(
+    'BAD_REQUEST',
+    'onApplied requires a function and, optionally, an array of table names',
+  );
 }
 
 /** `onApplied` of a service, for people. */

@@ -122,7 +122,7 @@ export class NodeFeed implements FeedSource {
     const state = this.#state;
     const { replica, failure } = this.#node;
     if (state.freeze === undefined || failure !== null || replica.stopped || replica.installing) {
-      throw new QuorliteError('NOT_READY', 'this node cannot give its state away now');
+      throw new QuorliteError('NOT_READY', 'this node cannot send a snapshot right now');
     }
     if (state.awaited) throw state.awaited;
     return state.freeze(OBSERVED_SECTIONS);

@@ -54,7 +54,7 @@ export class VolatileCaches implements VolatilePart {
   }
 
   get waiting(): string {
-    return this.#arrivesBy > 0 ? 'it takes over the volatile caches' : '';
+    return this.#arrivesBy > 0 ? 'waiting for a replica of the volatile caches' : '';
   }
 
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
@@ -64,7 +64,7 @@ export class VolatileCaches implements VolatilePart {
     // Every node keeps a slot for each sequence in between.
     const least = header === this.#session ? WINDOW : SETTINGS.sessionWindow.default;
     if (open >= least && open >= this.#node.replica.stateMachine.settings()['sessionWindow']!) {
-      throw new QuorliteError('OVERLOADED', 'too many writes to volatile caches are unanswered');
+      throw new QuorliteError('OVERLOADED', 'too many pending writes to volatile caches');
     }
     const write = proposals.submit(request, header, (outcome) => {
       done(outcome.ok ? { ok: true, index: 0, result: outcome.result } : { ...outcome, index: 0 });
@@ -72,7 +72,7 @@ export class VolatileCaches implements VolatilePart {
     return () =>
       proposals.abandon(
         write,
-        (outcome) => new QuorliteError('ABORTED', 'the caller gave up', { outcome }),
+        (outcome) => new QuorliteError('ABORTED', 'the caller aborted the request', { outcome }),
       );
   }
 
@@ -93,7 +93,7 @@ export class VolatileCaches implements VolatilePart {
     let stop: (() => void) | undefined;
     if (atOnce) stop = this.#read(request, answer);
     else if (replica.reads.pending >= this.#node.options.limits.maxPendingReads) {
-      throw overloaded('too many reads wait on this node', 'maxPendingReads');
+      throw overloaded('too many reads are waiting on this node', 'maxPendingReads');
     } else {
       replica.wake();
       stop = replica.reads.add(replica.clock.now() + request.timeoutMs, (refused) => {

@@ -130,7 +130,7 @@ export class VolatileGroup {
     this.#ceiling = epoch[2];
     if (epoch[0] === this.links.epoch) return;
     const lost = this.replica.machine.store.entries;
-    options.logger[lost > 0 ? 'warn' : 'info']('epoch of volatile caches', {
+    options.logger[lost > 0 ? 'warn' : 'info']('volatile caches started a new, empty epoch', {
       epoch: epoch[0],
       lost,
     });
