@@ -87,7 +87,7 @@ export function sayWhoServed(api: ApiContext, headers: Headers): void {
 
 /** How long the caller is willing to wait. */
 export const timeoutShape: Shape<number> = integer(
-  'how long to wait for the answer, milliseconds',
+  'Request timeout in milliseconds',
   1,
   NODE_LIMITS.maxRequestTimeoutMs.max,
 );
@@ -117,8 +117,8 @@ export function digits(value: string | undefined): number | string {
 
 /** `index` and `history` in a schema of answers. */
 export const POSITION_SCHEMA: JsonSchema = {
-  index: { type: 'integer', description: 'index of the log entry' },
-  history: { type: 'string', description: 'id of the cluster that the index belongs to' },
+  index: { type: 'integer', description: 'Log index that the response reflects' },
+  history: { type: 'string', description: 'ID of the cluster that the index belongs to' },
 };
 
 /**
@@ -141,7 +141,9 @@ export function untilDone<T>(
     function aborted(): void {
       if (!settle()) return;
       giveUp();
-      reject(new QuorliteError('ABORTED', 'the caller hung up', { outcome: call.outcome }));
+      reject(
+        new QuorliteError('ABORTED', 'the client closed the connection', { outcome: call.outcome }),
+      );
     }
     const giveUp = start(
       (value) => {

@@ -363,7 +363,7 @@ describe('health, metrics, page', () => {
         '# HELP b b',
         '# TYPE b counter',
         'b +Inf',
-        '# HELP quorlite_http_requests_total HTTP requests answered, by route and status.',
+        '# HELP quorlite_http_requests_total Completed HTTP requests, by route and status.',
         '# TYPE quorlite_http_requests_total counter',
         'quorlite_http_requests_total{method="GET",route="/v1/cluster",status="200"} 1',
         'quorlite_http_requests_total{method="GET",route="unmatched",status="404"} 1',

@@ -225,15 +225,13 @@ function refuse(method: string, methods: readonly string[], mounted: string): Re
     const hint =
       mounted === ''
         ? undefined
-        : `a node that is mounted below ${mounted} is told by advertise, a URL with that path; or strip it, as app.mount does`;
-    return problemResponse(
-      new QuorliteError('NOT_FOUND', 'there is nothing at this path', { hint }),
-    );
+        : `to mount a node under ${mounted}, include that path in advertise, or strip it from requests as app.mount does`;
+    return problemResponse(new QuorliteError('NOT_FOUND', 'no such path', { hint }));
   }
   const allow = methods.join(', ');
   const error = new QuorliteError(
     'BAD_REQUEST',
-    `${method} is not a method of this path: ${allow}`,
+    `${method} is not allowed for this path; allowed methods: ${allow}`,
   );
   return problemResponse(error, { status: 405, headers: { allow } });
 }

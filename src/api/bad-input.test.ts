@@ -27,12 +27,12 @@ describe('bodies', () => {
   test.each([
     ['/v1/execute', {}, 'sql is missing'],
     ['/v1/execute', { sql: '' }, 'sql must not be empty'],
-    ['/v1/execute', { sql: 5 }, 'sql must be a text, not a number'],
+    ['/v1/execute', { sql: 5 }, 'sql must be a string, not a number'],
     ['/v1/execute', { sql: 'x', parmas: [] }, 'unknown field "parmas"; did you mean params?'],
     ['/v1/execute', { sql: 'x', zzzzzzzz: 1 }, 'unknown field "zzzzzzzz"; known: sql, params'],
     ['/v1/execute', { sql: 'x', slow: 'yes' }, 'slow must be true or false'],
     ['/v1/execute', { sql: 'x', params: null }, 'params must be an array or an object, not null'],
-    ['/v1/execute', { sql: 'x', timeoutMs: 0 }, 'timeoutMs must be a whole number'],
+    ['/v1/execute', { sql: 'x', timeoutMs: 0 }, 'timeoutMs must be an integer'],
     ['/v1/execute', { sql: 'x', timeoutMs: 600_001 }, 'timeoutMs must be at most 600000'],
     ['/v1/execute', [], 'the body must be an object, not an array'],
     ['/v1/execute', null, 'the body must be an object, not null'],
@@ -41,7 +41,7 @@ describe('bodies', () => {
     ['/v1/query', { sql: 'x', consistency: { maxLag: 5 } }, 'did you mean maxLagMs?'],
     ['/v1/query', { sql: 'x', consistency: {} }, 'consistency.maxLagMs is missing'],
     ['/v1/query', { sql: 'x', consistency: 5 }, 'consistency must be "linearizable"'],
-    ['/v1/query', { sql: 'x', minIndex: 1.5 }, 'minIndex must be a whole number'],
+    ['/v1/query', { sql: 'x', minIndex: 1.5 }, 'minIndex must be an integer'],
     ['/v1/query', { sql: 'x', format: 'csv' }, 'format must be one of "arrays", "objects"'],
     ['/v1/query', { sql: 'x', params: [[1]] }, 'params[0] must be a number'],
     ['/v1/txn', { statements: [] }, 'statements must have at least 1'],
@@ -53,12 +53,12 @@ describe('bodies', () => {
     ['/v1/batch', { sql: 'x', atomic: 1 }, 'atomic must be true or false'],
     ['/v1/migrate', { migrations: [{ id: 0, name: 'a', sql: '' }] }, 'migrations[0].id must be'],
     ['/v1/migrate', { migrations: [{ id: 1, name: 'a' }] }, 'migrations[0].sql is missing'],
-    ['/v1/cluster/members', { id: 4, url: 'ftp://x' }, 'url is no URL of a node'],
+    ['/v1/cluster/members', { id: 4, url: 'ftp://x' }, 'url is not a valid node URL'],
     ['/v1/cluster/members', { id: 4, url: 'http://u:p@x' }, 'must not carry a user'],
-    ['/v1/cluster/transfer', { to: '2' }, 'to must be a whole number'],
+    ['/v1/cluster/transfer', { to: '2' }, 'to must be an integer'],
     ['/v1/snapshot', { a: 1 }, 'unknown field "a"'],
     ['/v1/execute', '{"sql":', 'the body is not JSON'],
-    ['/v1/execute', '', 'a JSON body is needed'],
+    ['/v1/execute', '', 'a JSON body is required'],
     ['/v1/execute', '['.repeat(900), 'nests deeper than 32 levels'],
   ])('%s %j', async (path, body, detail) => {
     const response = await app.request(path, post(body));
@@ -68,8 +68,8 @@ describe('bodies', () => {
 
   test.each([
     [{ keyz: 5 }, 'did you mean keys?'],
-    [{ keys: 1 }, 'keys must be a whole number from 16'],
-    [{}, 'names no setting'],
+    [{ keys: 1 }, 'keys must be an integer from 16'],
+    [{}, 'at least one setting'],
   ])('settings %j', async (body, detail) => {
     const response = await app.request('/v1/settings', { ...post(body), method: 'PATCH' });
     await refused(response, 'BAD_REQUEST', detail);
@@ -117,7 +117,7 @@ describe('sizes', () => {
     const answer = app.request('/v1/execute', first.init);
     const second = await app.request('/v1/execute', slowBody().init);
     expect(second.status).toBe(503);
-    await refused(second, 'OVERLOADED', 'request bodies of 1500 bytes');
+    await refused(second, 'OVERLOADED', 'request bodies exceed 1500 bytes');
     first.finish();
     expect((await answer).status).toBe(200);
     const third = slowBody();
@@ -150,14 +150,14 @@ describe('media types', () => {
       const init = { method, headers: { 'content-type': type }, body: '{"sql":"x"}' };
       const response = await app.request(path, init);
       expect([path, response.status]).toEqual([path, 400]);
-      await refused(response, 'BAD_REQUEST', 'is refused everywhere');
+      await refused(response, 'BAD_REQUEST', 'is not supported');
     }
   });
 
   test.each([
     ['application/octet-stream', 'must be application/json, not application/octet-stream'],
     ['application/jsonp', 'must be application/json'],
-    ['application/json; charset=latin1', 'read as UTF-8 only'],
+    ['application/json; charset=latin1', 'must be UTF-8'],
   ])('%s', async (type, detail) => {
     const init = post({ sql: 'x' }, { 'content-type': type });
     await refused(await app.request('/v1/execute', init), 'BAD_REQUEST', detail);
@@ -168,7 +168,7 @@ describe('media types', () => {
     const none = await app.request('/v1/execute', { method: 'POST', body });
     await refused(none, 'BAD_REQUEST', 'must be application/json, not none');
     const zipped = post({ sql: 'x' }, { 'content-encoding': 'gzip' });
-    await refused(await app.request('/v1/execute', zipped), 'BAD_REQUEST', 'encoded body');
+    await refused(await app.request('/v1/execute', zipped), 'BAD_REQUEST', 'content-encoding');
   });
 
   test('JSON with a charset is JSON', async () => {

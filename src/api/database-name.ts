@@ -16,7 +16,7 @@ export function requireMain(name: string): void {
   // libSQL's clients put their path in the place of whatever follows the last slash.
   const why = /^v\d/.test(name)
     ? `end the URL with a slash: ${MAIN_PATH}/`
-    : `this cluster has one, named "${MAIN}"`;
+    : `this cluster has one database, named "${MAIN}"`;
   const message = `there is no database ${JSON.stringify(name.slice(0, MAX_ECHO))}`;
   throw new QuorliteError('NOT_FOUND', message, { hint: why });
 }

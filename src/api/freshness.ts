@@ -6,9 +6,9 @@ import type { Call } from './context.ts';
 import { integer, isObject, object, oneOf, refuse, type Shape, text } from './shape.ts';
 
 const LEVELS = ['linearizable', 'session', 'stale'] as const;
-const level = oneOf('how fresh the rows must be', LEVELS);
+const level = oneOf('Read consistency level', LEVELS);
 const lagBound = object<{ readonly maxLagMs: number }>(
-  { maxLagMs: integer('most milliseconds behind the leader') },
+  { maxLagMs: integer('Maximum replication lag in milliseconds') },
   ['maxLagMs'],
 );
 
@@ -26,7 +26,7 @@ export const consistencyShape: Shape<Consistency> = {
   },
 };
 
-const indexShape = integer('not before this index is applied here');
+const indexShape = integer('Wait until this node has applied this log index');
 
 /** What an export may be asked for: `call` frames bring it as JSON. */
 export const freshnessShape: Shape<Partial<Omit<ExportRequest, 'timeoutMs' | 'client'>>> = object<
@@ -35,16 +35,16 @@ export const freshnessShape: Shape<Partial<Omit<ExportRequest, 'timeoutMs' | 'cl
   {
     consistency: consistencyShape,
     minIndex: indexShape,
-    history: text('the cluster that minIndex belongs to', 0, 64),
+    history: text('ID of the cluster that minIndex belongs to', 0, 64),
   },
   [],
 );
 
 /** Parameters behind `?` that say the same. */
 export const FRESHNESS_QUERY: { readonly [name: string]: string } = {
-  consistency: 'linearizable (default), session or stale',
-  maxLagMs: 'instead of consistency: most milliseconds behind the leader',
-  minIndex: 'not before this index is applied here',
+  consistency: 'Read consistency level: linearizable (default), session or stale',
+  maxLagMs: 'Maximum replication lag in milliseconds. Cannot be combined with consistency',
+  minIndex: 'Wait until this node has applied this log index',
 };
 
 /** What stands behind `?`, filled in. Throws `BAD_REQUEST`. */
@@ -55,7 +55,7 @@ export function freshnessQuery({
   const maxLag = query?.get('maxLagMs') ?? null;
   const minIndex = query?.get('minIndex') ?? null;
   if (named !== null && maxLag !== null)
-    throw refuse(['maxLagMs'], 'stands instead of consistency');
+    throw refuse(['maxLagMs'], 'cannot be combined with consistency');
   let consistency: Consistency = 'linearizable';
   if (named !== null) consistency = level.read(named, ['consistency']);
   if (maxLag !== null) consistency = lagBound.read({ maxLagMs: digits(maxLag) }, []);

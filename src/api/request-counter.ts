@@ -25,7 +25,7 @@ export function createRequestCounter(): RequestCounter {
         samples.push({
           name: 'quorlite_http_requests_total',
           type: 'counter',
-          help: 'HTTP requests answered, by route and status.',
+          help: 'Completed HTTP requests, by route and status.',
           value,
           labels: { method, route: path, status: String(status) },
         });

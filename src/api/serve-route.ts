@@ -185,7 +185,7 @@ function readQuery(route: AnyRoute, url: string): URLSearchParams {
 async function readBody(api: ApiContext, route: AnyRoute, request: ApiRequest): Promise<unknown> {
   const body = await api.bodies.json(request);
   if (body === undefined && !route.bodyOptional) {
-    throw new QuorliteError('BAD_REQUEST', 'a JSON body is needed');
+    throw new QuorliteError('BAD_REQUEST', 'a JSON body is required');
   }
   const shape = route.body!;
   if (body === undefined) return shape.read({}, []);
@@ -203,7 +203,7 @@ function explain(
   const error = asQuorliteError(thrown, call?.outcome ?? 'not-applied');
   if (error !== thrown) {
     const stack = thrown instanceof Error ? thrown.stack : undefined;
-    const event = thrown instanceof AssertionError ? 'invariant broken' : 'request failed';
+    const event = thrown instanceof AssertionError ? 'invariant violated' : 'request failed';
     api.logger.error(event, { route: `${route.method} ${route.path}`, stack });
   }
   return error;

@@ -64,7 +64,7 @@ export function kindOf(value: unknown): string {
   if (Array.isArray(value)) return 'an array';
   if (typeof value === 'bigint' || value instanceof WholeReal) return 'a number';
   if (typeof value === 'object') return 'an object';
-  return typeof value === 'string' ? 'a text' : `a ${typeof value}`;
+  return typeof value === 'string' ? 'a string' : `a ${typeof value}`;
 }
 
 /** Whether a parsed JSON value is an object, not an array and not null. */
@@ -83,7 +83,7 @@ export function text(help: string, min: number = 0, max: number = Infinity): Sha
       ...(max < Infinity && { maxLength: max }),
     },
     read(value, path) {
-      if (typeof value !== 'string') throw refuse(path, `must be a text, not ${kindOf(value)}`);
+      if (typeof value !== 'string') throw refuse(path, `must be a string, not ${kindOf(value)}`);
       if (value.length < min) throw refuse(path, 'must not be empty');
       if (value.length > max) throw refuse(path, `must have at most ${max} characters`);
       return value;
@@ -116,7 +116,7 @@ export function integer(
       const value = given instanceof WholeReal ? given.$real : given;
       if (!Number.isSafeInteger(value) || (value as number) < min || (value as number) > max) {
         const shown = ['number', 'bigint'].includes(typeof value) ? String(value) : kindOf(value);
-        throw refuse(path, `must be a whole number from ${min} to ${max}, not ${shown}`);
+        throw refuse(path, `must be an integer from ${min} to ${max}, not ${shown}`);
       }
       return value as number;
     },

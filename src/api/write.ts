@@ -43,9 +43,13 @@ export async function write<T extends OperationResult['type']>(
     },
   );
   if (result.type !== type) {
-    throw new QuorliteError('CORRUPT', `the node answered ${result.type} to ${operation.op}`, {
-      outcome: 'applied',
-    });
+    throw new QuorliteError(
+      'CORRUPT',
+      `unexpected result type ${result.type} for ${operation.op}`,
+      {
+        outcome: 'applied',
+      },
+    );
   }
   return { index, result: result as OperationResult & { readonly type: T } };
 }

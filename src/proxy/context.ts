@@ -21,8 +21,8 @@ export interface ProxyContext {
 
 /** Anybody may read it, so it names no address. */
 export function clusterAway(outcome: Outcome = 'not-applied'): QuorliteError {
-  return new QuorliteError('NO_QUORUM', 'the proxy reaches no node that can serve', {
+  return new QuorliteError('NO_QUORUM', 'the proxy cannot reach a ready node', {
     outcome,
-    hint: 'its log says what is wrong with each node',
+    hint: 'see the proxy log for the state of each node',
   });
 }

@@ -23,7 +23,7 @@ const AMBIGUOUS_PATH = /^[^/]|^[^?]*([\\#]|\/(\.|%2e){1,2}([/?]|$))/i;
 export function serveHttp(context: ProxyContext, logger: Logger): RequestListener {
   return (request, response) => {
     if (AMBIGUOUS_PATH.test(request.url!)) {
-      const rule = 'the path must begin with / and hold no \\, #, /./ or /../';
+      const rule = 'the path must begin with / and must not contain \\, #, /./ or /../';
       refuse(response, new QuorliteError('BAD_REQUEST', rule));
       return;
     }

@@ -23,7 +23,7 @@ export function listenForScrapes(address: HostPort, context: ProxyContext): Prom
     NO_UPGRADES,
     () => (request, response) => {
       if (pathOf(request) !== '/metrics') {
-        refuse(response, new QuorliteError('NOT_FOUND', 'this port serves /metrics alone'));
+        refuse(response, new QuorliteError('NOT_FOUND', 'this port serves only /metrics'));
         return;
       }
       const text = metricsText([...context.traffic.samples(), ...poolSamples(context)]);
@@ -40,19 +40,19 @@ function poolSamples({ pool }: ProxyContext): Metric[] {
   return [
     sample(
       'quorlite_proxy_leader',
-      'Number of the node that it follows, 0 for none.',
+      'ID of the leader that the proxy routes to, or 0 if there is none.',
       pool.leader?.id ?? 0,
     ),
     ...all.flatMap(({ node, labels }) => [
       sample(
         'quorlite_proxy_node_ready',
-        'Whether a node is ready and in reach.',
+        'Whether a node is ready and reachable.',
         Number(node.health === 'ready'),
         labels,
       ),
       sample(
         'quorlite_proxy_node_requests',
-        'Requests and WebSockets that are open to a node.',
+        'In-flight requests and open WebSockets to a node.',
         node.users.size,
         labels,
       ),

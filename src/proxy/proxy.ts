@@ -59,7 +59,7 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
     lasting: new Set(),
   };
   const onFull = (): void =>
-    logger.warn('clients are cut off: there are limits.maxConnections of them');
+    logger.warn('dropping client connections: limits.maxConnections reached');
   const server = await listenHttp(
     { ...listen, limits, onFull, tls: front },
     serveUpgrades(context, logger),

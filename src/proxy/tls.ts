@@ -30,7 +30,7 @@ export async function openProxyTls(
   const front =
     listenTls && (await openTls(listenTls, { logger, hosts: ['localhost', '127.0.0.1', '::1'] }));
   const fingerprint = front?.certificates.authority?.fingerprint;
-  if (fingerprint !== undefined) logger.info('TLS is on', { fingerprint });
+  if (fingerprint !== undefined) logger.info('TLS enabled', { fingerprint });
   if (tls === undefined) return { front };
   const back = await openTls(tls, { logger });
   return {
@@ -44,17 +44,17 @@ export async function openProxyTls(
 
 function check({ listenTls, tls, urls }: ProxyTls, asksCallers: boolean): void {
   if (listenTls !== undefined && !servesTls(listenTls)) {
-    throw invalid('--listen-tls has no certificate', 'give it cert=FILE,key=FILE');
+    throw invalid('--listen-tls has no certificate', 'add cert=FILE,key=FILE');
   }
   if (tls?.cert && !asksCallers) {
     throw invalid(
-      'every caller would reach the nodes under the certificate in --tls',
-      "for the proxy's own port write --listen-tls; for mutual TLS give that ca and clients, too",
+      'every client would be authenticated to the nodes by the certificate in --tls',
+      "use --listen-tls for the proxy's own port; for mutual TLS, also set ca and clients in --listen-tls",
     );
   }
   const plain = urls.find((url) => url.startsWith('http:'));
   if (tls !== undefined && !tls.allowPlain && plain !== undefined) {
-    throw invalid(`--tls is set, but ${plain} is not encrypted`, 'write https://');
+    throw invalid(`--tls is set, but ${plain} is not encrypted`, 'use an https:// URL');
   }
 }
 

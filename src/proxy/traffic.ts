@@ -20,21 +20,16 @@ export class Traffic {
   samples(): Metric[] {
     return [
       ...Array.from(this.#answers, ([status, count]) =>
-        sample(
-          'quorlite_proxy_requests_total',
-          'HTTP requests for the cluster, by status.',
-          count,
-          {
-            status: String(status),
-          },
-        ),
+        sample('quorlite_proxy_requests_total', 'Proxied HTTP requests, by status.', count, {
+          status: String(status),
+        }),
       ),
       ...this.#durations.samples(
         'quorlite_proxy_request_duration_seconds',
-        'Time from a request to the head of its answer.',
+        'Time from receiving a request to sending the response headers.',
       ),
-      sample('quorlite_proxy_retries_total', 'HTTP requests that were sent again.', this.retries),
-      sample('quorlite_proxy_websockets', 'WebSockets of callers.', this.webSockets),
+      sample('quorlite_proxy_retries_total', 'HTTP requests that the proxy retried.', this.retries),
+      sample('quorlite_proxy_websockets', 'Open client WebSockets.', this.webSockets),
     ];
   }
 }

@@ -3,32 +3,42 @@
  * Secrets are never passed to it.
  */
 
+/** Minimum severity of the messages to log. `silent` disables logging. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent';
 
-/** Values that a log line may carry. */
+/** Structured fields of a log message. */
 export type LogFields = { readonly [name: string]: string | number | boolean | null | undefined };
 
-/** Where a node tells what happens. */
+/** Receives the log messages of a node. Each has a short description, `event`, and optional structured fields. */
 export interface Logger {
+  /** Logs diagnostic detail, such as a client connecting. */
   debug(event: string, fields?: LogFields): void;
+  /** Logs a normal event, such as a leader change. */
   info(event: string, fields?: LogFields): void;
+  /** Logs a problem that the node can tolerate. */
   warn(event: string, fields?: LogFields): void;
+  /** Logs a failure that needs attention. */
   error(event: string, fields?: LogFields): void;
 }
 
 const LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error', 'silent'];
 
 /**
- * A logger that gives each line to `write`, as JSON or for people.
+ * Creates a logger that formats each message as one line and passes it to `write`.
  *
  * @example
- * const logger = createLogger({ level: 'info', format: 'json', wallMs: () => 0, write: (line) => lines.push(line) });
+ * const logger = createLogger({ level: 'info', format: 'json', wallMs: Date.now, write: console.log });
  */
 export function createLogger(options: {
+  /** Minimum severity to log. */
   readonly level: LogLevel;
+  /** `json` writes one JSON object per line; `pretty` writes human-readable text. */
   readonly format: 'json' | 'pretty';
+  /** Returns the current time in milliseconds since the Unix epoch. */
   wallMs(): number;
+  /** Receives each line, without a trailing newline. */
   write(line: string): void;
+  /** Fields to add to every message. */
   readonly fields?: LogFields;
 }): Logger {
   const threshold = LEVELS.indexOf(options.level);

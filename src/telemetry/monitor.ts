@@ -61,11 +61,8 @@ export class Monitor {
 
   metrics(): Metric[] {
     return [
-      ...this.syncs.samples('quorlite_sync_duration_seconds', 'Time that a sync of the log took'),
-      ...this.applies.samples(
-        'quorlite_apply_duration_seconds',
-        'Time that applying an entry took',
-      ),
+      ...this.syncs.samples('quorlite_sync_duration_seconds', 'Duration of log syncs (fsync)'),
+      ...this.applies.samples('quorlite_apply_duration_seconds', 'Time to apply a log entry'),
       ...this.#sources.flatMap((source) => source()),
     ];
   }

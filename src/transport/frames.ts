@@ -99,10 +99,10 @@ export function joinFrame(
 
 /** What is wrong with a message that should be a frame, or null. Everything else may be read only after this. */
 export function frameDefect(bytes: Uint8Array): string | null {
-  if (bytes.length < FRAME_HEADER_BYTES || bytes[0] !== MAGIC) return 'not a frame of Quorlite';
+  if (bytes.length < FRAME_HEADER_BYTES || bytes[0] !== MAGIC) return 'not a Quorlite frame';
   const head = getU32(bytes, HEAD_AT);
-  if (head > bytes.length - FRAME_HEADER_BYTES) return 'a frame is cut off';
-  if (getU32(bytes, 4) !== checksum(bytes, head)) return 'a frame fails its checksum';
+  if (head > bytes.length - FRAME_HEADER_BYTES) return 'truncated frame';
+  if (getU32(bytes, 4) !== checksum(bytes, head)) return 'frame checksum mismatch';
   return null;
 }
 

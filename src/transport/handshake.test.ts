@@ -118,9 +118,11 @@ describe('hellos', () => {
     expect(decodeHello(bytes.subarray(0, first))).toEqual(HELLO);
     for (let i = 0; i < bytes.length; i++) {
       if (i === first) continue;
-      expect(() => decodeHello(bytes.subarray(0, i))).toThrow(/malformed|cut off|no known/);
+      expect(() => decodeHello(bytes.subarray(0, i))).toThrow(
+        /malformed|truncated|unknown sync mode/,
+      );
     }
-    expect(() => decodeHello(encodeHello({ ...HELLO, replica: 0 }))).toThrow('no replica id');
+    expect(() => decodeHello(encodeHello({ ...HELLO, replica: 0 }))).toThrow('missing replica ID');
   });
 });
 
@@ -132,10 +134,10 @@ describe('who may talk', () => {
     expect(incompatibility({ ...HELLO, cluster: 0 }, other)).toBe(null);
     expect(incompatibility(HELLO, { ...other, cluster: 0 })).toBe(null);
     expect(incompatibility(HELLO, { ...other, cluster: 255 })).toBe(
-      'another cluster: node 3 belongs to 1fffffffffffff, node 2 to 000000000000ff; ' +
-        'correct nodes, or wipe the data folder of the one that is wrong, and it will join anew',
+      'cluster ID mismatch: node 3 belongs to 1fffffffffffff, node 2 to 000000000000ff; ' +
+        'correct the nodes option, or delete the data directory of the node that is in the wrong cluster so that it can rejoin',
     );
-    expect(incompatibility(HELLO, HELLO)).toContain('reached itself');
+    expect(incompatibility(HELLO, HELLO)).toContain('connected to itself');
   });
 
   test('nodes that share a protocol version speak the newest one', () => {
@@ -145,7 +147,7 @@ describe('who may talk', () => {
     expect(commonProtocol(HELLO, speaks([4, 4]))).toBe(4);
     expect(commonProtocol(HELLO, speaks([5, 6]))).toBe(null);
     expect(incompatibility(HELLO, speaks([5, 6]))).toBe(
-      'another protocol version: node 3 speaks 1 to 4, node 2 5 to 6; upgrade the older one',
+      'protocol version mismatch: node 3 supports 1 to 4, node 2 supports 5 to 6; upgrade the older one',
     );
   });
 });

@@ -92,17 +92,17 @@ export function commonProtocol(one: Hello, other: Hello): number | null {
 
 /** Why two nodes cannot talk at all, whoever they are, or null. Worded for the one that reads it, `other`. */
 export function incompatibility(own: Hello, other: Hello): string | null {
-  if (own.replica === other.replica) return 'a node reached itself under this address';
+  if (own.replica === other.replica) return 'the node connected to itself at this address';
   if (!clustersAgree(own.cluster, other.cluster)) {
     return (
-      `another cluster: node ${own.node} belongs to ${hex(own.cluster)}, node ${other.node} to ${hex(other.cluster)}; ` +
-      'correct nodes, or wipe the data folder of the one that is wrong, and it will join anew'
+      `cluster ID mismatch: node ${own.node} belongs to ${hex(own.cluster)}, node ${other.node} to ${hex(other.cluster)}; ` +
+      'correct the nodes option, or delete the data directory of the node that is in the wrong cluster so that it can rejoin'
     );
   }
   if (commonProtocol(own, other) === null) {
     return (
-      `another protocol version: node ${own.node} speaks ${own.protocol.join(' to ')}, ` +
-      `node ${other.node} ${other.protocol.join(' to ')}; upgrade the older one`
+      `protocol version mismatch: node ${own.node} supports ${own.protocol.join(' to ')}, ` +
+      `node ${other.node} supports ${other.protocol.join(' to ')}; upgrade the older one`
     );
   }
   return null;

@@ -55,8 +55,8 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const boot = input.uint();
   const flags = input.u8();
   const sync = SYNC_MODES[input.u8()];
-  if (sync === undefined) throw new QuorliteError('BAD_REQUEST', 'a hello has no known sync mode');
-  if (replica === 0) throw new QuorliteError('BAD_REQUEST', 'a hello has no replica id');
+  if (sync === undefined) throw new QuorliteError('BAD_REQUEST', 'unknown sync mode in hello');
+  if (replica === 0) throw new QuorliteError('BAD_REQUEST', 'missing replica ID in hello');
   const index = input.uint();
   const engine = input.text();
   const protocol = [input.uint(), input.uint()] as const;
@@ -95,6 +95,6 @@ export function decodeHello(bytes: Uint8Array): Hello {
 /** Numbers behind their count, which is checked before anything is made of it. */
 function readList(input: ByteReader): readonly number[] {
   const count = input.uint();
-  if (count > input.remaining) throw new QuorliteError('BAD_REQUEST', 'a hello is cut off');
+  if (count > input.remaining) throw new QuorliteError('BAD_REQUEST', 'truncated hello');
   return Array.from({ length: count }, () => input.uint());
 }

@@ -177,10 +177,10 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   judge(pending: PendingLink, hello: Hello): Refusal | null {
     const old = this.#peers.get(hello.replica)?.peer.hello;
     if (old !== undefined && hello.boot < old.boot) {
-      return { duplicate: false, reason: 'an older boot of a replica that is connected' };
+      return { duplicate: false, reason: 'a newer process of this replica is connected' };
     }
     if (this.#isDuplicate(pending, hello)) {
-      return { duplicate: true, reason: 'another connection is kept' };
+      return { duplicate: true, reason: 'another connection to this peer takes precedence' };
     }
     const reason = must(this.#handler).admit(hello);
     return reason === null ? null : { duplicate: false, reason };
@@ -236,7 +236,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     const { replica, node } = link.peer.hello;
     if (this.#peers.get(replica) !== link) return;
     this.#peers.delete(replica);
-    this.#logger.debug('peer gone', { peer: node, reason, clean });
+    this.#logger.debug('peer disconnected', { peer: node, reason, clean });
     must(this.#handler).down(link.peer, reason, clean);
     for (const target of this.#targets) {
       if (target.node === node || target.url === link.origin.label) target.down(clean);
@@ -301,7 +301,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     if (strangers.length < this.limits.unauthenticatedLinks) return;
     const oldest = strangers[0]!;
     this.#pending.delete(oldest);
-    oldest.cancel('too many connections that have proved nothing');
+    oldest.cancel('too many unauthenticated connections');
   }
 
   #drop(target: RedialTarget): void {
@@ -309,7 +309,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     for (const [pending, its] of this.#pending) {
       if (its !== target) continue;
       this.#pending.delete(pending);
-      pending.cancel('no longer wanted');
+      pending.cancel('the connection is no longer needed');
     }
   }
 

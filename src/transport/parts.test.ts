@@ -110,11 +110,11 @@ test('parts are refused that say another size than they have, or one beyond a fr
     undefined,
     200_000 + FRAME_HEADER_BYTES,
   ]);
-  expect(() => new PartCollector(200_000).add(parts[0]!)).toThrow('parts of no frame');
+  expect(() => new PartCollector(200_000).add(parts[0]!)).toThrow('do not form a frame');
   collector.add(parts[0]!);
   collector.add(parts[0]!);
-  expect(() => collector.add(parts[0]!)).toThrow('parts of no frame');
-  expect(() => collector.add(new Uint8Array(9))).toThrow('a part without bytes');
+  expect(() => collector.add(parts[0]!)).toThrow('do not form a frame');
+  expect(() => collector.add(new Uint8Array(9))).toThrow('empty frame part');
 });
 
 test('a flipped bit in any part of a long field is noticed', () => {
@@ -131,6 +131,6 @@ test('a flipped bit in any part of a long field is noticed', () => {
     const bytes = message.make();
     expect(frameDefect(bytes)).toBeNull();
     bytes[bytes.length - 1]! ^= 4;
-    expect(frameDefect(bytes)).toBe('a frame fails its checksum');
+    expect(frameDefect(bytes)).toBe('frame checksum mismatch');
   }
 });

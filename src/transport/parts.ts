@@ -74,12 +74,12 @@ export class PartCollector {
 
   /** Takes a part; gives the frame when it was the last one. Throws `BAD_REQUEST` for parts of no frame. */
   add(payload: Uint8Array): Uint8Array | null {
-    if (payload.length <= PART_HEADER_BYTES) throw malformed('a part without bytes');
+    if (payload.length <= PART_HEADER_BYTES) throw malformed('empty frame part');
     const lane = payload[0]!;
     const view = new DataView(payload.buffer, payload.byteOffset, PART_HEADER_BYTES);
     const found = this.#lanes.get(lane) ?? this.#begin(lane, getU53(view, 1));
     const end = found.length + payload.length - PART_HEADER_BYTES;
-    if (end > found.frame.length) throw malformed('parts of no frame');
+    if (end > found.frame.length) throw malformed('parts that do not form a frame');
     found.frame.set(payload.subarray(PART_HEADER_BYTES), found.length);
     found.length = end;
     if (end < found.frame.length) return null;
@@ -88,7 +88,8 @@ export class PartCollector {
   }
 
   #begin(lane: number, bytes: number): { readonly frame: Uint8Array; length: number } {
-    if (lane > FrameKind.snapshot || bytes > this.#most) throw malformed('parts of no frame');
+    if (lane > FrameKind.snapshot || bytes > this.#most)
+      throw malformed('parts that do not form a frame');
     const begun = { frame: new Uint8Array(bytes), length: 0 };
     this.#lanes.set(lane, begun);
     return begun;

@@ -234,13 +234,13 @@ export class PeerLink {
     if (defect !== null) return defect;
     const version = frameVersion(bytes);
     if (version !== this.origin.version && frameKind(bytes) !== FrameKind.refuse) {
-      return `another protocol version: ${version} in a frame, ${this.origin.version} was agreed on`;
+      return `protocol version mismatch: the frame has ${version}, but ${this.origin.version} was negotiated`;
     }
     if (frameFrom(bytes) !== this.peer.hello.replica || frameTo(bytes) !== this.#self.replica) {
-      return 'a frame between other replicas';
+      return 'the frame has the wrong sender or recipient';
     }
     if (!clustersAgree(frameCluster(bytes), this.#owner.cluster)) {
-      return 'a frame of another cluster';
+      return 'the frame belongs to another cluster';
     }
     return null;
   }
@@ -265,7 +265,7 @@ export class PeerLink {
         this.#renew(payload);
         break;
       default:
-        this.refuse({ duplicate: false, reason: `a frame of the unknown kind ${kind}` });
+        this.refuse({ duplicate: false, reason: `unknown frame kind ${kind}` });
     }
   }
 
@@ -300,7 +300,10 @@ export class PeerLink {
       return { duplicate: false, reason: error.message };
     }
     if (hello.replica !== this.peer.hello.replica || hello.boot !== this.peer.hello.boot) {
-      return { duplicate: false, reason: 'a fresh hello of another replica or boot' };
+      return {
+        duplicate: false,
+        reason: 'the updated hello is from a different replica or process',
+      };
     }
     return this.#owner.renewed(this, hello);
   }

@@ -51,7 +51,7 @@ export interface PendingOwner {
 type Stage = 'opening' | 'start' | 'challenge' | 'proof' | 'accept' | 'ready' | 'done';
 
 const NOTHING: readonly Uint8Array[] = [];
-const SECRETS_DIFFER = 'the Raft secrets differ: give all nodes the same secretRaft';
+const SECRETS_DIFFER = 'the Raft secrets differ: set the same secretRaft on all nodes';
 
 /** One side of a handshake. Give it the link right after creating it. */
 export class PendingLink implements LinkEvents {
@@ -135,12 +135,12 @@ export class PendingLink implements LinkEvents {
     this.#received += bytes.length;
     const defect =
       this.#received > this.#owner.limits.unauthenticatedBytes
-        ? 'more bytes than a handshake takes'
+        ? 'the handshake message is too large'
         : frameDefect(bytes);
     if (defect !== null) this.refuse(defect);
     else if (frameKind(bytes) === FrameKind.refuse) this.#refused(framePayload(bytes));
     else if (frameVersion(bytes) !== HANDSHAKE_VERSION) {
-      this.refuse(`another handshake version: ${frameVersion(bytes)}`);
+      this.refuse(`unsupported handshake version: ${frameVersion(bytes)}`);
     } else {
       this.#step(frameKind(bytes), framePayload(bytes));
     }
@@ -153,7 +153,7 @@ export class PendingLink implements LinkEvents {
       else if (kind === FrameKind.proof && this.#stage === 'proof') this.#accept(payload);
       else if (kind === FrameKind.accept && this.#stage === 'accept') this.#confirm(payload);
       else if (kind === FrameKind.ready && this.#stage === 'ready') this.#connect();
-      else this.refuse('a message out of its turn');
+      else this.refuse('unexpected handshake message');
     } catch (error) {
       // Malformed bytes. Once connected, an error is the handler's own and none of ours to swallow.
       if (!(error instanceof QuorliteError) || this.#stage === 'done') throw error;
@@ -208,7 +208,7 @@ export class PendingLink implements LinkEvents {
 
   #misdirected(hello: Hello): string | null {
     if (this.expected === 0 || this.expected === hello.node) return null;
-    return `node ${hello.node} answers under the address of node ${this.expected}`;
+    return `node ${hello.node} responded at the address of node ${this.expected}`;
   }
 
   #admit(side: Side, proof: Uint8Array): boolean {

@@ -84,7 +84,7 @@ test('a node that is cut off stops trusting tokens, and goes on afterwards', asy
   expect(await read()).toBeNull();
   await pass(TRUST_MS);
   expect(await read()).toMatchObject({ code: 'NOT_READY' });
-  await expect(gate.admit(token)).rejects.toThrow('whether the token is in force');
+  await expect(gate.admit(token)).rejects.toThrow('whether the token was revoked');
   expect(await read(gate.owner)).toBeNull();
   cluster.world.network.healAll();
   await pass(10_000);
@@ -97,7 +97,7 @@ test('a token expires on time at a node whose clock is a year behind; one a year
   behind!.process.clock.jumpWall(-YEAR_MS);
   ahead!.process.clock.jumpWall(YEAR_MS);
   const { token } = await admin.tokens.create('app', { ...WRITER, ttlMs: 2000 });
-  await expect(gateAt(ahead!).admit(token)).rejects.toThrow('the clock of this node says');
+  await expect(gateAt(ahead!).admit(token)).rejects.toThrow('the time on this node is');
   const caller = await gateAt(behind!).admit(token);
   await pass(2500);
   expect(() => caller.needs('read')).toThrow('expired');

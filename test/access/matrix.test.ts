@@ -202,7 +202,7 @@ function named<T>(value: T, name: string): T {
 /** Protocols differ in where an error stands, not in its words; rqlite's says 401 for a lack of rights, too. */
 function verdictOf(answer: string): string {
   const lacksRight =
-    /this token may not|needs a token with|is not for a token|a read-only transaction/;
+    /this token may not|requires the \w+ right|not available to a restricted token|limit cannot|a read-only transaction/;
   if (/^(403|"FORBIDDEN) /.test(answer) || lacksRight.test(answer)) return 'forbidden';
   return /^(401|429|"UNAUTHENTICATED) |hello_error/.test(answer) ? 'not let in' : 'passes';
 }
@@ -348,7 +348,7 @@ test('a proxy with a copy of its own changes nothing of that', async () => {
     [url],
     ['--copy', `${cluster.directory}/copy`, '--token', tokens.observe!],
   );
-  await proxy.says(/copy in use/);
+  await proxy.says(/local replica in use/);
   for (const [kind, token] of Object.entries(tokens)) {
     await holdFrames(proxy.url, kind, token);
     await hold(kind, 'read', 'a stale read', true, (name) =>

@@ -218,7 +218,7 @@ test('nodes judge origins as ever, and their own endpoint is not carried', async
 test('a cluster without tokens is not opened to other machines', async () => {
   // Loopback, in a spelling that counts as any other address.
   const proxy = await launchProxy([...cluster.urls, '--listen', '127.1:0', '--timeout', '100']);
-  await proxy.says(/(it asks for no token.*){3}/s);
+  await proxy.says(/(does not require a token.*){3}/s);
   expect((await post(`${proxy.url}/v1/execute`, insert('exposed'))).status).toBe(503);
   expect(await rowsWith('exposed')).toBe(0);
 });

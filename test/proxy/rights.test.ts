@@ -109,7 +109,7 @@ test('it ends TLS, takes a renewed certificate, and checks those of the nodes', 
     runtimes.map((one) => startProxy(urls, flags, quorliteOn(one))),
   );
   for (const { url, says } of proxies) {
-    await says(/copy in use/);
+    await says(/local replica in use/);
     await clientOf(url, { tls: { ca: authority.ca } }).query('SELECT 1');
     await clientOf(url, { tls: { ca: authority.ca }, webSocket: false }).query(
       'SELECT 1',
@@ -141,9 +141,9 @@ test('nodes that ask clients for a certificate get one only for callers who show
     '--tls',
     `cert=${app.cert},key=${app.key}`,
   ]);
-  expect(refused.stderr).toContain('every caller would reach the nodes');
+  expect(refused.stderr).toContain('every client would be authenticated');
   const open = await startProxy(urls, ['--tls', auto, '--copy', 'memory']);
-  await open.says(/copy in use/);
+  await open.says(/local replica in use/);
   expect((await post(`${open.url}/v1/query`, { sql: 'SELECT 1', ...STALE })).status).toBe(403);
   const { url } = await startProxy(urls, ['--tls', auto, '--listen-tls', `${auto},${mutual}`]);
   await clientOf(url, { tls: { fingerprint: FINGERPRINT, ...app } }).query('SELECT 1');

@@ -48,7 +48,7 @@ test(
       }
       expect((await run([...curl, `${url}/`])).out).toContain('<html');
       const plain = url.replace('https', 'http');
-      expect((await run([...curl, `${plain}/v1/cluster`])).out).toContain('takes only TLS');
+      expect((await run([...curl, `${plain}/v1/cluster`])).out).toContain('requires TLS');
       expect(await knockAsPeer(plain)).toBe(501);
       expect(await knockAsPeer(url)).toBe(403);
       expect(await knockAsPeer(url, foreign.issue([], Date.now()))).toBe(403);
@@ -95,8 +95,8 @@ test(
 
     await all[2]!.stop();
     all[2]!.launch({ args, command: offBy(-730) });
-    await all[0]!.says(/certificate has expired.*set the clocks/);
-    await all[2]!.says(/does not take our certificate/);
+    await all[0]!.says(/certificate has expired.*correct the clocks/);
+    await all[2]!.says(/rejected the client certificate/);
     // One such node keeps no client from the others.
     expect(await clientOf(urls.toReversed(), { tls }).counter('n').add()).toMatchObject({
       value: 4,
@@ -104,7 +104,7 @@ test(
 
     await all[2]!.stop();
     all[2]!.launch({ args: [...nodes, ...AUTO.slice(0, -1), `${SECRET}!`], command: offBy(0) });
-    await all[2]!.says(/is it another cluster/);
+    await all[2]!.says(/may belong to another cluster/);
   },
 );
 
@@ -145,5 +145,5 @@ test('a cluster of the first release is encrypted in two rounds of restarts, and
     const { members } = await db.cluster.status();
     return members.every(({ url }) => urls.includes(url));
   });
-  await expect(clientOf(urls.map(plain), {}).query('SELECT 1')).rejects.toThrow('takes only TLS');
+  await expect(clientOf(urls.map(plain), {}).query('SELECT 1')).rejects.toThrow('requires TLS');
 });

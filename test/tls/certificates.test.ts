@@ -115,11 +115,14 @@ test(
     const bad: [Pair, string][] = [
       [pemOf(authority.issue('db', { from: -9, to: -1 })), 'expired at'],
       [pemOf(authority.issue('db', { from: 2 })), 'is not valid before'],
-      [pemOf(new OwnAuthority('ours').issue('db')), 'is of no authority in tls.ca'],
-      [{ ...good, key: pemOf(authority.issue('db')).key }, 'does not belong'],
-      [{ ...good, key: good.key.slice(0, 100) }, 'no whole private key'],
+      [pemOf(new OwnAuthority('ours').issue('db')), 'not issued by a CA in tls.ca'],
+      [{ ...good, key: pemOf(authority.issue('db')).key }, 'does not match'],
+      [{ ...good, key: good.key.slice(0, 100) }, 'complete PEM private key'],
       [{ ...good, cert: '' }, 'holds no certificate'],
-      [{ ...good, cert: good.cert + readFileSync(authority.ca, 'utf8').slice(0, 200) }, 'cut off'],
+      [
+        { ...good, cert: good.cert + readFileSync(authority.ca, 'utf8').slice(0, 200) },
+        'truncated',
+      ],
     ];
     for (const [pair, words] of bad) {
       expect(await replace(pair)).toEqual([expect.stringContaining(words)]);
@@ -149,13 +152,13 @@ test(
     const middle = await stranger({ cert: cert + certificate, key });
     for (const runtime of MIXED) {
       const sql = ['sql', middle.url, '-c', 'SELECT 1', '--token', SECRET, '--tls', fingerprint];
-      expect((await run([...quorliteOn(runtime), ...sql])).err).toContain('no TLS with');
+      expect((await run([...quorliteOn(runtime), ...sql])).err).toContain('TLS connection to');
     }
     // Nor does a node begin a handshake that could be handed on to another.
     const lines: string[] = [];
     const nodes = { 1: `https://127.0.0.1:${(await freePorts(1))[0]}`, 2: middle.url };
     await using _ = await startNode({ ...AUTO, id: 1, nodes, log: logInto(lines) });
-    await eventually(() => lines.some((line) => line.includes('no TLS with')));
+    await eventually(() => lines.some((line) => line.includes('TLS connection to')));
     expect(middle.requests).toBe(0);
   },
 );
@@ -169,7 +172,7 @@ test('nor does one with a trusted certificate for another address', LONG, async 
   for (const runtime of MIXED) {
     const sql = ['sql', other.url, '-c', 'SELECT 1', '--token', SECRET, `--tls=ca=${authority.ca}`];
     expect((await run([...quorliteOn(runtime), ...sql])).err).toContain(
-      'a name that its certificate has',
+      'a host name that the certificate',
     );
   }
   expect(other.requests).toBe(0);

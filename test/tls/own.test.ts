@@ -38,7 +38,7 @@ test(
     const db = clientOf(urls, { tls: { ca, ...app } });
     await db.counter('n').add();
     const refused = [
-      [{}, 'none was shown'],
+      [{}, 'none was presented'],
       [authority.issue('other'), 'is not in tls.clients'],
       [foreign.issue('app'), 'is not trusted'],
     ] as const;
@@ -61,10 +61,10 @@ test(
         const before = await serialAt(node.url);
         const next = authority.issue(`db${node.id}`);
         copyFileSync(next.cert, pairs[i]!.cert);
-        await node.says(/old certificates stay in use.*does not belong to tls.cert/);
+        await node.says(/certificate reload failed.*does not match tls.cert/);
         expect(await serialAt(node.url)).toBe(before);
         copyFileSync(next.key, pairs[i]!.key);
-        await node.says(/new certificates are in use/);
+        await node.says(/certificates reloaded/);
         expect(await serialAt(node.url)).toBe(new X509Certificate(pemOf(next).cert).serialNumber);
       }),
     );
@@ -75,7 +75,7 @@ test(
     all[0]!.launch({ args: [...nodes, ...tlsFlag({ ...authority.issue('db9'), ...rules })] });
     for (const node of all.slice(1)) {
       await node.says(/a connection was refused.*db9.*is not in tls.peers/);
-      await node.says(/no TLS with.*db9.*is not in tls.peers/);
+      await node.says(/TLS connection to.*db9.*is not in tls.peers/);
     }
     expect(all[0]!.output).not.toMatch(/^ready/m);
   },

@@ -58,12 +58,12 @@ describe('tokens', () => {
   });
 
   test.each([
-    ['Bearer x', 'not valid'],
-    [`Bearer ${SECRET}x`, 'not valid'],
-    [`Bearer ${SECRET}${SECRET}`, 'not valid'],
-    [`Bearer ${SECRET.slice(0, -1)}`, 'not valid'],
-    [`Bearer ${SECRET.slice(0, -1)}x`, 'not valid'],
-    [`Bearer x${SECRET.slice(1)}`, 'not valid'],
+    ['Bearer x', 'invalid, revoked or expired'],
+    [`Bearer ${SECRET}x`, 'invalid, revoked or expired'],
+    [`Bearer ${SECRET}${SECRET}`, 'invalid, revoked or expired'],
+    [`Bearer ${SECRET.slice(0, -1)}`, 'invalid, revoked or expired'],
+    [`Bearer ${SECRET.slice(0, -1)}x`, 'invalid, revoked or expired'],
+    [`Bearer x${SECRET.slice(1)}`, 'invalid, revoked or expired'],
     [`Basic ${SECRET}`, 'must be: Bearer TOKEN'],
     ['Bearer ', 'must be: Bearer TOKEN'],
     [SECRET, 'must be: Bearer TOKEN'],
@@ -102,7 +102,7 @@ describe('tokens', () => {
   test('the page says nothing about the cluster', async () => {
     const html = await (await secured().request('/')).text();
     expect(html).not.toContain('follower');
-    expect(html).toContain('with a token');
+    expect(html).toContain('Token required');
   });
 });
 
@@ -185,7 +185,7 @@ describe('origins', () => {
   test('any origin only with a token', () => {
     const url = service.url;
     expect(() => createOriginPolicy({ origins: ['*'], url, authenticated: false })).toThrow(
-      'needs secretApi',
+      'requires secretApi',
     );
     expect(() => createOriginPolicy({ origins: ['app'], url, authenticated: true })).toThrow(
       'is not scheme://host',

@@ -39,7 +39,7 @@ const REMEMBERED = 10_000;
 const JWT_MS = 600_000;
 /** The end of a JWT, in its signature, finds it among those remembered. */
 const JWT_KEY_LENGTH = 16;
-const NOT_VALID = 'the token is not valid: it is wrong, was revoked or has expired';
+const NOT_VALID = 'the token is invalid, revoked or expired';
 
 /** What a gate is made of. */
 export interface GateOptions extends GuardHost {
@@ -113,7 +113,8 @@ export class NodeGate implements Gate {
   admit(token: string | null, connection?: object): Caller | Promise<Caller> {
     const { secret, jwt } = this.#options;
     if (secret === null) return this.owner;
-    if (token === null) throw this.#failure('a token is needed: Authorization: Bearer TOKEN');
+    if (token === null)
+      throw this.#failure('a token is required: send Authorization: Bearer TOKEN');
     if (token === '') throw this.#failure('the Authorization header must be: Bearer TOKEN');
     const known = this.#knownToken(token) ?? this.#knownJwt(token);
     if (known !== undefined && !known.lifetime.hasEnded()) return known.caller;
@@ -146,7 +147,9 @@ export class NodeGate implements Gate {
     if (!this.required) return this.owner;
     const holder = this.#tickets.read(ticket, this.#options.platform.clock.wallMs());
     if (holder === null) {
-      throw this.#failure('access_token takes a token of POST /v1/tokens/sse, for one minute');
+      throw this.#failure(
+        'access_token must be a token from POST /v1/tokens/sse, at most one minute old',
+      );
     }
     if (holder === this.owner.id) return this.owner;
     if (typeof holder === 'object') return this.#inForce(this.#meet(holder)).caller;
@@ -179,7 +182,9 @@ export class NodeGate implements Gate {
   async #stored(id: string, isProved: (verifier: TokenVerifier) => boolean): Promise<Known> {
     const table = this.#table;
     if (table === undefined) {
-      throw this.#failure('an observer knows no tokens: give its own secretApi, or ask a member');
+      throw this.#failure(
+        'an observer does not accept tokens: use its own secretApi, or connect to a member',
+      );
     }
     if (!table.isTrusted || table.get(id) === undefined) {
       const error = await new Promise((resolve) => table.catchUp(resolve));
@@ -232,7 +237,7 @@ export class NodeGate implements Gate {
   #inForce(known: Known): Known {
     if (!known.lifetime.hasEnded()) return known;
     const now = new Date(this.#options.platform.clock.wallMs()).toISOString();
-    throw this.#failure(`the token has expired: the clock of this node says ${now}`);
+    throw this.#failure(`the token has expired: the time on this node is ${now}`);
   }
 
   /** Beyond the rate all get one error, which is made once, and no line in the log. */
@@ -240,7 +245,7 @@ export class NodeGate implements Gate {
     if (!this.#failures.take(this.#now())) {
       return (this.#tooMany ??= new TooManyFailures(
         'RATE_LIMITED',
-        'too many attempts with a bad token',
+        'too many attempts with an invalid token',
       ));
     }
     this.#options.failed?.();

@@ -43,7 +43,7 @@ export function createOriginPolicy(options: {
   if (any && !authenticated) {
     throw new QuorliteError(
       'CONFIG_INVALID',
-      'origins "*" needs secretApi: else any page could use this node',
+      'origins "*" requires secretApi; otherwise any web page could use this node',
     );
   }
   const hosts = new Set([...allowed, ...(options.url ? [options.url] : [])].map(hostnameOf));
@@ -58,8 +58,8 @@ export function createOriginPolicy(options: {
       lastGood = host;
       return;
     }
-    throw new QuorliteError('FORBIDDEN', 'the Host header does not name this node', {
-      hint: 'without secretApi a node answers to loopback names, its own URL and configured origins only',
+    throw new QuorliteError('FORBIDDEN', 'the Host header does not match this node', {
+      hint: 'without secretApi, a node accepts only loopback names and the hosts of its own URL and of origins',
     });
   }
 
@@ -79,7 +79,7 @@ export function createOriginPolicy(options: {
 
 function crossOrigin(): QuorliteError {
   return new QuorliteError('FORBIDDEN', 'requests from this origin are not allowed', {
-    hint: 'add it to origins in the configuration of the node',
+    hint: 'add the origin to origins in the node configuration',
   });
 }
 

@@ -32,6 +32,6 @@ export function hranaOffer(
 /** Throws `BAD_REQUEST` for an offer without a version in common. */
 export function requireVersion(offer: HranaOffer | undefined): void {
   if (offer === undefined || offer.protocol !== undefined) return;
-  const message = `this version of Hrana is not spoken here: offer one of ${SUBPROTOCOLS.join(', ')}`;
+  const message = `unsupported Hrana version: offer one of ${SUBPROTOCOLS.join(', ')}`;
   throw new QuorliteError('BAD_REQUEST', message);
 }

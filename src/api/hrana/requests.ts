@@ -171,7 +171,7 @@ function argumentsIn(fields: Fields, name: string): readonly unknown[] {
 
 function readSource(fields: Fields): SqlSource {
   if (!has(fields, 'sql_id')) return textIn(fields, 'sql');
-  if (has(fields, 'sql')) throw refuse(['sql_id'], 'stands instead of sql');
+  if (has(fields, 'sql')) throw refuse(['sql_id'], 'cannot be combined with sql');
   return idIn(fields, 'sql_id');
 }
 
@@ -217,12 +217,16 @@ function readFloat(value: unknown): BoundValue {
 
 /** The error for a `type` that the protocol does not have. */
 export function unknownType(what: string, type: string): Error {
-  return refuse([JSON.stringify(type)], `is no type of ${what} in Hrana`);
+  return refuse([JSON.stringify(type)], `is not a Hrana ${what} type`);
 }
 
 /** The error for more than one request may hold. */
 export function tooManySteps(most: string = `${MAX_STEPS} statements`): QuorliteError {
-  return new QuorliteError('ENTRY_TOO_LARGE', `a request may have ${most}; none of these has run`, {
-    hint: 'send them in several requests, or load them with quorlite import',
-  });
+  return new QuorliteError(
+    'ENTRY_TOO_LARGE',
+    `a request may have at most ${most}; nothing was executed`,
+    {
+      hint: 'send them in several requests, or load them with quorlite import',
+    },
+  );
 }

@@ -58,7 +58,7 @@ function refuseVainSwitch(sql: string): void {
   if (!switchesKeysOff(kindOf(sql))) return;
   throw hranaError(
     'SQLITE_AUTH',
-    'PRAGMA foreign_keys = OFF would end with this call',
-    "send it together with the statements that need it, by migrate(), batch() or executeMultiple(); for drizzle-kit take the dialect 'turso'",
+    'PRAGMA foreign_keys = OFF has no effect beyond this call',
+    "send it together with the statements that need it, using migrate(), batch() or executeMultiple(); for drizzle-kit, use the dialect 'turso'",
   );
 }

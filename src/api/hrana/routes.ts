@@ -16,7 +16,7 @@ function hrana(
   access: Route['access'],
   handle: Route['handle'],
 ): AnyRoute {
-  const summary = "libSQL's protocol";
+  const summary = 'Hrana, the libSQL protocol';
   return route({
     method,
     path,
@@ -29,7 +29,7 @@ function hrana(
 }
 
 function unspoken(): never {
-  throw new QuorliteError('NOT_FOUND', 'this version of Hrana is not spoken here', {
+  throw new QuorliteError('NOT_FOUND', 'unsupported Hrana version', {
     hint: 'send JSON to /v2/pipeline, /v3/pipeline or /v3/cursor',
   });
 }

@@ -21,8 +21,8 @@ export class StoredSql {
     }
     if (known !== undefined) throw hranaError('SQL_ID_IN_USE', `sql_id ${request.id} is in use`);
     if (texts.size >= MAX_STORED_TEXTS || this.chars + request.sql.length > MAX_STORED_CHARS) {
-      const message = `at most ${MAX_STORED_TEXTS} texts of ${MAX_STORED_CHARS} characters in all are stored`;
-      throw hranaError('SQL_STORE_TOO_MANY', message, 'close some with close_sql');
+      const message = `stored SQL is limited to ${MAX_STORED_TEXTS} strings and ${MAX_STORED_CHARS} characters in total`;
+      throw hranaError('SQL_STORE_TOO_MANY', message, 'release unused ones with close_sql');
     }
     texts.set(request.id, request.sql);
     this.chars += request.sql.length + 1;
@@ -58,6 +58,6 @@ export class StoredSql {
   #text(source: SqlSource): string {
     const sql = typeof source === 'string' ? source : this.#texts?.get(source);
     if (sql !== undefined) return sql;
-    throw hranaError('SQL_NOT_FOUND', `no text is stored as sql_id ${source}`, 'store it again');
+    throw hranaError('SQL_NOT_FOUND', `no SQL is stored as sql_id ${source}`, 'store it again');
   }
 }

@@ -42,9 +42,13 @@ export class Work {
     const { service, limits } = this.call.api;
     if (sql.length > SHORT_CHARS) refuseLongStatement(sql, 0, service.settings()['sqlBytes']!);
     if (this.bytes <= limits.maxReadBytes) return;
-    throw new QuorliteError('RESULT_TOO_LARGE', `the answer exceeds ${limits.maxReadBytes} bytes`, {
-      hint: 'send fewer statements at once, or raise limits.maxReadBytes of the node',
-    });
+    throw new QuorliteError(
+      'RESULT_TOO_LARGE',
+      `the response exceeds ${limits.maxReadBytes} bytes`,
+      {
+        hint: 'send fewer statements per request, or raise limits.maxReadBytes on the node',
+      },
+    );
   }
 
   /** What goes into the answer of a result. */

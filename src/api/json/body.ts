@@ -41,7 +41,7 @@ export function refuseForms(contentType: string | null): void {
   if (contentType === null || contentType === 'application/json') return;
   const type = mediaType(contentType);
   if (!FORM_TYPES.has(type)) return;
-  throw new QuorliteError('BAD_REQUEST', `the content type ${type} is refused everywhere`, {
+  throw new QuorliteError('BAD_REQUEST', `the content type ${type} is not supported`, {
     hint: 'send JSON with the header content-type: application/json',
   });
 }
@@ -63,8 +63,8 @@ export function createBodyReader(limits: BodyLimits, clock: Clock): BodyReader {
 
   function hold(bytes: number): void {
     if (held + bytes > together) {
-      throw new QuorliteError('OVERLOADED', `request bodies of ${together} bytes are being read`, {
-        hint: 'try again soon, with fewer at once, or raise limits.maxPendingBytes of the node',
+      throw new QuorliteError('OVERLOADED', `concurrent request bodies exceed ${together} bytes`, {
+        hint: 'retry with fewer concurrent requests, or raise limits.maxPendingBytes on the node',
       });
     }
     held += bytes;
@@ -174,7 +174,7 @@ async function readChunks(
 }
 
 function interrupted(cause: unknown): never {
-  throw new QuorliteError('ABORTED', 'the body ended before it was complete', { cause });
+  throw new QuorliteError('ABORTED', 'the request body is incomplete', { cause });
 }
 
 function tooLarge(limit: number): QuorliteError {
@@ -188,7 +188,7 @@ function refuseEncoded(headers: RequestHeaders): void {
   if (encoding !== null && encoding !== 'identity') {
     throw new QuorliteError(
       'BAD_REQUEST',
-      'an encoded body is not read; send it without content-encoding',
+      'content-encoding is not supported; send the body uncompressed',
     );
   }
 }
@@ -206,6 +206,6 @@ function requireJson(headers: RequestHeaders): void {
   }
   const charset = /;\s*charset\s*=\s*"?([^\s";]*)/i.exec(type)?.[1];
   if (charset !== undefined && charset.toLowerCase() !== 'utf-8') {
-    throw new QuorliteError('BAD_REQUEST', 'JSON is read as UTF-8 only');
+    throw new QuorliteError('BAD_REQUEST', 'the charset of a JSON body must be UTF-8');
   }
 }

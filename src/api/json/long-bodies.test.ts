@@ -103,10 +103,10 @@ describe('a body in pieces', () => {
   it('is refused when it has a name, or blanks, without measure', async () => {
     const parse = (text: string) => parseLongJson(bytesOf(text), 8, clock);
     await expect(parse(`{"${LONG}":1}`)).rejects.toThrow(
-      'a name in the body has more than 65536 bytes',
+      'a field name in the body has more than 65536 bytes',
     );
-    await expect(parse(`[1,${' '.repeat(2e6)}1]`)).rejects.toThrow('what follows byte 2');
-    await expect(parse(`[1,${'1'.repeat(2e6)}]`)).rejects.toThrow('what follows byte 2');
+    await expect(parse(`[1,${' '.repeat(2e6)}1]`)).rejects.toThrow('after byte 2');
+    await expect(parse(`[1,${'1'.repeat(2e6)}]`)).rejects.toThrow('after byte 2');
   });
 
   it('is parsed in many turns', async () => {

@@ -63,7 +63,7 @@ export async function parseLongJson(
         depth--;
       }
     }
-    if (at - mark > TOKEN_BYTES) throw notJson(`nothing is as long as what follows byte ${mark}`);
+    if (at - mark > TOKEN_BYTES) throw notJson(`the token after byte ${mark} is too long`);
     if (slice.isOver) await slice.next();
   }
   return workInTurns(parser.end(), slice);

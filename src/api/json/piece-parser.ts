@@ -83,7 +83,8 @@ export class PieceParser {
   /** The part begun last ends with the bracket at `at`. */
   *close(at: number): Steps<void> {
     yield* this.#parse(at, String.fromCharCode(this.#bytes[at]!));
-    if (this.depth === 0) throw notJson(`nothing ends at position ${this.#units - 1}`);
+    if (this.depth === 0)
+      throw notJson(`unexpected closing bracket at position ${this.#units - 1}`);
     this.#parts.pop();
   }
 
@@ -210,7 +211,10 @@ export class PieceParser {
 }
 
 function longName(): QuorliteError {
-  return new QuorliteError('BAD_REQUEST', `a name in the body has more than ${TEXT_BYTES} bytes`);
+  return new QuorliteError(
+    'BAD_REQUEST',
+    `a field name in the body has more than ${TEXT_BYTES} bytes`,
+  );
 }
 
 /** Adds the elements of a piece; tells how many there are. */

@@ -126,7 +126,7 @@ export function refuseRepeated(columns: readonly Column[], outcome: Outcome): vo
   if (repeated === null) return;
   throw new QuorliteError(
     'BAD_REQUEST',
-    `two columns are named "${repeated}"; name them apart with AS, or use format "arrays"`,
+    `two columns are named "${repeated}"; give them distinct names with AS, or use format "arrays"`,
     { outcome },
   );
 }

@@ -50,13 +50,13 @@ describe('values', () => {
 
   test.each([
     [{ $int: '9223372036854775808' }, 'exceeds 64 bits'],
-    [{ $int: '1e3' }, 'decimal digits'],
-    [{ $int: 5 }, 'decimal digits'],
-    [{ $real: 'NaN' }, 'NaN has no place'],
-    [{ $real: '0x1' }, 'must hold a number'],
-    [{ $real: '' }, 'must hold a number'],
+    [{ $int: '1e3' }, 'decimal string'],
+    [{ $int: 5 }, 'decimal string'],
+    [{ $real: 'NaN' }, 'SQL has no NaN'],
+    [{ $real: '0x1' }, 'must have a number'],
+    [{ $real: '' }, 'must have a number'],
     [{ $real: '1e999' }, 'exceeds the range'],
-    [{ $real: true }, 'must hold a number'],
+    [{ $real: true }, 'must have a number'],
     [{ $blob: 'A' }, 'Base64'],
     [{ $blob: 'AQJ=' }, 'Base64'],
     [{ $blob: 'AQI=\n' }, 'Base64'],
@@ -79,7 +79,7 @@ describe('values', () => {
     [[{ $ref: { statement: 0, column: 0, line: 1 } }], 'unknown field "line" in params[0].$ref'],
     [[{ $ref: null }], 'params[0].$ref must be an object'],
     [5, 'params must be an array or an object'],
-    [JSON.parse('{"__proto__": 1}'), 'is not the name of a parameter'],
+    [JSON.parse('{"__proto__": 1}'), 'is not a valid parameter name'],
     [{ a: [1] }, 'params.a must be a number'],
   ])('params %j are refused', (given, message) => {
     expect(() => txnParamsShape.read(given, ['params'])).toThrow(message);

@@ -53,7 +53,7 @@ export function readJsonValue(value: unknown, path: Path, refs: boolean): SqlInp
   if (!isObject(value)) {
     throw refuse(
       path,
-      `must be a number, a text, true, false, null or a tagged object, not ${kindOf(value)}`,
+      `must be a number, a string, true, false, null or a tagged object, not ${kindOf(value)}`,
     );
   }
   return readTagged(value, path, refs);
@@ -72,13 +72,13 @@ function readTagged(value: { [tag: string]: unknown }, path: Path, refs: boolean
       return readInt(content, path);
     case '$blob': {
       const bytes = typeof content === 'string' ? decodeBase64(content) : null;
-      if (bytes === null) throw refuse(path, 'must hold Base64 text in $blob');
+      if (bytes === null) throw refuse(path, 'must have a Base64 string in $blob');
       return bytes;
     }
     case '$real':
       return readReal(content, path);
     case '$ref':
-      if (!refs) throw refuse(path, 'uses $ref, which only POST /v1/txn has');
+      if (!refs) throw refuse(path, 'uses $ref, which only POST /v1/txn supports');
       return { $ref: refShape.read(content, [...path, '$ref']) };
     default:
       throw unknownField(path, tag, known);
@@ -88,7 +88,7 @@ function readTagged(value: { [tag: string]: unknown }, path: Path, refs: boolean
 function readInt(content: unknown, path: Path): number | bigint {
   // The length bounds the work of BigInt.
   if (typeof content !== 'string' || !/^-?\d{1,19}$/.test(content)) {
-    throw refuse(path, 'must hold decimal digits of a 64-bit integer, as text, in $int');
+    throw refuse(path, 'must have a 64-bit integer as a decimal string in $int');
   }
   const value = BigInt(content);
   if (value < INT64_MIN || value > INT64_MAX) throw refuse(path, 'exceeds 64 bits in $int');
@@ -99,10 +99,7 @@ function readInt(content: unknown, path: Path): number | bigint {
 function readReal(content: unknown, path: Path): number | Real {
   const real = content instanceof WholeReal ? content.$real : numberIn(content);
   if (Number.isNaN(real)) {
-    throw refuse(
-      path,
-      'must hold a number or "Infinity", as text, in $real (NaN has no place in SQL)',
-    );
+    throw refuse(path, 'must have a number or "Infinity" as a string in $real (SQL has no NaN)');
   }
   if (!Number.isFinite(real) && !String(content).endsWith('Infinity'))
     throw refuse(path, BEYOND_REAL);
@@ -115,7 +112,7 @@ function numberIn(content: unknown): number {
 }
 
 const columnShape: Shape<string | number> = {
-  schema: { type: ['string', 'integer'], minimum: 0, description: 'name or position' },
+  schema: { type: ['string', 'integer'], minimum: 0, description: 'Column name or position' },
   read(value, path) {
     if (typeof value === 'string' || (Number.isSafeInteger(value) && (value as number) >= 0)) {
       return value as string | number;
@@ -126,9 +123,9 @@ const columnShape: Shape<string | number> = {
 
 const refShape: Shape<Ref['$ref']> = object<Ref['$ref']>(
   {
-    statement: integer('position of the earlier statement, from 0'),
+    statement: integer('Zero-based position of the earlier statement'),
     column: columnShape,
-    row: integer('row of its result, 0 unless said'),
+    row: integer('Zero-based row in the result of that statement. Default: 0'),
   },
   ['statement', 'column'],
 );
@@ -147,7 +144,7 @@ function tagSchema(tag: string, content: object): object {
 /** A value as JSON, for OpenAPI and for reading. */
 export const valueShape: Shape<SqlInput> = named('Value', {
   schema: {
-    description: 'A SQL value; what JSON lacks is tagged',
+    description: 'A SQL value. Values that JSON cannot represent use $int, $real or $blob',
     anyOf: [
       { type: SCALARS },
       tagSchema('$int', { type: 'string', pattern: '^-?[0-9]{1,19}$' }),
@@ -180,7 +177,8 @@ export const inputShape: Shape<SqlInput | Ref> = named('ValueOrRef', {
 function paramsOf<V>(name: string, element: Shape<V>): Shape<Params<V>> {
   return named(name, {
     schema: {
-      description: 'Positional as an array, named as an object (with or without `:`, `@`, `$`)',
+      description:
+        'An array of positional parameters, or an object of named parameters (the prefix `:`, `@` or `$` is optional)',
       oneOf: [
         { type: 'array', items: element, maxItems: MAX_PARAMS },
         { type: 'object', additionalProperties: element, maxProperties: MAX_PARAMS },
@@ -218,7 +216,7 @@ function readParams<V>(value: unknown, path: Path, element: Shape<V>): Params<V>
     for (const name of names) {
       path[depth] = name;
       // `__proto__` is an own field of parsed JSON; assigning would set the prototype instead.
-      if (name === '__proto__') throw refuse(path, 'is not the name of a parameter');
+      if (name === '__proto__') throw refuse(path, 'is not a valid parameter name');
       value[name] = element.read(value[name], path);
     }
     if (names.length > 0) path.pop();

@@ -6,21 +6,21 @@ import { problemShape } from './problem-schema.ts';
 
 /** Statuses described once for all routes; the codes behind them are in the problem. */
 const FAILURES: { readonly [status: string]: string } = {
-  400: 'The request is wrong: BAD_REQUEST, or an SQL_… code',
-  401: 'UNAUTHENTICATED',
-  403: 'FORBIDDEN: an origin or Host that is not allowed',
-  404: 'NOT_FOUND',
-  405: 'The path has other methods, named in Allow; code BAD_REQUEST',
+  400: 'Invalid request: BAD_REQUEST, or an SQL_… code',
+  401: 'UNAUTHENTICATED: the token is missing, invalid, revoked or expired',
+  403: 'FORBIDDEN: the token lacks a required right, or the origin or Host is not allowed',
+  404: 'NOT_FOUND: the path or resource does not exist',
+  405: 'BAD_REQUEST: method not allowed. The Allow header lists the supported methods',
   408: 'SQL_TIMEOUT: a statement ran too long; nothing was applied',
   409: 'A conflict with the data: SQL_CONSTRAINT, CONFLICT, EXPECTATION_FAILED, …',
-  412: 'VERSION_MISMATCH: an entry has another version than If-Match or ifVersion names',
+  412: 'VERSION_MISMATCH: the version of the entry does not match If-Match or ifVersion',
   413: 'ENTRY_TOO_LARGE (also a body over the limit), TRANSACTION_TOO_LARGE, RESULT_TOO_LARGE',
-  422: 'IDEMPOTENCY_MISMATCH',
-  429: 'RATE_LIMITED, with Retry-After',
-  500: 'CORRUPT',
-  501: 'NOT_SUPPORTED',
-  503: 'NO_QUORUM, OVERLOADED, NOT_READY, SHUTTING_DOWN, …',
-  504: 'TIMEOUT: outcome says what is known',
+  422: 'IDEMPOTENCY_MISMATCH: the Idempotency-Key was already used for a different request',
+  429: 'RATE_LIMITED: retry after the number of seconds in the Retry-After header',
+  500: 'CORRUPT: corrupt data or an internal error',
+  501: 'NOT_SUPPORTED: the node or cluster does not support this operation',
+  503: 'Temporarily unavailable: NO_QUORUM, OVERLOADED, NOT_READY, SHUTTING_DOWN, …',
+  504: 'TIMEOUT: the outcome field reports whether a write was applied',
 };
 
 /** Builds the document. */
@@ -63,12 +63,26 @@ function operation(route: RouteDescription, schemas: Map<string, unknown>): unkn
   const parameters = [
     ...[...path.matchAll(/:([a-zA-Z]+)/g)].map(([, name]) => parameter(name!, 'path')),
     ...Object.entries(query ?? {}).map(([name, help]) => parameter(name, 'query', help)),
-    ...(takesTicket(route) ? [parameter(TICKET, 'query', 'a token of POST /v1/tokens/sse')] : []),
+    ...(takesTicket(route)
+      ? [parameter(TICKET, 'query', 'Short-lived token from POST /v1/tokens/sse')]
+      : []),
     ...(keyed
-      ? [parameter('Idempotency-Key', 'header', 'makes a retry answer the first result')]
+      ? [
+          parameter(
+            'Idempotency-Key',
+            'header',
+            'Unique key of this write. A retry with the same key returns the original result',
+          ),
+        ]
       : []),
     ...(query?.['ifVersion']
-      ? [parameter('If-Match', 'header', 'a version in quotes, as an ETag has it, or *')]
+      ? [
+          parameter(
+            'If-Match',
+            'header',
+            'Expected version in quotes, as returned in the ETag header, or *',
+          ),
+        ]
       : []),
   ];
   return {

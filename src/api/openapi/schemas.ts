@@ -11,14 +11,17 @@ const columns: JsonSchema = {
     required: ['name', 'decltype'],
     properties: {
       name: { type: 'string' },
-      decltype: { type: ['string', 'null'], description: 'as declared; null for expressions' },
+      decltype: {
+        type: ['string', 'null'],
+        description: 'Declared column type; null for expressions',
+      },
     },
   },
 };
 
 const rows: JsonSchema = {
   type: 'array',
-  description: 'arrays, or objects where `format` asks for them',
+  description: 'Rows as arrays, or as objects if `format` is "objects"',
   items: {
     oneOf: [
       { type: 'array', items: valueShape },
@@ -60,7 +63,7 @@ export const queryAnswer: Shape<unknown> = described('QueryAnswer', {
     rows,
     lagMs: {
       type: ['number', 'null'],
-      description: 'how far behind the leader the rows may be; null when unknown',
+      description: 'Upper bound on the replication lag in milliseconds; null if unknown',
     },
     ...POSITION_SCHEMA,
   },

@@ -70,7 +70,7 @@ async function file(call: Call): Promise<Response> {
   const name = call.path['file']!;
   const known = found !== null && Object.hasOwn(found.files, name) ? found.files[name] : undefined;
   if (found === null || known === undefined) {
-    throw new QuorliteError('NOT_FOUND', 'there is nothing at this path');
+    throw new QuorliteError('NOT_FOUND', 'no such path');
   }
   const headers: Record<string, string> = {
     ...SAFE,
@@ -119,7 +119,7 @@ export const consoleRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/',
-    summary: 'The console, a page',
+    summary: 'Get the web console',
     access: 'page',
     answer: 'text/html',
     handle: page,
@@ -127,7 +127,7 @@ export const consoleRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: `/${FOLDER}/:file`,
-    summary: 'A file of the console',
+    summary: 'Get a static file of the web console',
     access: 'page',
     answer: 'application/octet-stream',
     handle: file,

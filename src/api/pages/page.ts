@@ -57,7 +57,7 @@ export function pageResponse({ api }: Call): Response {
 function facts(api: Call['api']): [name: string, value: string][] {
   const shown: [string, string][] = [['Node', String(api.service.id)]];
   if (api.gate.required) {
-    shown.push(['Access', 'with a token: Authorization: Bearer TOKEN']);
+    shown.push(['Access', 'Token required: Authorization: Bearer TOKEN']);
     return shown;
   }
   const { role, leader, term, waiting } = api.service.status();

@@ -50,7 +50,7 @@ export const aboutRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/openapi.json',
-    summary: 'The API as an OpenAPI 3.1 document',
+    summary: 'Get the OpenAPI 3.1 description of this API',
     access: 'page',
     answer: described('OpenApi', { type: 'object' }),
     handle: document,
@@ -58,7 +58,7 @@ export const aboutRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/version',
-    summary: 'What runs here',
+    summary: 'Get the version, engine and runtime of this node',
     access: 'read',
     answer: versionAnswer,
     handle({ api }) {
@@ -69,7 +69,7 @@ export const aboutRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/stream',
-    summary: 'WebSocket upgrade: the client protocol',
+    summary: 'Open a WebSocket for the binary client protocol',
     access: 'open',
     answer: 'application/octet-stream',
     handle: stream,

@@ -24,7 +24,11 @@ const ENTRY = {
       type: 'array',
       items: { type: 'object', properties: { ...MOMENT, bytes: { type: 'integer' } } },
     },
-    keys: { type: 'array', items: { type: 'string' }, description: 'fingerprints of public keys' },
+    keys: {
+      type: 'array',
+      items: { type: 'string' },
+      description: 'Fingerprints of the public keys that the backup is encrypted to',
+    },
   },
 } as const;
 
@@ -72,7 +76,7 @@ export async function answerSlowly(call: Call<unknown>, request: BackupRequest):
 /** What all routes of backups have. */
 export const BACKUP_ROUTE = {
   access: 'admin',
-  query: { timeoutMs: 'how long to wait, milliseconds' },
+  query: { timeoutMs: 'Request timeout in milliseconds' },
 } as const;
 
 /** See the file's comment. */
@@ -81,7 +85,7 @@ export const backupRoutes: readonly AnyRoute[] = [
     ...BACKUP_ROUTE,
     method: 'POST',
     path: '/v1/backups',
-    summary: 'Back up a full copy now',
+    summary: 'Take a full backup',
     body: object<{ readonly [name: string]: never }>({}, []),
     bodyOptional: true,
     answer: described('Backup', ENTRY),
@@ -91,7 +95,7 @@ export const backupRoutes: readonly AnyRoute[] = [
     ...BACKUP_ROUTE,
     method: 'GET',
     path: '/v1/backups',
-    summary: 'Backups, and the moments that each can restore',
+    summary: 'List backups and the time range that each can restore',
     answer: described('BackupsAnswer', {
       type: 'object',
       required: ['backups'],
@@ -104,7 +108,7 @@ export const backupRoutes: readonly AnyRoute[] = [
     ...BACKUP_ROUTE,
     method: 'GET',
     path: '/v1/backups/:name',
-    summary: 'The newest copy of a backup and the log behind it, as a tar file',
+    summary: 'Download the latest full backup and the log entries after it as a tar file',
     answer: 'application/x-tar',
     handle: archive,
   }),

@@ -20,14 +20,14 @@ import { described, flag, integer, object, oneOf, refuse, type Shape, text } fro
 const TIMEOUT_FACTOR = 6;
 const MAX_URL_LENGTH = 2048;
 
-const nodeId = integer('number of the node', 1);
+const nodeId = integer('Node ID', 1);
 
-const urlText = text('URL of its single port', 1, MAX_URL_LENGTH);
+const urlText = text('URL of the node', 1, MAX_URL_LENGTH);
 const urlShape: Shape<string> = {
   schema: { ...urlText.schema, format: 'uri' },
   read(value, path) {
     const parsed = parseNodeUrl(urlText.read(value, path));
-    if ('problem' in parsed) throw refuse(path, `is no URL of a node: ${parsed.problem}`);
+    if ('problem' in parsed) throw refuse(path, `is not a valid node URL: ${parsed.problem}`);
     return parsed.url;
   },
 };
@@ -46,7 +46,7 @@ const addBody: Shape<AddBody> = object<AddBody>(
   {
     id: nodeId,
     url: urlShape,
-    voter: flag('takes part in votes (default), else a learner'),
+    voter: flag('Add the node as a voter (default). If false, it remains a learner'),
     timeoutMs: timeoutShape,
   },
   ['id', 'url'],
@@ -65,29 +65,33 @@ const role = { type: 'string', enum: ['leader', 'follower', 'learner', 'candidat
 const clusterAnswer = described('ClusterStatus', {
   type: 'object',
   properties: {
-    clusterId: { type: 'string', description: 'empty before founding' },
+    clusterId: { type: 'string', description: 'Cluster ID; empty before bootstrap' },
     leader: { type: ['integer', 'null'] },
     leaderUrl: { type: ['string', 'null'] },
     term: { type: 'integer' },
     index: { type: 'integer' },
-    node: { type: 'integer', description: 'the node that answers' },
+    node: { type: 'integer', description: 'ID of the node that reported this status' },
     replica: { type: 'string' },
     role,
-    waiting: { type: 'string', description: 'what the node waits for; empty when it serves' },
+    waiting: {
+      type: 'string',
+      description: 'Reason why the node is not ready; empty when it is ready',
+    },
     dates: {
       type: ['string', 'null'],
       enum: ['iso', 'sqlite', null],
       description:
-        'how clients write dates: ISO 8601, or as CURRENT_TIMESTAMP does; null until the node knows',
+        'Format in which clients store dates: ISO 8601, or that of CURRENT_TIMESTAMP; null if not yet known',
     },
-    backup: { type: 'object', description: 'how backups are doing, where they are configured' },
+    backup: { type: 'object', description: 'Backup status, if backups are configured' },
     features: {
       type: 'object',
-      description: 'the feature level, which rises when all members run a release that has it',
+      description:
+        'Feature level of the cluster. It is raised when all members support a higher level',
       properties: {
-        level: { type: 'integer', description: 'in force' },
-        newest: { type: 'integer', description: "the newest of this node's release" },
-        waiting: { type: 'string', description: 'what a higher one waits for' },
+        level: { type: 'integer', description: 'Active feature level' },
+        newest: { type: 'integer', description: 'Highest feature level that this node supports' },
+        waiting: { type: 'string', description: 'Reason why the level has not been raised yet' },
       },
     },
     members: {
@@ -100,11 +104,17 @@ const clusterAnswer = described('ClusterStatus', {
           url: { type: 'string' },
           role,
           voter: { type: 'boolean' },
-          matchIndex: { type: ['integer', 'null'], description: 'known to the leader only' },
+          matchIndex: {
+            type: ['integer', 'null'],
+            description: 'Last log index replicated to this member. Only the leader reports it',
+          },
           lagMs: { type: ['number', 'null'] },
           reachable: { type: 'boolean' },
           asleep: { type: 'boolean' },
-          note: { type: 'string', description: 'what people should know of its data' },
+          note: {
+            type: 'string',
+            description: 'Notice for operators about the data of this member',
+          },
         },
       },
     },
@@ -136,7 +146,7 @@ function memberOf(call: Call<unknown>): number {
 /** The leader's view is worth a short wait only. */
 const VIEW_MS = 1000;
 
-const viewShape = oneOf('whose view', ['own', 'leader'] as const);
+const viewShape = oneOf('Node whose view to return', ['own', 'leader'] as const);
 
 async function status(call: Call): Promise<Response> {
   const { api, query } = call;
@@ -156,10 +166,10 @@ export const clusterRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/cluster',
-    summary: 'The cluster as this node sees it',
+    summary: 'Get the cluster status',
     access: 'read',
     query: {
-      view: '"leader": as the leader sees it, who knows how far the others are, or as this node does while the leader does not answer; `node` says whose view it is',
+      view: 'Set to "leader" for the view of the leader, which includes replication progress. If the leader does not respond, this node returns its own view. `node` identifies the source',
     },
     answer: clusterAnswer,
     handle: status,
@@ -167,7 +177,7 @@ export const clusterRoutes: readonly AnyRoute[] = [
   route<AddBody>({
     method: 'POST',
     path: '/v1/cluster/members',
-    summary: 'Add a node: as learner first, then promoted unless voter is false',
+    summary: 'Add a node as a learner, then promote it unless voter is false',
     access: 'admin',
     body: addBody,
     answer: clusterAnswer,
@@ -181,14 +191,14 @@ export const clusterRoutes: readonly AnyRoute[] = [
     path: '/v1/cluster/members/:id',
     summary: 'Remove a node',
     access: 'admin',
-    query: { timeoutMs: 'how long to wait, milliseconds' },
+    query: { timeoutMs: 'Request timeout in milliseconds' },
     answer: clusterAnswer,
     handle: (call) => change(call, { op: 'removeMember', id: memberOf(call) }, timeoutQuery(call)),
   }),
   route<WaitBody>({
     method: 'POST',
     path: '/v1/cluster/members/:id/promote',
-    summary: 'Make a learner a voter',
+    summary: 'Promote a learner to voter',
     access: 'admin',
     body: waitBody,
     bodyOptional: true,
@@ -198,7 +208,7 @@ export const clusterRoutes: readonly AnyRoute[] = [
   route<TransferBody>({
     method: 'POST',
     path: '/v1/cluster/transfer',
-    summary: 'Hand leadership over, to a node or to the most advanced one',
+    summary: 'Transfer leadership to the given node, or to the most up-to-date one',
     access: 'admin',
     body: transferBody,
     bodyOptional: true,

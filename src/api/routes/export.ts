@@ -19,8 +19,8 @@ const MEDIA_TYPES: { readonly [F in ExportFormat]: string } = {
 async function exportDatabase(call: Call): Promise<Response> {
   const { api } = call;
   if (api.exports.open >= api.limits.maxOpenStreams) {
-    throw new QuorliteError('OVERLOADED', `${api.exports.open} exports are open already`, {
-      hint: 'wait for one to end, or raise limits.maxOpenStreams of the node',
+    throw new QuorliteError('OVERLOADED', `too many concurrent exports (${api.exports.open})`, {
+      hint: 'wait for an export to finish, or raise limits.maxOpenStreams on the node',
     });
   }
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
@@ -120,14 +120,16 @@ export const exportRoute: AnyRoute = route({
   method: 'GET',
   path: '/v1/export',
   summary:
-    'The database or some tables as a SQLite file, SQL, CSV or JSON lines, consistent at the index in Quorlite-Index',
+    'Export the database or selected tables as a SQLite file, SQL, CSV or JSON Lines, as of the log index in the Quorlite-Index header',
   access: 'read',
   query: {
-    format: 'sqlite (default), sql, csv, tsv or jsonl',
-    table: 'only this table; once for csv, tsv and jsonl, else any number of times',
-    spreadsheet: 'true: csv or tsv in which no text becomes a formula',
+    format: 'Output format: sqlite (default), sql, csv, tsv or jsonl',
+    table:
+      'Table to export. Give exactly one for csv, tsv and jsonl; repeatable for the other formats',
+    spreadsheet:
+      'If true, escape csv and tsv values that a spreadsheet would interpret as formulas',
     ...FRESHNESS_QUERY,
-    timeoutMs: 'how long to wait for it to begin, milliseconds',
+    timeoutMs: 'Time to wait for the export to start, in milliseconds',
   },
   answer: 'application/vnd.sqlite3',
   handle: exportDatabase,

@@ -10,7 +10,11 @@ const healthAnswer = described('Health', {
   required: ['ok', 'reasons'],
   properties: {
     ok: { type: 'boolean' },
-    reasons: { type: 'array', items: { type: 'string' }, description: 'why not, in sentences' },
+    reasons: {
+      type: 'array',
+      items: { type: 'string' },
+      description: 'Reasons for a failed check, and warnings',
+    },
   },
 });
 
@@ -28,7 +32,7 @@ export const healthRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/livez',
-    summary: 'Whether the process works; 503 means restart it',
+    summary: 'Liveness check; restart the node if it returns 503',
     access: 'open',
     answer: healthAnswer,
     handle: (call) => show(call, call.api.service.live()),
@@ -36,7 +40,7 @@ export const healthRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/readyz',
-    summary: 'Whether this node can serve requests now',
+    summary: 'Readiness check; returns 503 while the node cannot serve requests',
     access: 'open',
     answer: healthAnswer,
     handle(call) {

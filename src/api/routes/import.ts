@@ -28,7 +28,7 @@ export async function importFrom(
   listeners?: ImportOptions,
 ): Promise<ImportResult> {
   const { body } = request;
-  if (body === null) throw badRequest('the body is the file to import');
+  if (body === null) throw badRequest('the request body must contain the file to import');
   if (importing.has(api))
     throw new QuorliteError('CONFLICT', 'this node is busy with another import');
   const options = {
@@ -79,7 +79,8 @@ function inLines(call: Call): Promise<Response> {
 }
 
 function clientOf({ client, service }: ApiContext): Client {
-  if (client === undefined) throw new QuorliteError('NOT_SUPPORTED', 'this API takes no imports');
+  if (client === undefined)
+    throw new QuorliteError('NOT_SUPPORTED', 'this node does not support imports over HTTP');
   return client(service);
 }
 
@@ -98,11 +99,11 @@ export const importRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',
     path: '/v1/import',
-    summary: `Import a SQLite file, SQL, CSV or TSV, all or nothing; with Accept: ${LINES} it tells its progress`,
+    summary: `Import a SQLite file, SQL, CSV or TSV atomically; send Accept: ${LINES} for progress reports`,
     access: 'admin',
     takes: ['application/octet-stream'],
     query: {
-      name: "the file's name",
+      name: 'File name',
       ...Object.fromEntries(Object.entries(TEXT_OPTIONS).map(([name, { help }]) => [name, help])),
     },
     answer: JSON_TYPE,

@@ -21,8 +21,8 @@ import { EVENT_STREAM, lastEventId, type ServerEvent, serveEvents } from '../ser
 import { integer, list, object, oneOf, refuse, type Shape, text } from '../shape.ts';
 import { Slice, workInTurns } from '../turns.ts';
 
-const SUMMARY = 'A live query as Server-Sent Events: a snapshot, then updates';
-const FORMAT = 'rows as arrays (default) or as objects';
+const SUMMARY = 'Subscribe to a live query as Server-Sent Events: the initial result, then updates';
+const FORMAT = 'Row format: arrays (default) or objects';
 /** Parameters, a value such as `{"$int": …}`, and what is refused in there by its name. */
 const PARAMS_NESTING = 4;
 
@@ -40,10 +40,10 @@ const liveBody: Shape<LiveBody> = object<LiveBody>(
   {
     sql: sqlShape,
     params: paramsShape,
-    key: list(text('name of a column', 1), 'the columns that tell rows apart', 0, 64),
+    key: list(text('Column name', 1), 'Columns that uniquely identify a row', 0, 64),
     format: oneOf(FORMAT, ['arrays', 'objects']),
     consistency: consistencyShape,
-    minIndex: integer('not before this index is applied here'),
+    minIndex: integer('Wait until this node has applied this log index'),
     timeoutMs: timeoutShape,
   },
   ['sql'],
@@ -154,11 +154,11 @@ export const liveRoutes: readonly AnyRoute[] = [
     access: 'read',
     query: {
       sql: 'SQL text',
-      params: 'its parameters as JSON',
-      key: 'the columns that tell rows apart, with commas between them',
+      params: 'Query parameters as JSON',
+      key: 'Comma-separated columns that uniquely identify a row',
       format: FORMAT,
       ...FRESHNESS_QUERY,
-      timeoutMs: 'how long to wait for the snapshot, milliseconds',
+      timeoutMs: 'Time to wait for the initial result, in milliseconds',
     },
     answer: EVENT_STREAM,
     handle: (call) => serve(call, bodyInQuery(call)),

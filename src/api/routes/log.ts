@@ -11,17 +11,23 @@ import { described, integer, type JsonSchema, oneOf } from '../shape.ts';
 const MAX_ENTRIES = 500;
 const DEFAULT_ENTRIES = 50;
 
-const fromShape = integer('index of the first entry', 1);
-const limitShape = integer('most entries', 1, MAX_ENTRIES);
-const valuesShape = oneOf('whether values of parameters are shown', ['true', 'false'] as const);
+const fromShape = integer('Index of the first log entry to return', 1);
+const limitShape = integer('Maximum number of entries', 1, MAX_ENTRIES);
+const valuesShape = oneOf('Whether to include parameter values', ['true', 'false'] as const);
 
 const param: JsonSchema = {
   type: 'object',
   required: ['type'],
   properties: {
     type: { type: 'string', enum: ['null', 'integer', 'real', 'text', 'blob', 'ref'] },
-    length: { type: 'integer', description: 'of a text (UTF-16 units) or a blob (bytes)' },
-    value: { ...inputShape.schema, description: 'with values=true, unless it is long' },
+    length: {
+      type: 'integer',
+      description: 'Length of a string in UTF-16 code units, or of a blob in bytes',
+    },
+    value: {
+      ...inputShape.schema,
+      description: 'Included with values=true, unless the value is long',
+    },
   },
 };
 const params: JsonSchema = {
@@ -32,7 +38,10 @@ const params: JsonSchema = {
 };
 const statement: JsonSchema = {
   sql: { type: 'string' },
-  sqlLength: { type: 'integer', description: 'there when the text was cut' },
+  sqlLength: {
+    type: 'integer',
+    description: 'Original length of the SQL; present if it was truncated',
+  },
   params,
 };
 
@@ -42,7 +51,8 @@ const logAnswer = described('LogAnswer', {
   properties: {
     entries: {
       type: 'array',
-      description: 'ascending; fewer than asked for when they are large',
+      description:
+        'Entries in ascending order. Fewer than requested are returned if they are large',
       items: {
         type: 'object',
         required: ['index', 'term', 'kind', 'bytes', 'slow'],
@@ -50,13 +60,17 @@ const logAnswer = described('LogAnswer', {
           index: { type: 'integer' },
           term: { type: 'integer' },
           kind: { type: 'string', enum: ['empty', 'commands', 'membership', 'level'] },
-          bytes: { type: 'integer', description: 'of the whole record' },
+          bytes: { type: 'integer', description: 'Size of the log record' },
           slow: { type: 'boolean' },
-          wallMs: { type: 'number', description: 'the time that SQL saw, ms since 1970' },
+          wallMs: {
+            type: 'number',
+            description:
+              'Timestamp used by SQL date functions, in milliseconds since the Unix epoch',
+          },
           commandCount: { type: 'integer' },
           commands: {
             type: 'array',
-            description: 'the first of them',
+            description: 'The first commands of the entry',
             items: {
               type: 'object',
               required: ['from', 'op'],
@@ -72,7 +86,7 @@ const logAnswer = described('LogAnswer', {
                     type: 'object',
                     properties: {
                       ...statement,
-                      runs: { type: 'integer', description: 'how many parameter lists there are' },
+                      runs: { type: 'integer', description: 'Number of parameter lists' },
                     },
                   },
                 },
@@ -85,10 +99,10 @@ const logAnswer = described('LogAnswer', {
         },
       },
     },
-    first: { type: 'integer', description: 'first index that is still in the log' },
+    first: { type: 'integer', description: 'Oldest index that is still in the log' },
     last: { type: 'integer' },
     commit: { type: 'integer' },
-    applied: { type: 'integer', description: 'on this node' },
+    applied: { type: 'integer', description: 'Last index applied on this node' },
     ...POSITION_SCHEMA,
   },
 });
@@ -96,7 +110,7 @@ const logAnswer = described('LogAnswer', {
 function readLog(call: Call): Answer {
   const { service } = call.api;
   if (service.log === undefined) {
-    throw new QuorliteError('NOT_SUPPORTED', 'the log of this node cannot be looked into');
+    throw new QuorliteError('NOT_SUPPORTED', 'this node does not support log inspection');
   }
   const from = named(call, 'from');
   const limit = named(call, 'limit') ?? String(DEFAULT_ENTRIES);
@@ -120,12 +134,12 @@ export const logRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/log',
-    summary: 'Entries of the log of this node, the newest ones unless from says otherwise',
+    summary: 'List log entries of this node, by default the most recent ones',
     access: 'read',
     query: {
-      from: 'index of the first entry',
-      limit: `most entries, ${DEFAULT_ENTRIES} unless said, ${MAX_ENTRIES} at most`,
-      values: '"true": with the values of parameters, not only their types',
+      from: 'Index of the first log entry to return',
+      limit: `Maximum number of entries, up to ${MAX_ENTRIES}. Default: ${DEFAULT_ENTRIES}`,
+      values: 'If true, include parameter values as well as their types',
     },
     answer: logAnswer,
     handle: readLog,

@@ -47,9 +47,13 @@ function number(value: number): string {
 function clientMetrics(stats: StreamServerStats): Metric[] {
   const { connections, running, observers } = stats;
   return [
-    sample('quorlite_client_connections', 'Clients that are connected.', connections),
-    sample('quorlite_client_requests', 'Requests of connected clients under way.', running),
-    sample('quorlite_observers', 'Observers that are fed.', observers),
+    sample('quorlite_client_connections', 'Open client connections.', connections),
+    sample('quorlite_client_requests', 'In-flight requests on client connections.', running),
+    sample(
+      'quorlite_observers',
+      'Observers (read replicas) that replicate from this node.',
+      observers,
+    ),
   ];
 }
 
@@ -61,7 +65,7 @@ export const metricsRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/metrics',
-    summary: 'Metrics for Prometheus',
+    summary: 'Get metrics in the Prometheus text format',
     access: 'read',
     answer: PROMETHEUS_TEXT,
     handle({ api }) {

@@ -14,16 +14,19 @@ interface MigrateBody {
 
 const migrationShape: Shape<Migration> = object<Migration>(
   {
-    id: integer('orders and identifies it', 1),
-    name: text('for people', 1, 256),
-    sql: text('its statements; hashed, so never edit an applied one'),
+    id: integer('Migration ID, which also determines the order', 1),
+    name: text('Descriptive name', 1, 256),
+    sql: text('SQL statements. Their hash is recorded, so do not edit an applied migration'),
   },
   ['id', 'name', 'sql'],
 );
 
 const migrateBody: Shape<MigrateBody> = object<MigrateBody>(
   {
-    migrations: list(migrationShape, 'in ascending order of id; known ones are checked only'),
+    migrations: list(
+      migrationShape,
+      'Migrations in ascending order of id. Applied ones are verified and skipped',
+    ),
     timeoutMs: timeoutShape,
   },
   ['migrations'],
@@ -40,7 +43,10 @@ const migrateAnswer = described('MigrateAnswer', {
         properties: { id: { type: 'integer' }, name: { type: 'string' } },
       },
     },
-    current: { type: 'integer', description: 'id of the newest migration, 0 before the first' },
+    current: {
+      type: 'integer',
+      description: 'ID of the latest applied migration; 0 if there is none',
+    },
     ...POSITION_SCHEMA,
   },
 });
@@ -61,7 +67,8 @@ export const migrateRoutes: readonly AnyRoute[] = [
   route<MigrateBody>({
     method: 'POST',
     path: '/v1/migrate',
-    summary: 'Apply migrations: one log entry, hash-checked; a failing one undoes itself and stops',
+    summary:
+      'Apply pending migrations in one log entry; a failed migration is rolled back and later ones are skipped',
     access: 'write',
     body: migrateBody,
     keyed: true,

@@ -25,7 +25,10 @@ async function answer(
   ask: (node: Operations) => Promise<object>,
 ): Promise<Response> {
   if (!api.operations)
-    throw new QuorliteError('NOT_SUPPORTED', 'only nodes on Node, Deno and Bun have this');
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      'this operation is available only on Node.js, Deno and Bun',
+    );
   if (request.method === 'POST') caller.did('reload');
   return jsonResponse(api, JSON.stringify(await ask(api.operations)));
 }
@@ -35,7 +38,7 @@ export const operationsRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/slow-queries',
-    summary: 'The slow statements of this node, with their plans',
+    summary: 'List the slow queries of this node with their query plans',
     access: 'admin',
     answer: described('SlowQueries', {
       type: 'object',
@@ -46,7 +49,7 @@ export const operationsRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',
     path: '/v1/config/reload',
-    summary: 'Read the configuration of this node again',
+    summary: 'Reload the configuration of this node',
     access: 'admin',
     answer: described('Reloaded', {
       type: 'object',

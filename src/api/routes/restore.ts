@@ -5,10 +5,10 @@ import { described, flag, integer, object, text } from '../shape.ts';
 import { answerSlowly, BACKUP_ROUTE } from './backups.ts';
 
 const POINT = {
-  at: text('the last state up to this time: ISO 8601 with its zone, or such as "10m ago"'),
-  index: integer('the state behind this entry of the log', 1),
-  cluster: text('id of the cluster whose backups are meant'),
-  key: text('the private key of encrypted backups'),
+  at: text('Target time: ISO 8601 with a time zone, or a relative time such as "10m ago"'),
+  index: integer('Target log index. The state includes this entry', 1),
+  cluster: text('ID of the cluster whose backups to use'),
+  key: text('Private key for encrypted backups'),
 };
 
 const VERIFIED = {
@@ -16,7 +16,10 @@ const VERIFIED = {
   index: { type: 'integer' },
   at: { type: 'string' },
   hash: { type: 'string' },
-  verifiedIndex: { type: 'integer', description: 'where the hash was last compared' },
+  verifiedIndex: {
+    type: 'integer',
+    description: 'Last log index at which the database hash was verified',
+  },
   bytes: { type: 'integer' },
   entries: { type: 'integer' },
   warnings: { type: 'array', items: { type: 'string' } },
@@ -28,7 +31,7 @@ export const restoreRoutes: readonly AnyRoute[] = [
     ...BACKUP_ROUTE,
     method: 'POST',
     path: '/v1/backups/verify',
-    summary: 'Replay a backup and compare its hash',
+    summary: 'Verify a backup by replaying it and comparing the database hash',
     body: object<VerifyRequest>(POINT, []),
     bodyOptional: true,
     answer: described('Verification', { type: 'object', properties: VERIFIED }),
@@ -38,14 +41,20 @@ export const restoreRoutes: readonly AnyRoute[] = [
     ...BACKUP_ROUTE,
     method: 'POST',
     path: '/v1/restore',
-    summary: 'Replace the data by a moment of the backups; answers with the way back',
-    body: object<RestoreRequest>({ ...POINT, dryRun: flag('only check the backup') }, []),
+    summary: 'Restore the database to a point in time; returns an undo point',
+    body: object<RestoreRequest>(
+      { ...POINT, dryRun: flag('Verify the backup without restoring it') },
+      [],
+    ),
     answer: described('RestoreResult', {
       type: 'object',
       properties: {
         ...VERIFIED,
         appliedIndex: { type: ['integer', 'null'] },
-        undo: { type: ['object', 'null'], description: 'the body that restores what was replaced' },
+        undo: {
+          type: ['object', 'null'],
+          description: 'Undo point: a request body that restores the replaced data',
+        },
       },
     }),
     handle: (call) => answerSlowly(call, { ...call.body, op: 'restore' }),

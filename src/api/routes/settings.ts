@@ -18,7 +18,7 @@ const patchBody: Shape<Patch> = {
   schema: { ...patchFields.schema, minProperties: 1 },
   read(value, path) {
     const patch = patchFields.read(value, path);
-    if (Object.keys(patch).length === 0) throw refuse(path, 'names no setting');
+    if (Object.keys(patch).length === 0) throw refuse(path, 'must contain at least one setting');
     return patch;
   },
 };
@@ -53,7 +53,7 @@ export const settingsRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/settings',
-    summary: 'The cluster settings as this node has applied them',
+    summary: 'Get the cluster settings as applied on this node',
     access: 'read',
     answer: settingsAnswer,
     handle: getSettings,
@@ -61,7 +61,7 @@ export const settingsRoutes: readonly AnyRoute[] = [
   route<Patch>({
     method: 'PATCH',
     path: '/v1/settings',
-    summary: 'Change cluster settings: the body names those to change',
+    summary: 'Change the cluster settings given in the body',
     access: 'admin',
     body: patchBody,
     keyed: true,

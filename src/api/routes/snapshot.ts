@@ -13,7 +13,10 @@ const emptyBody: Shape<Nothing> = object<Nothing>({}, []);
 const snapshotAnswer = described('SnapshotAnswer', {
   type: 'object',
   required: ['bytes', 'index', 'history'],
-  properties: { bytes: { type: 'integer', description: 'size on disk' }, ...POSITION_SCHEMA },
+  properties: {
+    bytes: { type: 'integer', description: 'Size of the checkpoint on disk' },
+    ...POSITION_SCHEMA,
+  },
 });
 
 /** A large database takes its time: a checkpoint may take longer than other requests. */
@@ -39,11 +42,11 @@ export const snapshotRoutes: readonly AnyRoute[] = [
   route<Nothing>({
     method: 'POST',
     path: '/v1/snapshot',
-    summary: 'Take a checkpoint on this node now',
+    summary: 'Write a checkpoint on this node',
     access: 'admin',
     body: emptyBody,
     bodyOptional: true,
-    query: { timeoutMs: 'how long to wait, milliseconds' },
+    query: { timeoutMs: 'Request timeout in milliseconds' },
     answer: snapshotAnswer,
     handle: snapshot,
   }),

@@ -31,14 +31,14 @@ import {
 } from '../shape.ts';
 import { write } from '../write.ts';
 
-const slow = flag('meant to run long (an index on a big table): raises the step limit');
-const count = integer('a number of rows');
+const slow = flag('Raise the step limit for a long-running write, such as indexing a large table');
+const count = integer('Expected number of rows');
 /** So many results are written at once. */
 const FEW_RESULTS = 100;
 type Result = StatementResult | StatementFailure;
 /** How rows are written. */
 export const formatShape: Shape<RowFormat> = oneOf(
-  'rows as arrays (default) or as objects keyed by column name',
+  'Row format: arrays (default), or objects keyed by column name',
   ['arrays', 'objects'],
 );
 
@@ -97,8 +97,8 @@ const queryBody: Shape<QueryBody> = object<QueryBody>(
     sql: sqlShape,
     params: paramsShape,
     consistency: consistencyShape,
-    minIndex: integer('not before this index is applied here'),
-    history: text('the cluster that minIndex belongs to', 0, 64),
+    minIndex: integer('Wait until this node has applied this log index'),
+    history: text('ID of the cluster that minIndex belongs to', 0, 64),
     timeoutMs: timeoutShape,
     format: formatShape,
   },
@@ -133,7 +133,7 @@ const statementShape: Shape<Statement> = object<Statement>(
     params: txnParamsShape,
     many: list(
       txnParamsShape as Shape<Params<SqlInput | Ref>>,
-      'runs the statement once per parameter list; not together with params',
+      'Run the statement once per parameter list. Cannot be combined with params',
     ) as Shape<readonly Params<SqlInput | Ref>[]>,
     expect: object<Expectation>(
       { rows: count, rowsAffected: count, minRows: count, minRowsAffected: count },
@@ -170,13 +170,14 @@ const partShape: Shape<Statement> = {
 
 const txnBody: Shape<TxnBody> = object<TxnBody>(
   {
-    statements: list(partShape, 'all or nothing, in this order', 1),
+    statements: list(partShape, 'Statements to run atomically, in order', 1),
     guard: object<Guard>(
       {
-        index: integer('an index that an earlier answer carried'),
-        tables: list(text('name of a table', 1, 1024), 'fail when one changed since') as Shape<
-          readonly string[]
-        >,
+        index: integer('Log index from an earlier response'),
+        tables: list(
+          text('Table name', 1, 1024),
+          'Fail with CONFLICT if one of these tables changed after that index',
+        ) as Shape<readonly string[]>,
       },
       ['index', 'tables'],
     ),
@@ -196,7 +197,7 @@ async function txn(call: Call<TxnBody>): Promise<Answer> {
   statements.forEach((statement, i) => {
     refuseLong(call, statement.sql, i);
     if (statement.many !== undefined && statement.params !== undefined) {
-      throw refuse(['statements', i], 'takes params or many, not both');
+      throw refuse(['statements', i], 'must have either params or many, not both');
     }
   });
   const timeoutMs = timeoutOf(call, call.body.timeoutMs);
@@ -218,8 +219,10 @@ interface BatchBody {
 
 const batchBody: Shape<BatchBody> = object<BatchBody>(
   {
-    sql: text('statements, separated by semicolons', 1),
-    atomic: flag('all or nothing (default); false lets each statement stand alone'),
+    sql: text('SQL statements, separated by semicolons', 1),
+    atomic: flag(
+      'Run the script atomically (default). If false, each statement succeeds or fails independently',
+    ),
     slow,
     timeoutMs: timeoutShape,
     format: formatShape,
@@ -268,7 +271,7 @@ export const sqlRoutes: readonly AnyRoute[] = [
   route<ExecuteBody>({
     method: 'POST',
     path: '/v1/execute',
-    summary: 'Run one statement; RETURNING rows come back as rows',
+    summary: 'Execute one statement; the response includes RETURNING rows',
     access: 'write',
     body: executeBody,
     keyed: true,
@@ -278,7 +281,7 @@ export const sqlRoutes: readonly AnyRoute[] = [
   route<QueryBody>({
     method: 'POST',
     path: '/v1/query',
-    summary: 'Read; a statement that writes is SQL_READ_ONLY',
+    summary: 'Run a read-only query; a write fails with SQL_READ_ONLY',
     access: 'read',
     body: queryBody,
     answer: queryAnswer,
@@ -287,7 +290,7 @@ export const sqlRoutes: readonly AnyRoute[] = [
   route<TxnBody>({
     method: 'POST',
     path: '/v1/txn',
-    summary: 'Run statements, all or nothing',
+    summary: 'Execute a list of statements as one transaction',
     access: 'write',
     body: txnBody,
     keyed: true,
@@ -297,7 +300,7 @@ export const sqlRoutes: readonly AnyRoute[] = [
   route<BatchBody>({
     method: 'POST',
     path: '/v1/batch',
-    summary: 'Run several statements given as one text',
+    summary: 'Execute a SQL script',
     access: 'write',
     body: batchBody,
     keyed: true,

@@ -10,7 +10,7 @@ async function exchange({ api, request, caller }: Call): Promise<Response> {
     throw new QuorliteError('BAD_REQUEST', `the content type must be ${STREAM_MEDIA_TYPE}`);
   }
   if (api.stream === undefined) {
-    throw new QuorliteError('NOT_SUPPORTED', 'this node serves no clients of the client protocol');
+    throw new QuorliteError('NOT_SUPPORTED', 'this node does not serve the client protocol');
   }
   const most = api.limits.maxBodyBytes + MESSAGE_EXTRA_BYTES;
   const message = await api.bodies.bytes(request, most);
@@ -29,7 +29,7 @@ export const streamRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',
     path: STREAM_PATH,
-    summary: 'The client protocol without a WebSocket: frames in, the frames that answer them out',
+    summary: 'Exchange frames of the binary client protocol without a WebSocket',
     access: 'read',
     answer: STREAM_MEDIA_TYPE,
     handle: exchange,

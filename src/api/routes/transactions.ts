@@ -79,7 +79,8 @@ async function commit(call: Call<unknown>): Promise<Answer> {
   if (outcome.ok) return answerAt(call, `"id":"${call.path['id']}"`, outcome.index);
   // The leader did not have it: an earlier request may have committed it.
   if (key === undefined && outcome.index > 0 && outcome.error.code === 'TRANSACTION_ENDED') {
-    const hint = 'if this was its first commit, nothing is applied; an Idempotency-Key tells';
+    const hint =
+      'if this was the first commit attempt, nothing was applied; send an Idempotency-Key with commits to get a definite outcome';
     throw amendError(outcome.error, { outcome: 'unknown', retryable: false, hint });
   }
   throw outcome.error;
@@ -133,8 +134,8 @@ function send(call: Call<unknown>, request: WriteRequest): Promise<CommandOutcom
 function stepOf({ path }: Call<unknown>, action: Step['action']): Step {
   const [, id, ticket] = /^([\da-f]{24})-(\d{1,15})$/.exec(path['id'] ?? '') ?? [];
   if (id !== undefined) return { action, id, ticket: Number(ticket), number: 0, flags: 0 };
-  throw new QuorliteError('BAD_REQUEST', 'this is no id of a transaction', {
-    hint: 'POST /v1/transactions answers with one',
+  throw new QuorliteError('BAD_REQUEST', 'invalid transaction ID', {
+    hint: 'use the id returned by POST /v1/transactions',
   });
 }
 
@@ -151,12 +152,12 @@ function randomHex(bytes: number): string {
 const transactionAnswer = described('TransactionAnswer', {
   type: 'object',
   required: ['id', 'index', 'history'],
-  properties: { id: { type: 'string', description: 'of the transaction' }, ...POSITION_SCHEMA },
+  properties: { id: { type: 'string', description: 'Transaction ID' }, ...POSITION_SCHEMA },
 });
 
 const STATEMENT_FIELDS = {
   sequence: integer(
-    'numbers the statement: sent again, it is answered and not run',
+    'Sequence number of the statement. A retry with the same number returns the result without executing it again',
     1,
     SEQUENCE_MAX,
   ),
@@ -175,10 +176,10 @@ export const transactionRoutes: readonly AnyRoute[] = [
     body: object<BeginBody>(
       {
         mode: oneOf(
-          'it takes the write lock at its first write (default), at once, or never',
+          'When to take the write lock: at the first write (deferred, the default), immediately, or never (read-only)',
           MODES,
         ),
-        slow: flag('its statements may run long on a leader without threads'),
+        slow: flag('Allow long-running statements on a leader that has no worker threads'),
         timeoutMs: timeoutShape,
       },
       [],
@@ -190,7 +191,7 @@ export const transactionRoutes: readonly AnyRoute[] = [
   route<StatementBody>({
     method: 'POST',
     path: `${PATH}/:id/execute`,
-    summary: 'Run one statement in a transaction, a read or a write',
+    summary: 'Execute one read or write statement in a transaction',
     access: 'read',
     body: object<StatementBody>({ sql: sqlShape, params: paramsShape, ...STATEMENT_FIELDS }, [
       'sql',
@@ -201,10 +202,10 @@ export const transactionRoutes: readonly AnyRoute[] = [
   route<ScriptBody>({
     method: 'POST',
     path: `${PATH}/:id/batch`,
-    summary: 'Run a script in a transaction, up to its first error',
+    summary: 'Execute a SQL script in a transaction, stopping at the first error',
     access: 'read',
     body: object<ScriptBody>(
-      { sql: text('statements, separated by semicolons', 1), ...STATEMENT_FIELDS },
+      { sql: text('SQL statements, separated by semicolons', 1), ...STATEMENT_FIELDS },
       ['sql'],
     ),
     answer: txnAnswer,
@@ -224,9 +225,9 @@ export const transactionRoutes: readonly AnyRoute[] = [
   route({
     method: 'DELETE',
     path: `${PATH}/:id`,
-    summary: 'Roll a transaction back, unless it has ended',
+    summary: 'Roll back a transaction if it is still open',
     access: 'read',
-    query: { timeoutMs: 'how long to wait for the answer, milliseconds' },
+    query: { timeoutMs: 'Request timeout in milliseconds' },
     answer: transactionAnswer,
     handle: rollback,
   }),

@@ -18,7 +18,7 @@ const HEAD_BYTES = 64;
 export async function backup(call: Call, options: Options): Promise<Answer> {
   const { given } = options;
   const format = given.get('fmt') || 'binary';
-  if (!/^(binary|delete|sql)$/.test(format)) throw badRequest('fmt is binary, delete or sql');
+  if (!/^(binary|delete|sql)$/.test(format)) throw badRequest('fmt must be binary, delete or sql');
   const elsewhere = given.has('noleader') ? null : redirection(call, options);
   if (elsewhere !== null) return elsewhere;
   const query = new URLSearchParams({

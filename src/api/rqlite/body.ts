@@ -42,7 +42,7 @@ export async function readList(call: Call): Promise<readonly unknown[]> {
   }
   const list = (await readJson(call)) ?? [];
   if (Array.isArray(list)) return list;
-  throw badRequest('invalid request: the body is an array of statements');
+  throw badRequest('invalid request: the body must be an array of statements');
 }
 
 /** A body of JSON, whatever it is called; undefined when it is empty. */
@@ -141,6 +141,6 @@ function isByte(value: unknown): boolean {
 
 function unsupported(position: number): QuorliteError {
   return badRequest(
-    `unsupported type in statement ${position}: a value is a number, a text, true, false, null or an array of bytes`,
+    `unsupported type in statement ${position}: a value must be a number, a string, true, false, null or an array of bytes`,
   );
 }

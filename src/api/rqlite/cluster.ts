@@ -59,7 +59,7 @@ function storeOf({ api: { service } }: Call): object {
 /** `GET /nodes`, by their ids or as a list. */
 export function nodes(call: Call, options: Options): Answer {
   const { given } = options;
-  if (!/^[12]?$/.test(given.get('ver') ?? '')) throw badRequest('ver is 1 or 2');
+  if (!/^[12]?$/.test(given.get('ver') ?? '')) throw badRequest('ver must be 1 or 2');
   const cluster = call.api.service.status();
   const list = cluster.members
     .filter(({ voter }) => voter || given.has('nonvoters'))
@@ -126,10 +126,10 @@ export async function snapshot(call: Call): Promise<Answer> {
 
 function memberIn({ api }: Call, body: unknown): number {
   if (!isObject(body) || typeof body['id'] !== 'string' || Object.keys(body).length > 1) {
-    throw badRequest('the body names a node, such as {"id":"3"}');
+    throw badRequest('the body must specify a node, such as {"id":"3"}');
   }
   const ids = api.service.status().members.map(({ id }) => id);
   const found = ids.find((id) => String(id) === body['id']);
   if (found !== undefined) return found;
-  throw new QuorliteError('NOT_FOUND', `no node has this id; there are ${ids.join(', ')}`);
+  throw new QuorliteError('NOT_FOUND', `no node has this ID; known IDs: ${ids.join(', ')}`);
 }

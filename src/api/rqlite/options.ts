@@ -45,7 +45,7 @@ function readOptions(search: string): Options {
     throw badRequest('freshness_strict requires freshness');
   }
   if (given.has('qualify_columns')) {
-    throw badRequest('qualify_columns is not supported: name the columns apart with AS');
+    throw badRequest('qualify_columns is not supported: give the columns distinct names with AS');
   }
   const linearizableMs = durationOf(given, 'linearizable_timeout');
   return {

@@ -98,7 +98,8 @@ async function readEach(call: Call, parts: readonly Part[], read: Read): Promise
   for (const part of parts) {
     if (slice?.isOver) {
       await slice.next();
-      if (call.request.signal.aborted) throw new QuorliteError('ABORTED', 'the caller hung up');
+      if (call.request.signal.aborted)
+        throw new QuorliteError('ABORTED', 'the client closed the connection');
     }
     if (results[part.item]?.error !== undefined) continue;
     if (bytes > maxReadBytes) throw tooMuch(maxReadBytes);
@@ -149,6 +150,6 @@ export async function requoteByCompiling(call: Call, part: Part): Promise<void> 
 /** The error of a request whose results together are too large. */
 export function tooMuch(bytes: number): QuorliteError {
   return new QuorliteError('RESULT_TOO_LARGE', `these statements return more than ${bytes} bytes`, {
-    hint: 'send several requests, or raise limits.maxReadBytes of the node',
+    hint: 'send several requests, or raise limits.maxReadBytes on the node',
   });
 }

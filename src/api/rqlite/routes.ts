@@ -37,7 +37,7 @@ export const routes: readonly AnyRoute[] = TABLE.map(([method, path, access, han
     method,
     path,
     access,
-    summary: "rqlite's API",
+    summary: 'The rqlite-compatible API',
     answer: 'application/json',
     token: tokenOf,
     foreign: refusal,
@@ -68,5 +68,7 @@ function tokenOf({ headers }: ApiRequest): string | null {
 function refuseFormsOfPages({ headers }: ApiRequest): void {
   if (!headers.has('origin')) return;
   if (/^application\/(json|octet-stream)\s*(;|$)/.test(headers.get('content-type') ?? '')) return;
-  throw badRequest('a page sends content-type: application/json, or application/octet-stream');
+  throw badRequest(
+    'browser requests must have content-type application/json or application/octet-stream',
+  );
 }

@@ -64,9 +64,13 @@ export function* readParts(list: readonly unknown[], sqlBytes: number): Steps<Pa
 
 function add(parts: Part[], part: Part): void {
   if (parts.push(part) <= MAX_STATEMENTS) return;
-  throw new QuorliteError('ENTRY_TOO_LARGE', `a request may have ${MAX_STATEMENTS} statements`, {
-    hint: 'send several, or use /db/load',
-  });
+  throw new QuorliteError(
+    'ENTRY_TOO_LARGE',
+    `a request may have at most ${MAX_STATEMENTS} statements`,
+    {
+      hint: 'send several requests, or use /db/load',
+    },
+  );
 }
 
 function* split(

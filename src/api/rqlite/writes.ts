@@ -142,7 +142,9 @@ export class Writes {
     if (this.#index === 0 && failure.outcome === 'not-applied') throw failure;
     const error = `${failureText(failure)} (outcome: ${failure.outcome})`;
     this.#fill(sent.at(-1)!.lastItem, { error });
-    this.#fill(this.#groups.at(-1)!.lastItem, { error: 'not applied: the request broke off' });
+    this.#fill(this.#groups.at(-1)!.lastItem, {
+      error: 'not applied: the request was interrupted',
+    });
     return { results: this.#results, index: this.#index, error };
   }
 

@@ -152,7 +152,10 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
         proved.then((it) => this.#letIn(it)).catch((error) => this.refuse(asQuorliteError(error)));
       } else this.#letIn(proved);
     } else {
-      throw new QuorliteError('UNAUTHENTICATED', `a frame of type ${type} before the handshake`);
+      throw new QuorliteError(
+        'UNAUTHENTICATED',
+        `received a frame of type ${type} before the handshake`,
+      );
     }
     this.flushSoon();
   }
@@ -270,7 +273,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#link.send(this.frames.take());
     if (this.#link.bufferedBytes <= this.context.limits.stalledBytes) return;
     this.context.logger.warn('client stalled', { remote: this.#remote });
-    this.#close('the client does not take its answers');
+    this.#close('the client is not reading its responses');
   }
 
   /** Says why, then closes. */
@@ -292,7 +295,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   /** The node stops: the client is told to go elsewhere, running requests are still answered. */
   drain(): void {
     if (this.#state === 'handshake') {
-      this.refuse(new QuorliteError('SHUTTING_DOWN', 'the node stops'));
+      this.refuse(new QuorliteError('SHUTTING_DOWN', 'the node is shutting down'));
     } else if (this.#state === 'open') {
       this.#draining = true;
       this.#sendEmpty(StreamFrame.goodbye);
@@ -306,13 +309,13 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     if (!(this.#draining || this.#once) || this.#requests.size > 0) return;
     this.context.platform.timers.soon(() => {
       this.#flush();
-      this.#close(this.#draining ? 'the node stops' : 'done');
+      this.#close(this.#draining ? 'the node is shutting down' : 'done');
     });
   }
 
   /** Closes without further ado; running requests are given up. */
   abandon(): void {
-    this.#close('the node stops');
+    this.#close('the node is shutting down');
   }
 
   #close(reason: string): void {
@@ -332,5 +335,5 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
 }
 
 function unknownFrame(type: number): QuorliteError {
-  return new QuorliteError('NOT_SUPPORTED', `frames of type ${type} are not known here`);
+  return new QuorliteError('NOT_SUPPORTED', `unknown frame type ${type}`);
 }

@@ -62,8 +62,8 @@ export class FeedStream implements StartedRequest {
   start(): void {
     const { feeds, limits } = this.#requests.context;
     if (feeds.size >= limits.observers) {
-      throw new QuorliteError('OVERLOADED', 'too many observers are fed by this node', {
-        hint: 'let them name other nodes, too, or raise the limit maxObservers',
+      throw new QuorliteError('OVERLOADED', 'too many observers are connected to this node', {
+        hint: 'add other nodes to the URLs of the observers, or raise limits.maxObservers',
       });
     }
     feeds.add(this);
@@ -247,8 +247,8 @@ function requireObserverLevel(newest: number, level: number): void {
   if (level <= newest) return;
   throw new QuorliteError(
     'NOT_SUPPORTED',
-    `the cluster has feature level ${level}, the observer applies up to ${newest}`,
-    { hint: `run ${releaseOf(level)} as the observer` },
+    `the cluster has feature level ${level}, but the observer supports only up to ${newest}`,
+    { hint: `upgrade the observer to ${releaseOf(level)}` },
   );
 }
 
@@ -256,19 +256,19 @@ function requireObserverLevel(newest: number, level: number): void {
 function checkObserver(asked: ObserveRequest, source: FeedSource): void {
   const history = source.history();
   if (history === '') {
-    throw new QuorliteError('NOT_READY', 'this node belongs to no cluster yet');
+    throw new QuorliteError('NOT_READY', 'this node has not joined a cluster yet');
   }
   if (asked.engine !== source.engine) {
     throw new QuorliteError(
       'ENGINE_MISMATCH',
-      `the observer runs ${asked.engine}, this node ${source.engine}`,
+      `the observer runs ${asked.engine}, but this node runs ${source.engine}`,
       { hint: 'run the same release and the same engine on both' },
     );
   }
   if (asked.history !== '' && asked.history !== history) {
     throw new QuorliteError(
       'CLUSTER_MISMATCH',
-      `the observer has data of cluster ${asked.history}, this node belongs to ${history}`,
+      `the observer has data from cluster ${asked.history}, but this node belongs to ${history}`,
     );
   }
 }

@@ -86,9 +86,9 @@ function commonVersion(hello: StreamHello): number {
   if (version < hello.oldest || version < STREAM_PROTOCOL.oldest) {
     throw new QuorliteError(
       'NOT_SUPPORTED',
-      `the client speaks versions ${hello.oldest} to ${hello.newest} of the protocol, this node ` +
+      `the client supports protocol versions ${hello.oldest} to ${hello.newest}, but this node supports ` +
         `${STREAM_PROTOCOL.oldest} to ${STREAM_PROTOCOL.newest}`,
-      { hint: 'update the older side' },
+      { hint: 'upgrade the older of the two' },
     );
   }
   return version;

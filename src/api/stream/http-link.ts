@@ -68,6 +68,6 @@ export class HttpLink implements Link {
     this.#bytes = 0;
     if (this.#ended) return;
     this.#ended = true;
-    this.#events?.closed('the client is gone');
+    this.#events?.closed('the client disconnected');
   }
 }

@@ -34,7 +34,7 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
       service.admin(readAdmin(argument), call.timeoutMs, answer);
       return;
     default:
-      throw new QuorliteError('NOT_SUPPORTED', `there is no method '${call.method}' here`);
+      throw new QuorliteError('NOT_SUPPORTED', `unknown method '${call.method}'`);
   }
 }
 
@@ -65,9 +65,9 @@ function readAdmin(argument: JsonObject): AdminRequest {
   const fields = Object.entries(ADMIN_FIELDS).find(([name]) => name === op)?.[1] as
     | readonly string[]
     | undefined;
-  if (!fields) throw new QuorliteError('BAD_REQUEST', `there is no operation '${String(op)}'`);
+  if (!fields) throw new QuorliteError('BAD_REQUEST', `unknown operation '${String(op)}'`);
   const unknown = Object.keys(argument).find((name) => !fields.includes(name));
-  if (unknown) throw new QuorliteError('BAD_REQUEST', `'${unknown}' is not known here`);
+  if (unknown) throw new QuorliteError('BAD_REQUEST', `unknown field '${unknown}'`);
   if (op === 'transfer') {
     return { op, to: argument['to'] === undefined ? undefined : nodeId(argument['to']) };
   }
@@ -77,11 +77,12 @@ function readAdmin(argument: JsonObject): AdminRequest {
   if (typeof url !== 'string' || url === '') {
     throw new QuorliteError('BAD_REQUEST', 'a member needs a url');
   }
-  if (typeof voter !== 'boolean') throw new QuorliteError('BAD_REQUEST', 'voter is true or false');
+  if (typeof voter !== 'boolean')
+    throw new QuorliteError('BAD_REQUEST', 'voter must be true or false');
   return { op: 'addMember', id, url, voter };
 }
 
 function nodeId(value: unknown): number {
   if (Number.isSafeInteger(value) && (value as number) > 0) return value as number;
-  throw new QuorliteError('BAD_REQUEST', 'the number of a node is a positive integer');
+  throw new QuorliteError('BAD_REQUEST', 'a node ID must be a positive integer');
 }

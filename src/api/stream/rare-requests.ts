@@ -48,8 +48,8 @@ function openFeed(
   const asked = readObserve(new ByteReader(body), body.length);
   const source = requests.context.service.feed?.();
   if (!source) {
-    throw new QuorliteError('NOT_SUPPORTED', 'this node feeds no observers', {
-      hint: 'name members of the cluster',
+    throw new QuorliteError('NOT_SUPPORTED', 'observers cannot replicate from this node', {
+      hint: 'use the URLs of cluster members',
     });
   }
   return new FeedStream(requests, request, asked, source, level);

@@ -89,15 +89,16 @@ export class Requests implements OpenRequests {
 
   #admit(bytes: number, share: number): void {
     const { limits } = this.context;
-    if (this.#connection.isDraining) throw new QuorliteError('SHUTTING_DOWN', 'the node stops');
+    if (this.#connection.isDraining)
+      throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
     const full = this.#bytes > 0 && this.#bytes + bytes > limits.requestBytes * share;
     if (full || this.#running.size >= limits.requests * share) {
-      throw new QuorliteError('OVERLOADED', 'too many requests run on this connection', {
-        hint: 'send fewer at once, or raise limits.maxClientRequests and limits.maxBodyBytes of the node',
+      throw new QuorliteError('OVERLOADED', 'too many concurrent requests on this connection', {
+        hint: 'send fewer concurrent requests, or raise limits.maxClientRequests and limits.maxBodyBytes on the node',
       });
     }
     if (this.#connection.bufferedBytes > limits.bufferedBytes) {
-      throw new QuorliteError('OVERLOADED', 'the client does not take its answers');
+      throw new QuorliteError('OVERLOADED', 'the client is not reading its responses');
     }
   }
 
@@ -274,7 +275,8 @@ export class Requests implements OpenRequests {
   #inOrder<T>(request: number, needed: Promise<T>, start: (it: T) => void): void {
     const waiting: Promise<void> = Promise.all([needed, this.#waiting])
       .then(([loaded]) => {
-        if (this.#connection.isDraining) throw new QuorliteError('SHUTTING_DOWN', 'the node stops');
+        if (this.#connection.isDraining)
+          throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
         if (this.isRunning(request)) start(loaded);
       })
       .catch((error) => {
@@ -290,7 +292,7 @@ export class Requests implements OpenRequests {
     if (this.#streams >= this.context.limits.streams) {
       throw new QuorliteError(
         'OVERLOADED',
-        'too many row streams run on this connection (limit maxClientStreams)',
+        'too many open row streams on this connection (limits.maxClientStreams)',
       );
     }
     this.#hold(request, stream);
@@ -362,7 +364,7 @@ export class Requests implements OpenRequests {
 
   /** What has no end of its own ends: the node stops. */
   endFeeds(): void {
-    const error = new QuorliteError('SHUTTING_DOWN', 'the node stops');
+    const error = new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
     for (const request of [...this.#running.values()]) request.end?.(error);
   }
 

@@ -96,14 +96,14 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     connections.add(connection);
     accepted++;
     if (stopping) {
-      connection.refuse(new QuorliteError('SHUTTING_DOWN', 'the node stops'));
+      connection.refuse(new QuorliteError('SHUTTING_DOWN', 'the node is shutting down'));
     } else if (
       connections.size > limits.connections ||
       unauthenticated > limits.unauthenticatedConnections
     ) {
       connection.refuse(
         new QuorliteError('OVERLOADED', 'too many clients are connected', {
-          hint: 'share one client in each process, or raise limits.maxConnections of the node',
+          hint: 'share one client per process, or raise limits.maxConnections on the node',
         }),
       );
     }

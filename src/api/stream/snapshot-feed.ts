@@ -123,7 +123,10 @@ export class SnapshotFeed {
     const replaced = this.#source.generation !== this.#generation;
     const idle = now - this.#movedAt > limits.snapshotIdleMs;
     if (!replaced && !idle && now - this.#begunAt <= limits.snapshotMs) return;
-    throw new QuorliteError('SNAPSHOT_TOO_OLD', 'the snapshot was not taken in time: ask again');
+    throw new QuorliteError(
+      'SNAPSHOT_TOO_OLD',
+      'the snapshot expired before it was downloaded; request a new one',
+    );
   }
 
   release(): void {

@@ -47,7 +47,7 @@ export class TokenProofs {
     gate: Gate | undefined,
   ): Proved | Promise<Proved> {
     if (given.length === 0) {
-      throw new QuorliteError('UNAUTHENTICATED', 'this node asks for a token', {
+      throw new QuorliteError('UNAUTHENTICATED', 'this node requires a token', {
         hint: 'pass the API secret or a token to connect()',
       });
     }
@@ -62,7 +62,7 @@ export class TokenProofs {
     if (identity !== '' && gate)
       return gate.prove(identity, isProved).then((caller) => ({ caller, signature }));
     if (identity === '' && isProved(this.#ofSecret())) return { signature };
-    throw new QuorliteError('UNAUTHENTICATED', 'the token is wrong or was revoked');
+    throw new QuorliteError('UNAUTHENTICATED', 'the token is invalid or revoked');
   }
 }
 

@@ -31,10 +31,10 @@ export class Prober {
     await this.#inTime(node.refresh());
     const { status, headers, body } = await this.get<Health>(node, '/readyz', {});
     if (typeof body?.ok !== 'boolean' || !Array.isArray(body.reasons)) {
-      throw new Error(`this is no Quorlite: /readyz answers otherwise, with status ${status}`);
+      throw new Error(`not a Quorlite node: unexpected response from /readyz (status ${status})`);
     }
     if (headers['quorlite-served-by'] === undefined) {
-      throw new Error(body.reasons.join('; ') || 'this is no node');
+      throw new Error(body.reasons.join('; ') || 'not a Quorlite node');
     }
     return {
       ...body,
@@ -77,7 +77,7 @@ export class Prober {
 
   #inTime<T>(answer: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const late = (): void => reject(new Silence(`no answer within ${SILENT_MS} ms`));
+      const late = (): void => reject(new Silence(`no response within ${SILENT_MS} ms`));
       answer.then(resolve, reject).finally(afterPatience(this.#timers, SILENT_MS, late));
     });
   }

@@ -109,13 +109,13 @@ export class Watch {
     const { ok, reasons, id, leader, history } = await prober.readiness(node);
     if (isExposed && (await this.#isOpenToAll(node))) {
       throw new Error(
-        'it asks for no token, and other machines can reach this proxy: give the nodes secretApi, or listen on 127.0.0.1',
+        'the node does not require a token, and other machines can reach this proxy: set secretApi on the nodes, or listen on 127.0.0.1',
       );
     }
     node.history = history || node.history;
     if (history !== '' && history !== this.#servedHistory()) {
       throw new Error(
-        `it belongs to cluster ${history}, this proxy serves ${pool.history}: start the proxy with the URLs of one cluster`,
+        `the node belongs to cluster ${history}, but this proxy serves ${pool.history}: start the proxy with the URLs of one cluster`,
       );
     }
     node.id = id;
@@ -165,7 +165,7 @@ export class Watch {
     const before = pool.leader;
     pool.update();
     if (pool.leader === before) return;
-    if (pool.leader === null) logger.warn('no leader in reach');
+    if (pool.leader === null) logger.warn('no reachable leader');
     else logger.info('following the leader', { node: pool.leader.id });
   }
 

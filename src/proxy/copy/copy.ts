@@ -39,8 +39,8 @@ export async function openCopy(
     const health = problem === '' ? 'ready' : 'down';
     if (health === copy.health) return;
     copy.health = health;
-    if (problem === '') logger.info('copy in use');
-    else logger.warn('copy not in use', { reason: problem });
+    if (problem === '') logger.info('local replica in use');
+    else logger.warn('local replica not in use', { reason: problem });
     pool.update();
   }, PROBE_MS);
   return () => {
@@ -53,7 +53,8 @@ export async function openCopy(
 function problemOf({ service, observing }: RunningNode, pool: Pool): string {
   const { waiting, history } = observing!.state();
   if (waiting !== '') return waiting;
-  if (history !== pool.history) return `it holds cluster ${history}, which the nodes do not name`;
+  if (history !== pool.history)
+    return `the replica belongs to cluster ${history}, which the nodes do not report`;
   const lagMs = service.metrics().find(({ name }) => name.endsWith('replica_lag_ms'))?.value ?? -1;
-  return lagMs >= 0 && lagMs <= COPY_LAG_MS ? '' : `it may be more than ${COPY_LAG_MS} ms behind`;
+  return lagMs >= 0 && lagMs <= COPY_LAG_MS ? '' : `replication lag may exceed ${COPY_LAG_MS} ms`;
 }

@@ -152,8 +152,12 @@ class Exchange {
 }
 
 function answerLost(): QuorliteError {
-  return new QuorliteError('LEADER_CHANGED', 'the proxy lost the node before its answer', {
-    outcome: 'unknown',
-    hint: 'it may have been applied; a write with an Idempotency-Key is safe to send again',
-  });
+  return new QuorliteError(
+    'LEADER_CHANGED',
+    'the proxy lost its connection to the node before the response',
+    {
+      outcome: 'unknown',
+      hint: 'the request may have been applied; a write with an Idempotency-Key is safe to retry',
+    },
+  );
 }

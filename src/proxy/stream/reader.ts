@@ -157,5 +157,8 @@ function errorIn(message: Uint8Array, frame: FrameBounds): QuorliteError {
 }
 
 function rowsLost(): QuorliteError {
-  return new QuorliteError('LEADER_CHANGED', 'the proxy lost the node before the last row');
+  return new QuorliteError(
+    'LEADER_CHANGED',
+    'the proxy lost its connection to the node before the last row',
+  );
 }

@@ -86,7 +86,8 @@ export class Relay implements PeerEvents {
 
   #connect(hello: Uint8Array): void {
     const [frame, more] = framesOf(hello);
-    if (frame?.type !== StreamFrame.hello || more) throw new Error('it must be a hello alone');
+    if (frame?.type !== StreamFrame.hello || more)
+      throw new Error('the first message must contain only a hello frame');
     const logsInAgain = readBody(hello, frame, readHello).level >= SECOND_LOGIN_LEVEL;
     const node = this.#context.pool.choose('leader');
     if (node === null) {
@@ -201,7 +202,7 @@ export class Relay implements PeerEvents {
   /** Running requests are still answered; the client closes after the last one. */
   readonly #sendAway = (): void => {
     if (this.#state === 'login') {
-      this.ended(new QuorliteError('NOT_READY', 'the proxy cannot finish this login'));
+      this.ended(new QuorliteError('NOT_READY', 'the proxy cannot complete authentication'));
     } else if (this.#state === 'open') {
       this.#state = 'leaving';
       this.#client.send(frameOf(StreamFrame.goodbye));

@@ -25,5 +25,5 @@ test.each([
   `${OK}content-length : 0\r\n\r\n`,
   OK.repeat(5000),
 ])('malformed answer %# is refused', (text) => {
-  expect(() => new AnswerParser('GET').push(Buffer.from(text))).toThrow('no HTTP');
+  expect(() => new AnswerParser('GET').push(Buffer.from(text))).toThrow('malformed HTTP response');
 });

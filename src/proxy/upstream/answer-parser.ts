@@ -45,7 +45,7 @@ export class AnswerParser {
     this.#held = null;
     const pieces: Buffer[] = [];
     for (let at = 0; at < bytes.length; ) {
-      if (this.state === 'done') throw malformed('bytes behind its end');
+      if (this.state === 'done') throw malformed('data after the end of the response');
       if (this.#left === 0) {
         at = this.#text(bytes, at);
         continue;
@@ -64,7 +64,7 @@ export class AnswerParser {
     const mark = this.state === 'head' ? '\r\n\r\n' : '\r\n';
     const end = bytes.indexOf(mark, at, 'latin1');
     if (end < 0) {
-      if (bytes.length - at > MAX_TEXT_BYTES) throw malformed('a line without end');
+      if (bytes.length - at > MAX_TEXT_BYTES) throw malformed('line too long');
       this.#held = bytes.subarray(at);
       return bytes.length;
     }
@@ -79,7 +79,8 @@ export class AnswerParser {
     if (this.#method === 'HEAD' || status === 204 || status === 304) return 'done';
     const { 'transfer-encoding': coding, 'content-length': length } = headers;
     if (coding === 'chunked' && length === undefined) return 'size';
-    if (coding !== undefined || !/^\d{1,15}$/.test(length ?? '0')) throw malformed('no one length');
+    if (coding !== undefined || !/^\d{1,15}$/.test(length ?? '0'))
+      throw malformed('invalid or ambiguous body length');
     this.#left = Number(length ?? Number.POSITIVE_INFINITY);
     if (length === undefined) return 'until close';
     return this.#left === 0 ? 'done' : 'body';
@@ -88,7 +89,8 @@ export class AnswerParser {
   #afterLine(line: string): State {
     if (this.state === 'trailers') return line === '' ? 'done' : 'trailers';
     if (this.state === 'chunk end' && line === '') return 'size';
-    if (this.state !== 'size' || !/^[\da-f]{1,12}(;|$)/i.test(line)) throw malformed('a bad chunk');
+    if (this.state !== 'size' || !/^[\da-f]{1,12}(;|$)/i.test(line))
+      throw malformed('invalid chunk');
     this.#left = Number.parseInt(line, 16);
     return this.#left === 0 ? 'trailers' : 'chunk';
   }
@@ -96,7 +98,7 @@ export class AnswerParser {
 
 function parseHead(text: string): AnswerHead {
   const status = STATUS_LINE.exec(text)?.[1];
-  if (status === undefined) throw malformed('no status');
+  if (status === undefined) throw malformed('invalid status line');
   const headers: HeaderFields = {};
   for (let end = text.indexOf('\r\n'), place = 0; end >= 0; place++) {
     const start = end + 2;
@@ -111,7 +113,7 @@ function parseHead(text: string): AnswerHead {
 function fieldOf(line: string, place: number): Field {
   const known = lastFields[place];
   if (known?.line === line) return known;
-  if (!HEADER_LINE.test(line)) throw malformed('a line that is no header');
+  if (!HEADER_LINE.test(line)) throw malformed('invalid header line');
   const colon = line.indexOf(':');
   const field = {
     line,
@@ -123,5 +125,5 @@ function fieldOf(line: string, place: number): Field {
 }
 
 function malformed(what: string): Error {
-  return new Error(`its answer is no HTTP: it has ${what}`);
+  return new Error(`malformed HTTP response: ${what}`);
 }

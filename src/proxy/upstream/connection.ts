@@ -97,7 +97,7 @@ export class NodeConnection {
 
   #take(bytes: Buffer): void {
     const events = this.#events;
-    if (events === null) throw new Error('it speaks without being asked');
+    if (events === null) throw new Error('received data without a pending request');
     const pieces = this.#parser.push(bytes);
     const { head, state } = this.#parser;
     if (head === null) return;

@@ -80,7 +80,8 @@ export class Upstream {
     while (connection?.isOpen === false) connection = this.#idle.pop();
     let socket: Socket | undefined;
     const abort = (): void => {
-      if (this.users.has(abort)) (connection ?? socket)?.destroy(new Error('it was given up'));
+      if (this.users.has(abort))
+        (connection ?? socket)?.destroy(new Error('the request was aborted'));
     };
     this.users.add(abort);
     const answer = new Promise<NodeAnswer>((answered, reject) => {

@@ -81,13 +81,16 @@ export class Certificates {
     const { logger } = this.#holder;
     try {
       if (await this.#load()) {
-        logger?.info('new certificates are in use', { validTo: this.current.leaf?.validTo ?? '' });
+        logger?.info('certificates reloaded', { validTo: this.current.leaf?.validTo ?? '' });
       }
       this.#toldProblem = '';
     } catch (error) {
       const { message: reason, hint = '' } = error as QuorliteError;
       if (reason !== this.#toldProblem) {
-        logger?.warn('the old certificates stay in use', { reason, hint });
+        logger?.warn('certificate reload failed; keeping the previous certificates', {
+          reason,
+          hint,
+        });
       }
       this.#toldProblem = reason;
     }
@@ -130,12 +133,17 @@ export class Certificates {
     checkPair(config, leaf, key);
     if (this.#holder.isMember && authorities.length > 0) checkIssuer(config, chain, authorities);
     if (host && before && hasName(before, host) && !hasName(leaf, host)) {
-      throw unusable(config, 'cert', `no longer names ${host}`, 'is it that of another node?');
+      throw unusable(
+        config,
+        'cert',
+        `no longer covers ${host}`,
+        'check that it is the certificate of this node',
+      );
     }
     try {
       createSecureContext({ cert: chain.join(''), key });
     } catch (error) {
-      throw unusable(config, 'cert', `is refused by this runtime: ${(error as Error).message}`);
+      throw unusable(config, 'cert', `was rejected by this runtime: ${(error as Error).message}`);
     }
   }
 

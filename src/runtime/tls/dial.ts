@@ -13,12 +13,21 @@ type Dial = ClientRuntime['dial'];
 
 /** Failures that waiting does not mend, by the words of the runtimes, with what does. */
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
-  [/expired|not yet valid/i, 'renew its certificate, or set the clocks of both machines'],
-  [/altnames/i, 'reach it by a name that its certificate has'],
-  [/tls\.peers/, 'add it there, if it belongs to the cluster'],
-  [/certificate/i, 'is it another cluster? Compare tls (fingerprint, ca, secret) on both sides'],
-  [/wrong.version.number|corrupt message|packet length/i, 'it speaks no TLS: set tls there'],
-  [/response: 403/, 'it does not take our certificate: its log says why'],
+  [
+    /expired|not yet valid/i,
+    'renew the certificate of the node, or correct the clocks of both machines',
+  ],
+  [/altnames/i, 'use a host name that the certificate of the node covers'],
+  [/tls\.peers/, 'add the name to tls.peers if the node belongs to the cluster'],
+  [
+    /certificate/i,
+    'the node may belong to another cluster; compare tls (fingerprint, ca, secret) on both sides',
+  ],
+  [
+    /wrong.version.number|corrupt message|packet length/i,
+    'the node does not use TLS; set tls in its configuration',
+  ],
+  [/response: 403/, 'the node rejected the client certificate; see its log for the reason'],
 ];
 
 /** Dials as `dialWith` does, once it is known whom to trust. */
@@ -93,7 +102,7 @@ function explaining(url: string, events: ClientLinkEvents): ClientLinkEvents {
       const hint = wasHeard ? undefined : REMEDIES.find(([words]) => words.test(reason))?.[1];
       if (hint === undefined) return events.closed(reason);
       const short = /SSL routines:\w*:([^:]+)/.exec(reason)?.[1] ?? reason.split(';')[0];
-      const detail = `no TLS with ${new URL(url).host}: ${short}`;
+      const detail = `TLS connection to ${new URL(url).host} failed: ${short}`;
       refused({ code: 'CONFIG_INVALID', detail, hint });
     },
   };

@@ -72,8 +72,8 @@ export class Doors {
     const config = this.#config;
     if (!socket.encrypted) {
       if (config.allowPlain) return null;
-      return new QuorliteError('NOT_SUPPORTED', 'this port takes only TLS', {
-        hint: 'write https:// in its URL',
+      return new QuorliteError('NOT_SUPPORTED', 'this port requires TLS', {
+        hint: 'use an https:// URL',
       });
     }
     if (door === 'probes' || !needsCertificate(config, door)) return null;
@@ -81,11 +81,11 @@ export class Doors {
     this.#shown.set(socket, shown);
     if (typeof shown !== 'string' && isNamed(shown, config[door])) return null;
     const reason = typeof shown === 'string' ? shown : `${namesOf(shown)} is not in tls.${door}`;
-    return new QuorliteError('FORBIDDEN', `${door} need a certificate here: ${reason}`, {
+    return new QuorliteError('FORBIDDEN', `${door} must present a certificate: ${reason}`, {
       hint:
         config[door].length > 0
-          ? `give tls a cert and key that the node's tls.ca and tls.${door} allow`
-          : 'give all nodes tls = "auto" and the same secret',
+          ? `set tls.cert and tls.key to a certificate that the node's tls.ca and tls.${door} allow`
+          : 'set tls = "auto" and the same secret on all nodes',
     });
   }
 
@@ -107,7 +107,8 @@ export class Doors {
 /** The caller's verified certificate, or why there is none. A resumed session may count as authorized without any. */
 function certificateOf(socket: TLSSocket): X509Certificate | string {
   const raw = socket.getPeerCertificate()?.raw;
-  if (!raw) return 'none was shown';
-  if (!socket.authorized) return `the one shown is not trusted (${socket.authorizationError})`;
+  if (!raw) return 'none was presented';
+  if (!socket.authorized)
+    return `the presented certificate is not trusted (${socket.authorizationError})`;
   return new X509Certificate(raw);
 }

@@ -21,7 +21,7 @@ export async function readPem(config: ResolvedTls, member: Member): Promise<stri
     const reason =
       member === 'key' ? (error as NodeJS.ErrnoException).code : whyUnreadable(error, given);
     throw configError('tls', `.${member} cannot be read: ${reason}`, {
-      hint: 'name a PEM file that this user may read',
+      hint: 'specify a PEM file that this user can read',
     });
   }
 }
@@ -34,24 +34,24 @@ export function parseCertificates(
 ): X509Certificate[] {
   const begin = '-----BEGIN CERTIFICATE-----';
   const blocks = text.split(begin).slice(1);
-  if (blocks.length === 0) throw unusable(config, member, 'holds no certificate in PEM');
+  if (blocks.length === 0) throw unusable(config, member, 'contains no PEM certificate');
   try {
     return blocks.map((block) => new X509Certificate(begin + block));
   } catch {
-    throw unusable(config, member, 'holds a certificate that is cut off or damaged');
+    throw unusable(config, member, 'contains a truncated or corrupt certificate');
   }
 }
 
 /** Throws `CONFIG_INVALID` unless `key` is that of `leaf`, and that is valid now. */
 export function checkPair(config: ResolvedTls, leaf: X509Certificate, key: string): void {
   if (fingerprintOfPrivate(config, key) !== fingerprintOf(leaf.publicKey)) {
-    throw unusable(config, 'key', 'does not belong to tls.cert', 'replace both files');
+    throw unusable(config, 'key', 'does not match tls.cert', 'replace both files');
   }
   const [from, to, now] = [new Date(leaf.validFrom), new Date(leaf.validTo), new Date()];
-  const clock = `the clock of this machine, which says ${now.toISOString().slice(0, 10)}`;
+  const clock = `the system clock (currently ${now.toISOString().slice(0, 10)})`;
   if (now > to) {
     const problem = `expired at ${to.toISOString()}`;
-    throw unusable(config, 'cert', problem, `renew it, or set ${clock}`);
+    throw unusable(config, 'cert', problem, `renew it, or correct ${clock}`);
   }
   if (now < from) {
     throw unusable(config, 'cert', `is not valid before ${from.toISOString()}`, `check ${clock}`);
@@ -70,8 +70,8 @@ export function checkIssuer(
   throw unusable(
     config,
     'cert',
-    'is of no authority in tls.ca, so other nodes would refuse it',
-    'add its authority to tls.ca on every node first, and put intermediate certificates behind it',
+    'was not issued by a CA in tls.ca, so other nodes would reject it',
+    'add its CA to tls.ca on every node first, and append any intermediate certificates to tls.cert',
   );
 }
 
@@ -92,6 +92,6 @@ function fingerprintOfPrivate(config: ResolvedTls, key: string): string {
     // Without a passphrase, OpenSSL may ask the terminal for one.
     return fingerprintOf(createPublicKey(createPrivateKey({ key, passphrase: '' })));
   } catch {
-    throw unusable(config, 'key', 'holds no whole private key in PEM, or one with a passphrase');
+    throw unusable(config, 'key', 'must contain a complete PEM private key without a passphrase');
   }
 }

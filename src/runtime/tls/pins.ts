@@ -39,7 +39,7 @@ async function chainAt(url: string, signal?: AbortSignal): Promise<X509Certifica
   const { host, port } = addressOfUrl(url.replace(/^ws/, 'http'));
   const named = isIP(host) ? {} : { servername: host };
   const socket = connect({ host, port, ...named, rejectUnauthorized: false });
-  const giveUp = (): void => void socket.destroy(new Error('no TLS handshake in time'));
+  const giveUp = (): void => void socket.destroy(new Error('the TLS handshake timed out'));
   const timer = setTimeout(giveUp, SHOW_MS);
   signal?.addEventListener('abort', giveUp);
   try {

@@ -25,7 +25,7 @@ export async function secureDriver(
   const config = resolved.tls!;
   const tls = await openNodeTls(resolved, logger);
   const { authority } = tls.certificates;
-  if (authority !== null) logger.info('TLS is on', { fingerprint: authority.fingerprint });
+  if (authority !== null) logger.info('TLS enabled', { fingerprint: authority.fingerprint });
   // Somebody else's server would let peers in without a look at their certificates.
   const ownPortOnly = needsCertificate(config, 'peers') && !config.allowPlain;
   return {

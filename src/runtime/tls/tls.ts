@@ -84,7 +84,7 @@ export class Tls {
       ca.push(...(await this.#pins.authorities(this.secureUrl(url), signal)));
       // Without `ca`, the runtime would trust every public authority.
       if (ca.length === 0 && fingerprint.length > 0) {
-        throw new Error('its certificate is not of the authority with the pinned fingerprint');
+        throw new Error('its certificate was not issued by the CA with the pinned fingerprint');
       }
     }
     return {

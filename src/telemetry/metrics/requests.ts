@@ -50,13 +50,13 @@ export class RequestMeter {
         samples.push({
           name: 'quorlite_requests_total',
           type: 'counter',
-          help: 'Requests answered, by protocol, operation and code',
+          help: 'Completed requests, by protocol, operation and code',
           value,
           labels: { protocol, operation, code },
         });
       }
       if (durations === null) continue;
-      const help = 'Time until a request was answered';
+      const help = 'Request latency';
       samples.push(
         ...durations.samples('quorlite_request_duration_seconds', help, { protocol, operation }),
       );

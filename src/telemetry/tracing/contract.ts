@@ -4,24 +4,28 @@ import type { NodeService } from '../../node/contract.ts';
 import type { Clock } from '../../platform/contract.ts';
 import type { Entry } from '../../wire/entry.ts';
 
-/** A W3C `traceparent`; undefined for the span that is active in the program; null for none. */
+/** The parent of a span: a W3C `traceparent`, `undefined` for the currently active span, or `null` for a root span. */
 export type TraceParent = string | null | undefined;
 
-/** What is said of a span. */
+/** Attributes of a span, by name. */
 export type SpanAttributes = { readonly [name: string]: string | number | boolean | undefined };
 
-/** A span that has begun. */
+/** A span that has been started by a `Tracer`. */
 export interface Span {
-  /** Names it as a parent; undefined when nobody traces. */
+  /** The W3C `traceparent` that identifies this span to its children, or `undefined` if tracing is inactive. */
   readonly traceparent: string | undefined;
-  /** False when it was not sampled. */
+  /** Whether the span is being recorded. False if it was not sampled. */
   readonly recording: boolean;
-  /** It failed when there is an `error.type`. `atMs`: milliseconds since 1970, else now. */
+  /**
+   * Ends the span. The attribute `error.type` marks it as failed. `atMs` is the end time in milliseconds since the
+   * Unix epoch; the default is now.
+   */
   end(attributes: SpanAttributes, atMs?: number): void;
 }
 
-/** Makes spans: all that an SDK has to offer. */
+/** Adapter for a tracing SDK. Pass it to `tracingWith`. */
 export interface Tracer {
+  /** Starts a span. `atMs` is the start time in milliseconds since the Unix epoch; the default is now. */
   start(
     name: string,
     kind: 'client' | 'server' | 'internal',
@@ -40,8 +44,10 @@ export interface NodeTracing {
   service(service: NodeService, protocol: string, parent: TraceParent): NodeService;
 }
 
-/** The option `tracing` of `connect` and `startNode`, as `quorlite/tracing` makes it. */
+/** The value of the `tracing` option of `connect` and `startNode`. Create it with `openTelemetry` or `tracingWith`. */
 export interface Tracing {
+  /** Instruments a client. Quorlite calls this method; applications do not. */
   client(driver: Driver): Driver;
+  /** Instruments a node. Quorlite calls this method; applications do not. */
   node(clock: Clock): NodeTracing;
 }

@@ -18,10 +18,13 @@ interface ApiSpan {
   end(atMs?: number): void;
 }
 
-/** As much of `@opentelemetry/api` as is used. */
+/** The subset of the `@opentelemetry/api` module that Quorlite uses. */
 export interface OpenTelemetryApi<Context> {
+  /** The context without a parent span. */
   readonly ROOT_CONTEXT: Context;
+  /** The OpenTelemetry context API. */
   readonly context: { active(): Context };
+  /** The OpenTelemetry trace API. */
   readonly trace: {
     getTracer(name: string): {
       startSpan(
@@ -43,15 +46,18 @@ const TRACEPARENT =
   /^(?!ff|00.{54})[\da-f]{2}-(?!0{32})([\da-f]{32})-(?!0{16})([\da-f]{16})-([\da-f]{2})(?:$|-)/;
 
 /**
- * Tracing by whichever SDK is registered with `api`. Throws `BAD_REQUEST` for something else.
+ * Creates the `tracing` option from the `@opentelemetry/api` module. Spans go to the SDK that is registered with it.
+ * Throws `BAD_REQUEST` if `api` is not that module.
  *
  * @example
+ * import * as api from '@opentelemetry/api';
+ *
  * const db = connect('http://127.0.0.1:4001', { tracing: openTelemetry(api) });
  */
 export function openTelemetry<Context>(api: OpenTelemetryApi<Context>): Tracing {
   if (!api?.trace || !api.ROOT_CONTEXT) {
     throw badRequest(
-      "openTelemetry takes the whole API: import * as api from '@opentelemetry/api'",
+      "openTelemetry requires the whole API module: import * as api from '@opentelemetry/api'",
     );
   }
   const tracer = api.trace.getTracer('quorlite');

@@ -5,7 +5,15 @@ import { nodeTracing } from './node-spans.ts';
 
 const NO_SPAN: Span = { traceparent: undefined, recording: false, end() {} };
 
-/** Tracing by a tracer of your own. */
+/**
+ * Creates the `tracing` option from a custom tracer. If the tracer throws, the first exception is logged to the console
+ * and the span is dropped; the request is not affected.
+ *
+ * @example
+ * const tracing = tracingWith({
+ *   start: (name) => ({ traceparent: undefined, recording: true, end: (attributes) => console.log(name, attributes) }),
+ * });
+ */
 export function tracingWith(given: Tracer): Tracing {
   const tracer = guarded(given);
   return {
@@ -21,7 +29,11 @@ function guarded(tracer: Tracer): Tracer {
     try {
       return run();
     } catch (error) {
-      if (!isTold) globalThis.console.error('quorlite: spans are lost, the tracer throws:', error);
+      if (!isTold)
+        globalThis.console.error(
+          'quorlite: dropping spans because the tracer threw an error:',
+          error,
+        );
       isTold = true;
       return undefined;
     }

@@ -150,9 +150,9 @@ describe('answers', () => {
     ['/db/query?timeout=5', '[]', '400 timeout is not a valid duration'],
     ['/db/query?retries=x', '[]', '400 retries is not a valid integer'],
     ['/db/query?freshness_strict', '[]', '400 freshness_strict requires freshness'],
-    ['/nodes?ver=3', undefined, '400 ver is 1 or 2'],
-    ['/db/backup?fmt=zip', undefined, '400 fmt is'],
-    ['/leader', '{"id":"9"}', '404 no node has this id'],
+    ['/nodes?ver=3', undefined, '400 ver must be 1 or 2'],
+    ['/db/backup?fmt=zip', undefined, '400 fmt must be'],
+    ['/leader', '{"id":"9"}', '404 no node has this ID'],
   ])('%s with %s is %s', async (path, body, begin) => {
     expect((await text(path, body)).slice(0, begin.length)).toBe(begin);
   });
@@ -368,7 +368,7 @@ describe('callers', () => {
     };
     expect(await text('/db/query', ['SELECT 1'], { headers })).toContain('[[1]]');
     expect(await text('/db/query', ['SELECT 1'], { headers: { ...headers, origin: url } })).toMatch(
-      /^400 a page/,
+      /^400 browser requests/,
     );
   });
 

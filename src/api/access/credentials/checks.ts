@@ -35,7 +35,7 @@ export class Checks {
 
   async #wait(connection: object): Promise<void> {
     if (this.#inLine.has(connection) || this.#line.length >= this.#most) {
-      throw new QuorliteError('OVERLOADED', 'too many new JWTs wait to be checked', {
+      throw new QuorliteError('OVERLOADED', 'too many new JWTs are waiting for verification', {
         hint: 'send one new JWT at a time on each connection',
       });
     }

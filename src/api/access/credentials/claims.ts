@@ -10,7 +10,7 @@ import type { Holder } from '../contract.ts';
 export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   const { sub, exp, scope, scp, [config.claim]: given } = claims;
   if (typeof sub !== 'string' || sub.length > 255)
-    throw badRequest('sub is a text of up to 255 characters');
+    throw badRequest('sub must be a string of at most 255 characters');
   const scopes = [scope ?? scp]
     .flat()
     .flatMap((one) => (typeof one === 'string' ? one.split(/[ ,]/) : []));

@@ -25,7 +25,8 @@ export function jwksVerifier({ jwksUrl, issuer, audience }: JwtConfig): VerifyJw
     cooldownDuration: COOLDOWN_MS,
     timeoutDuration: FETCH_MS,
     async [customFetch](url, options) {
-      if (performance.now() - askedAt < COOLDOWN_MS) throw new Error('it failed a moment ago');
+      if (performance.now() - askedAt < COOLDOWN_MS)
+        throw new Error('the previous attempt failed; retry shortly');
       askedAt = performance.now();
       return fetch(url, options);
     },
@@ -45,9 +46,9 @@ export function jwksVerifier({ jwksUrl, issuer, audience }: JwtConfig): VerifyJw
       if (OF_THE_JWT.test(String(code))) throw new QuorliteError('UNAUTHENTICATED', message);
       throw new QuorliteError(
         'NOT_READY',
-        `the keys of the identity provider cannot be had: ${message}`,
+        `cannot fetch the identity provider's keys: ${message}`,
         {
-          hint: 'check jwt.jwksUrl of the node',
+          hint: 'check jwt.jwksUrl in the node configuration',
         },
       );
     }

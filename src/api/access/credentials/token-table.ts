@@ -89,9 +89,9 @@ export class TokenTable {
 function unsure(cause?: QuorliteError): QuorliteError {
   return new QuorliteError(
     'NOT_READY',
-    'this node reaches no majority, so it cannot tell whether the token is in force',
+    'this node cannot reach a majority, so it cannot check whether the token was revoked',
     {
-      hint: 'ask another node; secretApi needs no majority',
+      hint: 'try another node, or use secretApi, which works without a majority',
       cause,
     },
   );

@@ -106,7 +106,8 @@ function guardedService(guard: Guard): EveryCall {
     peek: undefined,
     schema: undefined,
     handOver: undefined,
-    shutdown: (done) => done(new QuorliteError('FORBIDDEN', 'no token stops a node')),
+    shutdown: (done) =>
+      done(new QuorliteError('FORBIDDEN', 'a node cannot be shut down with a token')),
   };
 }
 

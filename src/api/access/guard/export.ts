@@ -12,12 +12,9 @@ import { notNarrowed } from './rights.ts';
 export function guardedExport(guard: Guard, tables: readonly string[] | undefined): DatabaseExport {
   const { readScope: scope } = guard;
   if (guard.isBounded) {
-    throw new QuorliteError(
-      'FORBIDDEN',
-      'an export is not for a token with a limit of rows or bytes',
-    );
+    throw new QuorliteError('FORBIDDEN', 'a token with a rows or bytes limit cannot export');
   }
-  if (scope && !tables) throw notNarrowed('an export of all tables', 'name the tables');
+  if (scope && !tables) throw notNarrowed('an export of all tables', 'specify the tables');
   guard.share?.count('reads');
   const pages = guard.host.service.openExport(tables);
   try {

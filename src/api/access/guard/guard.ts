@@ -81,9 +81,9 @@ export class Guard {
     if (share && share.streams >= this.host.limits.maxOpenStreams / 2) {
       throw new QuorliteError(
         'RATE_LIMITED',
-        `this token has ${share.streams} streams open already`,
+        `this token has ${share.streams} streams open, which is the maximum`,
         {
-          hint: 'close some, or raise limits.maxOpenStreams of the node',
+          hint: 'close unused streams, or raise limits.maxOpenStreams on the node',
         },
       );
     }
@@ -105,9 +105,13 @@ export class Guard {
     const tooMany = rows.length > most;
     if (!tooMany && rows.reduce((sum, row) => sum + rowBytes(row), 0) <= bytes) return null;
     const limit = tooMany ? `${most} rows` : `${bytes} bytes`;
-    return new QuorliteError('RESULT_TOO_LARGE', `an answer to this token has up to ${limit}`, {
-      outcome,
-    });
+    return new QuorliteError(
+      'RESULT_TOO_LARGE',
+      `the result exceeds this token's limit of ${limit}`,
+      {
+        outcome,
+      },
+    );
   }
 }
 

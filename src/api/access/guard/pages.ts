@@ -71,8 +71,12 @@ class Room {
     if (fits) this.reached = String(id);
     if (this.reached !== '') return fits;
     const limit = rows > mostRows ? `${mostRows} rows` : `${mostBytes} bytes`;
-    throw new QuorliteError('RESULT_TOO_LARGE', `event ${id} exceeds this token's ${limit}`, {
-      hint: `listen after ${id} to leave it out, or take a token with higher limits`,
-    });
+    throw new QuorliteError(
+      'RESULT_TOO_LARGE',
+      `event ${id} exceeds this token's limit of ${limit}`,
+      {
+        hint: `resume after ${id} to skip it, or use a token with higher limits`,
+      },
+    );
   }
 }

@@ -66,9 +66,13 @@ export class Queue {
       job.start(job.timeoutMs);
       this.#isEntering = false;
     } else if (length >= MAX_WAITING || this.#bytes >= MAX_WAITING_BYTES) {
-      this.#full ??= new QuorliteError('RATE_LIMITED', 'too many requests of this token wait', {
-        hint: 'send fewer at once',
-      });
+      this.#full ??= new QuorliteError(
+        'RATE_LIMITED',
+        'too many requests are queued for this token',
+        {
+          hint: 'send fewer concurrent requests',
+        },
+      );
       job.refuse(this.#full);
     } else {
       this.#bytes += job.bytes;
@@ -131,9 +135,7 @@ export class Queue {
       const now = this.#platform.clock.monotonicMs();
       for (const { job } of this.#waiting.takeAll(({ deadline }) => deadline <= now)) {
         this.#bytes -= job.bytes;
-        job.refuse(
-          new QuorliteError('TIMEOUT', 'it waited too long behind other requests of its token'),
-        );
+        job.refuse(new QuorliteError('TIMEOUT', "the request timed out in this token's queue"));
       }
       if (this.#waiting.length > 0) this.#lookLater();
     });

@@ -130,7 +130,7 @@ function makeRoom<K, V>(
 }
 
 function full(kind: Kind, most: number): QuorliteError {
-  return new QuorliteError('RATE_LIMITED', `this token has reached its limit ${kind}, ${most}`, {
-    hint: `close what is not used, or take a token with a higher limits.${kind}`,
+  return new QuorliteError('RATE_LIMITED', `this token has reached its ${kind} limit of ${most}`, {
+    hint: `close unused ones, or use a token with a higher limits.${kind}`,
   });
 }

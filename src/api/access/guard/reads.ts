@@ -153,7 +153,7 @@ function feedParams(scope: TableScope, params: unknown): BoundValue[] {
     : [];
   const tables = [...(tablesIn(named) ?? scope.flat())];
   if (named === null && (tables.length === 0 || tables.some((name) => name.endsWith('*')))) {
-    throw notNarrowed('the feed of all tables', 'name the tables');
+    throw notNarrowed('the change feed of all tables', 'specify the tables');
   }
   const other = tables.find((table) => !mayTouch(scope, table, false));
   if (other === undefined) return [after, JSON.stringify(tables), waitMs];

@@ -43,13 +43,13 @@ export function checkRight(grant: Grant, right: Right): void {
   if (hasRight(grant, right)) return;
   throw new QuorliteError(
     'FORBIDDEN',
-    `this needs a token with the right ${right}; this one has ${grant.rights.join(', ')}`,
+    `this operation requires the ${right} right; the token has ${grant.rights.join(', ')}`,
   );
 }
 
 /** The refusal of what cannot be narrowed. */
 export function notNarrowed(what: string, hint?: string): QuorliteError {
-  return new QuorliteError('FORBIDDEN', `${what} is not for a token that is narrowed`, { hint });
+  return new QuorliteError('FORBIDDEN', `${what} is not available to a restricted token`, { hint });
 }
 
 /** The right that an encoded operation needs, whatever its parts may need. */
@@ -89,7 +89,7 @@ export function checkCall(grant: Grant, operation: string, params: unknown): voi
   const name = typeof first === 'string' ? first : '';
   if (name === '' || BY_PREFIX.test(operation)) {
     if (coversAll(grant[list], name)) return;
-    throw notNarrowed(`a list of all ${list}`, 'it may list by a prefix that it has as PREFIX*');
+    throw notNarrowed(`a list of all ${list}`, 'list by a prefix that the token grants as PREFIX*');
   }
   if (covers(grant[list], name) || (list === 'locks' && isLockOfCache(grant, name))) return;
   const shown = JSON.stringify(name.slice(0, 256));

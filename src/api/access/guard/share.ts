@@ -56,7 +56,7 @@ export class Share implements ReadClient {
 
   #limit(work: Work, perSecond: number | undefined): void {
     if (!perSecond) return;
-    const message = `this token is limited to ${perSecond} ${work} a second`;
+    const message = `this token is limited to ${perSecond} ${work} per second`;
     const error = new QuorliteError('RATE_LIMITED', message, { hint: 'try again in a second' });
     this.#rates.set(work, { rate: new Rate(perSecond), error });
   }

@@ -87,7 +87,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       answer,
     );
     return () => {
-      if (!giveUp()) answer(new QuorliteError('ABORTED', 'the caller gave up'), null);
+      if (!giveUp()) answer(new QuorliteError('ABORTED', 'the caller cancelled the request'), null);
     };
   };
 }
@@ -135,18 +135,21 @@ function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
 function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void {
   const { limits } = guard;
   if (operation.length > (limits.bytes ?? Infinity)) {
-    const message = `the write has ${operation.length} bytes, this token is limited to ${limits.bytes}`;
-    throw new QuorliteError('ENTRY_TOO_LARGE', message, { hint: 'send it in smaller pieces' });
+    const message = `the write has ${operation.length} bytes, but this token is limited to ${limits.bytes}`;
+    throw new QuorliteError('ENTRY_TOO_LARGE', message, { hint: 'split it into smaller writes' });
   }
   if (limits.timeMs !== undefined && isSlow) {
     throw new QuorliteError(
       'FORBIDDEN',
-      'slow writes and migrations are not for a token with a limit of time',
+      'a token with a timeMs limit cannot run slow writes or migrations',
     );
   }
   // Older nodes could not read the command.
   if (guard.writeScope && (guard.host.service.inside?.replica.stateMachine.level ?? 1) < 2) {
-    throw new QuorliteError('NOT_SUPPORTED', `a narrowed write needs ${releaseOf(2)} on all nodes`);
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `a write with a restricted token requires ${releaseOf(2)} on all nodes`,
+    );
   }
 }
 

@@ -60,7 +60,10 @@ export class Batons {
   /** Throws `OVERLOADED` while the texts that streams have stored take all their room. */
   requireRoomForTexts({ limits }: ApiContext): void {
     if (this.#chars < limits.maxPendingBytes) return;
-    throw full(`have stored ${this.#chars} characters of SQL`, 'maxPendingBytes');
+    throw full(
+      `too much stored SQL in open streams (${this.#chars} characters)`,
+      'maxPendingBytes',
+    );
   }
 
   /** The baton for the next request. `isPlain`: the stream will then hold nothing but texts. */
@@ -101,25 +104,25 @@ export class Batons {
 
   #requireRoom({ limits }: ApiContext): void {
     if (this.#kept.size >= limits.maxConnections)
-      throw full(`are ${this.#kept.size}`, 'maxConnections');
+      throw full(`too many open streams (${this.#kept.size})`, 'maxConnections');
   }
 }
 
 function full(what: string, limit: string): QuorliteError {
-  const hint = `close streams that are done, or raise limits.${limit} of the node`;
-  return new QuorliteError('OVERLOADED', `the open streams ${what}`, { hint });
+  const hint = `close unused streams, or raise limits.${limit} on the node`;
+  return new QuorliteError('OVERLOADED', what, { hint });
 }
 
 function expired(baton: string, here: number): QuorliteError {
   const node = Number(/^(\d{1,9})\./.exec(baton)?.[1] ?? here);
   if (node === here) {
     const message =
-      'the stream has expired, or its baton was used before; nothing of this request has run';
-    return hranaError('STREAM_EXPIRED', message, 'begin again on a new stream');
+      'the stream has expired, or its baton was already used; the request was not executed';
+    return hranaError('STREAM_EXPIRED', message, 'retry on a new stream');
   }
   return hranaError(
     'STREAM_EXPIRED',
-    `the stream is open at node ${node}, not at node ${here}; nothing of this request has run`,
+    `the stream is open at node ${node}, not at node ${here}; the request was not executed`,
     "a transaction's requests must reach one node: use quorlite proxy, sticky sessions or a ws: URL",
   );
 }

@@ -10,7 +10,9 @@ export function bodyOfCall({ api, request }: Call): Fields | Promise<Fields> {
   const { headers, arrived } = request;
   requireMain(headers.get('x-namespace') ?? MAIN);
   if (headers.has('idempotency-key')) {
-    throw new QuorliteError('BAD_REQUEST', 'Hrana has no Idempotency-Key', { hint: '/v1/txn has' });
+    throw new QuorliteError('BAD_REQUEST', 'Hrana does not support Idempotency-Key', {
+      hint: 'use POST /v1/txn',
+    });
   }
   const most = api.limits.maxBodyBytes;
   if (arrived !== undefined && arrived.length <= most) return parseMessage(api, arrived);

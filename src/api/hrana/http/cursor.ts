@@ -12,7 +12,7 @@ import { batonIn, bodyOfCall } from './body.ts';
 const encoder = new TextEncoder();
 const GIVEN_UP = JSON.stringify({
   type: 'error',
-  error: { message: 'the cursor was not read in time, or the node stops', code: 'STREAM_EXPIRED' },
+  error: { message: 'the cursor timed out, or the node is shutting down', code: 'STREAM_EXPIRED' },
 });
 
 /** Answers one. A batch with few entries has run before the answer begins, so that its baton says all that is known. */

@@ -57,7 +57,10 @@ class Connection implements LinkEvents, Guest {
     this.#database = database;
     this.#streams = new Streams(protocol === 'hrana3' ? 3 : 2);
     this.#calls = new SocketCalls(api, link);
-    this.#timer = setTimeout(() => this.#close('no hello came in time'), api.limits.headersMs);
+    this.#timer = setTimeout(
+      () => this.#close('timed out waiting for hello'),
+      api.limits.headersMs,
+    );
     link.limitIncoming?.(MAX_HELLO_BYTES);
     api.guests.add(this);
   }
@@ -74,7 +77,7 @@ class Connection implements LinkEvents, Guest {
     if (this.#caller === null) this.#link.limitIncoming?.(null);
     this.#wasHeard = true;
     if (this.#pendingBytes > this.#api.limits.maxPendingBytes) {
-      this.#close('too many requests wait: limits.maxPendingBytes');
+      this.#close('too many pending requests (limits.maxPendingBytes)');
       return;
     }
     this.#pendingBytes += bytes.length + MESSAGE_BYTES;
@@ -148,7 +151,7 @@ class Connection implements LinkEvents, Guest {
     const work = new Work(this.#calls.open(this.#caller, bytes));
     let task: Task;
     try {
-      if (this.#isLeaving) throw new QuorliteError('SHUTTING_DOWN', STOPS);
+      if (this.#isLeaving) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
       task = await workInTurns(
         this.#streams.read(work, fieldsOf(message['request'], 'request')),
         work.slice,

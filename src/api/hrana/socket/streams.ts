@@ -97,7 +97,7 @@ export class Streams {
     if (this.#lines.has(id)) throw hranaError('STREAM_ID_IN_USE', `stream_id ${id} is in use`);
     if (this.#open.size >= most) {
       throw new QuorliteError('OVERLOADED', `${most} streams are open on this connection`, {
-        hint: 'close some, or raise limits.maxClientRequests of the node',
+        hint: 'close unused streams, or raise limits.maxClientRequests on the node',
       });
     }
     const stream = new Stream(this.#version);
@@ -139,6 +139,6 @@ export class Streams {
     const line = this.#lines.get(id);
     if (line === undefined) throw hranaError('STREAM_NOT_OPEN', `stream ${id} is not open`);
     if (line.cursorId === null) return line;
-    throw hranaError('CURSOR_OPEN', `stream ${id} has an open cursor`, 'close that first');
+    throw hranaError('CURSOR_OPEN', `stream ${id} has an open cursor`, 'close the cursor first');
   }
 }

@@ -93,11 +93,14 @@ function redefine(create: string, name: string, sql: string, next: Definition): 
   const old = find(name);
   if (old === undefined) throw refused(`no such column: ${name}`);
   if (find(next.name) !== old || next.words.some((word) => word === ',')) {
-    throw refused(`ALTER COLUMN takes one definition of ${name}`, 'RENAME COLUMN changes a name');
+    throw refused(
+      `ALTER COLUMN requires exactly one definition of ${name}`,
+      'to rename a column, use RENAME COLUMN',
+    );
   }
   if (FIXED.some((word) => old.words.includes(word) !== next.words.includes(word))) {
     const message = `ALTER COLUMN cannot change whether ${name} is a primary key, unique or generated`;
-    throw refused(message, 'repeat that in its new definition, or rebuild the table');
+    throw refused(message, 'repeat those constraints in the new definition, or rebuild the table');
   }
   const columns = defined
     .filter(({ words }) => !words.includes('AS'))
