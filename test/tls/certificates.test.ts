@@ -129,7 +129,7 @@ test(
       await expect(openTls(config, holder)).rejects.toThrow(words);
     }
     expect(await replace(pemOf(authority.issue('db2')))).toEqual([
-      expect.stringContaining('no longer names db'),
+      expect.stringContaining('no longer covers db'),
     ]);
     moveClock(20);
     expect(await replace(good)).toEqual([expect.stringContaining('expires soon')]);
