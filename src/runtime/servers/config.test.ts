@@ -67,7 +67,7 @@ describe('the data folder', () => {
 
   test('one that was made with letters lost is not left behind', () => {
     mkdirSync(join(folder, 'K\ufffdln'));
-    expect(() => dataDir('Köln')).toThrow(/K.ln" is/);
+    expect(() => dataDir('Köln')).toThrow(/K.ln" does/);
     mkdirSync(join(folder, 'Köln'));
     expect(dataDir('Köln')).toBe(join(folder, 'Köln'));
   });
