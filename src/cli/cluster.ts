@@ -20,36 +20,36 @@ const BUSY_PAUSE_MS = 100;
 const COMMANDS: readonly Command[] = [
   {
     name: 'status',
-    summary: 'who leads, who follows, who is missing',
+    summary: 'Show the leader and the state of every member',
     words: '[URL…]',
     maxWords: MANY,
     flags: CONNECTION_FLAGS,
-    details: `${URL_DETAILS}\nExit code 3 when no leader is known.`,
+    details: `${URL_DETAILS}\nExits with code 3 if no leader is known.`,
     examples: ['quorlite cluster status', 'quorlite cluster status http://10.0.0.1:4001 --json'],
     run: status,
   },
   {
     name: 'add',
-    summary: 'add a member; it catches up before it votes',
+    summary: 'Add a member; it joins as a learner and becomes a voter once it has caught up',
     words: 'N=URL [URL…]',
     maxWords: MANY,
     flags: {
       ...CONNECTION_FLAGS,
-      learner: { type: 'boolean', help: 'follow without voting' },
+      learner: { type: 'boolean', help: 'Keep the new member a learner, which does not vote' },
     },
     details: `Start the new node first: quorlite serve --id N --nodes …,N=URL. ${URL_DETAILS}`,
     examples: ['quorlite cluster add 4=http://10.0.0.4:4001 http://10.0.0.1:4001'],
     run: add,
   },
-  memberCommand('remove', 'take a member out for good', (client, id, options) =>
+  memberCommand('remove', 'Remove a member permanently', (client, id, options) =>
     client.cluster.remove(id, options),
   ),
-  memberCommand('promote', 'make a learner vote', (client, id, options) =>
+  memberCommand('promote', 'Promote a learner to a voter', (client, id, options) =>
     client.cluster.promote(id, options),
   ),
   {
     name: 'transfer',
-    summary: 'hand leadership over, to the member N or to the best one',
+    summary: 'Transfer leadership to member N, or to the most up-to-date voter',
     words: '[N] [URL…]',
     maxWords: MANY,
     flags: CONNECTION_FLAGS,
@@ -62,17 +62,17 @@ const COMMANDS: readonly Command[] = [
 /** `quorlite cluster status|add|remove|promote|transfer|recover|settings`. */
 export const clusterCommand: Command = {
   name: 'cluster',
-  summary: 'show and change the members of a cluster',
+  summary: 'Show cluster status and manage members',
   commands: [
     ...COMMANDS.map(entryOf),
     {
       name: 'recover',
-      summary: 'go on from one data folder when there is no other, or no majority, any more',
+      summary: 'Force a new cluster from one data directory after losing quorum; can lose writes',
       load: async () => (await import('./recover.ts')).recoverCommand,
     },
     {
       name: 'settings',
-      summary: 'show and change the settings that all nodes share',
+      summary: 'Show or change cluster settings',
       load: () => Promise.resolve(settingsCommand),
     },
   ],
@@ -89,12 +89,13 @@ function memberCommand(
     words: 'N [URL…]',
     maxWords: MANY,
     flags: CONNECTION_FLAGS,
-    details: `N is the member's number, as quorlite cluster status shows it. ${URL_DETAILS}`,
+    details: `N is the member's node ID, as shown by quorlite cluster status. ${URL_DETAILS}`,
     examples: [`quorlite cluster ${name} 3 http://10.0.0.1:4001`],
     run: async (invocation) => {
       const [word, ...urls] = invocation.words;
       const id = memberNumber(word);
-      if (id === null) throw new UsageError(`which member? quorlite cluster ${name} N`);
+      if (id === null)
+        throw new UsageError('the node ID is missing or invalid', `quorlite cluster ${name} N`);
       const target = targetOf(invocation, urls);
       const after = await changeCluster(target, (client) => change(client, id, options(target)));
       printStatus(after, invocation.output);
@@ -115,7 +116,8 @@ async function add(invocation: Invocation): Promise<number> {
   const member = word === undefined ? undefined : readNodes(word);
   if (checkNodes(member) !== null || Object.keys(member as object).length !== 1) {
     throw new UsageError(
-      'which member? quorlite cluster add N=URL, such as 4=http://10.0.0.4:4001',
+      'the new member is missing or invalid',
+      'quorlite cluster add N=URL, such as 4=http://10.0.0.4:4001',
     );
   }
   const [id, url] = Object.entries(member as { [id: string]: string })[0]!;
@@ -170,7 +172,7 @@ function printStatus(found: ClusterStatus, output: Output): void {
   output.result(found, () => {
     const leader = found.leader === null ? output.paint('bad', 'none') : `node ${found.leader}`;
     output.line(
-      `cluster ${found.clusterId || '(not founded)'}  leader ${leader}  term ${found.term}  index ${found.index}  seen by node ${found.node}`,
+      `cluster ${found.clusterId || '(not bootstrapped)'}  leader ${leader}  term ${found.term}  index ${found.index}  seen by node ${found.node}`,
     );
     if (found.waiting !== '') output.line(output.paint('warn', found.waiting));
     const features = featureLine(found);
@@ -201,7 +203,7 @@ function featureLine({ features }: ClusterStatus): string {
   if (features === undefined) return '';
   const { level, newest, waiting } = features;
   if (level >= newest) return `feature level ${level}`;
-  return `feature level ${level}; ${newest} ${waiting === '' ? 'comes soon' : waiting}`;
+  return `feature level ${level}; ${newest} ${waiting === '' ? 'will be enabled shortly' : waiting}`;
 }
 
 function memberRow(member: MemberStatus, output: Output): string[] {
@@ -213,7 +215,7 @@ function memberRow(member: MemberStatus, output: Output): string[] {
     member.voter ? 'yes' : 'no',
     member.matchIndex === null ? '-' : String(member.matchIndex),
     member.lagMs === null ? '-' : `${Math.round(member.lagMs)} ms`,
-    member.reachable ? 'yes' : member.asleep ? 'asleep' : output.paint('bad', 'no'),
+    member.reachable ? 'yes' : member.asleep ? 'hibernating' : output.paint('bad', 'no'),
     member.replica,
   ];
 }

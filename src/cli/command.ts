@@ -6,6 +6,8 @@ export interface FlagSpec {
   readonly type: 'text' | 'boolean' | 'integer';
   /** One letter. */
   readonly short?: string;
+  /** A second long name, without dashes. Help shows it first; commands read the flag by its key. */
+  readonly alias?: string | undefined;
   /** How the value is written, for the help text. */
   readonly shape?: string;
   readonly help: string;
@@ -21,9 +23,9 @@ export type FlagSpecs = { readonly [name: string]: FlagSpec };
 
 /** Flags that every command has. */
 export const COMMON_FLAGS: FlagSpecs = {
-  json: { type: 'boolean', help: 'print JSON, also errors' },
-  debug: { type: 'boolean', help: 'print stack traces with errors' },
-  help: { type: 'boolean', short: 'h', help: 'show this help' },
+  json: { type: 'boolean', help: 'Print results and errors as JSON' },
+  debug: { type: 'boolean', help: 'Print stack traces with errors' },
+  help: { type: 'boolean', short: 'h', help: 'Show help' },
 };
 
 /** The flags that were given. */

@@ -8,12 +8,13 @@ import { openAsking } from './survey/ask.ts';
 /** `quorlite config reload`. */
 export const reloadCommand: Command = {
   name: 'reload',
-  summary: 'let running nodes read their configuration again',
+  summary: 'Reload the configuration of running nodes',
   words: '[URL…]',
   maxWords: 100,
   flags: CONNECTION_FLAGS,
-  details: `Each node that is named reads its own file, as after SIGHUP. One that refuses it goes on as before, and those
-behind it are not asked.`,
+  details: `Each listed node rereads its own configuration file, as it does on SIGHUP. If a node rejects its file, it keeps its
+current configuration, and the remaining nodes are not reloaded. The URL defaults to QUORLITE_URL, then to
+http://127.0.0.1:4001.`,
   examples: [
     'quorlite config reload',
     'quorlite config reload http://10.0.0.1:4001 http://10.0.0.2:4001',
@@ -29,12 +30,12 @@ async function reload(invocation: Invocation): Promise<undefined> {
     const answer = await ask(url, '/v1/config/reload', 'POST').catch((error: QuorliteError) => {
       throw error.code === 'NO_QUORUM'
         ? error
-        : amendError(error, { message: `${url} changed nothing: ${error.message}` });
+        : amendError(error, { message: `${url} was not reloaded: ${error.message}` });
     });
     const { applied, needRestart } = JSON.parse(answer) as Reloaded;
     const waiting =
-      needRestart.length > 0 ? `; only with a restart: ${needRestart.join(', ')}` : '';
-    const text = `${url}: applied ${applied.join(', ') || 'nothing new'}${waiting}`;
+      needRestart.length > 0 ? `; restart required for: ${needRestart.join(', ')}` : '';
+    const text = `${url}: applied ${applied.join(', ') || 'no changes'}${waiting}`;
     output.line(output.json ? JSON.stringify({ url, applied, needRestart }) : text);
   }
 }

@@ -21,18 +21,18 @@ const DEFAULT_FILE = 'quorlite.toml';
 
 const initCommand: Command = {
   name: 'init',
-  summary: 'write a commented configuration with fresh random secrets',
+  summary: 'Write a commented configuration file with new random secrets',
   words: `[FILE]`,
   maxWords: 1,
   flags: {
-    id: { type: 'integer', help: 'number of this node', fallback: '1' },
+    id: { type: 'integer', help: 'ID of this node', fallback: '1' },
     nodes: { type: 'text', shape: KEY_TEXTS.nodes.shape, help: KEY_TEXTS.nodes.help },
     tls: AUTO_TLS_FLAG,
-    stdout: { type: 'boolean', help: 'print it instead of writing a file' },
-    force: { type: 'boolean', help: 'replace an existing file' },
+    stdout: { type: 'boolean', help: 'Print the configuration instead of writing a file' },
+    force: { type: 'boolean', help: 'Overwrite an existing file, including its secrets' },
   },
-  details: `FILE is ${DEFAULT_FILE} unless given, readable by its owner only. All nodes of one cluster need the same secrets:
-copy the file, change id.`,
+  details: `FILE defaults to ${DEFAULT_FILE} and is readable only by its owner. All nodes of a cluster need the same secrets, so
+copy the file to each node and change id.`,
   examples: [
     'quorlite config init',
     'quorlite config init node.toml --tls auto --nodes 1=https://10.0.0.1:4001,2=https://10.0.0.2:4001,3=https://10.0.0.3:4001',
@@ -42,7 +42,7 @@ copy the file, change id.`,
 
 const checkCommand: Command = {
   name: 'check',
-  summary: 'check a configuration, environment and flags included',
+  summary: 'Validate a configuration, including environment variables and flags',
   words: '[FILE]',
   maxWords: 1,
   flags: NODE_FLAGS,
@@ -52,7 +52,7 @@ const checkCommand: Command = {
 
 const showCommand: Command = {
   name: 'show',
-  summary: 'show what holds and where it came from, secrets redacted',
+  summary: 'Show the effective configuration and the source of each value, with secrets redacted',
   words: '[FILE]',
   maxWords: 1,
   flags: NODE_FLAGS,
@@ -63,7 +63,7 @@ const showCommand: Command = {
 /** `quorlite config init|check|show|reload`. */
 export const configCommand: Command = {
   name: 'config',
-  summary: 'write, check, show and reload the configuration of a node',
+  summary: 'Create, validate, show and reload node configuration',
   commands: [initCommand, checkCommand, showCommand, reloadCommand].map((command) => ({
     name: command.name,
     summary: command.summary,
@@ -83,7 +83,7 @@ async function init({ flags, words, output }: Invocation): Promise<undefined> {
   };
   const { fingerprint, ...more } = secure ? await withAutoTls(values) : { fingerprint: undefined };
   const text = configTemplate({ ...values, ...more });
-  const pin = `clients pin this cluster by ${fingerprint}`;
+  const pin = `TLS fingerprint for clients: ${fingerprint}`;
   if (flags.on('stdout')) {
     await output.write(text);
     if (secure) output.note(pin);
@@ -126,11 +126,11 @@ function writeNew(file: string, text: string, force: boolean): void {
 
 function whyUnwritable(error: NodeJS.ErrnoException, file: string): [string, string?] {
   if (error.code === 'EISDIR' || (error.code === 'EEXIST' && statSync(file).isDirectory())) {
-    return ['is a folder', `name the file: ${quoted(join(file, DEFAULT_FILE))}`];
+    return ['is a directory', `specify a file, such as ${quoted(join(file, DEFAULT_FILE))}`];
   }
-  if (error.code === 'EEXIST') return ['exists', '--force replaces it'];
+  if (error.code === 'EEXIST') return ['already exists', 'add --force to overwrite it'];
   if (error.code === 'ENOENT')
-    return ['cannot be written: its folder is not there', 'make it first'];
+    return ['cannot be written: its directory does not exist', 'create the directory first'];
   return [`cannot be written: ${error.message}`];
 }
 
@@ -146,7 +146,7 @@ async function check(invocation: Invocation): Promise<undefined> {
     for (const warning of warnings) {
       output.line(`${output.paint('warn', 'warning')} ${warning}`);
     }
-    const members = resolved.nodes.length === 1 ? 'alone' : `of ${resolved.nodes.length}`;
+    const members = resolved.nodes.length === 1 ? '(single node)' : `of ${resolved.nodes.length}`;
     output.line(`${output.paint('good', 'ok')} node ${resolved.id} ${members}`);
   });
 }
@@ -189,7 +189,7 @@ function load({ flags, words, env, output }: Invocation): ReturnType<typeof load
     const loaded = loadConfig(flags, env);
     if (loaded.file === null && !output.json && existsSync(DEFAULT_FILE)) {
       output.note(
-        `${DEFAULT_FILE} is not used: name it, as in quorlite config check ${DEFAULT_FILE}`,
+        `${DEFAULT_FILE} is not read automatically: pass it explicitly, as in quorlite config check ${DEFAULT_FILE}`,
       );
     }
     return loaded;

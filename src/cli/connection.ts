@@ -14,19 +14,19 @@ export const CONNECTION_FLAGS: FlagSpecs = {
   token: {
     type: 'text',
     shape: 'TEXT|file:PATH|env:NAME',
-    help: 'API secret or token (environment QUORLITE_TOKEN, else QUORLITE_SECRET_API)',
+    help: 'API secret or token (or QUORLITE_TOKEN, then QUORLITE_SECRET_API)',
   },
   tls: {
     type: 'text',
     shape: 'sha256:…|ca=FILE,…',
-    help: 'fingerprint of the cluster, or ca, cert and key (environment QUORLITE_TLS)',
+    help: "Fingerprint of the cluster's CA, or ca, cert and key files (or QUORLITE_TLS)",
   },
-  timeout: { type: 'integer', shape: 'MS', help: 'longest wait for one answer', fallback: '10000' },
+  timeout: { type: 'integer', shape: 'MS', help: 'Timeout of each request', fallback: '10000' },
 };
 
 /** Help on the words that follow. */
-export const URL_DETAILS = `URL… are nodes of one cluster, any of them; QUORLITE_URL (separated by commas) when none is given,
-else http://127.0.0.1:4001.`;
+export const URL_DETAILS = `URL… is one or more nodes of the cluster. It defaults to QUORLITE_URL (comma-separated), then to
+http://127.0.0.1:4001.`;
 
 /** Where to connect. */
 export interface Target {

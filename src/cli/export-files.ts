@@ -75,13 +75,16 @@ function checkFree({ path, folder, replace }: Destination): void {
   if (found === undefined) return;
   if (folder) {
     if (found.isDirectory() && readdirSync(path).length === 0) return;
-    throw new UsageError(`${path} is there and is no empty folder`, 'choose another name');
+    throw new UsageError(
+      `${path} already exists and is not an empty directory`,
+      'choose another name',
+    );
   }
   if (!found.isFile()) {
-    const hint = 'the name of a folder ends in /, and - is standard output';
-    throw new UsageError(`${path} is there and is no plain file`, hint);
+    const hint = 'end a directory name with /, or use - for standard output';
+    throw new UsageError(`${path} already exists and is not a regular file`, hint);
   }
-  if (!replace) throw new UsageError(`${path} is there already`, '--force replaces it');
+  if (!replace) throw new UsageError(`${path} already exists`, 'add --force to overwrite it');
 }
 
 async function writeFile(chunks: Chunks, path: string, files: Files): Promise<void> {
@@ -148,6 +151,6 @@ function notWritten(path: string, error: unknown): unknown {
   const message = `${path} was not written: ${(error as Error).message}`;
   const outcome = 'not-applied';
   if (error instanceof QuorliteError) return amendError(error, { message, outcome });
-  const hint = 'its folder has to exist, be writable and have room';
+  const hint = 'check that its directory exists, is writable and has free space';
   return new QuorliteError('STORAGE_FAILED', message, { outcome, hint, cause: error });
 }

@@ -28,29 +28,37 @@ const ENDINGS: { readonly [ending: string]: ExportFormat } = {
 /** `quorlite export`. */
 export const exportCommand: Command = {
   name: 'export',
-  summary: 'save the database or some tables: SQLite file, SQL, CSV, JSON lines',
-  words: 'FILE|FOLDER/|- [URL…]',
+  summary: 'Export the database or selected tables as a SQLite file, SQL, CSV, TSV or JSON Lines',
+  words: 'FILE|DIR/|- [URL…]',
   maxWords: 101,
   flags: {
     format: {
       type: 'text',
       choices: EXPORT_FORMATS,
-      help: 'how it is written',
-      fallback: "by the file's ending, csv in a folder, sql for -",
+      help: 'Output format',
+      fallback: 'from the file extension; csv for a directory, sql for -',
     },
-    table: { type: 'text', shape: 'NAME,…', help: 'only these, with their indexes and triggers' },
-    spreadsheet: { type: 'boolean', help: 'CSV in which no text becomes a formula' },
-    force: { type: 'boolean', help: 'replace a file that is there' },
+    table: {
+      type: 'text',
+      shape: 'NAME,…',
+      help: 'Export only these tables, with their indexes and triggers',
+    },
+    spreadsheet: {
+      type: 'boolean',
+      help: 'Escape CSV values that a spreadsheet would run as formulas',
+    },
+    force: { type: 'boolean', help: 'Overwrite an existing file' },
     consistency: {
       type: 'text',
       shape: CONSISTENCY_SHAPE,
-      help: 'how fresh it is; stale needs no majority',
+      help: 'Read consistency level; stale works without a quorum',
       fallback: 'linearizable',
     },
     ...CONNECTION_FLAGS,
   },
-  details: `All of it is of one moment, while writes go on. It gets its name only when it is whole.
-A folder gets schema.sql and a file for each table; - is standard output.
+  details: `Exports a consistent snapshot without blocking writes. The output gets its final name only when it is complete.
+A directory receives schema.sql and one file per table. Use - for standard output.
+
 ${URL_DETAILS}`,
   examples: [
     'quorlite export app.db',
@@ -66,11 +74,11 @@ async function runExport(invocation: Invocation): Promise<undefined> {
   const { flags, output } = invocation;
   const [path, ...urls] = invocation.words;
   if (!path || /^https?:\/\//i.test(path)) {
-    throw new UsageError('name the file to write first', 'quorlite export app.db');
+    throw new UsageError('the first argument must be the output file', 'quorlite export app.db');
   }
   const form = formOf(path, flags);
   if (path === '-' && form.format === 'sqlite' && output.terminal) {
-    throw new UsageError('a terminal cannot show a SQLite file', 'quorlite export app.db');
+    throw new UsageError('cannot write a SQLite file to a terminal', 'quorlite export app.db');
   }
   const consistency = parseConsistency(flags.text('consistency') ?? 'linearizable');
   const target = targetOf(invocation, urls);
@@ -87,16 +95,16 @@ function formOf(path: string, flags: Flags): ExportForm {
   const format = (flags.text('format') as ExportFormat | undefined) ?? byName;
   if (format === undefined) {
     throw new UsageError(
-      `the name ${path} does not tell the format`,
-      'end it in .db, .sql, .csv, .tsv or .jsonl, in / for a folder, or give --format',
+      `cannot infer the format from the name ${path}`,
+      'use the extension .db, .sql, .csv, .tsv or .jsonl, end a directory with /, or pass --format',
     );
   }
   const names = flags.text('table');
   const tables = names === undefined ? undefined : splitNames(names);
   if (!folder && holdsOneTable(format) && tables?.length !== 1) {
     throw new UsageError(
-      `a file of ${format} holds one table`,
-      `name it with --table, or write a file for each: quorlite export tables/ --format ${format}`,
+      `a ${format} file holds only one table`,
+      `select it with --table, or write one file per table: quorlite export tables/ --format ${format}`,
     );
   }
   const spreadsheet = flags.on('spreadsheet') || undefined;

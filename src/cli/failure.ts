@@ -7,17 +7,17 @@ import { UsageError } from './usage.ts';
 /** What to do about an error when it does not say so itself. */
 const HINTS: { readonly [code in ErrorCode]?: string } = {
   NO_QUORUM:
-    'a majority of the voters must run and reach each other: quorlite cluster status shows who does',
-  FORBIDDEN: 'this token may not do that',
-  OVERLOADED: 'the node refuses more work than it can queue: try again, with fewer calls at once',
-  SQL_TIMEOUT: 'a write that is meant to run long needs slow: --slow in the shell',
-  RESULT_TOO_LARGE: 'ask for fewer rows (LIMIT), or stream them',
+    'a majority of the voters must be running and connected: check with quorlite cluster status',
+  FORBIDDEN: 'the token lacks the permission for this operation',
+  OVERLOADED: 'the node has reached a queue limit: retry with fewer concurrent requests',
+  SQL_TIMEOUT: 'to allow a long-running write, use quorlite sql --slow, or .slow on in the shell',
+  RESULT_TOO_LARGE: 'select fewer rows (LIMIT), or stream them',
   SHUTTING_DOWN: 'the node is stopping: try another one',
 };
 
 /** The same, where what the error says itself is meant for programs. */
 const OWN_HINTS: { readonly [code in ErrorCode]?: string } = {
-  UNAUTHENTICATED: 'give the API secret or a token: --token TEXT, or QUORLITE_TOKEN',
+  UNAUTHENTICATED: 'pass the API secret or a token with --token or QUORLITE_TOKEN',
 };
 
 /** The exit code of an error: 2 wrong usage, 3 no quorum or leader, 4 outcome unknown, else 1. */
@@ -89,14 +89,17 @@ function explain(error: unknown, output: Output, where: string): string[] {
     return [`${label} ${where}${error.message}`, ...indent(error.hint)];
   }
   if (!(error instanceof QuorliteError)) {
-    return [`${label} ${where}${messageOf(error)}`, ...indent('run again with --debug for more')];
+    return [
+      `${label} ${where}${messageOf(error)}`,
+      ...indent('run again with --debug for details'),
+    ];
   }
   const sqlite = error.sqliteCode === undefined ? '' : ` (${error.sqliteCode})`;
   const lines = [`${label} ${error.code}: ${where}${error.message}${sqlite}`];
   if (error.outcome === 'unknown' && error.code !== 'CORRUPT') {
-    lines.push(...indent('it is not known whether the write happened'));
+    lines.push(...indent('the write may or may not have been applied'));
   }
-  if (error.outcome === 'applied') lines.push(...indent('the write did happen'));
+  if (error.outcome === 'applied') lines.push(...indent('the write was applied'));
   lines.push(...indent(hintOf(error)));
   return lines;
 }

@@ -12,7 +12,7 @@ export async function fetchWithin<T>(
   send: typeof fetch = fetch,
 ): Promise<T> {
   const controller = new AbortController();
-  const timer = setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
+  const timer = setTimeout(() => controller.abort(new Error(`no response within ${ms} ms`)), ms);
   try {
     return await read(await send(url, { ...init, signal: controller.signal }));
   } finally {

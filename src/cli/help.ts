@@ -63,10 +63,9 @@ function printFlags(specs: FlagSpecs, output: Output): void {
   const shown = Object.entries(specs).filter(([, spec]) => spec.hidden !== true);
   const titles = shown.map(([name, spec]) => flagTitle(name, spec));
   const width = Math.min(38, Math.max(...titles.map((title) => title.length)));
-  for (const [i, [, spec]] of shown.entries()) {
-    const fallback = spec.fallback === undefined ? '' : ` (default ${spec.fallback})`;
+  for (const [i, [name, spec]] of shown.entries()) {
     const title = titles[i]!;
-    const text = `${spec.help}${fallback}`;
+    const text = flagDescription(name, spec);
     if (title.length > width) {
       output.line(`  ${output.paint('accent', title)}`);
       output.line(`  ${' '.repeat(width)}  ${text}`);
@@ -76,8 +75,16 @@ function printFlags(specs: FlagSpecs, output: Output): void {
   }
 }
 
-function flagTitle(name: string, spec: FlagSpec): string {
+/** The help of a flag, with its default and its other name. */
+export function flagDescription(name: string, spec: FlagSpec): string {
+  const fallback = spec.fallback === undefined ? '' : ` (default: ${spec.fallback})`;
+  const otherName = spec.alias === undefined ? '' : ` (same as --${name})`;
+  return `${spec.help}${fallback}${otherName}`;
+}
+
+/** A flag as it is typed, such as `-f, --file FILE`, indented if it has no short form. */
+export function flagTitle(name: string, spec: FlagSpec): string {
   const short = spec.short === undefined ? '    ' : `-${spec.short}, `;
   const value = spec.type === 'boolean' ? '' : ` ${shapeOf(spec)}`;
-  return `${short}--${name}${value}`;
+  return `${short}--${spec.alias ?? name}${value}`;
 }

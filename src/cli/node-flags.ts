@@ -29,7 +29,7 @@ export const NODE_FLAGS: FlagSpecs = {
   config: {
     type: 'text',
     shape: 'FILE',
-    help: 'TOML file (environment QUORLITE_CONFIG); see quorlite config init',
+    help: 'TOML configuration file (or QUORLITE_CONFIG); create one with quorlite config init',
   },
   ...Object.fromEntries(CONFIG_KEY_NAMES.map((key) => [flagName(key), nodeFlag(key)])),
 };
@@ -48,7 +48,7 @@ export function loadConfig(
   let blank = null;
   if (file !== null) {
     const layer = tomlLayer(readConfigFile(file), file);
-    if (Object.keys(layer.values).length === 0) blank = `${file} sets nothing`;
+    if (Object.keys(layer.values).length === 0) blank = `${file} contains no configuration keys`;
     layers.push(layer);
   }
   const { config, origins, members } = mergeLayers(layers);
@@ -66,20 +66,23 @@ export function loadConfig(
 export const AUTO_TLS_FLAG: FlagSpec = {
   type: 'text',
   shape: 'auto',
-  help: "encrypt with the cluster's own certificates, and print their fingerprint",
+  help: "Enable TLS with the cluster's own certificate authority and print its fingerprint",
 };
 
 /** Whether that flag is given. Throws `UsageError`. */
 export function wantsAutoTls(flags: Flags): boolean {
   const given = flags.text('tls');
   if (given === undefined || given === 'auto') return given === 'auto';
-  throw new UsageError('--tls takes only auto here', 'quorlite serve takes certificates of yours');
+  throw new UsageError(
+    'this command supports only --tls auto',
+    'to use your own certificates, pass them to quorlite serve',
+  );
 }
 
 function nodeFlag(key: ConfigKey): FlagSpec {
   const spec = KEY_TEXTS[key];
   if (spec.shape === 'true|false') return { type: 'boolean', help: spec.help };
-  return { type: 'text', shape: spec.shape, help: spec.help };
+  return { type: 'text', shape: spec.shape, help: spec.help, alias: spec.flagAlias };
 }
 
 function readConfigFile(file: string): string {
@@ -89,7 +92,7 @@ function readConfigFile(file: string): string {
     const { code, message, hint, cause } = error as QuorliteError;
     const missing = (cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
     throw new QuorliteError(code, message, {
-      hint: missing ? `quorlite config init ${quoted(file)} writes one` : hint,
+      hint: missing ? `create it with: quorlite config init ${quoted(file)}` : hint,
       cause,
     });
   }

@@ -75,11 +75,17 @@ function splitFlag(arg: string, specs: FlagSpecs): GivenFlag {
   const name = written.slice(2);
   const spec = Object.hasOwn(specs, name) ? specs[name] : undefined;
   if (spec !== undefined) return { name, spec, written, value, negated: false };
+  const aliased = Object.entries(specs).find(([, { alias }]) => alias === name);
+  if (aliased !== undefined) {
+    return { name: aliased[0], spec: aliased[1], written, value, negated: false };
+  }
   const positive = name.startsWith('no-') ? specs[name.slice(3)] : undefined;
   if (positive?.type === 'boolean') {
     return { name: name.slice(3), spec: positive, written, value, negated: true };
   }
-  const known = Object.keys(specs).filter((key) => specs[key]!.hidden !== true);
+  const known = Object.entries(specs)
+    .filter(([, { hidden }]) => hidden !== true)
+    .flatMap(([key, { alias }]) => (alias === undefined ? [key] : [alias, key]));
   const near = didYouMean(
     written,
     known.map((key) => `--${key}`),
@@ -92,7 +98,9 @@ function readSwitch(given: GivenFlag): boolean {
   if (given.value === 'true' || given.value === 'false') {
     return (given.value === 'true') !== given.negated;
   }
-  throw new UsageError(`${given.written} is a switch: it takes no value`);
+  throw new UsageError(
+    `${given.written} is a boolean flag: it takes no value other than true or false`,
+  );
 }
 
 function checkValue(written: string, spec: FlagSpec, value: string): string {

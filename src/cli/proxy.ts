@@ -23,39 +23,51 @@ const DEFAULT_LISTEN = '127.0.0.1:4000';
 /** `quorlite proxy`. */
 export const proxyCommand: Command = {
   name: 'proxy',
-  summary: 'one address in front of a cluster',
+  summary: 'Run a proxy that gives a cluster a single address',
   words: '[URL…]',
   maxWords: 100,
   flags: {
-    listen: { type: 'text', shape: 'HOST:PORT', help: 'where to bind', fallback: DEFAULT_LISTEN },
+    listen: {
+      type: 'text',
+      shape: 'HOST:PORT',
+      help: 'Address to listen on',
+      fallback: DEFAULT_LISTEN,
+    },
     'listen-tls': {
       type: 'text',
       shape: 'cert=FILE,key=FILE,…',
-      help: "TLS of the proxy's own port, written as a node's tls",
+      help: "TLS for the proxy's own port, in the format of quorlite serve --tls",
     },
     metrics: {
       type: 'text',
       shape: 'HOST:PORT',
-      help: 'where to serve its own /metrics, without a token and without TLS',
+      help: "Address for the proxy's own /metrics, served without authentication or TLS",
     },
     ...CONNECTION_FLAGS,
-    timeout: { ...CONNECTION_FLAGS['timeout']!, help: 'how long a request waits for a node' },
+    timeout: {
+      ...CONNECTION_FLAGS['timeout']!,
+      help: 'How long a request waits for an available node',
+    },
     copy: {
       type: 'text',
       shape: 'DIR|memory',
-      help: 'keep a copy as an observer, for reads that need not be linearizable',
+      help: 'Keep a local read replica that serves non-linearizable reads',
     },
-    engine: { ...NODE_FLAGS['engine']!, help: "the cluster's SQL engine, for the copy" },
+    engine: {
+      ...NODE_FLAGS['engine']!,
+      help: "SQL engine of the read replica; must match the cluster's",
+    },
     limits: {
       ...NODE_FLAGS['limits']!,
-      help: 'maxConnections, maxBodyBytes, headersMs, shutdownMs; all others for the copy',
+      help: 'Proxy limits (maxConnections, maxBodyBytes, headersMs, shutdownMs); others apply to the read replica',
     },
     log: NODE_FLAGS['log']!,
-    'exit-with-parent': { type: 'boolean', hidden: true, help: 'stop when standard input ends' },
+    'exit-with-parent': { type: 'boolean', hidden: true, help: 'Stop when standard input closes' },
   },
   details: `${URL_DETAILS}
-Callers bring their own tokens. The proxy's token is optional: it finds new members and feeds the copy.
-Prints one line when a node can serve: ready URL. Logs go to stderr.`,
+
+Clients authenticate with their own tokens. The proxy's token is optional: it is used to discover new members and to
+feed the read replica. Prints "ready URL" when a node can serve requests. Logs go to stderr.`,
   examples: [
     'quorlite proxy http://127.0.0.1:4001 http://127.0.0.1:4002 http://127.0.0.1:4003',
     'quorlite proxy http://127.0.0.1:4001 --listen 127.0.0.1:8080 --copy ./data/proxy',
@@ -83,7 +95,7 @@ async function run(invocation: Invocation): Promise<number> {
   if (flags.on('exit-with-parent')) stop.onInputEnd();
   stop.onSignals(logger);
   stop.onHangUp(() =>
-    logger.info('nothing to reload: changed certificates are taken by themselves'),
+    logger.info('nothing to reload: changed certificates are loaded automatically'),
   );
   const place = flags.text('copy');
   const proxy = await startProxy({

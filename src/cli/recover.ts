@@ -11,29 +11,36 @@ import { UsageError } from './usage.ts';
 /** `quorlite cluster recover`. */
 export const recoverCommand: Command = {
   name: 'recover',
-  summary: 'go on from one data folder when there is no other, or no majority, any more',
+  summary: 'Force a new cluster from one data directory after losing quorum; can lose writes',
   flags: {
-    yes: { type: 'boolean', help: 'do it: without this the folder is only read' },
-    before: { type: 'integer', shape: 'INDEX', help: 'cut off this log index and all behind it' },
+    yes: {
+      type: 'boolean',
+      help: 'Rewrite the data directory as a new cluster. Without --yes, nothing is changed',
+    },
+    before: {
+      type: 'integer',
+      shape: 'INDEX',
+      help: 'Discard the log entry at INDEX and all later entries; keep only earlier ones',
+    },
     ...NODE_FLAGS,
   },
-  details: `For the day on which a majority of the voters is gone and will not come back, or on which the only node's folder is
-damaged. Offline: the node must be stopped.
-Takes the flags with which quorlite serve starts it, and makes it the only voter of a NEW cluster, with what its folder
-holds.
+  details: `Use this only when a majority of the voters is permanently lost, or when the data directory of a single-node
+cluster is corrupt. The node must be stopped. The command takes the same flags as quorlite serve and makes the node the
+only voter of a NEW cluster, with the data in its data directory.
 
-First run it without --yes on each folder that is left: it says how far each log goes. Take the one with the
-highest term and index, copy it, then run it there with --yes. Start that node. Wipe the data folders of all others
-before they start again: they join the new cluster as new members.
+First run it without --yes on every surviving data directory to see the last term and index of each log. Choose the
+directory with the highest term and, among those, the highest index. Copy it, run the command on it with --yes, and start
+that node. Delete the data directories of all other nodes before you restart them: they join the new cluster as new
+members.
 
-What is lost: writes that were acknowledged without this node. What may appear: writes that nobody acknowledged, for
-which clients were told that the outcome is unknown. Members of the old cluster are refused by the new one, and
-applications see that its history is another one (CLUSTER_MISMATCH for a minIndex of before).
+Acknowledged writes that never reached this node are lost. Unacknowledged writes, whose outcome clients saw as unknown,
+may appear. The new cluster rejects members of the old one. A read with a minIndex from the old cluster fails with
+CLUSTER_MISMATCH.
 
-A folder that is damaged is read as far as it is good: the newest good checkpoint, and the log that goes on from it. It
-says which indexes are lost. The damaged files are kept in a folder inside the data folder.
+From a corrupt data directory, the command recovers the latest intact checkpoint and the intact log entries after it,
+and reports which log indexes are lost. The corrupt files are kept in a subdirectory of the data directory.
 
---before INDEX is for a log that holds an entry which no node gets through.`,
+Use --before INDEX if the log contains an entry that no node can apply. That entry and all later ones are discarded.`,
   examples: [
     'quorlite cluster recover --id 2 --nodes 1=http://10.0.0.1:4001,2=http://10.0.0.2:4001,3=http://10.0.0.3:4001',
     'quorlite cluster recover --config quorlite.toml --yes',
@@ -60,11 +67,11 @@ function printReport(report: SurvivorReport, dataDir: string, output: Output): v
   const { node, clusterId, checkpointIndex, lastIndex, lastTerm, keptIndex, lostBoot } = report;
   const { damage, lost } = report;
   const facts: readonly (readonly [string, string])[] = [
-    ['folder', dataDir],
+    ['directory', dataDir],
     ['cluster', `${clusterId || '(unknown)'}, node ${node}`],
     ['checkpoint', `index ${checkpointIndex}`],
     ['log', `to index ${lastIndex}, term ${lastTerm}`],
-    ['keeps', keptIndex === lastIndex ? 'all of it' : `up to index ${keptIndex}`],
+    ['keeps', keptIndex === lastIndex ? 'all entries' : `up to index ${keptIndex}`],
   ];
   for (const [name, fact] of facts) output.line(`${pad(name, 10)}  ${fact}`);
   if (damage !== null) output.line(`${pad('damaged', 10)}  ${output.paint('bad', damage)}`);
@@ -75,15 +82,15 @@ function printReport(report: SurvivorReport, dataDir: string, output: Output): v
 }
 
 function lostRange({ from, to }: LostEntries): string {
-  if (to === null) return `index ${from} and all behind it, if there was more`;
+  if (to === null) return `index ${from} and any later entries`;
   return from === to ? `index ${from}` : `index ${from} to ${to}`;
 }
 
 function onlyLooked(report: SurvivorReport, output: Output): void {
   output.result({ ...report, recovered: false }, () => {});
   throw new UsageError(
-    'nothing was changed: this starts a NEW cluster, and writes that this folder does not hold are lost for good',
-    'compare the logs of all folders that are left, copy this one, then add --yes',
+    'nothing was changed: this starts a NEW cluster, and writes that are not in this data directory are permanently lost',
+    'compare the logs of all surviving data directories, make a copy of this one, then add --yes',
   );
 }
 
@@ -101,6 +108,8 @@ async function restart(
       `Start node ${survivor.report.node} on ${dataDir} as before. It is the only voter now.`,
     );
     if (nodes.length <= 1) return;
-    output.line('Wipe the data folders of all other nodes before you start them: they join anew.');
+    output.line(
+      'Delete the data directories of all other nodes before you start them: they join as new members.',
+    );
   });
 }

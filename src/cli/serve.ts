@@ -22,13 +22,15 @@ import { flushTracing, loadTracing, type TracingModule } from './tracing-module.
 /** `quorlite serve`. */
 export const serveCommand: Command = {
   name: 'serve',
-  summary: 'run one node',
+  summary: 'Run one node',
   flags: {
     ...NODE_FLAGS,
-    'exit-with-parent': { type: 'boolean', hidden: true, help: 'stop when standard input ends' },
+    'exit-with-parent': { type: 'boolean', hidden: true, help: 'Stop when standard input closes' },
   },
-  details: `Prints one line when it can serve: ready URL node=N role=ROLE term=T. Logs go to stderr. The first SIGINT or
-SIGTERM hands leadership over, drains and flushes; the second one stops at once. SIGHUP reloads the configuration.`,
+  details: `Prints "ready URL node=N role=ROLE term=T" when the node can serve requests. Logs go to stderr.
+
+The first SIGINT or SIGTERM starts a graceful shutdown: the node transfers leadership, drains requests and flushes its
+log. A second signal stops it immediately. SIGHUP reloads the configuration.`,
   examples: [
     'quorlite serve',
     'quorlite serve --id 1 --nodes 1=http://127.0.0.1:4001,2=http://127.0.0.1:4002,3=http://127.0.0.1:4003',
@@ -124,7 +126,7 @@ function rethrowWithoutOutcome(error: unknown): never {
 /** A node that cannot end is ended: whoever supervises it waits. */
 async function shutDown(node: RunningNode, ms: number, logger: Logger): Promise<void> {
   const timer = setTimeout(() => {
-    logger.error('the node does not stop', { afterMs: ms });
+    logger.error('shutdown timed out', { afterMs: ms });
     process.exit(ExitCode.failed);
   }, ms);
   try {
@@ -176,9 +178,13 @@ async function reportReady(
 function announce({ resolved, file, blank }: LoadedConfig, logger: Logger): void {
   if (blank !== null) logger.warn(blank);
   if (file === null && existsSync('quorlite.toml')) {
-    logger.warn('quorlite.toml is not used', { hint: 'start with --config quorlite.toml' });
+    logger.warn('quorlite.toml is not read automatically', {
+      hint: 'start with --config quorlite.toml',
+    });
   }
   if (resolved.secretApi === null && resolved.listen !== null) {
-    logger.info('open to this machine only', { reason: 'no secretApi is set' });
+    logger.info('accepting unauthenticated requests from this machine only', {
+      reason: 'no secretApi is set',
+    });
   }
 }

@@ -10,11 +10,11 @@ import { UsageError } from './usage.ts';
 /** `quorlite settings [NAME=VALUE…] [URL…]`, also `quorlite cluster settings`. */
 export const settingsCommand: Command = {
   name: 'settings',
-  summary: 'show and change the settings that all nodes share',
+  summary: 'Show or change cluster settings',
   words: '[NAME=VALUE…] [URL…]',
   maxWords: 100,
   flags: CONNECTION_FLAGS,
-  details: `Without NAME=VALUE it shows all settings. Amounts may have a unit: 64MiB, 10s. ${URL_DETAILS}`,
+  details: `Without NAME=VALUE, shows all settings. Sizes and durations accept a unit, such as 64MiB or 10s. ${URL_DETAILS}`,
   examples: ['quorlite settings', 'quorlite settings resultRows=50000 http://127.0.0.1:4001'],
   run: settings,
 };
@@ -69,7 +69,7 @@ function readPatch(words: readonly string[]): { [name: string]: number } {
     if (spec === null) {
       throw new UsageError(
         `unknown setting "${name}"${didYouMean(name, Object.keys(SETTINGS))}`,
-        'quorlite settings lists them',
+        'quorlite settings lists all settings',
       );
     }
     const kind = name.endsWith('Bytes') ? 'bytes' : name.endsWith('Ms') ? 'ms' : 'plain';

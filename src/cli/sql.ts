@@ -13,29 +13,34 @@ import { quoted, UsageError } from './usage.ts';
 /** `quorlite sql`. */
 export const sqlCommand: Command = {
   name: 'sql',
-  summary: 'an SQL shell, or statements with -c, from a file or a pipe',
+  summary: 'Open an interactive SQL shell, or run statements from -c, a file or a pipe',
   words: '[URL…]',
   maxWords: 100,
   flags: {
-    command: { type: 'text', short: 'c', shape: 'SQL', help: 'run these statements and end' },
+    command: { type: 'text', short: 'c', shape: 'SQL', help: 'Run these statements and exit' },
     file: {
       type: 'text',
       short: 'f',
       shape: 'FILE',
-      help: 'run the statements of this file and end',
+      help: 'Run the statements in this file and exit',
     },
     consistency: {
       type: 'text',
       shape: CONSISTENCY_SHAPE,
-      help: 'how fresh reads are',
+      help: 'Read consistency level',
       fallback: 'linearizable',
     },
-    format: { type: 'text', choices: ROW_FORMATS, help: 'how rows are shown', fallback: 'table' },
-    slow: { type: 'boolean', help: 'let writes run long (an index on a big table)' },
+    format: { type: 'text', choices: ROW_FORMATS, help: 'Output format', fallback: 'table' },
+    slow: {
+      type: 'boolean',
+      help: 'Allow long-running writes, such as creating an index on a large table',
+    },
     ...CONNECTION_FLAGS,
   },
-  details: `${URL_DETAILS} --json is --format json. In the shell .help lists its commands.
-Scripts, from -c, a file or a pipe, stop at the first error. Files are UTF-8, or UTF-16 with a byte-order mark.`,
+  details: `${URL_DETAILS}
+
+In the shell, .help lists the dot commands. A script from -c, a file or a pipe stops at the first error. Files must be
+UTF-8, or UTF-16 with a byte-order mark. --json implies --format json.`,
   examples: [
     'quorlite sql',
     'quorlite sql -c "SELECT count(*) FROM users" --format csv',
@@ -48,7 +53,7 @@ Scripts, from -c, a file or a pipe, stop at the first error. Files are UTF-8, or
 async function sql(invocation: Invocation): Promise<number> {
   const { flags, output, env, words } = invocation;
   if (flags.text('command') !== undefined && flags.text('file') !== undefined) {
-    throw new UsageError('-c and -f exclude each other');
+    throw new UsageError('-c and -f cannot be combined');
   }
   const script = words.find((word) => !URL.canParse(word) && existsSync(word));
   if (script !== undefined) {
@@ -88,5 +93,5 @@ async function greet(shell: Shell, urls: readonly string[], output: Output): Pro
   const { leader, members } = await shell.client.cluster.status({ timeoutMs: shell.timeoutMs });
   const who = leader === null ? 'no leader yet' : `node ${leader} leads`;
   const size = members.length === 1 ? '1 member' : `${members.length} members`;
-  output.line(`quorlite at ${urls.join(', ')}: ${size}, ${who}. .help helps.`);
+  output.line(`quorlite at ${urls.join(', ')}: ${size}, ${who}. Enter .help for help.`);
 }

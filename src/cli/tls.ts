@@ -19,7 +19,7 @@ const FLAGS = Object.fromEntries(
 
 const fingerprintCommand: Command = {
   name: 'fingerprint',
-  summary: "print what clients pin, from a node's configuration",
+  summary: "Print the CA fingerprint that clients pin, derived from a node's configuration",
   flags: FLAGS,
   examples: ['quorlite tls fingerprint --config quorlite.toml'],
   async run(invocation) {
@@ -30,12 +30,12 @@ const fingerprintCommand: Command = {
 
 const caCommand: Command = {
   name: 'ca',
-  summary: "print the certificate of the cluster's authority, for curl, Prometheus and others",
+  summary: "Print the cluster's CA certificate, for clients such as curl and Prometheus",
   words: '[URL]',
   maxWords: 1,
   flags: { ...FLAGS, timeout: CONNECTION_FLAGS['timeout']! },
   details:
-    "It is made from a node's configuration, or fetched from URL and checked against a fingerprint.",
+    "The certificate is derived from a node's configuration, or fetched from URL and verified against the fingerprint in --tls.",
   examples: [
     'quorlite tls ca --config quorlite.toml > ca.pem',
     'quorlite tls ca https://db1.example.com:4001 --tls sha256:… > ca.pem',
@@ -52,7 +52,7 @@ const caCommand: Command = {
 /** `quorlite tls fingerprint|ca`. */
 export const tlsCommand: Command = {
   name: 'tls',
-  summary: "print the fingerprint or the certificate of a cluster's own authority",
+  summary: "Print the fingerprint or certificate of the cluster's certificate authority (CA)",
   commands: [fingerprintCommand, caCommand].map((command) => ({
     name: command.name,
     summary: command.summary,
@@ -63,15 +63,18 @@ export const tlsCommand: Command = {
 function ownAuthority({ flags, env }: Invocation): Promise<Authority> {
   const secret = loadConfig(flags, env).resolved.tls?.secret;
   if (secret) return deriveAuthority(secret);
-  throw configError('tls', 'is not auto, so there is no authority of the cluster', {
-    hint: 'name the configuration of a node with --config',
+  throw configError('tls', 'is not auto, so the cluster has no certificate authority of its own', {
+    hint: 'pass the configuration file of a node with --config',
   });
 }
 
 async function fetched(invocation: Invocation): Promise<string> {
   const { urls, tls: given, timeoutMs } = targetOf(invocation, invocation.words);
   if (given?.fingerprint === undefined) {
-    throw new UsageError('what a URL shows is worth nothing unchecked', 'add --tls sha256:…');
+    throw new UsageError(
+      'a fingerprint is required to verify the certificate fetched from a URL',
+      'add --tls sha256:…',
+    );
   }
   const tls = await openTls(resolveTls({ fingerprint: given.fingerprint }));
   try {

@@ -14,10 +14,13 @@ import { UsageError } from './usage.ts';
 const PAGE = 100;
 
 const GRANT_FLAGS: FlagSpecs = {
-  read: { type: 'boolean', help: 'it may read; every token may' },
-  write: { type: 'boolean', help: 'it may write' },
-  observe: { type: 'boolean', help: 'an observer may copy the database with it' },
-  admin: { type: 'boolean', help: 'it may do everything, and make tokens' },
+  read: { type: 'boolean', help: 'Allow reads (always granted)' },
+  write: { type: 'boolean', help: 'Allow writes' },
+  observe: {
+    type: 'boolean',
+    help: 'Allow an observer (read replica) to replicate the whole database',
+  },
+  admin: { type: 'boolean', help: 'Allow everything, including creating tokens' },
   ...Object.fromEntries(
     SCOPE_NAMES.map((name) => [
       flagName(name),
@@ -27,10 +30,14 @@ const GRANT_FLAGS: FlagSpecs = {
   expires: {
     type: 'text',
     shape: 'TIME',
-    help: 'how long it is in force: 12h, 30d',
+    help: 'Lifetime of the token, such as 12h or 30d',
     fallback: 'until revoked',
   },
-  limits: { type: 'text', shape: 'NAME=N,…', help: TOKEN_LIMITS.join(', ') },
+  limits: {
+    type: 'text',
+    shape: 'NAME=N,…',
+    help: `Limits of the token: ${TOKEN_LIMITS.join(', ')}`,
+  },
 };
 
 const COMMON = {
@@ -43,28 +50,31 @@ const COMMON = {
 /** `quorlite token`. */
 export const tokenCommand: Command = {
   name: 'token',
-  summary: 'make, list and revoke tokens with rights and limits',
+  summary: 'Create, list and revoke API tokens',
   commands: [
     entryOf({
       ...COMMON,
       name: 'create',
-      summary: 'make a token, which is shown once',
+      summary: 'Create a token and print it once',
       flags: { ...GRANT_FLAGS, ...CONNECTION_FLAGS },
-      details: `With any list of names a token gets nothing but what its lists name; PREFIX* stands for many. ${URL_DETAILS}`,
+      details: `If you pass any list of names, such as --tables, the token can access only what its lists name. PREFIX* matches
+every name with that prefix. ${URL_DETAILS}`,
       examples: ['quorlite token create reports --read --tables orders,customers --expires 30d'],
       run: create,
     }),
     entryOf({
       ...COMMON,
       name: 'list',
-      summary: 'show the tokens that are in force',
+      summary: 'List the active tokens',
+      examples: ['quorlite token list'],
       words: '[URL…]',
       run: list,
     }),
     entryOf({
       ...COMMON,
       name: 'revoke',
-      summary: 'end a token, with its connections and streams',
+      summary: 'Revoke a token and close its connections and streams',
+      examples: ['quorlite token revoke reports'],
       run: revoke,
     }),
   ],
@@ -78,10 +88,12 @@ async function create(invocation: Invocation): Promise<undefined> {
   const made = await withClient(target, ({ tokens }) => tokens.create(name, what, { timeoutMs }));
   output.result(made, () => {
     output.line(made.token);
-    output.note('Keep it now: it is not shown again.');
+    output.note('Save this token now. It will not be shown again.');
   });
   if (target.token === undefined) {
-    output.note('This cluster lets everybody in: tokens count once its nodes have secretApi.');
+    output.note(
+      'This cluster does not require authentication. Tokens are enforced once its nodes have secretApi.',
+    );
   }
 }
 
@@ -96,7 +108,7 @@ async function list(invocation: Invocation): Promise<undefined> {
     }
   });
   output.result(all, () => {
-    const columns = ['name', 'id', 'rights', 'narrowed to', 'limits', 'expires'].map((title) => ({
+    const columns = ['name', 'id', 'rights', 'scope', 'limits', 'expires'].map((title) => ({
       title,
     }));
     const lines = renderTable(columns, all.map(cellsOf), (text) => output.paint('strong', text));
@@ -111,10 +123,10 @@ async function revoke(invocation: Invocation): Promise<undefined> {
   const { timeoutMs } = target;
   if (!(await withClient(target, ({ tokens }) => tokens.revoke(name, { timeoutMs })))) {
     throw new QuorliteError('NOT_FOUND', `there is no token named ${name}`, {
-      hint: 'quorlite token list shows them',
+      hint: 'quorlite token list shows all tokens',
     });
   }
-  output.result({ name, revoked: true }, () => output.line(`${name} is revoked`));
+  output.result({ name, revoked: true }, () => output.line(`revoked ${name}`));
 }
 
 function nameIn([name]: readonly string[]): string {
@@ -138,7 +150,9 @@ function optionsOf(flags: Flags): TokenOptions {
 function ttlIn(text: string): number {
   const ttlMs = Math.ceil(parseAmount(text, 'ms'));
   if (ttlMs > 0 && /[a-z]$/i.test(text)) return ttlMs;
-  throw new UsageError(`--expires takes a time with its unit, such as 12h or 30d, not "${text}"`);
+  throw new UsageError(
+    `--expires must be a duration with a unit, such as 12h or 30d, not "${text}"`,
+  );
 }
 
 function limitsIn(text: string): TokenLimits {

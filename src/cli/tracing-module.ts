@@ -18,7 +18,7 @@ export interface TracingModule {
 export async function loadTracing(path: NodeConfig['tracing']): Promise<TracingModule> {
   if (typeof path !== 'string') return { tracing: path };
   const module: TracingModule = await import(pathToFileURL(path).href).catch((error: Error) => {
-    throw configError('tracing', `is ${path}, which does not load: ${error.message}`);
+    throw configError('tracing', `is ${path}, which failed to load: ${error.message}`);
   });
   if (module.tracing) return module;
   throw configError('tracing', `is ${path}, which does not export tracing`, {

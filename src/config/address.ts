@@ -43,10 +43,10 @@ export function parseNodeUrl(
     return { problem: `"${shown}" must begin with http:// or https://` };
   }
   if (url.username !== '' || url.password !== '') {
-    return { problem: `"${url.origin}" must not carry a user or a password: use secretRaft` };
+    return { problem: `"${url.origin}" must not contain a user name or password; use secretRaft` };
   }
   if (url.search !== '' || url.hash !== '') {
-    return { problem: `"${shown}" must not carry a query or a fragment` };
+    return { problem: `"${shown}" must not contain a query or a fragment` };
   }
   return { url: `${url.origin}${url.pathname}`.replace(/\/+$/, '') };
 }

@@ -1,32 +1,33 @@
 /** What `backup` in a node's configuration consists of, as given and as resolved. */
 
-/** Milliseconds or bytes, or a text with a unit such as `30d` or `64MiB`. */
+/** Milliseconds or bytes, or a string with a unit such as `30d` or `64MiB`. */
 type Amount = number | string;
 
-/** What a user writes. */
+/** Backup options of a node. Durations and sizes are numbers (milliseconds, bytes) or strings with a unit. */
 export interface BackupConfig {
-  /** A folder, or `s3://BUCKET/PATH?endpoint=URL&region=NAME`. */
+  /** Backup destination: a directory, or `s3://BUCKET/PATH?endpoint=URL&region=NAME`. */
   readonly to: string;
-  /** Whether the log is shipped as it grows. Default true. */
+  /** Whether to upload the log continuously, which enables point-in-time restore. Default: `true`. */
   readonly continuous?: boolean | undefined;
-  /** How often it is. Default `1s`. */
+  /** Interval between log uploads. Default: `1s`. */
   readonly interval?: Amount | undefined;
-  /** When full copies are taken, in UTC, or `off`. Default `0 3 * * *`. */
+  /** Schedule of full backups as a cron expression in UTC, or `off`. Default: `0 3 * * *`. */
   readonly cron?: string | undefined;
-  /** How far back a restore can go. Default `30d`. */
+  /** Retention period: how far back a restore can go. Default: `30d`. */
   readonly keep?: Amount | undefined;
-  /** Memory for log that is not shipped yet. Default `64MiB`. */
+  /** Memory for log entries that are waiting to be uploaded. Default: `64MiB`. */
   readonly spoolBytes?: Amount | undefined;
-  /** Encrypts to these age keys; the private key of any of them restores. */
+  /** Encrypts backups to these age public keys (1 to 16). Any one of the private keys can decrypt them. */
   readonly publicKey?: string | readonly string[] | undefined;
-  /** For nodes that verify or restore encrypted backups themselves; also `file:PATH`, `env:NAME`. */
+  /** Private key for nodes that verify or restore encrypted backups themselves. Accepts `file:PATH` and `env:NAME`. */
   readonly privateKey?: string | undefined;
-  /** How often the leader restores the newest backup and compares it. Default 0: never. */
+  /** Interval at which the leader test-restores the latest backup and compares its hash. Default: 0 (never). */
   readonly verifyEvery?: Amount | undefined;
-  /** Whether a cluster without data starts from the newest backup. */
+  /** Whether a cluster without data restores the latest backup at startup. Default: `false`. */
   readonly restoreIfEmpty?: boolean | undefined;
-  /** For S3; also `file:PATH`, `env:NAME`. Default: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`. */
+  /** S3 access key ID. Accepts `file:PATH` and `env:NAME`. Default: `AWS_ACCESS_KEY_ID`. */
   readonly accessKeyId?: string | undefined;
+  /** S3 secret access key. Accepts `file:PATH` and `env:NAME`. Default: `AWS_SECRET_ACCESS_KEY`. */
   readonly secretAccessKey?: string | undefined;
 }
 

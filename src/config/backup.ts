@@ -15,7 +15,8 @@ const MAX_PUBLIC_KEYS = 16;
 type Read = (value: unknown, refuse: (problem: string) => never) => unknown;
 
 const MEMBERS: { readonly [K in keyof BackupConfig]-?: Read } = {
-  to: (value, refuse) => text(value, refuse) ?? refuse('is missing: a folder, or s3://BUCKET/PATH'),
+  to: (value, refuse) =>
+    text(value, refuse) ?? refuse('is missing: set it to a directory or s3://BUCKET/PATH'),
   continuous: boolean(true),
   interval: amount('ms', '1s', '10ms', '1h'),
   cron: (value, refuse) => text(value, refuse) ?? '0 3 * * *',
@@ -38,7 +39,7 @@ export function resolveBackup(given: unknown, context: ResolveContext): Resolved
   const names = Object.keys(MEMBERS);
   const unknown = Object.keys(table).find((name) => !names.includes(name));
   if (unknown !== undefined) {
-    throw configError('backup', `has no "${unknown}"${didYouMean(unknown, names)}`, context);
+    throw configError('backup', `has no option "${unknown}"${didYouMean(unknown, names)}`, context);
   }
   const members = Object.entries(MEMBERS).map(([name, read]) => {
     function refuse(problem: string): never {
@@ -61,25 +62,26 @@ function contradiction(
   backup: ResolvedBackup,
 ): string | null {
   const { to, continuous, accessKeyId, secretAccessKey, privateKey, publicKey } = backup;
-  if (/,\s*(s3:|\.*\/|age1)/.test(to)) return '.to is one place, and options follow as NAME=VALUE';
+  if (/,\s*(s3:|\.*\/|age1)/.test(to))
+    return '.to must be a single destination; add options as NAME=VALUE';
   const idle = ['interval', 'spoolBytes'].find((name) => !continuous && given[name] !== undefined);
-  if (idle !== undefined) return `.${idle} does nothing while continuous is false`;
+  if (idle !== undefined) return `.${idle} has no effect while continuous is false`;
   if (!accessKeyId !== !secretAccessKey) return 'needs accessKeyId and secretAccessKey together';
   if (accessKeyId && !to.startsWith('s3://'))
-    return '.accessKeyId does nothing unless to is s3://…';
+    return '.accessKeyId has no effect unless to is s3://…';
   const reads = (['verifyEvery', 'restoreIfEmpty'] as const).find((name) => backup[name]);
   if (reads && publicKey.length > 0 && !privateKey) {
-    return `.${reads} needs privateKey; to keep that off the nodes, run quorlite backup verify or restore --if-empty with --key`;
+    return `.${reads} needs privateKey; to keep the key off the nodes, run quorlite backup verify or restore --if-empty with --key`;
   }
   return privateKey && publicKey.length === 0
-    ? '.privateKey encrypts nothing: set publicKey'
+    ? '.privateKey does not enable encryption: set publicKey'
     : null;
 }
 
 /** The value is not repeated: it may be a secret. */
 function text(value: unknown, refuse: (problem: string) => never): string | undefined {
   if (value === undefined || (typeof value === 'string' && value !== '')) return value;
-  return refuse('must be a text');
+  return refuse('must be a non-empty string');
 }
 
 function boolean(fallback: boolean): Read {
@@ -105,6 +107,6 @@ function publicKeys(value: unknown, refuse: (problem: string) => never): string[
   if (keys.length <= MAX_PUBLIC_KEYS && keys.every((key) => /^age1[a-z\d]+$/.test(key)))
     return keys;
   return refuse(
-    `must be 1 to ${MAX_PUBLIC_KEYS} public keys age1…, as quorlite backup keygen prints them`,
+    `must be 1 to ${MAX_PUBLIC_KEYS} age public keys (age1…), as printed by quorlite backup keygen`,
   );
 }

@@ -1,16 +1,17 @@
 /** What the console consists of, wherever its files are kept: a folder, or a module of a bundle. */
 
-/** A file of the console. */
+/** An asset of the web console. */
 export interface ConsoleFile {
   /** Media type. */
   readonly type: string;
 }
 
-/** The console as it was built. File names carry the hash of what is in them; all content is gzipped. */
+/** The built web console. File names contain a content hash, and all content is compressed with gzip. */
 export interface ConsoleFiles {
-  /** The page, HTML, which names the files relative to itself. */
+  /** The HTML page, which refers to the files by relative URLs. */
   readonly page: string;
+  /** The console's assets, by file name. */
   readonly files: { readonly [name: string]: ConsoleFile };
-  /** The gzipped content of one of `files`. */
+  /** Returns the gzip-compressed content of one of `files`. */
   read(name: string): Promise<Uint8Array>;
 }

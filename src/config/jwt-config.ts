@@ -1,16 +1,17 @@
 /** What `jwt` takes: an identity provider whose JWTs a node accepts. */
 import type { Right } from '../wire/grant.ts';
 
-/** The option `jwt`. */
+/** An identity provider whose JSON Web Tokens (JWTs) a node accepts. */
 export interface JwtConfig {
-  /** Where the provider has its public keys: https, or http on loopback. */
+  /** URL of the provider's public keys (JWKS). Must use HTTPS, except on a loopback address. */
   readonly jwksUrl: string;
-  /** What `iss` and `aud` must be. */
+  /** Required value of the `iss` claim. */
   readonly issuer: string;
+  /** Required value of the `aud` claim. */
   readonly audience: string;
-  /** The claim with rights, lists and limits; default `quorlite`. */
+  /** Name of the claim that holds the rights, scopes and limits. Default: `quorlite`. */
   readonly claim?: string | undefined;
-  /** The most that a JWT may grant; default read and write. */
+  /** The most that a JWT may grant. Default: `read` and `write`. */
   readonly rights?: readonly Right[] | undefined;
 }
 

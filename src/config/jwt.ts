@@ -28,11 +28,11 @@ export function resolveJwt(
 
 function problemOf(config: Omit<ResolvedJwt, 'verify'>): string | null {
   const unknown = Object.keys(config).find((name) => !NAMES.includes(name));
-  if (unknown !== undefined) return `has no "${unknown}"${didYouMean(unknown, NAMES)}`;
+  if (unknown !== undefined) return `has no option "${unknown}"${didYouMean(unknown, NAMES)}`;
   const missing = TEXTS.find((name) => typeof config[name] !== 'string' || config[name] === '');
-  if (missing !== undefined) return `.${missing} is needed, as a text`;
+  if (missing !== undefined) return `.${missing} is required and must be a string`;
   if (!config.rights.every((right) => RIGHTS.includes(right))) {
-    return `.rights must be some of ${RIGHTS.join(', ')}`;
+    return `.rights must be a subset of ${RIGHTS.join(', ')}`;
   }
   const url = URL.canParse(config.jwksUrl) ? new URL(config.jwksUrl) : null;
   const isSafe =

@@ -17,6 +17,8 @@ interface Written {
 /** One key. */
 export interface KeyText extends Written {
   readonly help: string;
+  /** A second name of the flag, without dashes, which help and documentation prefer. */
+  readonly flagAlias?: string;
 }
 
 const BOOLEAN: Written = {
@@ -36,89 +38,108 @@ export const KEY_TEXTS: { readonly [K in ConfigKey]: KeyText } = {
   id: {
     shape: 'N|hostname',
     read: (text) => (text === 'hostname' ? text : COUNT.read(text)),
-    help: "number of this node in nodes, or 'hostname' for its ordinal plus 1",
+    help: "ID of this node in nodes, or 'hostname' for the number that ends the host name plus 1",
   },
   nodes: {
     shape: '1=URL,2=URL,…',
     read: readNodes,
-    help: 'every configured member: number and URL of its single port',
+    help: 'ID and URL of every configured member',
   },
   listen: {
     shape: 'HOST:PORT|false',
     read: (text) => (text === 'false' ? false : text),
-    help: 'where to bind (false: no socket)',
+    help: 'Address to listen on; false opens no port',
   },
-  listenRaft: { ...asItIs('HOST:PORT'), help: 'a port of its own for the other nodes' },
-  advertise: { ...asItIs('URL'), help: 'URL that others use to reach this node' },
-  dataDir: { ...asItIs('DIR'), help: 'folder of the log and the checkpoints' },
-  storage: { ...asItIs('file|memory'), help: 'memory keeps nothing: for tests and demos' },
-  sync: { ...asItIs('durable|interval:200ms|os'), help: 'when a write counts as stored' },
-  engine: { ...asItIs('sqlite|sqljs'), help: 'SQL engine, equal on all nodes' },
-  secretRaft: { ...SECRET, help: 'authenticates nodes to each other' },
-  secretApi: { ...SECRET, help: 'the all-powerful API token' },
+  listenRaft: { ...asItIs('HOST:PORT'), help: 'Separate address for connections from other nodes' },
+  advertise: { ...asItIs('URL'), help: 'URL at which other nodes and clients reach this node' },
+  dataDir: {
+    ...asItIs('DIR'),
+    help: 'Data directory, which holds the Raft log and the checkpoints',
+  },
+  storage: {
+    ...asItIs('file|memory'),
+    help: 'Where data is stored; memory loses all data on exit and is for tests and demos',
+  },
+  sync: {
+    ...asItIs('durable|interval:200ms|os'),
+    help: 'When the log is synced to disk: before a write is acknowledged, periodically, or by the OS',
+  },
+  engine: { ...asItIs('sqlite|sqljs'), help: 'SQL engine; must be the same on all nodes' },
+  secretRaft: { ...SECRET, help: 'Shared secret with which nodes authenticate each other' },
+  secretApi: { ...SECRET, help: 'API secret, which grants full admin access' },
   tls: {
     shape: 'auto|sha256:…|NAME=VALUE,…',
     read: readTls,
-    help: "encryption: auto for the cluster's own certificates, or cert, key, ca, peers",
+    help: "TLS: auto for certificates from the cluster's own CA, or options such as cert, key, ca, peers",
   },
   jwt: {
     shape: 'jwksUrl=URL,issuer=…,audience=…',
     read: readBackup,
-    help: 'accept JWTs of an identity provider',
+    help: 'Accept JWTs from this identity provider',
   },
-  audit: { ...asItIs('off|admin|writes|all'), help: 'log who did what' },
-  auditValues: { ...BOOLEAN, help: 'with parameters and literals' },
-  role: { ...asItIs('voter|learner'), help: 'learners follow without voting' },
+  audit: { ...asItIs('off|admin|writes|all'), help: 'Which requests to record in the audit log' },
+  auditValues: { ...BOOLEAN, help: 'Include SQL parameters and literals in the audit log' },
+  role: {
+    ...asItIs('voter|learner'),
+    help: 'Role of this member; a learner replicates the log but does not vote',
+  },
   observe: {
     ...URLS,
-    help: 'follow this cluster from outside, as an observer: local reads, no vote',
+    help: 'Run as an observer (read replica) of the cluster at these URLs',
   },
-  token: { ...SECRET, help: 'what an observer shows to the cluster' },
+  token: { ...SECRET, help: 'Token with which an observer authenticates to the cluster' },
   wakeMs: {
     ...MS,
-    help: 'a learner in a Durable Object sleeps, and is woken at most this often (0: never sleeps)',
+    help: 'Minimum interval between wake-ups of a hibernating Durable Object learner; 0 disables hibernation',
   },
-  origins: { ...URLS, help: 'origins that may call from a browser' },
-  console: { ...BOOLEAN, help: 'serve the console at /' },
-  expectExisting: { ...BOOLEAN, help: 'never found a new cluster' },
+  origins: { ...URLS, help: 'Browser origins that may call the API (CORS)' },
+  console: { ...BOOLEAN, help: 'Serve the web console at /' },
+  expectExisting: { ...BOOLEAN, help: 'Never bootstrap; wait for an existing cluster' },
   autoHeal: {
     ...BOOLEAN,
-    help: 'set damaged data aside and join anew, when the other nodes are a majority',
+    help: 'On corruption, move the data aside and rejoin, if the other nodes form a majority',
   },
   foundWith: {
     ...list('1,2', COUNT.read),
-    help: 'found with fewer than all nodes: two clusters become possible',
+    flagAlias: 'bootstrap-with',
+    help: 'Bootstrap with only these nodes instead of waiting for all. Risks split brain',
   },
   featureLevel: {
     ...COUNT,
-    help: 'the cluster shall not go beyond this feature level, so that older releases can come back',
+    help: 'Highest feature level the cluster may enable; a lower level keeps a downgrade possible',
   },
-  heartbeatMs: { ...MS, help: 'pause between heartbeats of the leader' },
+  heartbeatMs: { ...MS, help: "Interval between the leader's heartbeats" },
   electionMs: {
     ...MS,
-    help: 'silence after which a follower stands for election (to twice this)',
+    help: 'Election timeout, randomized between this value and twice this value',
   },
   checkpoint: {
     ...record('bytes=8MiB,ms=60000', (name) => (name === 'bytes' || name === 'ms' ? name : null)),
-    help: 'how much log, and time, between checkpoints',
+    help: 'Log growth and elapsed time that trigger a checkpoint',
   },
   backup: {
     shape: 'DIR|s3://…,NAME=VALUE,…',
     read: readBackup,
-    help: 'where backups go, and their options, such as publicKey, cron, keep',
+    help: 'Backup destination, followed by options such as publicKey, cron and keep',
   },
   limits: {
     ...record('NAME=N,…', limitKind),
-    help: "this node's queues, bodies, sockets and deadlines",
+    help: 'Node limits for queues, request sizes, connections, timeouts and memory',
   },
   log: {
     ...asItIs('LEVEL,FORMAT'),
-    help: 'level (debug, info, warn, error, silent) and format (json, pretty)',
+    help: 'Log level (debug, info, warn, error, silent) and format (json, pretty)',
   },
-  tracing: { ...asItIs('FILE'), help: 'module that sets up OpenTelemetry and exports tracing' },
-  logFormat: { ...asItIs('json|pretty'), help: 'how log lines are written' },
-  logStatements: { ...BOOLEAN, help: 'log every statement' },
-  slowQueryMs: { ...MS, help: 'log statements slower than this' },
+  tracing: {
+    ...asItIs('FILE'),
+    help: 'Module that sets up OpenTelemetry and has an export named tracing',
+  },
+  logFormat: {
+    ...asItIs('json|pretty'),
+    help: 'Log format; by default pretty on a terminal and json elsewhere',
+  },
+  logStatements: { ...BOOLEAN, help: 'Log every SQL statement' },
+  slowQueryMs: { ...MS, help: 'Threshold of the slow query log' },
 };
 
 /** `dataDir` → `data-dir`. */

@@ -47,7 +47,8 @@ export const KEY_CHECKS: { readonly [K in keyof NodeConfig]-?: Check } = {
   auditValues: checkBoolean,
   role: oneOf(['voter', 'learner']),
   observe: listOf(checkUrl),
-  token: (value) => (typeof value === 'string' && value !== '' ? null : 'must be a text'),
+  token: (value) =>
+    typeof value === 'string' && value !== '' ? null : 'must be a non-empty string',
   wakeMs: integerWithin(0, DAY_MS, 'ms'),
   origins: listOf(checkOrigin),
   console: (value) => (isConsole(value) ? null : checkBoolean(value)),
@@ -102,7 +103,7 @@ function checkId(value: unknown): string | null {
 
 function checkUrl(value: unknown): string | null {
   const problem = checkNodes({ 1: value });
-  return problem === null ? null : problem.replace(/^\.1:? /, 'is wrong: ');
+  return problem === null ? null : problem.replace(/^\.1:? /, 'is invalid: ');
 }
 
 function checkOrigin(value: unknown): string | null {
@@ -123,7 +124,7 @@ function isConsole(value: unknown): boolean {
 
 /** The value itself must never appear in a message. */
 function checkSecret(value: unknown): string | null {
-  if (typeof value !== 'string') return 'must be a text';
+  if (typeof value !== 'string') return 'must be a non-empty string';
   if (/^(file|env):./.test(value) || value.length >= MIN_SECRET_LENGTH) return null;
   return `must have at least ${MIN_SECRET_LENGTH} characters, or be file:PATH or env:NAME`;
 }

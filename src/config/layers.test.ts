@@ -79,7 +79,7 @@ describe('environment', () => {
       /sync must be .*\(from environment QUORLITE_SYNC\)$/,
     );
     expect(() => environmentLayer({ QUORLITE_NODES: '1=http://a,1=http://b' })).toThrow(
-      /each number once/,
+      /unique node IDs/,
     );
   });
 });

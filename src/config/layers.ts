@@ -43,7 +43,7 @@ export function tomlLayer(text: string, file: string): ConfigLayer {
       throw new QuorliteError(
         'CONFIG_INVALID',
         `unknown key "${key}" in ${origin}${didYouMean(key, CONFIG_KEY_NAMES)}`,
-        { hint: 'quorlite config init --stdout shows every key' },
+        { hint: 'quorlite config init --stdout lists all keys' },
       );
     }
     origins[key] = origin;

@@ -133,7 +133,7 @@ export function resolveLimits(patch: { readonly [name: string]: number } = {}): 
   const limits: Record<LimitName, number> = { ...DEFAULT_LIMITS };
   for (const [name, value] of Object.entries(patch)) {
     if (!isLimitName(name)) {
-      throw new QuorliteError('CONFIG_INVALID', `limits.${name} is not a limit of a node`);
+      throw new QuorliteError('CONFIG_INVALID', `limits.${name} is not a known node limit`);
     }
     const problem = limitProblem(name, value);
     if (problem !== null) throw new QuorliteError('CONFIG_INVALID', `limits.${name} ${problem}`);

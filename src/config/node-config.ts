@@ -8,71 +8,133 @@ import type { ConsoleFiles } from './console-files.ts';
 import type { JwtConfig } from './jwt-config.ts';
 import type { TlsConfig } from './tls-config.ts';
 
-/** What a user writes; everything is optional. */
+/**
+ * Configuration of a node. Every key is optional, and has the same name in a TOML file. Invalid values are rejected
+ * with `CONFIG_INVALID`.
+ *
+ * @example
+ * const node = await startNode({
+ *   id: 1,
+ *   nodes: { 1: 'http://127.0.0.1:4001', 2: 'http://127.0.0.1:4002', 3: 'http://127.0.0.1:4003' },
+ *   dataDir: './data/node-1',
+ * });
+ */
 export interface NodeConfig {
-  /** This node's number in `nodes`, or `'hostname'`: the ordinal at the end of the host name plus 1. */
+  /**
+   * ID of this node in `nodes`; required if `nodes` lists more than one. `'hostname'` uses the number that ends the
+   * host name plus 1, as in a Kubernetes StatefulSet.
+   */
   readonly id?: number | 'hostname' | undefined;
-  /** Every configured member: number → URL of its single port. */
+  /** The URL of every configured member, by node ID. Default: a cluster of only this node. */
   readonly nodes?: { readonly [id: number]: string } | undefined;
-  /** `host:port`, or false for no socket (the default in code without `nodes`). */
+  /**
+   * Address to listen on as `host:port`, or `false` to open no port. With `nodes`, the default is the node's own
+   * address if that is a loopback address, and otherwise `127.0.0.1:4001`. Without `nodes`, `startNode` opens no port.
+   * Any address other than loopback requires `secretRaft` and `secretApi`.
+   */
   readonly listen?: string | false | undefined;
+  /** Separate `host:port` for connections from other nodes. Default: they use the `listen` port. */
   readonly listenRaft?: string | undefined;
+  /** URL at which other nodes and clients reach this node. Default: its URL in `nodes`. */
   readonly advertise?: string | undefined;
+  /** Data directory, which holds the Raft log and the checkpoints. Default: `./data/node-<id>`. */
   readonly dataDir?: string | undefined;
-  /** `'memory'` keeps everything in memory (tests, demos; such a node must not be a voter that matters). */
+  /**
+   * Where data is stored. Default: `'file'`. `'memory'` loses all data on exit and is for tests and demos; do not rely
+   * on such a node as a voter.
+   */
   readonly storage?: 'file' | 'memory' | undefined;
+  /**
+   * When the log is synced to disk: before a write is acknowledged (`'durable'`, the default), periodically (such as
+   * `'interval:200ms'`), or when the operating system decides (`'os'`). The last two can lose acknowledged writes if a
+   * majority of nodes loses power at the same time.
+   */
   readonly sync?: 'durable' | 'os' | `interval:${number}ms` | undefined;
+  /** SQL engine; must be the same on all nodes. Default: `'sqlite'`. */
   readonly engine?: 'sqlite' | 'sqljs' | Engine | undefined;
-  /** At least 16 characters; `file:PATH` and `env:NAME` are resolved by the runtime. */
+  /**
+   * Shared secret with which nodes authenticate each other, of at least 16 characters. `file:PATH` and `env:NAME` read
+   * it from a file or an environment variable.
+   */
   readonly secretRaft?: string | undefined;
+  /** API secret, which grants full admin access. Setting it makes clients authenticate. Same format as `secretRaft`. */
   readonly secretApi?: string | undefined;
+  /** Role of this member. A learner replicates the log but does not vote. Default: `'voter'`. */
   readonly role?: 'voter' | 'learner' | undefined;
   /**
-   * URLs of a cluster that this node follows from outside, as an observer: it reads locally, sends the rest there, and
-   * has no number, no secret of the cluster and no vote.
+   * Runs this node as an observer (read replica) of the cluster at these URLs. An observer serves reads locally and
+   * forwards other requests. It is not a member: it has no ID, no `secretRaft` and no vote.
    */
   readonly observe?: readonly string[] | undefined;
-  /** What an observer shows to the cluster: the API secret or a token. */
+  /** Token or API secret with which an observer authenticates to the cluster. */
   readonly token?: string | undefined;
   /**
-   * A learner in a Durable Object that nobody asks sleeps, and the leader wakes it for what is new at most this often,
-   * milliseconds; 0: it never sleeps. An observer sleeps when this is given. Of no meaning elsewhere.
+   * Durable Objects only: an idle learner hibernates, and the leader wakes it for new log entries at most once in this
+   * many milliseconds. Default: 60000; 0 disables hibernation. An observer hibernates only if this is set.
    */
   readonly wakeMs?: number | undefined;
+  /** Browser origins that may call the API (CORS), such as `https://app.example.com`, or `*` for any. */
   readonly origins?: readonly string[] | undefined;
   /**
-   * The console at `/`: served where its files are found (Node, Deno, Bun), unless this is false. A Worker has no
-   * files: `import { consoleFiles } from 'quorlite/console'`.
+   * Whether to serve the web console at `/`. Default: `true` on Node.js, Deno and Bun. In a Worker, pass
+   * `consoleFiles` from `quorlite/console`.
    */
   readonly console?: boolean | ConsoleFiles | undefined;
+  /** Never bootstrap a cluster; wait for an existing one. Default: `false`. */
   readonly expectExisting?: boolean | undefined;
   /**
-   * What a member on Node, Deno or Bun does when its data is damaged: true (the default) sets it aside and joins as a new
-   * replica, provided that the others are a majority without it; false stops it.
+   * What a member on Node.js, Deno or Bun does when its data is corrupt. With `true` (the default) it moves the data
+   * aside and rejoins as a new replica, if the other nodes form a majority without it. With `false` it stops.
    */
   readonly autoHeal?: boolean | undefined;
+  /**
+   * Bootstraps the cluster with only these node IDs instead of waiting for all of `nodes`. This risks split brain: the
+   * other nodes could bootstrap a second cluster. The command-line flag is `--bootstrap-with`.
+   */
   readonly foundWith?: readonly number[] | undefined;
-  /** The cluster shall not go beyond this feature level: older releases that know no higher one can come back then. */
+  /**
+   * Highest feature level the cluster may enable. A lower level keeps a downgrade to an older release possible.
+   * Default: the highest level of this release.
+   */
   readonly featureLevel?: number | undefined;
+  /** Interval between the leader's heartbeats, in milliseconds. Default: 150. */
   readonly heartbeatMs?: number | undefined;
+  /**
+   * Election timeout in milliseconds, randomized between this value and twice this value. Must be at least three times
+   * `heartbeatMs`. Default: 1000.
+   */
   readonly electionMs?: number | undefined;
+  /** Log growth (`bytes`, default 8 MiB) and elapsed time (`ms`, default 60000) that trigger a checkpoint. */
   readonly checkpoint?: { readonly bytes?: number; readonly ms?: number } | undefined;
-  /** Encryption on Node, Deno and Bun: `'auto'`, certificates of your own, or the fingerprint that an observer pins. */
+  /**
+   * TLS on Node.js, Deno and Bun: `'auto'` for certificates from the cluster's own certificate authority, options with
+   * your own certificates, or the fingerprint (`sha256:…`) that an observer pins.
+   */
   readonly tls?: string | TlsConfig | undefined;
-  /** An identity provider whose JWTs are accepted. In a Worker: `quorlite/jwt`. */
+  /** Identity provider whose JWTs the node accepts. Requires `secretApi`. In a Worker, also import `quorlite/jwt`. */
   readonly jwt?: JwtConfig | undefined;
-  /** What is logged with who did it; default `off`. */
+  /** Which requests to record in the audit log. Default: `'off'`. */
   readonly audit?: 'off' | 'admin' | 'writes' | 'all' | undefined;
-  /** The audit has parameters and literals. */
+  /** Whether the audit log includes SQL parameters and literals. Default: `false`. */
   readonly auditValues?: boolean | undefined;
-  /** Where and how the cluster is backed up, the same on every voter; a text is `to`. In a Worker: `quorlite/backup`. */
+  /**
+   * Backup destination and options; use the same on every voter. A string is short for `{ to }`. In a Worker, also
+   * import `quorlite/backup`.
+   */
   readonly backup?: string | BackupConfig | undefined;
+  /** Node limits by name, such as `{ maxConnections: 500 }`. See docs/reference/configuration.md for the list. */
   readonly limits?: { readonly [name: string]: number } | undefined;
+  /** Log level, or a custom logger. Default: `'info'`. */
   readonly log?: LogLevel | Logger | undefined;
-  /** How the runtime's own logger writes: `'pretty'` on a terminal, else `'json'`, unless said here. */
+  /** Format of the built-in logger. Default: `'pretty'` on a terminal, otherwise `'json'`. */
   readonly logFormat?: 'json' | 'pretty' | undefined;
-  /** From `quorlite/tracing`; for `quorlite serve`, the path of a module that exports it as `tracing`. Not in pages. */
+  /**
+   * Tracing integration from `quorlite/tracing`. For `quorlite serve`, the path of a module that exports it as
+   * `tracing`. Not available in browsers.
+   */
   readonly tracing?: Tracing | string | undefined;
+  /** Whether to log every SQL statement. Default: `false`. */
   readonly logStatements?: boolean | undefined;
+  /** Threshold of the slow query log, in milliseconds. Default: 1000. */
   readonly slowQueryMs?: number | undefined;
 }

@@ -25,11 +25,11 @@ export const RELOADABLE: readonly string[] = [
   'limits.maxRequestTimeoutMs',
 ];
 
-/** What a reload came to: names of keys, never their values. */
+/** Result of a configuration reload. It contains key names, never values. */
 export interface Reloaded {
-  /** In force now. */
+  /** Keys whose new values are now in effect. */
   readonly applied: readonly string[];
-  /** They differ from what the node runs with, and wait for its next start. */
+  /** Changed keys that take effect only after a restart. */
   readonly needRestart: readonly string[];
 }
 

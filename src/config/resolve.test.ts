@@ -75,7 +75,7 @@ describe('defaults', () => {
 describe('identity', () => {
   test('several nodes need an id', () => {
     const error = refusal({ nodes: THREE });
-    expect(error.message).toMatch(/id is missing: which of the nodes 1, 2, 3/);
+    expect(error.message).toMatch(/id is missing: it must be one of the nodes 1, 2, 3/);
     expect(error.hint).toMatch(/QUORLITE_NODE_ID/);
   });
 
@@ -88,7 +88,9 @@ describe('identity', () => {
   test('hostname: the ordinal plus 1', () => {
     const config: NodeConfig = { id: 'hostname', nodes: THREE };
     expect(resolveConfig(config, { hostname: () => 'db-2.db.default.svc' }).id).toBe(3);
-    expect(refusal(config, { hostname: () => 'laptop' }).message).toMatch(/"laptop" ends in no/);
+    expect(refusal(config, { hostname: () => 'laptop' }).message).toMatch(
+      /"laptop" does not end in a number/,
+    );
   });
 });
 
@@ -136,18 +138,21 @@ describe('refusals name key, value and fix', () => {
     [{ sync: 'interval' }, /sync must be durable, interval:200ms/],
     [{ role: 'vote' }, /did you mean voter\?/],
     [{ nodes: {} }, /at least one node/],
-    [{ nodes: { 0: 'http://a' } }, /numbered from 1, not "0"/],
+    [{ nodes: { 0: 'http://a' } }, /node IDs of 1 or more, not "0"/],
     [{ nodes: { 1: 'ftp://a' } }, /must begin with http/],
     [{ nodes: { 1: 'http://a:1', 2: 'http://a:1/' } }, /1 and 2 the same URL/],
-    [{ nodes: { 1: 'http://u:p@a' } }, /must not carry a user/],
+    [{ nodes: { 1: 'http://u:p@a' } }, /must not contain a user/],
     [{ listen: 'nowhere' }, /listen must be HOST:PORT/],
     [{ listen: '127.0.0.1:70000' }, /listen must be HOST:PORT/],
-    [{ heartbeatMs: 500 }, /heartbeatMs leaves too little room/],
+    [{ heartbeatMs: 500 }, /heartbeatMs makes the election timeout too short/],
     [{ heartbeatMs: 1.5 }, /must be a whole number/],
-    [{ limits: { maxBodyByte: 5000 } }, /limits has no "maxBodyByte"; did you mean maxBodyBytes\?/],
+    [
+      { limits: { maxBodyByte: 5000 } },
+      /limits has no option "maxBodyByte"; did you mean maxBodyBytes\?/,
+    ],
     [{ limits: { maxBodyBytes: -1 } }, /limits\.maxBodyBytes must be a whole number/],
     [{ foundWith: [7], nodes: THREE, id: 1 }, /names node 7/],
-    [{ foundWith: [1], expectExisting: true }, /contradicts expectExisting/],
+    [{ foundWith: [1], expectExisting: true }, /conflicts with expectExisting/],
     [{ origins: ['https://a.example/path'] }, /no path/],
     [{ checkpoint: { bytes: 5 } }, /checkpoint\.bytes must be/],
   ];

@@ -41,7 +41,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   const { origins } = context;
   checkValues(config, origins);
   // Those take it out, and resolve it themselves.
-  if (config.tls) throw configError('tls', 'is for Node, Deno and Bun');
+  if (config.tls) throw configError('tls', 'is supported only on Node.js, Deno and Bun');
   const observe = resolveObserve(config, context);
   const nodes = sortedNodes(config);
   const id = resolveId(config, nodes, context);
@@ -125,9 +125,9 @@ function resolveObserve(config: NodeConfig, context: ResolveContext): ObserveCon
   }
   const wrong = OF_MEMBERS.find((key) => config[key] !== undefined);
   if (wrong !== undefined) {
-    throw configError(wrong, 'is for members of a cluster, this node is an observer', {
+    throw configError(wrong, 'applies only to cluster members, but this node is an observer', {
       origins,
-      hint: `leave ${wrong} away, or observe`,
+      hint: `remove either ${wrong} or observe`,
     });
   }
   const urls = observe.map((text) => {
@@ -140,13 +140,13 @@ function resolveObserve(config: NodeConfig, context: ResolveContext): ObserveCon
 function backupOf({ backup }: NodeConfig, context: ResolveContext): ResolvedConfig['backup'] {
   if (backup === undefined) return null;
   if (context.resolveBackup) return context.resolveBackup(backup, context);
-  throw configError('backup', 'is for servers and Workers');
+  throw configError('backup', 'is supported only on servers and in Workers');
 }
 
 function jwtOf({ jwt, secretApi }: NodeConfig, context: ResolveContext): ResolvedConfig['jwt'] {
   if (jwt === undefined) return null;
   if (secretApi && context.resolveJwt) return context.resolveJwt(jwt, context);
-  throw configError('jwt', 'is for servers and Workers with secretApi');
+  throw configError('jwt', 'requires secretApi, and a server or Worker');
 }
 
 function checkValues(config: NodeConfig, origins: Origins | undefined): void {
@@ -179,7 +179,7 @@ function resolveId(
   const { origins } = context;
   const numbers = nodes.map((node) => node.id).join(', ');
   if (config.id === undefined && nodes.length > 1) {
-    throw configError('id', `is missing: which of the nodes ${numbers} is this one?`, {
+    throw configError('id', `is missing: it must be one of the nodes ${numbers}`, {
       origins,
       hint: "set id (flag --id, environment QUORLITE_NODE_ID), or 'hostname' in a StatefulSet",
     });
@@ -187,7 +187,7 @@ function resolveId(
   const id = config.id === 'hostname' ? hostOrdinal(context) : (config.id ?? nodes[0]?.id ?? 1);
   const listed = nodes.length === 0 || nodes.some((node) => node.id === id);
   if (!listed && config.advertise === undefined) {
-    throw configError('id', `is ${id}, but nodes names only ${numbers}`, {
+    throw configError('id', `is ${id}, but nodes lists only ${numbers}`, {
       origins,
       hint: `add ${id}=URL to nodes, or set advertise to the URL at which others reach this node`,
     });
@@ -199,9 +199,9 @@ function hostOrdinal(context: ResolveContext): number {
   const name = context.hostname?.() ?? '';
   const match = /(\d{1,8})$/.exec(name.split('.')[0]!);
   if (match !== null) return Number(match[1]) + 1;
-  throw configError('id', `is 'hostname', but the host name "${name}" ends in no number`, {
+  throw configError('id', `is 'hostname', but the host name "${name}" does not end in a number`, {
     origins: context.origins,
-    hint: 'set id to the number of this node in nodes',
+    hint: 'set id to the ID of this node in nodes',
   });
 }
 
@@ -240,7 +240,7 @@ function checkFoundWith(
 ): void {
   if (config.foundWith === undefined) return;
   if (config.expectExisting === true) {
-    throw configError('foundWith', 'contradicts expectExisting: found a cluster or never', {
+    throw configError('foundWith', 'conflicts with expectExisting, which forbids bootstrapping', {
       origins,
     });
   }
@@ -268,8 +268,8 @@ function resolveTiming(
   if (electionMs >= 3 * heartbeatMs) return { heartbeatMs, electionMs };
   const key = config.electionMs === undefined ? 'heartbeatMs' : 'electionMs';
   const values = `electionMs ${electionMs}, heartbeatMs ${heartbeatMs}`;
-  throw configError(key, `leaves too little room: ${values}`, {
+  throw configError(key, `makes the election timeout too short: ${values}`, {
     origins,
-    hint: 'electionMs must be at least 3 times heartbeatMs, better 6 times',
+    hint: 'electionMs must be at least 3 times heartbeatMs, preferably 6 times',
   });
 }

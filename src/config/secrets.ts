@@ -19,7 +19,7 @@ export function resolveSecret(
   if (key === 'token' || secret.length >= MIN_SECRET_LENGTH) return secret;
   throw configError(key, `(${given}) must have at least ${MIN_SECRET_LENGTH} characters`, {
     origins: context.origins,
-    hint: 'quorlite config init makes random ones',
+    hint: 'quorlite config init generates random secrets',
   });
 }
 
@@ -42,7 +42,7 @@ export function checkExposure(
     `is ${formatHostPort(address)}, which other machines can reach, but ${missing.join(' and ')} ${missing.length > 1 ? 'are' : 'is'} not set`,
     {
       origins,
-      hint: 'set both secrets (quorlite config init makes random ones), or listen on 127.0.0.1',
+      hint: 'set both secrets (quorlite config init generates them), or listen on 127.0.0.1',
     },
   );
 }

@@ -66,7 +66,7 @@ function shownValue(key: ConfigKey, resolved: ResolvedConfig): unknown {
     case 'console':
       return resolved.console !== false;
     case 'log':
-      return typeof resolved.log === 'string' ? resolved.log : '(a logger of the program)';
+      return typeof resolved.log === 'string' ? resolved.log : '(custom logger)';
     default:
       return resolved[key as Exclude<keyof NodeConfig, 'nodes'>];
   }

@@ -51,15 +51,16 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
 export function configTemplate(values: TemplateValues): string {
   const lines = [
     '# Configuration of one Quorlite node.',
-    '# Flags go over environment variables, these over this file, this file over the defaults.',
-    '# The same file serves all nodes of a cluster when id comes from the environment.',
+    '# Precedence, highest first: flags, environment variables, this file, defaults.',
+    '# All nodes of a cluster can share this file if QUORLITE_NODE_ID sets the ID of each.',
   ];
   for (const key of CONFIG_KEY_NAMES) {
     if (key === 'nodes' || key === 'checkpoint' || key === 'limits') continue;
+    const flag = KEY_TEXTS[key].flagAlias ?? flagName(key);
     lines.push('', `# ${sentence(KEY_TEXTS[key].help)}`);
-    lines.push(`# Flag --${flagName(key)}, environment ${environmentName(key)}.`);
+    lines.push(`# Flag --${flag}, environment variable ${environmentName(key)}.`);
     if (key === 'secretRaft' || key === 'secretApi') {
-      lines.push('# Also "file:PATH" or "env:NAME". Equal on all nodes.');
+      lines.push('# Also accepts "file:PATH" or "env:NAME". Must be the same on all nodes.');
     }
     lines.push(keyLine(key, values));
   }
@@ -91,5 +92,5 @@ function keyLine(key: ConfigKey, values: TemplateValues): string {
 }
 
 function sentence(text: string): string {
-  return `${text[0]!.toUpperCase()}${text.slice(1)}.`;
+  return `${text}.`;
 }

@@ -1,25 +1,29 @@
 /** The key `tls` as it is given, and as it is resolved. */
 
-/** How a node encrypts. `cert`, `key` and `ca` are paths of PEM files, or the PEM itself. */
+/** TLS options. `cert`, `key` and `ca` are paths of PEM files, or PEM strings. */
 export interface TlsConfig {
-  /** Certificates come from the cluster's own authority, and nodes demand them of each other. */
+  /** Issues certificates from the cluster's own certificate authority (CA) and requires mutual TLS between nodes. */
   readonly auto?: boolean | undefined;
-  /** What the key of that authority is derived from, also as `file:PATH` or `env:NAME`; default: `secretRaft`. */
+  /**
+   * Secret of at least 32 characters from which `auto` derives the CA key. Accepts `file:PATH` and `env:NAME`.
+   * Default: `secretRaft`.
+   */
   readonly secret?: string | undefined;
-  /** Further names and addresses for the certificates of `auto`, such as that of a load balancer. */
+  /** Additional host names and IP addresses for the certificates of `auto`, such as that of a load balancer. */
   readonly hosts?: string | readonly string[] | undefined;
-  /** This node's certificate, then the intermediate ones. Files are read again when they change. */
+  /** This node's certificate, followed by any intermediate certificates. Files are reloaded when they change. */
   readonly cert?: string | undefined;
+  /** Private key of `cert`. */
   readonly key?: string | undefined;
-  /** Authorities that are trusted, instead of the runtime's. */
+  /** CA certificates to trust instead of the runtime's default ones. */
   readonly ca?: string | undefined;
-  /** An authority that is trusted when dialling, as `sha256:…`; several while it is replaced. */
+  /** Fingerprint (`sha256:…`) of a CA to trust for outgoing connections. List several during a CA rotation. */
   readonly fingerprint?: string | readonly string[] | undefined;
-  /** Other nodes must show a certificate of `ca` with one of these names; `*`: with any. */
+  /** Requires other nodes to present a certificate that `ca` issued for one of these names; `*` accepts any name. */
   readonly peers?: string | readonly string[] | undefined;
-  /** The same for clients. */
+  /** Requires clients to present a certificate that `ca` issued for one of these names; `*` accepts any name. */
   readonly clients?: string | readonly string[] | undefined;
-  /** Also takes and dials plain connections: while a running cluster changes over. */
+  /** Also accepts and opens unencrypted connections. Use it only while migrating a running cluster to TLS. */
   readonly allowPlain?: boolean | undefined;
 }
 

@@ -14,14 +14,14 @@ const pair = { cert: 'c.pem', key: 'k.pem' };
 test.each<[NodeConfig, string]>([
   [{ tls: 'on' }, 'must be auto, a fingerprint'],
   [{ tls: 'auto', secretRaft: 's'.repeat(31) }, 'at least 32'],
-  [{ tls: { fingerprint: undefined } }, 'sets nothing'],
+  [{ tls: { fingerprint: undefined } }, 'is empty'],
   [{ tls: 'sha256:abc' }, '64 hexadecimal digits'],
   [{ tls: { cert: 'c.pem' } }, 'cert and key together'],
-  [{ tls: { ...pair, auto: true } }, 'contradicts auto'],
+  [{ tls: { ...pair, auto: true } }, 'conflicts with auto'],
   [{ tls: { ...pair, peers: 'a' } }, 'tls.peers needs ca'],
-  [{ tls: { ...pair, ca: 'a', peers: [] } }, 'at least one'],
-  [{ tls: { ...pair, ca: 'a', clients: '*', allowPlain: true } }, 'keeps nobody out'],
-  [{ tls: { ...pair, ca: 'a', clients: '*' } }, 'this one has none'],
+  [{ tls: { ...pair, ca: 'a', peers: [] } }, 'non-empty list'],
+  [{ tls: { ...pair, ca: 'a', clients: '*', allowPlain: true } }, 'cannot be enforced'],
+  [{ tls: { ...pair, ca: 'a', clients: '*' } }, 'opens no port'],
   [{ tls: { auto: true, hosts: 'db:4001' } }, 'without ports'],
   [{ tls: { peer: 'a' } as never }, 'peers'],
   [{ tls: pair, nodes: { 1: 'http://127.0.0.1:4001' } }, 'is not encrypted'],
@@ -31,7 +31,7 @@ test.each<[NodeConfig, string]>([
 });
 
 test('pages and Workers refuse it', () => {
-  expect(() => resolveConfig({ tls: PIN })).toThrow('is for Node, Deno and Bun');
+  expect(() => resolveConfig({ tls: PIN })).toThrow('only on Node.js, Deno and Bun');
 });
 
 test('a node that only says where it listens advertises https', () => {

@@ -66,10 +66,10 @@ export function withTls(
   if (config.tls === undefined) return resolved;
   const tls = resolveTls(config.tls, context, resolved.secretRaft);
   if (tls.clients.length > 0 && resolved.listen === null) {
-    throw configError('tls', '.clients guards the port of a node, and this one has none', context);
+    throw configError('tls', '.clients has no effect because this node opens no port', context);
   }
   if (tls.allowPlain) {
-    const warning = 'tls.allowPlain is set: connections without encryption are still taken';
+    const warning = 'tls.allowPlain is set: unencrypted connections are still accepted';
     return { ...resolved, tls, warnings: [...resolved.warnings, warning] };
   }
   const named = [
@@ -81,7 +81,7 @@ export function withTls(
   if (plain !== undefined) {
     throw configError('tls', `is set, but ${plain} is not encrypted`, {
       origins: context.origins,
-      hint: 'write https://, or set tls.allowPlain while a running cluster changes over',
+      hint: 'use https://, or set tls.allowPlain while migrating a running cluster to TLS',
     });
   }
   if (!servesTls(tls)) return { ...resolved, tls };
@@ -102,31 +102,31 @@ function tableOf(given: unknown, context: ResolveContext): { readonly [name: str
   if (given === 'auto') return { auto: true };
   if (typeof given === 'string' && given.startsWith('sha256:')) return { fingerprint: given };
   if (!isRecord(given)) {
-    const problem = 'must be auto, a fingerprint sha256:…, or members such as cert, key and ca';
+    const problem = 'must be auto, a fingerprint sha256:…, or options such as cert, key and ca';
     throw configError('tls', problem, context);
   }
   const known = Object.keys(MEMBERS);
   const unknown = Object.keys(given).find((name) => !known.includes(name));
   if (unknown === undefined) return given;
-  throw configError('tls', `has no "${unknown}"${didYouMean(unknown, known)}`, context);
+  throw configError('tls', `has no option "${unknown}"${didYouMean(unknown, known)}`, context);
 }
 
 /** A member that would do nothing is an error: people rely on it. */
 function contradiction(tls: ResolvedTls): string | null {
   if (!tls.cert !== !tls.key) return 'needs cert and key together';
-  if (tls.auto && tls.cert) return '.cert contradicts auto, which makes the certificates';
-  if (tls.secret && !tls.auto) return '.secret does nothing without auto';
-  if (tls.hosts.length > 0 && !tls.auto) return '.hosts does nothing without auto';
+  if (tls.auto && tls.cert) return '.cert conflicts with auto, which generates the certificates';
+  if (tls.secret && !tls.auto) return '.secret has no effect without auto';
+  if (tls.hosts.length > 0 && !tls.auto) return '.hosts has no effect without auto';
   for (const door of ['peers', 'clients'] as const) {
     if (tls[door].length === 0) continue;
-    if (!tls.ca) return `.${door} needs ca, the authority of their certificates`;
+    if (!tls.ca) return `.${door} needs ca, the CA that issues their certificates`;
     if (!servesTls(tls)) return `.${door} needs cert and key, or auto`;
   }
   if (tls.allowPlain && tls.clients.length > 0) {
-    return '.clients keeps nobody out while allowPlain is set';
+    return '.clients cannot be enforced while allowPlain is set';
   }
   if (servesTls(tls) || tls.ca || tls.fingerprint.length > 0) return null;
-  return 'sets nothing: give auto, cert and key, ca or fingerprint';
+  return 'is empty: set auto, cert and key, ca, or fingerprint';
 }
 
 function secretOf(own: string | null, secretRaft: string | null, context: ResolveContext): string {
@@ -135,7 +135,7 @@ function secretOf(own: string | null, secretRaft: string | null, context: Resolv
   const problem = `.auto needs a secretRaft or tls.secret of at least ${MIN_TLS_SECRET_LENGTH} random characters`;
   throw configError('tls', problem, {
     origins: context.origins,
-    hint: 'give all nodes the same one (openssl rand -hex 24); clients and observers take the fingerprint instead',
+    hint: 'use the same secret on all nodes (openssl rand -hex 24); clients and observers use the fingerprint instead',
   });
 }
 
@@ -146,7 +146,7 @@ function flag(value: unknown, refuse: (problem: string) => never): boolean {
 
 function text(value: unknown, refuse: (problem: string) => never): string | null {
   if (value === undefined) return null;
-  return typeof value === 'string' && value !== '' ? value : refuse('must be a text');
+  return typeof value === 'string' && value !== '' ? value : refuse('must be a non-empty string');
 }
 
 function names(value: unknown, refuse: (problem: string) => never): readonly string[] {
@@ -154,7 +154,7 @@ function names(value: unknown, refuse: (problem: string) => never): readonly str
   const list: unknown = typeof value === 'string' ? value.trim().split(/\s*,\s*/) : value;
   const isName = (name: unknown): boolean => typeof name === 'string' && name !== '';
   if (Array.isArray(list) && list.length > 0 && list.every(isName)) return list;
-  return refuse('must be a text, or a list of at least one');
+  return refuse('must be a string or a non-empty list of strings');
 }
 
 function hosts(value: unknown, refuse: (problem: string) => never): readonly string[] {
@@ -166,5 +166,7 @@ function hosts(value: unknown, refuse: (problem: string) => never): readonly str
 function fingerprints(value: unknown, refuse: (problem: string) => never): readonly string[] {
   const list = names(value, refuse).map((one) => one.toLowerCase());
   if (list.every((one) => /^sha256:[\da-f]{64}$/.test(one))) return [...new Set(list)];
-  return refuse('must be sha256: and 64 hexadecimal digits, as quorlite tls fingerprint prints it');
+  return refuse(
+    'must be sha256: and 64 hexadecimal digits, as printed by quorlite tls fingerprint',
+  );
 }

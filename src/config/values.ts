@@ -7,7 +7,9 @@ export type Check = (value: unknown) => string | null;
 
 /** Any text that is not empty. */
 export function checkText(value: unknown): string | null {
-  return typeof value === 'string' && value !== '' ? null : `must be a text, not ${show(value)}`;
+  return typeof value === 'string' && value !== ''
+    ? null
+    : `must be a non-empty string, not ${show(value)}`;
 }
 
 /** One of a few words. */
@@ -37,7 +39,7 @@ export function integerWithin(min: number, max: number, unit: string = ''): Chec
 export function listOf(item: Check): Check {
   return (value) => {
     if (!Array.isArray(value)) return `must be a list, not ${show(value)}`;
-    if (new Set(value).size !== value.length) return `names something twice: ${value.join(', ')}`;
+    if (new Set(value).size !== value.length) return `contains a duplicate: ${value.join(', ')}`;
     for (const entry of value as unknown[]) {
       const problem = item(entry);
       if (problem !== null) return problem;
@@ -52,7 +54,8 @@ export function recordOf(items: { readonly [name: string]: Check }): Check {
     if (!isRecord(value)) return `must be NAME=NUMBER,… or a table, not ${show(value)}`;
     for (const [name, entry] of Object.entries(value)) {
       const item = items[name];
-      if (item === undefined) return `has no "${name}"${didYouMean(name, Object.keys(items))}`;
+      if (item === undefined)
+        return `has no option "${name}"${didYouMean(name, Object.keys(items))}`;
       const problem = item(entry);
       if (problem !== null) return `.${name} ${problem}`;
     }
@@ -62,15 +65,15 @@ export function recordOf(items: { readonly [name: string]: Check }): Check {
 
 /** URLs by number. */
 export function checkNodes(value: unknown): string | null {
-  if (!isRecord(value)) return `must be 1=URL,2=URL,… with each number once, not ${show(value)}`;
+  if (!isRecord(value)) return `must be 1=URL,2=URL,… with unique node IDs, not ${show(value)}`;
   const seen = new Map<string, string>();
   for (const [id, url] of Object.entries(value)) {
-    if (!/^[1-9]\d{0,8}$/.test(id)) return `must be numbered from 1, not "${id}"`;
+    if (!/^[1-9]\d{0,8}$/.test(id)) return `must have node IDs of 1 or more, not "${id}"`;
     if (typeof url !== 'string') return `.${id} must be a URL, not ${show(url)}`;
     const parsed = parseNodeUrl(url);
     if ('problem' in parsed) return `.${id}: ${parsed.problem}`;
     const other = seen.get(parsed.url);
-    if (other !== undefined) return `gives ${other} and ${id} the same URL ${parsed.url}`;
+    if (other !== undefined) return `gives nodes ${other} and ${id} the same URL ${parsed.url}`;
     seen.set(parsed.url, id);
   }
   return seen.size === 0 ? 'must name at least one node' : null;

@@ -16,7 +16,7 @@ export function warnOfSpace(
     .filter(([, secret]) => secret !== null && secret !== secret.trim())
     .map(([key]) => {
       const from = origins?.[key] === undefined ? '' : ` (from ${origins[key]})`;
-      return `${key}${from} begins or ends with white space or a line end, which counts: other nodes and clients need it too`;
+      return `${key}${from} begins or ends with whitespace or a line break, which is part of the secret: other nodes and clients must include it`;
     });
 }
 
@@ -37,23 +37,26 @@ export function findWarnings(
   if (own !== undefined && listen !== null && config.listen === undefined) {
     if (!isLoopback(addressOfUrl(own).host)) {
       warnings.push(
-        `others reach this node at ${own}, but it listens on ${formatHostPort(listen)}: set listen, unless a proxy stands in front of it`,
+        `this node's URL is ${own}, but it listens on ${formatHostPort(listen)}: set listen, unless a proxy forwards to it`,
       );
     }
   }
   // A learner does not know how many of them vote.
   const voters = config.role === 'learner' ? 0 : nodes.length;
   if (voters === 2) {
-    warnings.push('two nodes survive no failure: both must run for a majority; use one or three');
+    warnings.push('two nodes tolerate no failure, because a majority needs both: use one or three');
   } else if (voters > 2 && voters % 2 === 0) {
-    warnings.push(`${voters} nodes survive no more failures than ${voters - 1}`);
+    warnings.push(`${voters} nodes tolerate no more failures than ${voters - 1}`);
   }
   if (config.foundWith !== undefined) {
-    warnings.push('foundWith is set: if the other nodes found a cluster too, there will be two');
+    warnings.push(
+      'foundWith is set: if the other nodes also bootstrap, there will be two clusters (split brain)',
+    );
   }
   if (found.electionMs < 5 * found.heartbeatMs) {
     warnings.push('electionMs is under 5 times heartbeatMs: two lost heartbeats start an election');
   }
-  if (config.storage === 'memory') warnings.push('storage is memory: this node forgets everything');
+  if (config.storage === 'memory')
+    warnings.push('storage is memory: this node loses all its data when it stops');
   return warnings;
 }

@@ -66,7 +66,7 @@ describe('the TOML file', () => {
     const file = join(folder, 'empty.toml');
     writeFileSync(file, '\r\n');
     expect((await runHere(['config', 'check', file])).stdout).toContain(
-      `warning ${file} sets nothing`,
+      `warning ${file} contains no configuration keys`,
     );
   });
 
@@ -74,7 +74,7 @@ describe('the TOML file', () => {
     const missing = await runHere(['config', 'check', 'my node.toml']);
     expect(missing.stderr).toBe(
       `error CONFIG_INVALID: my node.toml: there is no such file in ${process.cwd()}\n` +
-        '  quorlite config init "my node.toml" writes one\n',
+        '  create it with: quorlite config init "my node.toml"\n',
     );
     mkdirSync(join(folder, 'conf'));
     const directory = await runHere(['config', 'check', join(folder, 'conf')]);
@@ -134,9 +134,13 @@ test('what a first user types instead', async () => {
   expect(stderr).toContain(
     `${script} is a file, not a URL\n  to run it: quorlite sql -f "${script}"`,
   );
-  expect((await runHere(['config', 'init', folder])).stderr).toContain(`${folder} is a folder\n`);
+  expect((await runHere(['config', 'init', folder])).stderr).toContain(
+    `${folder} is a directory\n`,
+  );
   const nowhere = join(folder, 'no', 'node.toml');
-  expect((await runHere(['config', 'init', nowhere])).stderr).toMatch(/its folder is not there/);
+  expect((await runHere(['config', 'init', nowhere])).stderr).toMatch(
+    /its directory does not exist/,
+  );
 });
 
 test('line ends that came along with a value are seen', async () => {

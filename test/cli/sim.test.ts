@@ -30,7 +30,7 @@ test(
     );
     expect(code).toBe(0);
     expect(rest).toMatchObject({ kind: 'core', failure: null, repeat: 'quorlite sim --seed 2' });
-    expect(stdout).toMatch(/^seed 2: bare consensus cores\n/);
+    expect(stdout).toMatch(/^seed 2: Raft cores\n/);
     expect(stdout).toContain(`trace hash ${traceHash}\npassed`);
   },
 );
@@ -38,9 +38,7 @@ test(
 test('a campaign sums up', LONG, async () => {
   const { code, stdout } = await runHere(['sim', '--kind', 'core', '--from', '5', '--seeds', '3']);
   expect(code).toBe(0);
-  expect(stdout).toMatch(
-    /^3 runs of bare consensus cores\n.*committed \d+.*seeds 5 to 7 .*all passed/s,
-  );
+  expect(stdout).toMatch(/^3 runs of Raft cores\n.*committed \d+.*seeds 5 to 7 .*all passed/s);
 });
 
 test.each([
@@ -52,7 +50,7 @@ test.each([
   const { code, stdout } = await runHere(['sim', '--from', '4', '--seeds', '1', ...NARROW]);
   expect(code).toBe(exit);
   expect(stdout).toMatch(new RegExp(`^seed 4 failed \\(${kind}\\) at [\\d.]+ ms: .*odd`));
-  const repeat = /^repeat it: quorlite (.*)$/m.exec(stdout)![1]!;
+  const repeat = /^reproduce with: quorlite (.*)$/m.exec(stdout)![1]!;
   const again = await runHere([...repeat.split(' '), '--log']);
   expect(again.code).toBe(exit);
   expect(again.stdout).toContain(stdout.split('\n')[0]);
@@ -77,11 +75,11 @@ test('a rejection that nobody handles is a crash of its seed', LONG, async () =>
 
 test.each([
   [['--seed', '1', '--seeds', '2'], /--seed runs one seed/],
-  [['--log'], /name it with --seed/],
+  [['--log'], /--log requires a single seed/],
   [['--seeds', '0'], /at least one seed/],
-  [['--faults', 'kill,meteor'], /--faults does not know "meteor".*there are lossy/s],
+  [['--faults', 'kill,meteor'], /"meteor" for --faults.*valid values: lossy/s],
   [['--workloads', ''], /--workloads/],
-  [['--kind', 'core', '--faults', 'kill'], /not for --kind core/],
+  [['--kind', 'core', '--faults', 'kill'], /cannot be combined with --kind core/],
 ])('%j is wrong use', async (args, words) => {
   const { code, stderr } = await runHere(['sim', ...args]);
   expect(code).toBe(2);

@@ -27,7 +27,7 @@ afterAll(async () => {
 
 test('tables and views, whatever they are called', async () => {
   const { code, stdout, stderr } = await runHere(['types', node.url!]);
-  expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringMatching(/^left out broken,/) });
+  expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringMatching(/^skipped broken,/) });
   expect(transformSync(stdout, { loader: 'ts' }).code).toBe('');
   expect(stdout).toMatchInlineSnapshot(`
     "// Written by \`quorlite types\`. Run it again after a migration.

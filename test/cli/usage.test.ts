@@ -89,21 +89,26 @@ describe('wrong use is exit code 2 and says what would be right', () => {
     [['serve', '--id', 'one'], /CONFIG_INVALID: id must be a number.*\(from flag --id\)/],
     [['serve', '--sync', 'sometimes'], /sync must be durable, interval:200ms/],
     [['serve', '--id', '1', '--id', '2'], /--id is given twice/],
+    [['serve', '--found-with', '1', '--bootstrap-with', '1'], /--bootstrap-with is given twice/],
+    [['serve', '--bootstrap-wiht', '1'], /did you mean --bootstrap-with\?/],
     [['serve', '--listen', '0.0.0.0:4001'], /secretRaft and secretApi are not set/],
-    [['serve', '--nodes', '1=http://a:1,2=http://b:1'], /id is missing: which of the nodes 1, 2/],
+    [
+      ['serve', '--nodes', '1=http://a:1,2=http://b:1'],
+      /id is missing: it must be one of the nodes 1, 2/,
+    ],
     [['serve', 'now'], /unexpected argument "now"/],
     [['dev', '--nodes', '0'], /--nodes must be a whole number from 1/],
     [['cluster', 'add', 'four'], /cluster add N=URL/],
-    [['cluster', 'remove'], /which member/],
+    [['cluster', 'remove'], /node ID is missing/],
     [['sql', '--format', 'tabel'], /did you mean table\?/],
     [['sql', '--consistency', 'stael', '-c', 'SELECT 1'], /did you mean stale\?/],
     [['sql', 'localhost'], /is not a URL/],
     [['settings', 'resultRow=5'], /unknown setting "resultRow"; did you mean resultRows\?/],
     [['bench', '--workloads', 'inserts'], /did you mean insert\?/],
     [['bench', '-c', '0'], /--concurrency must be numbers/],
-    [['bench', '--embedded', '--http'], /--embedded starts a cluster of its own/],
+    [['bench', '--embedded', '--http'], /--embedded starts its own cluster/],
     [['bench', '--embedded', '--sync', 'never'], /--sync must be durable/],
-    [['bench', '--sync', 'os'], /are for --embedded/],
+    [['bench', '--sync', 'os'], /require --embedded/],
     [['bench', '--seconds', '0'], /--seconds must be a number, at least 0\.1, not 0/],
     [['bench', '--seconds', 'ten'], /--seconds must be a number, at least 0\.1, not ten/],
   ])('%j', async (args, message) => {
@@ -201,12 +206,22 @@ describe('config', () => {
     expect(await run(['config', 'check', file])).toMatchObject({ code: 0, stderr: '' });
   });
 
+  test.each(['--bootstrap-with', '--found-with'])('%s sets foundWith', async (flag) => {
+    const nodes = '1=http://127.0.0.1:4001,2=http://127.0.0.1:4002,3=http://127.0.0.1:4003';
+    const args = ['config', 'show', '--json', '--id', '1', '--nodes', nodes];
+    for (const given of [[flag, '1,2'], [`${flag}=1,2`]]) {
+      const { stdout } = await runHere([...args, ...given]);
+      expect(JSON.parse(stdout).foundWith.value).toEqual([1, 2]);
+    }
+    expect((await runHere(['serve', '--help'])).stdout).toContain(flag);
+  });
+
   test('init does not replace a file', async () => {
     const file = join(folder, 'b.toml');
     await run(['config', 'init', file]);
     const before = readFileSync(file, 'utf8');
     const again = await run(['config', 'init', file]);
-    expect(again.stderr).toMatch(/exists\n {2}--force replaces it/);
+    expect(again.stderr).toMatch(/exists\n {2}add --force/);
     expect(readFileSync(file, 'utf8')).toBe(before);
     expect((await run(['config', 'init', file, '--force'])).code).toBe(0);
     expect(readFileSync(file, 'utf8')).not.toBe(before);
@@ -271,7 +286,7 @@ describe('doctor', () => {
     const data = join(folder, 'busy');
     const busy = await run(['doctor', '--id', '1', '--nodes', nodes, '--data-dir', data]);
     await new Promise((resolve) => server.close(resolve));
-    expect(busy.stdout).toMatch(/fail {2}port +127\.0\.0\.1:\d+ is in use by something else/);
+    expect(busy.stdout).toMatch(/fail {2}port +127\.0\.0\.1:\d+ is in use by another program/);
     expect(busy.stdout).toMatch(/warn {2}node 2 +http:\/\/127\.0\.0\.1:9: /);
     expect(busy.code).toBe(1);
   });
@@ -292,6 +307,6 @@ test('dev refuses ports that are in use', async () => {
   const { port } = server.address() as { port: number };
   const { code, stderr } = await run(['dev', '--port', String(port), '--nodes', '1']);
   await new Promise((resolve) => server.close(resolve));
-  expect(stderr).toMatch(new RegExp(`port ${port} is in use\\n {2}stop what listens there`));
+  expect(stderr).toMatch(new RegExp(`port ${port} is in use\\n {2}stop the process`));
   expect(code).toBe(2);
 });

@@ -361,7 +361,7 @@ describe('dev', () => {
         '.quit\r',
       ];
       const shown = await atTerminal(['sql', urls[0]!], lines.join('\r'), join(folder, 'typed'));
-      expect(shown).toMatch(/inside 1.*ROLLBACK leaves it.*committed, log index.*no COMMIT/s);
+      expect(shown).toMatch(/inside 1.*ROLLBACK to leave it.*committed, log index.*no COMMIT/s);
       const script = `BEGIN; SAVEPOINT a; DELETE FROM typed; ROLLBACK TO a; INSERT INTO typed VALUES (5); COMMIT;
       SELECT n FROM typed`;
       const { stdout } = await run(['sql', urls[0]!, '-c', script, '--format', 'csv']);
@@ -449,7 +449,7 @@ describe('dev', () => {
     const flags = ['--id', '1', '--nodes', nodes, '--data-dir', dataDir];
     const { code, stdout } = await run(['doctor', ...flags]);
     expect(stdout).toMatch(/warn {2}lock/);
-    expect(stdout).toMatch(/warn {2}port .*by a running node/);
+    expect(stdout).toMatch(/warn {2}port .*by a running Quorlite node/);
     expect(stdout).toMatch(/ok {4}node 2 /);
     expect(code).toBe(0);
   });
@@ -516,7 +516,7 @@ describe('serve', () => {
     const node = start(['serve', '--id', '1', '--nodes', nodes, '--data-dir', dataDir]);
     const waiting = new Promise<void>((resolve) => {
       createInterface({ input: node.stderr! }).on('line', (line) => {
-        if (/found-with/i.test(line)) resolve();
+        if (/(found|bootstrap)-with/i.test(line)) resolve();
       });
     });
     await waiting;
@@ -539,9 +539,11 @@ test.skipIf(process.platform !== 'linux')(
     });
     await lineOf(cluster, /node 2 +http/);
     process.kill(processOf(join(dataDir, 'node-2')), 'SIGKILL');
-    await expect.poll(() => notes, { timeout: 20_000 }).toMatch(/node 2 ended .*; 1 of 2 run/);
+    await expect
+      .poll(() => notes, { timeout: 20_000 })
+      .toMatch(/node 2 exited .*; 1 of 2 still running/);
     // What is printed can be pasted.
-    const again = /start it again: (.*)/.exec(notes)![1]!;
+    const again = /restart it with: (.*)/.exec(notes)![1]!;
     const node = spawn('sh', ['-c', again], { cwd: ROOT, detached: true });
     await lineOf(node, /^ready http/);
     process.kill(-node.pid!, 'SIGTERM');

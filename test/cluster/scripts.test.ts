@@ -70,7 +70,7 @@ describe('an error names file and line', () => {
     expect(stderr).toBe(
       'error SQL_ERROR: with space.sql:5: near "VALUSE": syntax error (SQLITE_ERROR)\n' +
         '    VALUSE (1);\n    ^\n' +
-        'before that: 1 statement, 0 rows changed; what was done stays\n',
+        'before the error: 1 statement, 0 rows changed; these changes remain applied\n',
     );
   });
 
@@ -92,7 +92,7 @@ describe('an error names file and line', () => {
     );
     const twice = 'INSERT INTO p VALUES (7);\n\n/* again */ INSERT INTO p\nVALUES (7);';
     expect((await sql([], { input: twice })).stderr).toMatch(
-      /^error SQL_CONSTRAINT: standard input:3: UNIQUE .*\nbefore that: 1 statement, 1 row changed/,
+      /^error SQL_CONSTRAINT: standard input:3: UNIQUE .*\nbefore the error: 1 statement, 1 row changed/,
     );
   });
 
@@ -181,9 +181,9 @@ begin;\nCREATE TABLE gone (a);\nINSERT INTO whole VALUES (2)`;
     expect(await sql([], { input })).toEqual({
       code: 1,
       stdout: '',
-      stderr: `error BAD_REQUEST: standard input:8: the script ends before the COMMIT of this transaction: nothing of it was applied
-  if the file was cut off, get it anew; else end it with COMMIT;
-before that: 2 statements, 1 row changed; what was done stays
+      stderr: `error BAD_REQUEST: standard input:8: the script ends before the COMMIT of this transaction, so the transaction was not applied
+  check whether the file is truncated; otherwise end it with COMMIT;
+before the error: 2 statements, 1 row changed; these changes remain applied
 `,
     });
     expect(await tables()).toEqual([{ name: 'whole' }]);
@@ -196,7 +196,10 @@ before that: 2 statements, 1 row changed; what was done stays
       expect((await sqlHere(args)).stderr).toMatch(/^error SQL_CONSTRAINT: .*twice\.sql:3: UNIQUE/);
     }
     const reads = await sqlHere(['-c', `BEGIN;\nCREATE TABLE gone (a);\n.read ${path}\nCOMMIT;`]);
-    expect(reads).toMatchObject({ code: 2, stderr: expect.stringMatching(/statements only/) });
+    expect(reads).toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/not allowed inside a transaction/),
+    });
     expect(await tables()).toEqual([{ name: 'whole' }]);
   });
 
@@ -207,7 +210,7 @@ before that: 2 statements, 1 row changed; what was done stays
     expect({ code, stderr }).toEqual({
       code: 1,
       stderr: expect.stringMatching(
-        /^error ENTRY_TOO_LARGE: standard input:2: .* 16777216 \(cluster setting entryBytes\); nothing/,
+        /^error ENTRY_TOO_LARGE: standard input:2: .* 16777216 \(cluster setting entryBytes\); it was not applied/,
       ),
     });
     expect(await tables()).toEqual([{ name: 'whole' }]);
@@ -264,7 +267,7 @@ test('files that are none, and names with spaces', async () => {
   expect(await sqlHere(['-f', empty])).toEqual({
     code: 0,
     stdout: '',
-    stderr: `${empty} holds no statement\n`,
+    stderr: `${empty} contains no statements\n`,
   });
   const web = path('web.sql', 'SELECT\n  ‘a’;');
   expect((await sqlHere(['-f', web])).stderr).toMatch(

@@ -33,7 +33,7 @@ test('from a new file over a trial on the real rows to drift', async () => {
   expect((await runHere(['migrate', 'new', '../Add users', '--dir', dir])).stdout).toBe(
     `${dir}/0001_add_users.sql\n`,
   );
-  expect((await migrate('up')).stderr).toContain('holds no statement');
+  expect((await migrate('up')).stderr).toContain('contains no statements');
   write('0001_add_users.sql', 'CREATE TABLE users (email);');
   write('0002_unique.sql', 'CREATE TABLE other (a);\nCREATE UNIQUE INDEX one ON users (email);');
   expect((await migrate('up', '--to', '9')).code).toBe(2);
@@ -42,7 +42,7 @@ test('from a new file over a trial on the real rows to drift', async () => {
   );
 
   await db.execute("INSERT INTO users VALUES ('a'), ('a')");
-  expect((await check('--empty')).stdout).toContain('2 pending; the trial succeeded');
+  expect((await check('--empty')).stdout).toContain('2 pending; the dry run succeeded');
   expect(await check()).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/0002_unique.sql:2.*UNIQUE/),
@@ -65,7 +65,9 @@ test('from a new file over a trial on the real rows to drift', async () => {
   write('0003_branch.sql', 'SELECT 1');
   rmSync(join(dir, '0005_row.sql'));
   write('0006_next.sql', 'SELECT 1');
-  expect((await migrate('up')).stderr).toContain('0002_unique.sql was applied with another text');
+  expect((await migrate('up')).stderr).toContain(
+    '0002_unique.sql was changed after it was applied',
+  );
   expect(await states()).toEqual(['applied', 'changed', 'late', 'no file', 'pending']);
   expect((await migrate('status')).code).toBe(1);
 }, 90_000);

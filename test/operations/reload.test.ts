@@ -22,7 +22,7 @@ test.for(['node', 'deno', 'bun'] as const)('a process on %s', async (name, { ski
     post(`${node.url}/v1/query`, { sql: 'SELECT 1' }, { origin: 'http://localhost:3000' });
   configure('log = "warn"');
   await node.start({ args: ['--config', file, '--audit', 'writes'] });
-  expect((await reload()).stdout).toBe(`${node.url}: applied nothing new\n`);
+  expect((await reload()).stdout).toBe(`${node.url}: applied no changes\n`);
   expect((await reload('not-the-secret-at-all')).stderr).toContain('UNAUTHENTICATED');
   expect(await fromPage()).toBe(403);
 
@@ -37,16 +37,16 @@ test.for(['node', 'deno', 'bun'] as const)('a process on %s', async (name, { ski
   configure('origins = []\nslowQuery = 5');
   expect(await reload()).toMatchObject({
     code: 2,
-    stderr: expect.stringMatching(/changed nothing.*quorlite.toml:3/),
+    stderr: expect.stringMatching(/was not reloaded.*quorlite.toml:3/),
   });
   writeFileSync(file, '');
   node.signal('SIGHUP');
-  await node.says(/not reloaded.*sets nothing/);
+  await node.says(/not reloaded.*contains no configuration keys/);
   expect(await fromPage()).toBe(200);
   expect(await metric(node.url, 'config_reload_ok')).toBe(0);
 
   configure('sync = "os"\nlog = "error"', 'another-secret-than-before');
-  expect((await reload()).stdout).toContain('only with a restart: sync, secretApi');
+  expect((await reload()).stdout).toContain('restart required for: sync, secretApi');
   expect(await fromPage()).toBe(403);
   expect(await metric(node.url, 'config_restart_keys')).toBe(2);
   expect(await metric(node.url, 'disk_free_bytes')).toBeGreaterThan(0);

@@ -25,10 +25,10 @@ const COMMANDS: readonly Command[] = [
   {
     ...ASKS_CLUSTER,
     name: 'create',
-    summary: 'back up a full copy now, to where the nodes are configured to',
+    summary: 'Take a full backup now, to the configured destination',
     flags: {
       ...CONNECTION_FLAGS,
-      timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: 'an hour' },
+      timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: '1 hour' },
     },
     examples: ['quorlite backup create'],
     run: create,
@@ -36,10 +36,14 @@ const COMMANDS: readonly Command[] = [
   {
     ...ASKS_CLUSTER,
     name: 'list',
-    summary: 'backups, and the moments that each can restore',
+    summary: 'List backups and the time range that each can restore',
     flags: {
       ...CONNECTION_FLAGS,
-      from: { type: 'text', shape: 'DIR|s3://…', help: 'look there, without a cluster' },
+      from: {
+        type: 'text',
+        shape: 'DIR|s3://…',
+        help: 'Read this backup location directly instead of asking a cluster',
+      },
     },
     examples: ['quorlite backup list', 'quorlite backup list --from ./backups'],
     run: list,
@@ -47,23 +51,23 @@ const COMMANDS: readonly Command[] = [
   {
     ...ASKS_CLUSTER,
     name: 'status',
-    summary: 'how far backups have come, and what is wrong',
-    details: `${URL_DETAILS}\nExit code 1 when something is wrong.`,
+    summary: 'Show backup progress and problems',
+    details: `${URL_DETAILS}\nExits with code 1 if backups have a problem.`,
     examples: ['quorlite backup status --json'],
     run: status,
   },
   {
     ...ASKS_CLUSTER,
     name: 'download',
-    summary: 'the newest copy of a backup and the log behind it, as a tar file',
+    summary: 'Download the latest full backup and the log entries after it as a tar file',
     words: 'FILE [URL…]',
     flags: {
       ...CONNECTION_FLAGS,
       name: {
         type: 'text',
         shape: 'NAME',
-        help: 'which backup',
-        fallback: 'the current one, up to now',
+        help: 'Backup to download, as shown by quorlite backup list',
+        fallback: 'the current one, up to the present',
       },
     },
     examples: ['quorlite backup download backup.tar'],
@@ -71,7 +75,8 @@ const COMMANDS: readonly Command[] = [
   },
   {
     name: 'keygen',
-    summary: 'write a private key to FILE, and print the public key for the nodes',
+    summary:
+      'Generate an encryption key pair: write the private key to FILE and print the public key',
     words: 'FILE',
     maxWords: 1,
     examples: ['quorlite backup keygen backup.key'],
@@ -82,7 +87,7 @@ const COMMANDS: readonly Command[] = [
 /** `quorlite backup …`. */
 export const backupCommand: Command = {
   name: 'backup',
-  summary: 'take, list, verify and download backups',
+  summary: 'Create, list, verify and download backups',
   commands: [...COMMANDS, verifyCommand, restoreCommand].map(entryOf),
 };
 
@@ -107,7 +112,7 @@ async function list(invocation: Invocation): Promise<number> {
   let backups: BackupEntry[];
   if (from === undefined)
     backups = await withClient(target, (db) => db.backups.list({ timeoutMs }));
-  else if (words.length > 0) throw new UsageError('name --from or a cluster, not both');
+  else if (words.length > 0) throw new UsageError('pass either --from or a cluster URL, not both');
   else {
     const store = openServerStore(from, { patienceMs: timeoutMs });
     backups = (await listChains(store, undefined, problems)).map(describeChain);
@@ -124,7 +129,7 @@ async function status(invocation: Invocation): Promise<number> {
     db.status({ timeoutMs: target.timeoutMs }),
   );
   if (backup === undefined) {
-    throw new QuorliteError('NOT_SUPPORTED', `node ${node} has no backup in its configuration`, {
+    throw new QuorliteError('NOT_SUPPORTED', `node ${node} is not configured for backups`, {
       hint: 'start every voter with --backup DIR or --backup s3://BUCKET/PATH',
     });
   }
@@ -136,7 +141,7 @@ async function download(invocation: Invocation): Promise<undefined> {
   const { flags, output } = invocation;
   const [file, ...urls] = invocation.words;
   if (file === undefined || /^https?:/.test(file)) {
-    throw new UsageError('to which file? quorlite backup download FILE');
+    throw new UsageError('FILE is missing', 'quorlite backup download FILE');
   }
   const target = targetOf(invocation, urls);
   const options = { timeoutMs: target.timeoutMs };
@@ -150,7 +155,7 @@ async function download(invocation: Invocation): Promise<undefined> {
 }
 
 async function keygen({ words: [file], output }: Invocation): Promise<undefined> {
-  if (file === undefined) throw new UsageError('to which file? quorlite backup keygen FILE');
+  if (file === undefined) throw new UsageError('FILE is missing', 'quorlite backup keygen FILE');
   const identity = await (await loadAge()).generateX25519Identity();
   const publicKey = await recipientOf(identity);
   const fingerprint = await fingerprintOf(publicKey);
@@ -160,10 +165,10 @@ async function keygen({ words: [file], output }: Invocation): Promise<undefined>
   );
   output.result({ file, publicKey, fingerprint }, () => {
     output.note(
-      `${file} holds the private key, fingerprint ${fingerprint}. No backup can be restored without it:`,
+      `${file} contains the private key (fingerprint ${fingerprint}). No backup can be restored without it.`,
     );
     output.note(
-      'keep it in two places that are not the servers. The nodes get this backup.publicKey:',
+      'Store it in two places other than the servers. Set backup.publicKey on the nodes to:',
     );
     output.line(publicKey);
   });

@@ -27,8 +27,8 @@ function refuse(path: string, cause: NodeJS.ErrnoException): never {
       cause,
     });
   }
-  throw new QuorliteError('CONFLICT', `${path} exists, and is left as it is`, {
+  throw new QuorliteError('CONFLICT', `${path} already exists and was not changed`, {
     retryable: false,
-    hint: 'name another file',
+    hint: 'choose another file name',
   });
 }

@@ -4,7 +4,7 @@ import type { BackupEntry, BackupMoment, BackupStatus } from '../../node/backup-
 import type { Output } from '../output.ts';
 import { renderTable } from '../table.ts';
 
-const TITLES = ['name', 'restores from', 'to', 'copies', 'newest', 'key'];
+const TITLES = ['name', 'restores from', 'to', 'full backups', 'latest size', 'key'];
 
 /** A table of backups. */
 export function printBackups(backups: readonly BackupEntry[], output: Output): void {
@@ -38,9 +38,9 @@ export function printStatus(status: BackupStatus, output: Output): void {
   const { to, node, name, continuous, keys, copiedAt, nextCopyAt, copying } = status;
   output.line(healthLine(status, output));
   output.line(`to         ${to}${continuous ? ', continuously' : ''}`);
-  output.line(`by         ${node === null ? '-' : `node ${node}`}`);
+  output.line(`taken by   ${node === null ? '-' : `node ${node}`}`);
   output.line(`name       ${name ?? '-'}`);
   output.line(`key        ${keys.join(' ') || 'not encrypted'}`);
-  output.line(`last copy  ${copiedAt ?? '-'}`);
-  output.line(`next copy  ${copying ? 'is being written' : (nextCopyAt ?? '-')}`);
+  output.line(`last full  ${copiedAt ?? '-'}`);
+  output.line(`next full  ${copying ? 'in progress' : (nextCopyAt ?? '-')}`);
 }

@@ -27,22 +27,22 @@ import { BENCH_TABLE, rows, SEED_ROWS, type Workload, workloads } from './worklo
 /** `quorlite bench`. */
 export const benchCommand: Command = {
   name: 'bench',
-  summary: 'measure a cluster: rates, percentiles, processor time and bytes',
+  summary: 'Benchmark a cluster: throughput, latency, CPU time and network traffic',
   words: '[URL…]',
   maxWords: 100,
   flags: {
     http: {
       type: 'boolean',
-      help: 'one HTTP request per operation instead of the client protocol',
+      help: 'Send one HTTP request per operation instead of using the WebSocket client protocol',
     },
     concurrency: {
       type: 'text',
       short: 'c',
       shape: 'N,N,…',
-      help: 'operations outstanding at a time',
+      help: 'Numbers of concurrent operations to test',
       fallback: '1,4,16,64,256',
     },
-    seconds: { type: 'text', shape: 'N', help: 'length of each run', fallback: '3' },
+    seconds: { type: 'text', shape: 'N', help: 'Duration of each run', fallback: '3' },
     workloads: {
       type: 'text',
       shape: 'NAME,…',
@@ -51,26 +51,26 @@ export const benchCommand: Command = {
         .join(', '),
       fallback: 'all',
     },
-    rows: { type: 'integer', help: 'rows of one txn', fallback: '25000' },
+    rows: { type: 'integer', help: 'Rows per transaction in the txn workload', fallback: '25000' },
     embedded: {
       type: 'boolean',
-      help: 'start three nodes and measure the client inside the leader, this process',
+      help: 'Start a three-node cluster and measure an embedded client on its leader',
     },
     sync: {
       type: 'text',
       shape: KEY_TEXTS.sync.shape,
-      help: 'of --embedded',
+      help: 'Sync mode of the --embedded cluster',
       fallback: 'durable',
     },
     'data-dir': {
       type: 'text',
       shape: 'DIR',
-      help: 'where --embedded makes a folder for its data',
+      help: 'Parent directory for the data of the --embedded cluster',
     },
-    keep: { type: 'boolean', help: 'leave the table _bench behind' },
+    keep: { type: 'boolean', help: 'Keep the _bench table after the benchmark' },
     ...CONNECTION_FLAGS,
   },
-  details: `Creates the table _bench, which it replaces when it exists and drops at the end. ${URL_DETAILS}`,
+  details: `Creates the table _bench and drops it at the end. An existing table of that name is replaced. ${URL_DETAILS}`,
   examples: [
     'quorlite bench',
     'quorlite bench --embedded -c 1,64',
@@ -138,12 +138,14 @@ async function open(invocation: Invocation): Promise<BenchConnection> {
   const target = targetOf(invocation, words);
   if (!flags.on('embedded')) {
     if (flags.text('sync') !== undefined || flags.text('data-dir') !== undefined) {
-      throw new UsageError('--sync and --data-dir are for --embedded');
+      throw new UsageError('--sync and --data-dir require --embedded');
     }
     return flags.on('http') ? openHttpConnection(target) : openSocketConnection(target);
   }
   if (flags.on('http') || words.length > 0) {
-    throw new UsageError('--embedded starts a cluster of its own: no --http, no URL');
+    throw new UsageError(
+      '--embedded starts its own cluster and cannot be combined with --http or a URL',
+    );
   }
   const sync = (flags.text('sync') ?? 'durable') as NodeConfig['sync'];
   const problem = KEY_CHECKS.sync(sync);
@@ -213,10 +215,7 @@ function chooseWorkloads(flags: Flags): readonly Workload[] {
     const found = all.find((workload) => workload.name === name);
     if (found !== undefined) return found;
     const known = all.map((workload) => workload.name);
-    throw new UsageError(
-      `--workloads knows no "${name}"${didYouMean(name, known)}`,
-      known.join(', '),
-    );
+    throw new UsageError(`unknown workload "${name}"${didYouMean(name, known)}`, known.join(', '));
   });
 }
 
@@ -269,7 +268,7 @@ function cells(texts: readonly string[]): string {
 function legend(transport: Transport): string {
   const [process, peers] =
     transport === 'embedded'
-      ? ['the leader, this process', 'to and from its peers']
+      ? ['the leader (this process)', 'to and from its peers']
       : ['this client', 'to and from the cluster'];
-  return `\nPer operation: processor time of ${process}; bytes ${peers}.`;
+  return `\nPer operation: CPU time of ${process}; bytes ${peers}.`;
 }

@@ -70,5 +70,5 @@ async function lead({ client }: RunningNode): Promise<void> {
 
 async function died(child: ChildNode): Promise<never> {
   const end = await child.ended;
-  throw new QuorliteError('NOT_READY', `node ${child.id} ended (${end})`);
+  throw new QuorliteError('NOT_READY', `node ${child.id} exited (${end})`);
 }

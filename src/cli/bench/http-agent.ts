@@ -79,5 +79,5 @@ function checked(status: number, json: unknown): unknown {
 }
 
 function tooLate(timeoutMs: number): QuorliteError {
-  return new QuorliteError('TIMEOUT', `no answer within ${timeoutMs} ms`, { outcome: 'unknown' });
+  return new QuorliteError('TIMEOUT', `no response within ${timeoutMs} ms`, { outcome: 'unknown' });
 }

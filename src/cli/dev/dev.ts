@@ -1,5 +1,5 @@
 /**
- * `quorlite dev`, a whole cluster on this machine: how many nodes, from which port on, in which folder, and what
+ * `quorlite dev`, a whole cluster on this machine: Number of nodes, from which port on, in which folder, and what
  * happens when one dies.
  */
 import { join } from 'node:path';
@@ -17,22 +17,31 @@ import { type DevPlan, printWelcome } from './welcome.ts';
 /** `quorlite dev`. */
 export const devCommand: Command = {
   name: 'dev',
-  summary: 'run a whole cluster on this machine, one process per node',
+  summary: 'Run a local development cluster, one process per node',
   flags: {
-    nodes: { type: 'integer', help: 'how many nodes', fallback: '3' },
-    port: { type: 'integer', help: 'port of node 1; the others follow', fallback: '4001' },
-    'data-dir': { type: 'text', shape: 'DIR', help: 'where they store', fallback: './data/dev' },
+    nodes: { type: 'integer', help: 'Number of nodes', fallback: '3' },
+    port: {
+      type: 'integer',
+      help: 'Port of node 1; the other nodes use the following ports',
+      fallback: '4001',
+    },
+    'data-dir': {
+      type: 'text',
+      shape: 'DIR',
+      help: 'Parent of the data directories',
+      fallback: './data/dev',
+    },
     log: {
       type: 'text',
       shape: 'LEVEL,FORMAT',
-      help: 'logs of the nodes',
+      help: 'Log level and format of the nodes',
       fallback: 'warn,pretty',
     },
     tls: AUTO_TLS_FLAG,
     ...SHARED_FLAGS,
   },
-  details: `The nodes keep their data: the next start goes on where this one ends. Ctrl-C stops all of them. A node that dies is
-not restarted: the command that starts it again is printed.`,
+  details: `Data persists between runs. Ctrl-C stops all nodes. A node that exits is not restarted automatically; the command
+to restart it is printed.`,
   examples: [
     'quorlite dev',
     'quorlite dev --nodes 5 --port 5001 --data-dir /tmp/five',
@@ -57,7 +66,7 @@ async function dev({ flags, output, env }: Invocation): Promise<number> {
   if (busy !== null) {
     throw new UsageError(
       `port ${busy} is in use`,
-      'stop what listens there (another quorlite dev?), or choose others: --port 5001',
+      'stop the process that uses it (another quorlite dev?), or choose other ports: --port 5001',
     );
   }
   const children = plan.urls.map((_, i) =>
@@ -92,8 +101,8 @@ async function supervise(
     running--;
     if (stopping) return;
     failed++;
-    const message = `node ${child.id} ended (${end}); ${running} of ${plan.count} run`;
-    output.note(`${output.paintNote('bad', message)}\n  start it again: ${child.commandLine}`);
+    const message = `node ${child.id} exited (${end}); ${running} of ${plan.count} still running`;
+    output.note(`${output.paintNote('bad', message)}\n  restart it with: ${child.commandLine}`);
   });
   void Promise.all(children.map((child) => child.ready)).then((ready) => {
     if (!stopping && failed === 0) void printWelcome(plan, ready, output);
@@ -116,7 +125,7 @@ async function makePlan(
   dataDir: string,
   secure: boolean,
 ): Promise<DevPlan> {
-  if (port + count - 1 > 65_535) throw new UsageError(`port ${port + count - 1} does not exist`);
+  if (port + count - 1 > 65_535) throw new UsageError(`port ${port + count - 1} is out of range`);
   const tls = secure ? await (await import('./tls.ts')).prepareTls(dataDir) : undefined;
   const scheme = secure ? 'https' : 'http';
   const urls = Array.from({ length: count }, (_, i) => `${scheme}://127.0.0.1:${port + i}`);

@@ -46,7 +46,7 @@ export async function printWelcome(
   output.line(`  npx quorlite sql ${url}${tls ? ` --tls ${fingerprint}` : ''}`);
   output.line();
   output.line(
-    `  ${output.paint('dim', 'Ctrl-C stops all of them; the next start goes on with their data')}`,
+    `  ${output.paint('dim', 'Ctrl-C stops all nodes. Their data is kept for the next start.')}`,
   );
   output.line();
 }

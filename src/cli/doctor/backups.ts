@@ -23,7 +23,12 @@ export async function checkBackups({ backup, dataDir }: ResolvedConfig): Promise
     const detail = await tryStore(setup.openStore({ patienceMs: PATIENCE_MS }));
     const isNear = !backup.to.startsWith('s3://') && diskOf(backup.to) === diskOf(dataDir);
     const place = isNear
-      ? finding('backups', 'warn', `${detail}; on the disk of the data`, 'name another disk, or S3')
+      ? finding(
+          'backups',
+          'warn',
+          `${detail}; on the same disk as the data directory`,
+          'back up to another disk or to S3',
+        )
       : finding('backups', 'ok', detail);
     return [place, checkKey(backup, (await setup.codec).sealsFor, dataDir)];
   } catch (error) {
@@ -37,9 +42,9 @@ async function tryStore(store: BackupStore): Promise<string> {
   await putObject(store, key, {});
   await store.delete(key);
   const newest = chains.at(-1);
-  if (newest === undefined) return `${store.label} can be written; no backups yet`;
+  if (newest === undefined) return `${store.label} is writable; no backups yet`;
   const time = new Date(newest.writtenAt).toISOString();
-  return `${store.label} can be written; the newest is of cluster ${newest.cluster}, ${time}`;
+  return `${store.label} is writable; the latest backup is from cluster ${newest.cluster}, ${time}`;
 }
 
 function checkKey(
@@ -57,7 +62,8 @@ function checkKey(
   );
   const place = backup.privateKey === undefined ? near[0] : 'backup.privateKey';
   if (place === undefined) return finding(name, 'ok', detail);
-  const fix = 'keep a copy elsewhere: when this disk is lost with the only one, so are the backups';
+  const fix =
+    'keep a copy of the key elsewhere: if the only copy is lost with this disk, the backups cannot be restored';
   return finding(name, 'warn', `${detail}; the private key is on this machine (${place})`, fix);
 }
 

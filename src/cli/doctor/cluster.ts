@@ -11,9 +11,14 @@ const FULL_SHARE = 0.8;
 export function checkCluster(cluster: Survey): Finding[] {
   const { best, members, strangers } = cluster;
   if (members.length === 0) {
-    const fix = 'start every node that nodes names, with the same secretRaft: quorlite serve';
+    const fix = 'start every node listed in nodes, with the same secretRaft: quorlite serve';
     return [
-      finding('leader', 'fail', `${best.url} is in no cluster yet: ${best.status.waiting}`, fix),
+      finding(
+        'leader',
+        'fail',
+        `${best.url} has not joined a cluster yet: ${best.status.waiting}`,
+        fix,
+      ),
     ];
   }
   return [
@@ -26,7 +31,7 @@ export function checkCluster(cluster: Survey): Finding[] {
         'cluster',
         'fail',
         `${url} belongs to another cluster, ${status.clusterId}`,
-        `compare nodes and dataDir of both: quorlite config show`,
+        `compare nodes and dataDir on both nodes: quorlite config show`,
       ),
     ),
   ];
@@ -38,15 +43,15 @@ function checkLeader({ best, members }: Survey): Finding {
   const away = voters.filter(({ member, view }) => !member.reachable && !isView(view));
   if (2 * away.length >= voters.length) {
     const ids = away.map(({ member }) => member.id).join(' and ');
-    const detail = `no majority: ${away.length} of ${voters.length} voters are away, nothing can be written`;
-    const fix = `start node ${ids}. Only if their data is lost for good: stop all nodes, and on node ${best.status.node}: quorlite cluster recover --help`;
+    const detail = `no majority: ${away.length} of ${voters.length} voters are unreachable, so writes are unavailable`;
+    const fix = `start node ${ids}. Only if their data is permanently lost, stop all nodes and run on node ${best.status.node}: quorlite cluster recover --help`;
     return finding('leader', 'fail', detail, fix);
   }
   if (leader !== null)
     return finding('leader', 'ok', `node ${leader} leads cluster ${clusterId} in term ${term}`);
   const fix =
-    'if that lasts, the voters do not reach each other; on each: quorlite doctor --config FILE';
-  return finding('leader', 'fail', 'a majority runs, but has elected nobody', fix);
+    'if this persists, the voters cannot reach each other; run on each: quorlite doctor --config FILE';
+  return finding('leader', 'fail', 'a majority is running but has not elected a leader', fix);
 }
 
 function checkVoters({ best }: Survey): Finding {
@@ -54,7 +59,7 @@ function checkVoters({ best }: Survey): Finding {
   const voters = members.filter(({ voter }) => voter);
   const present = voters.filter(({ reachable }) => reachable).length;
   const spare = present - Math.floor(voters.length / 2) - 1;
-  const detail = `${present} of ${voters.length} connected; ${spare > 0 ? spare : 'none'} may fail`;
+  const detail = `${present} of ${voters.length} connected; failures tolerated: ${Math.max(spare, 0)}`;
   if (present < voters.length) return finding('voters', 'warn', detail);
   if (voters.length > 1 && voters.length % 2 === 1) return finding('voters', 'ok', detail);
   const learner = members.find(({ voter, reachable }) => !voter && reachable);
@@ -62,7 +67,7 @@ function checkVoters({ best }: Survey): Finding {
   const fix = learner
     ? `quorlite cluster promote ${learner.id} ${best.url}`
     : `start another node, then: quorlite cluster add ${next}=URL ${best.url}`;
-  return finding('voters', 'warn', `${detail}; 3 or 5 voters are best`, fix);
+  return finding('voters', 'warn', `${detail}; 3 or 5 voters are recommended`, fix);
 }
 
 function checkReleases({ best, members }: Survey): Finding {
@@ -78,7 +83,7 @@ function checkReleases({ best, members }: Survey): Finding {
       'releases',
       'warn',
       detail,
-      `on the older ones, one by one, with a restart: npm install quorlite@${newest}`,
+      `upgrade and restart the older nodes one at a time: npm install quorlite@${newest}`,
     );
   }
   const { level = 1, newest, waiting } = best.status.features ?? {};
@@ -88,7 +93,7 @@ function checkReleases({ best, members }: Survey): Finding {
     'releases',
     'warn',
     `${detail}; ${newest} ${waiting}`,
-    'start all members, without featureLevel in their configuration',
+    'start all members, and remove featureLevel from their configuration',
   );
 }
 
@@ -109,7 +114,7 @@ function checkBackups({ best, members }: Survey): Finding {
       'backups',
       'fail',
       backup.problem,
-      `when ${backup.to} can be written: quorlite backup create ${best.url}`,
+      `make ${backup.to} writable, then run: quorlite backup create ${best.url}`,
     );
   const voters = viewsOf(members.filter(({ member }) => member.voter));
   const without = voters.filter(({ status }) => !status.backup).map(({ status }) => status.node);
@@ -117,12 +122,12 @@ function checkBackups({ best, members }: Survey): Finding {
     return finding('backups', 'ok', `to ${backup.to}, up to index ${backup.index}`);
   const detail =
     without.length === voters.length
-      ? 'there are none'
-      : `they stop when node ${without.join(' or ')} leads`;
+      ? 'not configured'
+      : `backups stop while node ${without.join(' or ')} is the leader`;
   return finding(
     'backups',
     'warn',
     detail,
-    `on every voter: quorlite serve --backup ${backup?.to ?? 'FOLDER_OR_S3_URL'}`,
+    `on every voter: quorlite serve --backup ${backup?.to ?? 'DIR_OR_S3_URL'}`,
   );
 }

@@ -40,33 +40,33 @@ export function checkDisk(dataDir: string, sync: string): Finding[] {
 
 function checkAccess(folder: string, place: string): Finding {
   try {
-    if (!statSync(place).isDirectory()) throw new Error(`${place} is not a folder`);
+    if (!statSync(place).isDirectory()) throw new Error(`${place} is not a directory`);
     accessSync(place, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     return finding(
       'data folder',
       'fail',
       reasonOf(error),
-      'give this user the folder, or --data-dir',
+      'grant this user access to the directory, or choose another with --data-dir',
     );
   }
   if (place !== folder) return finding('data folder', 'ok', `${folder} (will be created)`);
   const others = statSync(folder).mode & 0o002;
   return others === 0
     ? finding('data folder', 'ok', folder)
-    : finding('data folder', 'warn', `${folder} can be written by anybody`, `chmod o-w ${folder}`);
+    : finding('data folder', 'warn', `${folder} is world-writable`, `chmod o-w ${folder}`);
 }
 
 function checkLock(folder: string): Finding {
   try {
     lockFolder(folder).release();
-    return finding('lock', 'ok', 'no node uses the folder');
+    return finding('lock', 'ok', 'the data directory is not in use');
   } catch (error) {
     return finding(
       'lock',
       'warn',
       reasonOf(error),
-      'a node runs on it: each needs a folder of its own',
+      'a running node uses it: each node needs its own data directory',
     );
   }
 }
@@ -76,9 +76,9 @@ function checkSpace(place: string): Finding {
   const free = bavail * bsize;
   const detail = `${formatBytes(free)} free`;
   if (free < FREE_MIN)
-    return finding('disk space', 'fail', detail, 'free some: a full disk stops a node');
+    return finding('disk space', 'fail', detail, 'free up disk space: a full disk stops a node');
   return free < FREE_LOW
-    ? finding('disk space', 'warn', detail, 'a full disk stops a node')
+    ? finding('disk space', 'warn', detail, 'free up disk space soon: a full disk stops a node')
     : finding('disk space', 'ok', detail);
 }
 
@@ -95,11 +95,16 @@ function checkSync(place: string, sync: string): Finding {
           'disk sync',
           'warn',
           detail,
-          'use a local SSD; --sync interval:200ms loses what a power cut finds unsynced',
+          'use a local SSD; --sync interval:200ms is faster but can lose recent writes in a power failure',
         )
       : finding('disk sync', 'ok', detail);
   } catch (error) {
-    return finding('disk sync', 'fail', reasonOf(error), 'this disk cannot hold a log');
+    return finding(
+      'disk sync',
+      'fail',
+      reasonOf(error),
+      'put the data directory on a disk that can be written and synced',
+    );
   } finally {
     if (folder !== null) rmSync(folder, { recursive: true, force: true });
   }

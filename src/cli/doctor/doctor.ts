@@ -22,18 +22,20 @@ import { checkPeers, checkPorts } from './network.ts';
 /** `quorlite doctor`. */
 export const doctorCommand: Command = {
   name: 'doctor',
-  summary:
-    'check a cluster; or runtime, disk, clock, configuration, ports, engine, peers and backups',
+  summary: 'Diagnose problems with a cluster or with this machine',
   words: '[URL…]',
   maxWords: 100,
   flags: {
-    cluster: { type: 'boolean', help: 'check the cluster at QUORLITE_URL' },
+    cluster: { type: 'boolean', help: 'Check the cluster at QUORLITE_URL' },
     ...NODE_FLAGS,
     ...CONNECTION_FLAGS,
   },
-  details: `With the URL of any node it asks all members of that cluster, and says what is wrong and what mends it. Without, it
-takes the flags of quorlite serve and checks what that node would meet on this machine. It leaves nothing changed.
-Exit code 1 when a check fails.`,
+  details: `With the URL of any node, checks all members of that cluster and reports each problem with a suggested fix.
+
+Without a URL, takes the same flags as quorlite serve and checks whether that node can run on this machine: runtime,
+disk, clock, configuration, ports, engine, peers and backups.
+
+Makes no lasting changes. Exits with code 1 if a check fails.`,
   examples: [
     'quorlite doctor',
     'quorlite doctor http://10.0.0.1:4001',
@@ -68,7 +70,7 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
   );
   if (stray)
     throw new UsageError(
-      `--${stray} describes a node on this machine, a URL a cluster: give one of them`,
+      `--${stray} configures a local node and cannot be combined with a cluster URL or --cluster`,
     );
   const target = targetOf(invocation, words);
   try {
@@ -82,10 +84,12 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
 /** What to do when no node that was named lets itself be examined. */
 function wayIn({ code, message }: QuorliteError): string {
   if (code === 'NOT_READY')
-    return 'start the other voters. To see which are away, use secretApi: --token file:PATH';
-  if (/certificate/.test(message)) return 'say whom to trust: --tls sha256:… or --tls ca=FILE';
-  if (code === 'NO_QUORUM') return 'start that node (quorlite serve), or name another';
-  return 'give a token that may read: --token file:PATH';
+    return 'start the other voters. To see which are unreachable, use secretApi: --token file:PATH';
+  if (/certificate/.test(message))
+    return 'specify the CA to trust: --tls sha256:… or --tls ca=FILE';
+  if (code === 'NO_QUORUM')
+    return 'start that node (quorlite serve), or use the URL of another node';
+  return 'pass a token with read access: --token file:PATH';
 }
 
 async function examineMachine({ flags, env }: Invocation): Promise<Finding[]> {

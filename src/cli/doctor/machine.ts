@@ -28,14 +28,24 @@ export function checkRuntime(version: string = process.versions.node): Finding {
   }
   return Number.parseInt(version, 10) >= NODE_SUPPORTED
     ? finding('runtime', 'ok', detail)
-    : finding('runtime', 'warn', `${detail}: works, but gets no security fixes`, 'use Node.js 22+');
+    : finding(
+        'runtime',
+        'warn',
+        `${detail}: works, but no longer receives security fixes`,
+        'use Node.js 22+',
+      );
 }
 
 /** Memory of the machine. */
 export function checkMemory(): Finding {
   const bytes = totalmem();
   return bytes < MEMORY_MIN
-    ? finding('memory', 'warn', `${formatBytes(bytes)} in this machine`, 'give it 1 GiB')
+    ? finding(
+        'memory',
+        'warn',
+        `${formatBytes(bytes)} in this machine`,
+        'provide at least 1 GiB of memory',
+      )
     : finding('memory', 'ok', `${formatBytes(bytes)} in this machine`);
 }
 
@@ -47,7 +57,7 @@ export async function checkClock(): Promise<Finding> {
   const drift = Math.abs(Date.now() - wall - (performance.now() - monotonic));
   const now = new Date(wall).toISOString();
   if (wall < CLOCK_MIN) {
-    return finding('clock', 'fail', `it is ${now} here`, 'set the clock, and run NTP');
+    return finding('clock', 'fail', `the system time is ${now}`, 'set the clock, and run NTP');
   }
   return drift > 20
     ? finding('clock', 'warn', `${now}; it jumped ${Math.round(drift)} ms just now`, 'run NTP')
@@ -63,6 +73,6 @@ export async function checkEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<
     const ms = (performance.now() - begin).toFixed(0);
     return finding('engine', 'ok', `${id.name} ${id.version}, ${id.hash.slice(0, 16)}…, ${ms} ms`);
   } catch (error) {
-    return finding('engine', 'fail', reasonOf(error), 'install the package again: npm ci');
+    return finding('engine', 'fail', reasonOf(error), 'reinstall the package: npm ci');
   }
 }

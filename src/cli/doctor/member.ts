@@ -63,23 +63,22 @@ function silence(
   if (code === 'UNAUTHENTICATED') {
     return [
       'fail',
-      'refuses the token that others take',
-      'give it their secretApi, and restart it; there: quorlite config show',
+      'rejects the token that the other nodes accept',
+      'set the same secretApi as on the other nodes and restart it; check on that node: quorlite config show',
     ];
   }
-  if (code === 'NOT_READY')
-    return ['fail', message, 'examine it with secretApi: --token file:PATH'];
+  if (code === 'NOT_READY') return ['fail', message, 'check it with secretApi: --token file:PATH'];
   if (reachable)
     return [
       'warn',
-      `takes part, but cannot be checked from here: ${message}`,
-      `on a machine of the cluster: quorlite doctor ${best.url}`,
+      `is connected to the cluster, but cannot be checked from here: ${message}`,
+      `run on a cluster machine: quorlite doctor ${best.url}`,
     ];
   const remove =
     best.status.leader === null
       ? ''
-      : `; if it is gone for good: quorlite cluster remove ${id} ${best.url}`;
-  return ['fail', `is away: ${message}`, `start it (quorlite serve)${remove}`];
+      : `; if it is permanently lost: quorlite cluster remove ${id} ${best.url}`;
+  return ['fail', `is unreachable: ${message}`, `start it (quorlite serve)${remove}`];
 }
 
 function identity(
@@ -90,8 +89,8 @@ function identity(
   if (status.node === id && ['', best.status.clusterId].includes(status.clusterId)) return null;
   return [
     'fail',
-    `at ${url} answers node ${status.node} of cluster ${status.clusterId}`,
-    'correct its id, nodes and dataDir; there: quorlite config show',
+    `${url} responds as node ${status.node} of cluster ${status.clusterId}`,
+    'correct its id, nodes and dataDir; run on that node: quorlite config show',
   ];
 }
 
@@ -101,7 +100,7 @@ function health({ health: { ok, reasons } }: NodeView): Problem | null {
     : [
         ok ? 'warn' : 'fail',
         reasons.join('; '),
-        'if that lasts, there: quorlite doctor --config FILE',
+        'if this persists, run on that node: quorlite doctor --config FILE',
       ];
 }
 
@@ -111,11 +110,11 @@ function links({ status }: NodeView, { members }: Survey): Problem | null {
     ({ id, voter, reachable }) => voter && !reachable && running.includes(id),
   );
   if (cut.length === 0) return null;
-  const detail = `has no link to node ${cut.map(({ id }) => id).join(' and ')}, though both ends run`;
+  const detail = `has no connection to node ${cut.map(({ id }) => id).join(' and ')}, although both are running`;
   return [
     'warn',
     detail,
-    `compare secretRaft and tls; try the network from there: curl ${cut[0]!.url}/livez`,
+    `compare secretRaft and tls; test the network from that node: curl ${cut[0]!.url}/livez`,
   ];
 }
 
@@ -126,7 +125,7 @@ function lag({ samples, health }: NodeView, { best }: Survey): Problem | null {
     : [
         'warn',
         `is ${Math.round(ms / 1000)} s behind`,
-        `see whether its processor or disk is the limit: quorlite top ${best.url}`,
+        `check whether its CPU or disk is the bottleneck: quorlite top ${best.url}`,
       ];
 }
 
@@ -138,7 +137,7 @@ function room({ samples }: NodeView): Problem | null {
   return [
     free < LOW_DISK.bytes ? 'fail' : 'warn',
     detail,
-    'make room on the disk of dataDir, or enlarge it: a node stops when it is full',
+    'free up space on the disk that holds dataDir, or enlarge it: a full disk stops a node',
   ];
 }
 
@@ -150,12 +149,14 @@ function syncs({ samples, status, url }: NodeView): Problem | null {
   const ms = quantileMs(samples, 'sync_duration_seconds', 0.99) ?? 0;
   if (ms <= SLOW_SYNC.ms || total(samples, 'sync_duration_seconds_count')! < SLOW_SYNC.among)
     return null;
-  return ['warn', `one sync in a hundred takes ${Math.round(ms)} ms or longer`, fix];
+  return ['warn', `1% of disk syncs take ${Math.round(ms)} ms or longer`, fix];
 }
 
 function damage({ status }: NodeView): Problem | null {
   const note = status.members.find(({ id }) => id === status.node)?.note;
-  return note ? ['warn', note, 'check its disk; there: quorlite doctor --config FILE'] : null;
+  return note
+    ? ['warn', note, 'check its disk; run on that node: quorlite doctor --config FILE']
+    : null;
 }
 
 /** Against the median, so that a wrong clock of this machine blames nobody. */
@@ -167,7 +168,7 @@ function clock({ skewMs }: NodeView, { members }: Survey): Problem | null {
   return [
     'warn',
     `its clock is ${Math.round(Math.abs(off) / 1000)} s ${off > 0 ? 'ahead' : 'behind'}`,
-    'there: timedatectl set-ntp true',
+    'run on that node: timedatectl set-ntp true',
   ];
 }
 
@@ -177,8 +178,8 @@ function certificate({ samples }: NodeView): Problem | null {
     ? null
     : [
         'warn',
-        `its certificate ends in ${days.toFixed(1)} days`,
-        'replace the files of tls.cert and tls.key; it reads them by itself',
+        `its certificate expires in ${days.toFixed(1)} days`,
+        'replace the files of tls.cert and tls.key; the node reloads them automatically',
       ];
 }
 
@@ -187,11 +188,15 @@ function reload({ samples, url }: NodeView): Problem | null {
   if (total(samples, 'config_reload_ok') === 0)
     return [
       'warn',
-      'refused its configuration, and would not start with it',
+      'rejected its last configuration reload, and would fail to restart with that file',
       `correct it, then: ${command}`,
     ];
   return total(samples, 'config_restart_keys')
-    ? ['warn', 'has changed keys that are not in force', `restart it; this names them: ${command}`]
+    ? [
+        'warn',
+        'has configuration changes that require a restart',
+        `restart it; to list the changes: ${command}`,
+      ]
     : null;
 }
 
@@ -200,8 +205,8 @@ function log({ samples }: NodeView): Problem | null {
   return lines
     ? [
         'warn',
-        `could not write ${lines} log lines since its start`,
-        'check the file or program that takes its standard error',
+        `could not write ${lines} log lines since it started`,
+        'check the file or program that receives its standard error',
       ]
     : null;
 }
@@ -212,6 +217,6 @@ function slowQueries({ slow, skewMs, url }: NodeView): Problem | null {
   return [
     'warn',
     `slow query, ${worst.count} × up to ${worst.maxMs} ms: ${worst.shape.slice(0, 200)}`,
-    `a SCAN in its plan asks for an index: quorlite top ${url}`,
+    `a SCAN in its query plan suggests a missing index: quorlite top ${url}`,
   ];
 }

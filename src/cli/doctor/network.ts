@@ -47,8 +47,8 @@ async function checkPort(address: HostPort): Promise<Finding> {
     answer.headers.get('content-type')?.includes('json'),
   ).catch(() => false);
   return ours
-    ? finding('port', 'warn', `${text} is in use, it seems by a running node`)
-    : finding('port', 'fail', `${text} is in use by something else`, 'stop it, or set listen');
+    ? finding('port', 'warn', `${text} is in use, probably by a running Quorlite node`)
+    : finding('port', 'fail', `${text} is in use by another program`, 'stop it, or set listen');
 }
 
 async function checkPeer(peer: ConfiguredNode, send: typeof fetch): Promise<Finding> {
@@ -64,7 +64,9 @@ async function checkPeer(peer: ConfiguredNode, send: typeof fetch): Promise<Find
   } catch (error) {
     const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
     const reason = reasonOf(cause);
-    const fix = /certificate/.test(reason) ? 'compare tls on both' : 'start it, or open the port';
+    const fix = /certificate/.test(reason)
+      ? 'compare the tls configuration of both nodes'
+      : 'start it, or open the port';
     return finding(name, 'warn', `${peer.url}: ${reason}`, fix);
   }
 }
@@ -74,10 +76,11 @@ async function judgeAnswer(peer: ConfiguredNode, answer: Response): Promise<Find
   const health = (await answer.text()).slice(0, 200);
   const date = Date.parse(answer.headers.get('date') ?? '');
   const skew = Number.isNaN(date) ? 0 : Date.now() - date;
-  if (!answer.ok) return finding(name, 'warn', `${peer.url} answers ${answer.status}: ${health}`);
+  if (!answer.ok)
+    return finding(name, 'warn', `${peer.url} responds with HTTP ${answer.status}: ${health}`);
   if (Math.abs(skew) > SKEW_MS) {
     const detail = `${peer.url}: its clock differs by about ${Math.round(skew / 1000)} s`;
-    return finding(name, 'warn', detail, 'run NTP on both');
+    return finding(name, 'warn', detail, 'run NTP on both machines');
   }
-  return finding(name, 'ok', `${peer.url} answers`);
+  return finding(name, 'ok', `${peer.url} is reachable`);
 }

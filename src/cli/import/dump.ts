@@ -61,7 +61,7 @@ async function imported(shell: Shell, file: ImportFile): Promise<boolean> {
       throw error;
     if (!shell.output.json)
       shell.output.note(
-        `${file.name} runs as a script, since quorlite import would say: ${error.message}`,
+        `${file.name} runs as a script because it cannot be imported: ${error.message}`,
       );
     return false;
   }

@@ -12,8 +12,8 @@ export const IMPORT_FLAGS: FlagSpecs = {
     Object.entries(TEXT_OPTIONS).map(([name, option]) => [flagOf(name), specOf(option)]),
   ),
   quotes: { type: 'boolean', help: '', hidden: true },
-  'no-header': { type: 'boolean', help: 'CSV: the first row is data' },
-  'no-quotes': { type: 'boolean', help: 'CSV: a quote is a character like any other' },
+  'no-header': { type: 'boolean', help: 'CSV: treat the first row as data' },
+  'no-quotes': { type: 'boolean', help: 'CSV: treat quotes as ordinary characters' },
 };
 
 /** The options that were given. */
@@ -23,7 +23,7 @@ export function optionsOfFlags(flags: Flags): ImportOptions {
     if (TEXT_OPTIONS[name]!.kind !== 'switch') return flags.text(flag);
     const isOff = `no-${flag}` in IMPORT_FLAGS && flags.on(`no-${flag}`);
     if (isOff && flags.on(flag))
-      throw new UsageError(`--${flag} and --no-${flag} exclude each other`);
+      throw new UsageError(`--${flag} and --no-${flag} cannot be combined`);
     return isOff || flags.on(flag) ? String(!isOff) : undefined;
   });
 }

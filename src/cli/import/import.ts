@@ -8,17 +8,21 @@ import { importPath } from './run.ts';
 /** `quorlite import`. */
 export const importCommand: Command = {
   name: 'import',
-  summary: 'bring in a SQLite file, a dump, SQL, CSV or TSV',
+  summary: 'Import a SQLite file, a SQL dump or script, CSV or TSV',
   words: 'FILE [URL…]',
   maxWords: 101,
   flags: {
     ...IMPORT_FLAGS,
-    discard: { type: 'boolean', help: 'discard an unfinished import and end; takes no FILE' },
+    discard: {
+      type: 'boolean',
+      help: 'Discard an unfinished import instead of importing; takes no FILE',
+    },
     ...CONNECTION_FLAGS,
     timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: '60000' },
   },
-  details: `All of it is imported, or nothing. When it breaks off, the same command goes on from there.
-FILE may be compressed with gzip; - is standard input.
+  details: `The import is atomic. If it is interrupted, run the same command again to resume it.
+FILE may be compressed with gzip. Use - for standard input.
+
 ${URL_DETAILS}`,
   examples: [
     'quorlite import app.db',
@@ -35,18 +39,21 @@ async function run(invocation: Invocation): Promise<undefined> {
   const options = optionsOfFlags(flags);
   if (flags.on('discard')) {
     if (Object.keys(options).length > 0)
-      throw new UsageError('--discard takes no flags of an import');
+      throw new UsageError('--discard cannot be combined with import options');
     const discarded = await withClient(targetOf(invocation, words), (client) =>
       client.discardImport({ timeoutMs }),
     );
     output.result({ discarded }, () =>
-      output.line(discarded ? 'the unfinished import is discarded' : 'no import is unfinished'),
+      output.line(discarded ? 'discarded the unfinished import' : 'there is no unfinished import'),
     );
     return;
   }
   const [path, ...urls] = words;
   if (path === undefined || /^(https?|wss?):\/\//.test(path))
-    throw new UsageError('the file comes first', 'quorlite import FILE [URL…]');
+    throw new UsageError(
+      'the first argument must be the file to import',
+      'quorlite import FILE [URL…]',
+    );
   const target = targetOf(invocation, urls);
   await withClient(target, async (client) => {
     // An import is patient with a cluster that goes away, not with one that is not there.

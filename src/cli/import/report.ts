@@ -57,7 +57,7 @@ export class Report {
     this.#notes(plan);
     if (!this.#options.raiseLimits) return;
     for (const { setting, is, needs, why } of limits)
-      this.#note(`${setting} goes from ${is} to ${needs}: ${why}`);
+      this.#note(`raising ${setting} from ${is} to ${needs}: ${why}`);
   }
 
   progress({ phase, rows, totalRows }: ImportProgress): void {

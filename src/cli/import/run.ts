@@ -108,9 +108,9 @@ async function refuseHotJournal(path: string): Promise<void> {
   if (first?.[0] !== HOT_JOURNAL) return;
   throw new QuorliteError(
     'BAD_REQUEST',
-    `${path} holds half a transaction, which its -journal file undoes`,
+    `${path} contains an incomplete transaction that must be rolled back from its -journal file`,
     {
-      hint: `SQLite does that when it opens the file: sqlite3 ${quoted(path)} "PRAGMA quick_check"`,
+      hint: `open the file with SQLite to roll it back: sqlite3 ${quoted(path)} "PRAGMA quick_check"`,
     },
   );
 }

@@ -6,9 +6,10 @@ import { atOnce, Pace } from '../../state-machine/pace.ts';
 
 /** What keeps a file from being applied, and what to do. */
 export const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
-  changed: 'was applied with another text: bring that back, and put the change into a new file',
-  late: 'comes before one that is applied: give it a higher number',
-  empty: 'holds no statement: write it, or delete it',
+  changed:
+    'was changed after it was applied: restore the original, and put the change in a new migration',
+  late: 'is numbered before an applied migration: give it a higher number',
+  empty: 'contains no statements: add some, or delete the file',
 };
 
 /** One migration. `no file` is no problem: an older checkout lacks the newest ones. */

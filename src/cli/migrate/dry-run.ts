@@ -27,7 +27,7 @@ export async function dryRun(
     if (!(error instanceof QuorliteError)) throw error;
     throw amendError(error, {
       outcome: 'not-applied',
-      hint: 'this was a trial: no cluster was changed',
+      hint: 'this was a dry run: no cluster was changed',
     });
   } finally {
     await node.shutdown();

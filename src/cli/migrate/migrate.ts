@@ -20,8 +20,8 @@ const MIGRATION_MS = 600_000;
 const FOLDER: FlagSpecs = {
   dir: {
     type: 'text',
-    shape: 'FOLDER',
-    help: 'where the files NUMBER_NAME.sql are',
+    shape: 'DIR',
+    help: 'Directory of the NUMBER_NAME.sql files',
     fallback: DEFAULT_FOLDER,
   },
 };
@@ -30,16 +30,16 @@ const FLAGS: FlagSpecs = {
   ...CONNECTION_FLAGS,
   timeout: {
     ...CONNECTION_FLAGS['timeout']!,
-    fallback: `10000, ${MIGRATION_MS} for the migrations`,
+    fallback: `10000, ${MIGRATION_MS} for running migrations`,
   },
 };
-const TO: FlagSpecs = { to: { type: 'integer', help: 'number of the last file to take' } };
+const TO: FlagSpecs = { to: { type: 'integer', help: 'Number of the last migration to include' } };
 const AT_CLUSTER = { words: '[URL…]', maxWords: 100 };
 
 const COMMANDS: readonly Command[] = [
   {
     name: 'new',
-    summary: 'begin the next file',
+    summary: 'Create the next migration file',
     words: 'NAME',
     maxWords: 20,
     flags: FOLDER,
@@ -53,22 +53,25 @@ const COMMANDS: readonly Command[] = [
   {
     ...AT_CLUSTER,
     name: 'status',
-    summary: 'which files are applied, pending or changed',
+    summary: 'Show which migrations are applied, pending or changed',
     flags: FLAGS,
-    details: `${URL_DETAILS}\nExit code 1 when a file is changed, late or empty.`,
+    details: `${URL_DETAILS}\nExits with code 1 if a migration is changed, late (out of order) or empty.`,
     examples: ['quorlite migrate status --dir db/migrations'],
     run: (invocation) => atCluster(invocation, status, null),
   },
   {
     ...AT_CLUSTER,
     name: 'check',
-    summary: 'try the pending files on a copy of the database',
+    summary: 'Dry-run the pending migrations on a copy of the database',
     flags: {
       ...FLAGS,
       ...TO,
-      empty: { type: 'boolean', help: 'try all files on an empty database, without a cluster' },
+      empty: {
+        type: 'boolean',
+        help: 'Run all migrations on an empty temporary database; needs no cluster',
+      },
     },
-    details: `${URL_DETAILS}\nThe copy takes about three times the size of the database in the temporary folder.`,
+    details: `${URL_DETAILS}\nThe copy needs about three times the size of the database in the temporary directory.`,
     examples: ['quorlite migrate check', 'quorlite migrate check --empty'],
     async run(invocation) {
       if (!invocation.flags.on('empty')) return atCluster(invocation, check);
@@ -79,22 +82,22 @@ const COMMANDS: readonly Command[] = [
   {
     ...AT_CLUSTER,
     name: 'up',
-    summary: 'apply the pending files',
+    summary: 'Apply the pending migrations',
     flags: { ...FLAGS, ...TO },
-    details: `${URL_DETAILS}\nA file that fails undoes itself; those before it stay. Several may run this at once.`,
+    details: `${URL_DETAILS}\nA migration that fails is rolled back; earlier ones stay applied. Concurrent runs are safe.`,
     examples: ['quorlite migrate up', 'quorlite migrate up --to 7 http://10.0.0.1:4001'],
     run: (invocation) => atCluster(invocation, (job, client) => send(job, client, 'applied')),
   },
   {
     ...AT_CLUSTER,
     name: 'baseline',
-    summary: 'record files as applied without running them',
+    summary: 'Record migrations as applied without running them',
     flags: { ...FLAGS, ...TO },
-    details: `For a database that has their schema already, as after an import. ${URL_DETAILS}`,
+    details: `Use this for a database that already has the schema, for example after an import. Requires --to. ${URL_DETAILS}`,
     examples: ['quorlite migrate baseline --to 3'],
     async run(invocation) {
       if (invocation.flags.integer('to') !== undefined) return atCluster(invocation, baseline);
-      throw new UsageError('up to which file? quorlite migrate baseline --to N');
+      throw new UsageError('--to is missing', 'quorlite migrate baseline --to N');
     },
   },
 ];
@@ -102,7 +105,7 @@ const COMMANDS: readonly Command[] = [
 /** `quorlite migrate`. */
 export const migrateCommand: Command = {
   name: 'migrate',
-  summary: 'write, check and apply migrations',
+  summary: 'Create, check and apply schema migrations',
   commands: COMMANDS.map(entryOf),
 };
 
@@ -120,7 +123,7 @@ async function filesOf(
   const files = await readMigrations(folder);
   if (to === null) return files;
   if (files.some(({ id }) => id === to)) return files.filter(({ id }) => id <= to);
-  throw new UsageError(`${folder} has no file with the number ${to}`);
+  throw new UsageError(`${folder} has no migration numbered ${to}`);
 }
 
 async function atCluster(
@@ -180,8 +183,8 @@ async function check(job: Job, client: Client | null): Promise<number> {
   const ms = pending.length > 0 ? await dryRun(pending, client, patience(job)) : 0;
   const text =
     pending.length > 0
-      ? `${pending.length} pending; the trial succeeded in ${ms} ms`
-      : 'nothing is pending';
+      ? `${pending.length} pending; the dry run succeeded in ${ms} ms`
+      : 'no pending migrations';
   job.output.result({ pending: pending.map(({ id, name }) => ({ id, name })), ms }, () =>
     job.output.line(text),
   );
@@ -192,7 +195,7 @@ async function baseline(job: Job, client: Client): Promise<number> {
   const { features } = await client.status();
   if ((features?.level ?? 1) < 2) {
     throw new QuorliteError('NOT_SUPPORTED', 'a baseline needs feature level 2', {
-      hint: 'nothing was recorded; quorlite cluster status says what the level waits for',
+      hint: 'nothing was recorded; quorlite cluster status shows what blocks the feature level',
     });
   }
   const files = job.files.map((file) => ({ ...file, sql: BASELINE + file.sql }));

@@ -13,7 +13,7 @@ export async function newMigration(folder: string, title: string): Promise<strin
     .toLowerCase()
     .match(/[\p{L}\p{M}\p{N}]+/gu)
     ?.join('_');
-  if (!name) throw new UsageError('what is it called? quorlite migrate new add_users');
+  if (!name) throw new UsageError('NAME is missing', 'quorlite migrate new add_users');
   function unwritable(cause: unknown): never {
     throw badRequest(`${folder}: ${whyUnreadable(cause, folder, 'folder')}`);
   }
@@ -23,7 +23,7 @@ export async function newMigration(folder: string, title: string): Promise<strin
   const path = join(folder, `${String((last?.id ?? 0) + 1).padStart(digits, '0')}_${name}.sql`);
   await writeFile(
     path,
-    '-- One transaction. Once it is applied, a change belongs into a new file.\n',
+    '-- Runs as one transaction. Do not edit it after it is applied; add a new migration.\n',
     { flag: 'wx' },
   ).catch(unwritable);
   return path;

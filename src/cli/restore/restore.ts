@@ -24,32 +24,36 @@ const UNCHANGED = 'dry run   nothing was changed';
 /** `quorlite restore`, also `quorlite backup restore`. */
 export const restoreCommand: Command = {
   name: 'restore',
-  summary: 'bring back any moment from backups, into a folder or a running cluster',
+  summary: 'Restore a backup to a point in time, into a data directory or a running cluster',
   words: '[URL…]',
   maxWords: 100,
   flags: {
     ...SOURCE_FLAGS,
-    'dry-run': { type: 'boolean', help: 'replay and check the backup, and change nothing' },
+    'dry-run': { type: 'boolean', help: 'Replay and verify the backup without changing anything' },
     'if-empty': {
       type: 'boolean',
-      help: 'do nothing if this node or another one has data, or there is no backup',
+      help: 'Restore only if no node has data and a backup exists; otherwise do nothing',
     },
     'move-aside': {
       type: 'boolean',
-      help: 'keep what the data folder holds in a folder inside it',
+      help: 'Move the existing contents of the data directory to a subdirectory, then restore',
     },
     'with-tokens': {
       type: 'boolean',
-      help: 'keep the tokens of that moment, also those revoked since',
+      help: 'Without a URL: restore the tokens too, including those revoked since the restore point',
     },
-    'without-webhooks': { type: 'boolean', help: 'for a copy, which must not call the receivers' },
-    yes: { type: 'boolean', help: 'replace the data of the running cluster at URL' },
+    'without-webhooks': {
+      type: 'boolean',
+      help: 'Without a URL: drop the webhooks, so that a clone does not call their receivers',
+    },
+    yes: { type: 'boolean', help: 'Confirm replacing ALL data of the running cluster at URL' },
   },
-  details: `Without URL it fills the data folder of a stopped node, and takes the flags with which quorlite serve starts that node.
-The node becomes the only voter of a NEW cluster; the others join it with empty folders.
+  details: `Without a URL, restores into the data directory of a stopped node and takes the same flags as quorlite serve.
+The node becomes the only voter of a NEW cluster. The other nodes join it with empty data directories.
 
-With URL one log entry replaces the data of that cluster. Writes are refused while it is prepared. What was there is backed
-up first, and the answer names the index that brings it back. The private key is sent to the node, which does not keep it.`,
+With a URL, replaces all data of that running cluster in one log entry. Writes are rejected while the restore is
+prepared. The current data is backed up first, and the output includes an undo point: the log index to restore to get
+that data back. The private key is sent to the node, which does not store it.`,
   examples: [
     'quorlite restore --from ./backups --data-dir ./restored',
     'quorlite restore --config quorlite.toml --key backup.key --if-empty',
@@ -58,7 +62,7 @@ up first, and the answer names the index that brings it back. The private key is
   run(invocation) {
     if (invocation.words.length > 0) return intoCluster(invocation);
     if (invocation.flags.on('yes'))
-      throw new UsageError('--yes is for a running cluster: name its URL');
+      throw new UsageError('--yes applies only to a running cluster: pass its URL');
     return invocation.flags.on('dry-run') ? rehearse(invocation) : intoFolder(invocation);
   },
 };
@@ -67,15 +71,15 @@ async function intoCluster(invocation: Invocation): Promise<undefined> {
   const { flags, output, words } = invocation;
   if (words.some((word) => /^(s3:|[^:]*$)/.test(word))) {
     throw new UsageError(
-      'nothing was changed: that is no URL of a running cluster',
-      'the place of the backups goes behind --from',
+      'nothing was changed: the argument is not the URL of a running cluster',
+      'pass the backup location with --from',
     );
   }
   const dryRun = flags.on('dry-run');
   if (!dryRun && !flags.on('yes')) {
     throw new UsageError(
       'nothing was changed: this replaces all data of the running cluster',
-      'look with --dry-run, then add --yes',
+      'preview it with --dry-run, then add --yes',
     );
   }
   const result = await askCluster(
@@ -85,8 +89,8 @@ async function intoCluster(invocation: Invocation): Promise<undefined> {
   );
   output.result(result, () => {
     printVerification(result, output);
-    output.line(dryRun ? UNCHANGED : `restored  by entry ${result.appliedIndex}`);
-    if (result.undo) output.line(`way back  restore --index ${result.undo.index}`);
+    output.line(dryRun ? UNCHANGED : `restored  at log index ${result.appliedIndex}`);
+    if (result.undo) output.line(`to undo   restore --index ${result.undo.index}`);
   });
 }
 
@@ -107,13 +111,13 @@ async function intoFolder(invocation: Invocation): Promise<undefined> {
   const { flags, output } = invocation;
   const point = pointOf(flags);
   if (flags.on('if-empty') && flags.on('move-aside'))
-    throw new UsageError('name --if-empty or --move-aside, not both');
+    throw new UsageError('pass either --if-empty or --move-aside, not both');
   const source = await openSource(invocation);
   const { resolved, platform } = source;
   const storage = await openStorage(resolved, platform);
   try {
     if (storage.disk === undefined)
-      throw new UsageError('storage "memory" has no folder to restore into');
+      throw new UsageError('storage "memory" has no data directory to restore into');
     const target = {
       ...source,
       folder: storage.disk.folder,
@@ -131,7 +135,7 @@ async function intoFolder(invocation: Invocation): Promise<undefined> {
     if (!flags.on('move-aside') && !isEmptyFolder(target.folder)) {
       throw new UsageError(
         `nothing was changed: ${resolved.dataDir} is not empty`,
-        'add --move-aside, which keeps its files in a folder inside it, or name another --data-dir',
+        'add --move-aside to move its files to a subdirectory, or choose another --data-dir',
       );
     }
     const result = await restoreFolder(target, point);
@@ -160,9 +164,9 @@ async function openTransport({
 function printFolder(result: RestoredFolder, { resolved }: FolderRestore, output: Output): void {
   printVerification(result, output);
   output.line(`restored  into ${resolved.dataDir}, as the new cluster ${result.newCluster}`);
-  if (result.movedTo !== null) output.line(`kept      what was there is in ${result.movedTo}`);
+  if (result.movedTo !== null) output.line(`kept      the previous files are in ${result.movedTo}`);
   output.line();
-  output.line(`Start node ${resolved.id} on it.`);
+  output.line(`Start node ${resolved.id} with this data directory.`);
   if (resolved.nodes.length > 1)
-    output.line('Start the others with empty data folders: they join it.');
+    output.line('Start the other nodes with empty data directories: they join the new cluster.');
 }

@@ -32,18 +32,26 @@ export const SOURCE_FLAGS: FlagSpecs = {
   from: {
     type: 'text',
     shape: 'DIR|s3://…',
-    help: 'where the backups are',
-    fallback: "the node's backup",
+    help: 'Backup location',
+    fallback: "the node's backup destination",
   },
   at: {
     type: 'text',
     shape: 'TIME',
-    help: 'the last state up to 2027-01-31T02:55Z, or "10m ago"',
-    fallback: 'the newest',
+    help: 'Use the last state at or before TIME, such as 2027-01-31T02:55Z or "10m ago"',
+    fallback: 'the latest',
   },
-  index: { type: 'integer', shape: 'INDEX', help: 'the state behind this entry of the log' },
-  cluster: { type: 'text', shape: 'ID', help: 'whose backups, where several clusters keep theirs' },
-  key: { type: 'text', shape: 'FILE|env:NAME', help: 'the private key of encrypted backups' },
+  index: {
+    type: 'integer',
+    shape: 'INDEX',
+    help: 'Use the state just after the log entry at INDEX was applied',
+  },
+  cluster: {
+    type: 'text',
+    shape: 'ID',
+    help: 'Cluster ID, if the location holds backups of several clusters',
+  },
+  key: { type: 'text', shape: 'FILE|env:NAME', help: 'Private key that decrypts the backups' },
   ...Object.fromEntries(
     Object.entries(NODE_FLAGS).map(([name, spec]) => [
       name,
@@ -51,7 +59,7 @@ export const SOURCE_FLAGS: FlagSpecs = {
     ]),
   ),
   ...CONNECTION_FLAGS,
-  timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: 'an hour for a cluster' },
+  timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: '1 hour for a running cluster' },
 };
 
 /** Backups that this process reads itself, and the node that the flags describe. */
@@ -91,8 +99,8 @@ export async function openSource({ flags, env, output }: Invocation): Promise<So
   const from = flags.text('from') ?? backup?.to;
   if (from === undefined) {
     throw new UsageError(
-      'where are the backups?',
-      'name --from DIR, --from s3://BUCKET/PATH, --config FILE, or the URL of a running cluster',
+      'no backup location is given',
+      'pass --from DIR, --from s3://BUCKET/PATH, --config FILE, or the URL of a running cluster',
     );
   }
   const key = keyOf(flags) ?? backup?.privateKey;
@@ -151,8 +159,8 @@ export function askCluster<T>(
   );
   if (local !== undefined) {
     throw new UsageError(
-      `name --${local} or a cluster, not both`,
-      'a running cluster reads the backups that it is configured with',
+      `pass either --${local} or a cluster URL, not both`,
+      'a running cluster reads from its configured backup destination',
     );
   }
   const request = { ...pointOf(flags), key: keyOf(flags), timeoutMs: flags.integer('timeout') };

@@ -9,12 +9,13 @@ import { askCluster, inScratch, openSource, pointOf, SOURCE_FLAGS } from './sour
 /** `quorlite backup verify`. */
 export const verifyCommand: Command = {
   name: 'verify',
-  summary: 'replay a backup, and compare it with the hash that was recorded',
+  summary: 'Verify a backup by replaying it and comparing the result with the recorded hash',
   words: '[URL…]',
   maxWords: 100,
   flags: SOURCE_FLAGS,
-  details: `With --from or --config it runs here, in a temporary folder, and needs no cluster. Otherwise a node at URL does it.
-A proof of the newest backup is noted in the store: quorlite_backup_verified_age_ms tells its age. Exit code 1 when it fails.`,
+  details: `With --from or --config, runs locally in a temporary directory and needs no cluster. Otherwise the node at URL
+runs it. A successful verification of the latest backup is recorded at the backup location, and the metric
+quorlite_backup_verified_age_ms reports its age. Exits with code 1 if verification fails.`,
   examples: ['quorlite backup verify', 'quorlite backup verify --from ./backups --key backup.key'],
   run: verify,
 };
@@ -35,10 +36,10 @@ export function printVerification(report: Verification, output: Output): void {
   const { cluster, index, at, hash, verifiedIndex, bytes, entries, warnings } = report;
   const verdict =
     verifiedIndex === index
-      ? output.paint('good', 'equal to the recorded one')
+      ? output.paint('good', 'matches the recorded hash')
       : output.paint(
           'warn',
-          `none was recorded here; equal to the recorded one at index ${verifiedIndex}`,
+          `no hash was recorded at this index; matches the recorded hash at index ${verifiedIndex}`,
         );
   output.line(`backup    cluster ${cluster}, index ${index}, last write ${at}`);
   output.line(`database  ${formatBytes(bytes)}, ${entries} entries replayed`);

@@ -28,8 +28,8 @@ export async function runSql(
 /** The error for a line with a dot between BEGIN and COMMIT: the statements before it have not run yet. */
 export function notInTransaction(): UsageError {
   return new UsageError(
-    'a transaction holds statements only, and nothing of this one was applied',
-    'put this line before BEGIN or behind COMMIT',
+    'this dot command is not allowed inside a transaction; nothing in the transaction has been applied',
+    'put this line before BEGIN or after COMMIT',
   );
 }
 
@@ -50,9 +50,7 @@ async function runBatch(
     return null;
   });
   if (answer === null) {
-    output.note(
-      'applied; the connection was lost before the rows and counts of its statements came',
-    );
+    output.note('applied, but the connection was lost before the results arrived');
     return;
   }
   const { results, index } = answer;

@@ -14,29 +14,42 @@ import { liveCommand } from './live-command.ts';
 import { readRows, type Shell } from './runner.ts';
 import { splitWords } from './words.ts';
 
-const COMMANDS: { readonly [name: string]: DotCommand } = {
-  '.tables': { usage: '.tables', help: 'tables and views', run: tables },
-  '.schema': { usage: '.schema [TABLE]', help: 'CREATE statements', run: schema },
-  '.indexes': { usage: '.indexes [TABLE]', help: 'indexes', run: indexes },
-  '.mode': { usage: `.mode [${ROW_FORMATS.join('|')}]`, help: 'how rows are shown', run: mode },
-  '.timer': { usage: '.timer [on|off]', help: 'show how long statements take', run: timer },
-  '.slow': { usage: '.slow [on|off]', help: 'let writes run long', run: slow },
+/** All dot commands, by name. */
+export const DOT_COMMANDS: { readonly [name: string]: DotCommand } = {
+  '.tables': { usage: '.tables', help: 'List tables and views', run: tables },
+  '.schema': { usage: '.schema [TABLE]', help: 'Show CREATE statements', run: schema },
+  '.indexes': { usage: '.indexes [TABLE]', help: 'List indexes', run: indexes },
+  '.mode': {
+    usage: `.mode [${ROW_FORMATS.join('|')}]`,
+    help: 'Show or set the output format',
+    run: mode,
+  },
+  '.timer': { usage: '.timer [on|off]', help: 'Show how long each statement takes', run: timer },
+  '.slow': { usage: '.slow [on|off]', help: 'Allow long-running writes', run: slow },
   '.consistency': {
     usage: `.consistency [${CONSISTENCY_SHAPE}]`,
-    help: 'how fresh reads are',
+    help: 'Show or set the read consistency level',
     run: consistency,
   },
-  '.cluster': { usage: '.cluster', help: 'who leads', run: cluster },
+  '.cluster': {
+    usage: '.cluster',
+    help: 'Show the leader and how many members are reachable',
+    run: cluster,
+  },
   '.live': liveCommand,
   ...MODULE_COMMANDS,
   ...FILE_COMMANDS,
-  '.read': { usage: '.read FILE', help: 'run the statements of a file', run: read },
-  '.help': { usage: '.help', help: 'this list', run: help },
-  '.quit': { usage: '.quit', help: 'leave (also .exit, Ctrl-D)', run: async () => 'quit' },
+  '.read': { usage: '.read FILE', help: 'Run the statements in a file', run: read },
+  '.help': { usage: '.help', help: 'List the dot commands', run: help },
+  '.quit': {
+    usage: '.quit',
+    help: 'Exit the shell (also .exit or Ctrl-D)',
+    run: async () => 'quit',
+  },
 };
 
 /** Names for completion. */
-export const DOT_COMMAND_NAMES: readonly string[] = Object.keys(COMMANDS);
+export const DOT_COMMAND_NAMES: readonly string[] = Object.keys(DOT_COMMANDS);
 
 /** Runs a line that begins with a dot. Throws `UsageError` for unknown commands and bad arguments. */
 export async function runDotCommand(
@@ -45,9 +58,12 @@ export async function runDotCommand(
   signal?: AbortSignal,
 ): Promise<AfterDot> {
   const [name = '', ...words] = splitWords(line);
-  const command = name === '.exit' ? COMMANDS['.quit'] : COMMANDS[name];
+  const command = name === '.exit' ? DOT_COMMANDS['.quit'] : DOT_COMMANDS[name];
   if (command === undefined) {
-    throw new UsageError(`unknown command ${name}${didYouMean(name, DOT_COMMAND_NAMES)}`, '.help');
+    throw new UsageError(
+      `unknown command ${name}${didYouMean(name, DOT_COMMAND_NAMES)}`,
+      '.help lists the commands',
+    );
   }
   return (await command.run(shell, words, signal)) ?? 'go-on';
 }
@@ -100,7 +116,7 @@ async function slow(shell: Shell, [word]: readonly string[]): Promise<undefined>
 
 function switched(shell: Shell, name: string, now: boolean, word: string | undefined): boolean {
   if (word === 'on' || word === 'off') return word === 'on';
-  if (word !== undefined) throw new UsageError(`${name} on or ${name} off`);
+  if (word !== undefined) throw new UsageError(`use ${name} on or ${name} off`);
   shell.output.line(now ? 'on' : 'off');
   return now;
 }
@@ -123,7 +139,7 @@ async function read(
   signal?: AbortSignal,
 ): Promise<AfterDot> {
   const [file] = words;
-  if (file === undefined) throw new UsageError('.read FILE');
+  if (file === undefined) throw new UsageError('FILE is missing', '.read FILE');
   if (words.length > 1) {
     throw new UsageError(
       '.read takes one file',
@@ -138,10 +154,10 @@ async function read(
 async function help(shell: Shell): Promise<undefined> {
   const { output } = shell;
   const width = Math.max(
-    ...Object.values(COMMANDS).map(({ usage }) => (usage.length > 30 ? 0 : usage.length)),
+    ...Object.values(DOT_COMMANDS).map(({ usage }) => (usage.length > 30 ? 0 : usage.length)),
   );
-  for (const { usage, help: text } of Object.values(COMMANDS)) {
+  for (const { usage, help: text } of Object.values(DOT_COMMANDS)) {
     output.line(`  ${output.paint('accent', usage.padEnd(width))}  ${text}`);
   }
-  output.line('  Statements end with a semicolon and may take several lines. Ctrl-C cancels.');
+  output.line('  Statements end with a semicolon and may span several lines. Ctrl-C cancels.');
 }

@@ -32,9 +32,9 @@ export function entryTooLarge(bytes: number, most: number): QuorliteError {
       : '';
   return new QuorliteError(
     'ENTRY_TOO_LARGE',
-    `what begins here is applied at once and has ${bytes} bytes, but a log entry holds ${most} (cluster setting entryBytes); nothing of it was applied`,
+    `the transaction that begins here has ${bytes} bytes, but a log entry holds at most ${most} (cluster setting entryBytes); it was not applied`,
     {
-      hint: `${raise}leave out BEGIN, COMMIT and PRAGMA foreign_keys, and each statement is applied on its own`,
+      hint: `${raise}remove BEGIN, COMMIT and PRAGMA foreign_keys to apply each statement separately`,
     },
   );
 }

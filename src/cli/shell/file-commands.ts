@@ -11,11 +11,15 @@ import { readRows, type Shell } from './runner.ts';
 
 /** By their names. */
 export const FILE_COMMANDS: { readonly [name: string]: DotCommand } = {
-  '.dump': { usage: '.dump [TABLE…]', help: 'schema and rows as SQL', run: dump },
-  '.backup': { usage: '.backup [--force] FILE', help: 'save as a SQLite file', run: backup },
+  '.dump': { usage: '.dump [TABLE…]', help: 'Print the schema and rows as SQL', run: dump },
+  '.backup': {
+    usage: '.backup [--force] FILE',
+    help: 'Save the database as a SQLite file',
+    run: backup,
+  },
   '.import': {
     usage: '.import FILE [TABLE]',
-    help: 'CSV, SQL or a SQLite file, with the flags of quorlite import',
+    help: 'Import CSV, SQL or a SQLite file; accepts the flags of quorlite import',
     run: bringIn,
   },
 };
@@ -35,7 +39,9 @@ async function backup(
   args: readonly string[],
   signal?: AbortSignal,
 ): Promise<undefined> {
-  const { words, flags } = parseFlags(args, { force: { type: 'boolean', help: 'replace it' } });
+  const { words, flags } = parseFlags(args, {
+    force: { type: 'boolean', help: 'Overwrite an existing file' },
+  });
   // `sqlite3` takes the name of the database first.
   const [path, surplus] = words.length === 2 && words[0] === 'main' ? words.slice(1) : words;
   if (!path || surplus !== undefined) {
@@ -51,13 +57,13 @@ async function bringIn(
 ): Promise<undefined> {
   const { words, flags } = parseFlags(args, {
     ...IMPORT_FLAGS,
-    csv: { type: 'boolean', help: 'it is CSV' },
+    csv: { type: 'boolean', help: 'Read the file as CSV' },
   });
   let options = optionsOfFlags(flags);
   const [path, table = options.table, surplus] = words;
   if (!path || path === '-' || surplus !== undefined) {
     throw new UsageError(
-      '.import takes a file, and for CSV a table',
+      '.import takes a file and, for CSV, a table name',
       'names with spaces need quotes',
     );
   }

@@ -88,7 +88,7 @@ class Dialogue {
       this.#readline.on('SIGINT', () => this.#interrupt());
       this.#readline.on('close', () => {
         this.#running?.abort();
-        if (this.#inTransaction) this.#tell('no COMMIT: nothing of the transaction was applied');
+        if (this.#inTransaction) this.#tell('no COMMIT: the transaction was rolled back');
         resolve(ExitCode.ok);
       });
       this.#readline.prompt();
@@ -129,7 +129,7 @@ class Dialogue {
       if (leave) return true;
     }
     if (!before && this.#splitter.inTransaction) {
-      this.#tell('statements wait for COMMIT and run together then; ROLLBACK forgets them');
+      this.#tell('statements are buffered and run together at COMMIT; ROLLBACK discards them');
     }
     return false;
   }
@@ -141,7 +141,10 @@ class Dialogue {
     const control = part.kind === 'batch' ? null : controlOf(part.text);
     if (control?.verb !== 'begin') return runSql(this.#shell, part, signal);
     if (!(await transaction.begin(control.mode, signal))) this.#splitter.gatherFrom(part);
-    else this.#tell("once it has the write lock, everybody's writes wait for COMMIT or ROLLBACK");
+    else
+      this.#tell(
+        'once this transaction holds the write lock, all other writes wait for its COMMIT or ROLLBACK',
+      );
   }
 
   #tell(text: string): void {
@@ -169,7 +172,7 @@ class Dialogue {
     const idle = this.#splitter.idle && this.#readline.line === '';
     this.#splitter = this.#newSplitter();
     output.line();
-    if (idle) output.line(output.paint('dim', 'Ctrl-D or .quit leaves'));
+    if (idle) output.line(output.paint('dim', 'Press Ctrl-D or enter .quit to exit'));
     this.#readline.setPrompt(this.#prompt);
     if (this.#readline.line !== '') {
       this.#readline.write(null, { ctrl: true, name: 'e' });

@@ -55,7 +55,7 @@ describe('statements that hold only together', () => {
   });
 
   const CUT =
-    'refused: the script ends before the COMMIT of this transaction: nothing of it was applied';
+    'refused: the script ends before the COMMIT of this transaction, so the transaction was not applied';
 
   test.each<readonly [string, string, readonly string[]]>([
     [

@@ -131,7 +131,7 @@ export class JoiningSplitter extends ScriptSplitter {
 function cutOff(): QuorliteError {
   return new QuorliteError(
     'BAD_REQUEST',
-    'the script ends before the COMMIT of this transaction: nothing of it was applied',
-    { hint: 'if the file was cut off, get it anew; else end it with COMMIT;' },
+    'the script ends before the COMMIT of this transaction, so the transaction was not applied',
+    { hint: 'check whether the file is truncated; otherwise end it with COMMIT;' },
   );
 }

@@ -9,11 +9,11 @@ const COUNT = /^count=([1-9]\d{0,14})$/;
 /** `.live`. */
 export const liveCommand: DotCommand = {
   usage: USAGE,
-  help: 'show the rows of a query whenever they change',
+  help: 'Run a live query: show its rows whenever they change',
   async run({ client, settings, timeoutMs, output }, [sql, count, ...more], signal) {
     let left = count === undefined ? Infinity : Number(COUNT.exec(count)?.[1]);
     if (sql === undefined || Number.isNaN(left) || more.length > 0) {
-      throw new UsageError(USAGE, 'the query stands in quotes: .live "SELECT * FROM orders"');
+      throw new UsageError(USAGE, 'put the query in quotes: .live "SELECT * FROM orders"');
     }
     const { consistency, format } = settings;
     const options = { format: 'arrays', consistency, timeoutMs, signal } as const;

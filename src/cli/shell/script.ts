@@ -69,7 +69,7 @@ async function withSum<T>(shell: Shell, run: (summed: Shell) => Promise<T>): Pro
     return result;
   } catch (error) {
     const failure = error instanceof ScriptError ? error : new ScriptError(error);
-    if (told()) failure.done = `before that: ${tally}; what was done stays`;
+    if (told()) failure.done = `before the error: ${tally}; these changes remain applied`;
     throw failure;
   }
 }
@@ -87,7 +87,7 @@ async function runScript(
   // The last statement needs no semicolon.
   const after = await runParts(shell, script, splitter, true, signal);
   if (splitter.parts === 0 && script.isFile && !shell.output.json) {
-    shell.output.note(`${script.name} holds no statement`);
+    shell.output.note(`${script.name} contains no statements`);
   }
   return after;
 }

@@ -11,7 +11,7 @@ import { runStatement, type Shell } from './runner.ts';
 
 /** People think for longer than a transaction may idle. */
 const KEEP_ALIVE_MS = 1_000;
-const WAY_OUT = 'nothing of it was applied; ROLLBACK leaves it';
+const WAY_OUT = 'the transaction was not applied; enter ROLLBACK to leave it';
 
 /** See the file's comment. */
 export class TypedTransaction {
@@ -70,7 +70,7 @@ export class TypedTransaction {
   }
 
   #begun(): InteractiveTransaction {
-    if (this.#transaction === null) throw transactionEnded('its BEGIN has failed');
+    if (this.#transaction === null) throw transactionEnded('BEGIN failed');
     return this.#transaction;
   }
 

@@ -5,8 +5,8 @@ import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
 
 const KINDS: { readonly [K in RunKind]: string } = {
-  node: 'whole nodes',
-  core: 'bare consensus cores',
+  node: 'full nodes',
+  core: 'Raft cores',
 };
 const LINE = 110;
 
@@ -31,7 +31,7 @@ export function printFailure({ seed, failure }: RunResult, repeat: string, outpu
   output.line(
     `${output.paint('bad', `seed ${seed} failed (${failure?.kind})`)} ${failure?.message}`,
   );
-  output.line(`repeat it: ${repeat}`);
+  output.line(`reproduce with: ${repeat}`);
 }
 
 /** The sums of all runs, and the verdict. */

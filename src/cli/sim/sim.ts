@@ -20,35 +20,40 @@ const NARROWING = ['kind', 'workloads', 'faults'] as const;
 /** `quorlite sim`. */
 export const simCommand: Command = {
   name: 'sim',
-  summary: 'run whole clusters under faults in virtual time, from a seed',
+  summary: 'Run deterministic cluster simulations with fault injection',
   flags: {
-    seed: { type: 'integer', shape: 'N', help: 'run this one seed, and show all about it' },
-    seeds: { type: 'integer', shape: 'N', help: 'run so many', fallback: `${DEFAULT_SEEDS}` },
-    minutes: { type: 'integer', shape: 'N', help: 'run seeds for so long' },
-    from: { type: 'integer', shape: 'N', help: 'the first of these seeds', fallback: '1' },
+    seed: { type: 'integer', shape: 'N', help: 'Run one seed and print a detailed report' },
+    seeds: {
+      type: 'integer',
+      shape: 'N',
+      help: 'Number of seeds to run',
+      fallback: `${DEFAULT_SEEDS}`,
+    },
+    minutes: { type: 'integer', shape: 'N', help: 'Run seeds for this many minutes' },
+    from: { type: 'integer', shape: 'N', help: 'First seed of a campaign', fallback: '1' },
     kind: {
       type: 'text',
       choices: ['node', 'core'],
-      help: 'only whole nodes, or only bare consensus cores',
-      fallback: 'nodes for odd seeds',
+      help: 'Simulate only full nodes or only Raft cores',
+      fallback: 'node for odd seeds, core for even seeds',
     },
-    workloads: { type: 'text', shape: 'A,B', help: 'draw from these workloads only' },
-    faults: { type: 'text', shape: 'A,B', help: 'draw from these faults only; none: no faults' },
+    workloads: { type: 'text', shape: 'A,B', help: 'Use only these workloads' },
+    faults: { type: 'text', shape: 'A,B', help: 'Inject only these faults, or none' },
     log: {
       type: 'boolean',
-      help: 'with --seed of whole nodes: tell faults and their logs on stderr',
+      help: 'Print faults and node logs to stderr; requires --seed and full nodes',
     },
   },
-  details: `Needs no cluster, and touches neither disk nor network. A seed decides everything: the size of the cluster, its limits,
-which workloads and faults take part, and each moment of the run. With one release it gives one trace hash on every runtime.
---workloads and --faults are about whole nodes, and leave the cores out.
+  details: `Runs in virtual time and uses no cluster, disk or network. The seed determines the cluster size, limits, workloads,
+faults and timing. Within one release, a seed produces the same trace hash on every runtime.
+--workloads and --faults apply to full nodes and imply --kind node.
 
 Workloads: ${WORKLOADS.map(({ name }) => name).join(', ')}.
 
 Faults: ${FAULTS.map(({ name }) => name).join(', ')}.
 
-Exit codes: ${ExitCode.crash} a node or a client crashed, ${ExitCode.safety} a promise was broken, ${ExitCode.liveness} the healed cluster did not get on. A campaign
-has that of its first failure, and ends with its ${MAX_FAILURES}th.`,
+Exit codes: ${ExitCode.crash} if a node or client crashed, ${ExitCode.safety} for a safety violation, ${ExitCode.liveness} for a liveness violation (no progress
+after the faults stopped). A campaign exits with the code of its first failure and stops after ${MAX_FAILURES} failures.`,
   examples: [
     'quorlite sim --seed 7',
     'quorlite sim --minutes 60 --from 100000',
@@ -62,9 +67,12 @@ async function sim(invocation: Invocation): Promise<number> {
   const seed = flags.integer('seed');
   const many = ['seeds', 'minutes', 'from'].find((name) => flags.integer(name) !== undefined);
   if (seed !== undefined && many !== undefined)
-    throw new UsageError(`--seed runs one seed, --${many} is for many`, 'leave one of them out');
+    throw new UsageError(
+      `--seed runs one seed and cannot be combined with --${many}`,
+      'remove one of the flags',
+    );
   if (seed === undefined && flags.on('log'))
-    throw new UsageError('--log tells the story of one seed', 'name it with --seed');
+    throw new UsageError('--log requires a single seed', 'add --seed N');
   const options = { ...narrowing(flags), engine: await loadAnySqliteEngine(), watchRejections };
   const failed =
     seed === undefined ? campaign(invocation, options) : one(invocation, seed, options);
@@ -124,7 +132,8 @@ function narrowing(flags: Flags): Omit<SimulateOptions, 'engine'> {
   const faults = flags.text('faults') === 'none' ? [] : chosen('faults', flags, FAULTS);
   const kind = flags.text('kind') as RunKind | undefined;
   if (workloads === undefined && faults === undefined) return { kind };
-  if (kind === 'core') throw new UsageError('--workloads and --faults are not for --kind core');
+  if (kind === 'core')
+    throw new UsageError('--workloads and --faults cannot be combined with --kind core');
   return { kind: 'node', workloads, faults };
 }
 
@@ -138,7 +147,10 @@ function chosen<T extends { readonly name: string }>(
   const known = all.map(({ name }) => name);
   const stranger = names.find((name) => !known.includes(name));
   if (stranger === undefined) return all.filter(({ name }) => names.includes(name));
-  throw new UsageError(`--${flag} does not know "${stranger}"`, `there are ${known.join(', ')}`);
+  throw new UsageError(
+    `unknown value "${stranger}" for --${flag}`,
+    `valid values: ${known.join(', ')}`,
+  );
 }
 
 /** The command that runs `seed` as this one did. */

@@ -26,7 +26,7 @@ export async function openAsking({ token, tls, timeoutMs }: Target): Promise<Ask
 async function bodyOf(answer: Response): Promise<string> {
   const body = await answer.text();
   if (!answer.headers.has('quorlite-served-by') && !body.startsWith('# HELP')) {
-    throw new Error(`what answers with ${answer.status} is no node of Quorlite`);
+    throw new Error(`the server is not a Quorlite node (HTTP ${answer.status})`);
   }
   if (!answer.headers.get('content-type')?.includes('problem+json')) return body;
   const { code, detail, hint } = JSON.parse(body) as {

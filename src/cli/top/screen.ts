@@ -33,7 +33,7 @@ export function screenOf(
   }
   const leads = leader === null ? output.paint('bad', 'none') : `node ${leader}`;
   return [
-    `cluster ${cluster || '(not founded)'}  leader ${leads}  term ${term}  index ${index}  times in ms`,
+    `cluster ${cluster || '(not bootstrapped)'}  leader ${leads}  term ${term}  index ${index}  times in ms`,
     ...table(NODES, nodes.map(nodeRow)),
     ...nodes
       .filter(({ problem }) => problem)

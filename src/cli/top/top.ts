@@ -23,7 +23,7 @@ const CLEAR = '\u001b[H\u001b[J';
 /** `quorlite top`. */
 export const topCommand: Command = {
   name: 'top',
-  summary: 'watch requests, latency, errors and slow queries of all nodes',
+  summary: 'Monitor requests, latency, errors and slow queries on all nodes',
   words: '[URL…]',
   maxWords: 100,
   flags: {
@@ -32,17 +32,17 @@ export const topCommand: Command = {
     interval: {
       type: 'integer',
       shape: 'MS',
-      help: 'time between two screens',
+      help: 'Refresh interval',
       fallback: String(INTERVAL_MS),
     },
     count: {
       type: 'integer',
       short: 'n',
-      help: 'print so many screens and end',
-      fallback: 'until q on a terminal, else 1',
+      help: 'Exit after this many refreshes',
+      fallback: 'until you press q on a terminal, otherwise 1',
     },
   },
-  details: `${URL_DETAILS}\nSlow queries are shown to admins. With --json each screen is one line.`,
+  details: `${URL_DETAILS}\nSlow queries are shown only with admin rights. With --json, each refresh prints one line.`,
   examples: ['quorlite top', 'quorlite top http://10.0.0.1:4001 --count 60 --json'],
   run: top,
 };
@@ -52,8 +52,8 @@ async function top(invocation: Invocation): Promise<number> {
   const intervalMs = flags.integer('interval') ?? INTERVAL_MS;
   const count = flags.integer('count') ?? (output.terminal && !output.json ? Infinity : 1);
   if (intervalMs < 100 || intervalMs > 3_600_000)
-    throw new UsageError('--interval takes 100 to 3600000 ms');
-  if (count < 1) throw new UsageError('--count takes 1 or more');
+    throw new UsageError('--interval must be from 100 to 3600000 ms');
+  if (count < 1) throw new UsageError('--count must be at least 1');
   const target = {
     ...targetOf(invocation, words),
     timeoutMs: flags.integer('timeout') ?? TIMEOUT_MS,
@@ -76,7 +76,7 @@ async function top(invocation: Invocation): Promise<number> {
       before = now;
       code = ExitCode.ok;
     } catch (error) {
-      const problem = `no node answers: ${reasonOf(error)}`;
+      const problem = `no node responds: ${reasonOf(error)}`;
       show([output.json ? JSON.stringify({ problem }) : output.paint('bad', visible(problem))]);
       code = ExitCode.noQuorum;
     }
@@ -96,6 +96,6 @@ function takeTerminal(output: Output): (lines: string[]) => void {
     stdin.setRawMode(true);
     stdin.on('data', (keys) => (keys.includes('q') || keys.includes('\u0003')) && quit());
   }
-  void output.write(`${ENTER}${CLEAR}measuring; q ends it`);
+  void output.write(`${ENTER}${CLEAR}measuring; press q to quit`);
   return (lines) => void output.write(CLEAR + lines.slice(0, stdout.rows || undefined).join('\n'));
 }

@@ -20,14 +20,14 @@ const COLUMNS = `
 /** `quorlite types [URL…]`. */
 export const typesCommand: Command = {
   name: 'types',
-  summary: 'write TypeScript types of the tables and views',
+  summary: 'Generate TypeScript types for tables and views',
   words: '[URL…]',
   maxWords: 100,
   flags: {
     ...CONNECTION_FLAGS,
-    out: { type: 'text', shape: 'FILE', help: 'write this file instead of printing' },
-    decode: { type: 'boolean', help: 'rows as a client with decode: true gives them' },
-    bigint: { type: 'boolean', help: "rows as a client with integers: 'bigint' gives them" },
+    out: { type: 'text', shape: 'FILE', help: 'Write to this file instead of standard output' },
+    decode: { type: 'boolean', help: 'Generate row types for a client with decode: true' },
+    bigint: { type: 'boolean', help: "Generate row types for a client with integers: 'bigint'" },
   },
   details: URL_DETAILS,
   examples: ['quorlite types --decode --out src/tables.ts'],
@@ -47,7 +47,7 @@ async function types(invocation: Invocation): Promise<undefined> {
   await writeFile(file, `${source}\n`).catch((error: Error) => {
     throw new UsageError(
       `cannot write the types: ${error.message}`,
-      'name another file with --out',
+      'choose another file with --out',
     );
   });
   output.result({ file }, () => output.line(`wrote ${file}`));
@@ -60,7 +60,9 @@ async function readColumns(db: Client, timeoutMs: number, output: Output): Promi
       columns.push(...(await db.query<TableColumn>(COLUMNS, [table], { timeoutMs })));
     } catch (error) {
       if (!(error instanceof QuorliteError && error.code === 'SQL_ERROR')) throw error;
-      output.note(`left out ${key(table)}, which cannot be read: a SELECT from it says why`);
+      output.note(
+        `skipped ${key(table)}, which cannot be read: run a SELECT on it to see the error`,
+      );
     }
   }
   return columns;
