@@ -5,12 +5,15 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { ExitCode } from '../../src/cli/command.ts';
+import { quorliteCommand } from '../../src/cli/quorlite.ts';
 import { NODE_LIMITS } from '../../src/config/limits.ts';
 import { SETTINGS } from '../../src/state-machine/settings.ts';
 import { ERROR_STATUS } from '../../src/wire/error.ts';
 import { VirtualCluster } from '../kit/virtual-cluster.ts';
 import { ROOT } from '../tidy/source.ts';
 import { documents } from './blocks.ts';
+import { commandReference, listCommands } from './cli-reference.ts';
 import { markdown, TABLES } from './tables.ts';
 
 const MARKED = /<!-- table: (\w+) -->\n([\s\S]*?)\n<!-- end -->/g;
@@ -18,7 +21,8 @@ const METRICS = 'docs/reference/metrics.md';
 /** Documents for users; the others name what is inside, too. */
 const FOR_USERS = documents().filter((file) => !/^docs\/(decisions|wire)\//.test(file));
 /** Words in capitals with an underscore that name no error code. */
-const OTHER_CAPITALS = /^(QUORLITE|SQLITE|CHAOS|UPDATE|CURRENT|NO_COLOR|NODE|ERR_MODULE)_?/;
+const OTHER_CAPITALS =
+  /^(QUORLITE|SQLITE|CHAOS|UPDATE|CURRENT|NO_COLOR|FORCE_COLOR|AWS|NODE|ERR_MODULE)_?/;
 
 function read(file: string): string {
   return readFileSync(join(ROOT, file), 'utf8');
@@ -56,6 +60,34 @@ describe('tables', () => {
   test('every generated table appears in a document', () => {
     expect(new Set(marked.map(([, name]) => name))).toEqual(new Set(Object.keys(TABLES)));
   });
+});
+
+describe('the command-line reference', () => {
+  const page = 'docs/reference/cli.md';
+  const generated = /(?<=<!-- commands -->\n)[\s\S]*?(?=\n<!-- end -->)/;
+
+  test('matches the command definitions', async () => {
+    const expected = await commandReference();
+    if (process.env['UPDATE_DOCS'] !== undefined) {
+      writeFileSync(
+        join(ROOT, page),
+        read(page).replace(generated, () => expected),
+      );
+    }
+    expect(generated.exec(read(page))?.[0]).toBe(expected);
+  }, 60_000);
+
+  test('lists every exit code', () => {
+    const listed = [...read(page).matchAll(/^\| (\d+) \|/gm)].map(([, code]) => Number(code));
+    expect(listed).toEqual(Object.values(ExitCode));
+  });
+
+  test('a command has the same summary in its help and in the list of commands', async () => {
+    const groups = [quorliteCommand, ...(await listCommands()).map(({ command }) => command)];
+    for (const entry of groups.flatMap(({ commands = [] }) => commands)) {
+      expect(entry.summary).toBe((await entry.load()).summary);
+    }
+  }, 60_000);
 });
 
 describe('names', () => {

@@ -1,6 +1,10 @@
 /** Generates the documentation tables between `<!-- table: NAME -->` and `<!-- end -->`. */
 
 import { ROUTES } from '../../src/api/app.ts';
+import { COMMON_FLAGS, type FlagSpecs } from '../../src/cli/command.ts';
+import { CONNECTION_FLAGS } from '../../src/cli/connection.ts';
+import { flagDescription, flagTitle } from '../../src/cli/help.ts';
+import { DOT_COMMANDS } from '../../src/cli/shell/dot-commands.ts';
 import { environmentName, flagName, KEY_TEXTS } from '../../src/config/key-texts.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from '../../src/config/keys.ts';
 import { type LimitName, NODE_LIMITS } from '../../src/config/limits.ts';
@@ -18,6 +22,10 @@ import {
   TRIGGERS_MAX,
 } from '../../wasm/limits.ts';
 
+/** Text that is already in code font, a flag, a name with an underscore or a star, or a name in camel case. */
+const FLAG_OR_IDENTIFIER =
+  /`[^`]*`|(?<![\w-])--?[a-z][a-z-]*|\b\w*_\w+(?:\.sql)?|\w+\*|\b[a-z]+[A-Z]\w+/g;
+
 /** Cells of one line. */
 export type Row = readonly string[];
 
@@ -26,10 +34,16 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   configuration: () => [
     ['Key', 'Flag', 'Environment variable', 'Value', 'Default', 'Description'],
     ...CONFIG_KEY_NAMES.map((key) => {
-      const { shape, help } = KEY_TEXTS[key];
-      const names = [key, `--${flagName(key)}`, environmentName(key), shape].map(code);
-      return [...names, defaultOf(key), help];
+      const { shape, help, flagAlias = flagName(key) } = KEY_TEXTS[key];
+      const names = [key, `--${flagAlias}`, environmentName(key), shape].map(code);
+      return [...names, defaultOf(key), withCode(help)];
     }),
+  ],
+  commonFlags: () => flagRows(COMMON_FLAGS),
+  connectionFlags: () => flagRows(CONNECTION_FLAGS),
+  dotCommands: () => [
+    ['Command', 'Description'],
+    ...Object.values(DOT_COMMANDS).map(({ usage, help }) => [code(usage), withCode(help)]),
   ],
   routes: () => [
     ['Request', 'Description'],
@@ -65,13 +79,32 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   ],
 };
 
+/** A table of flags, heading first. */
+export function flagRows(flags: FlagSpecs): Row[] {
+  const rows = Object.entries(flags).map(([name, spec]) => [
+    code(flagTitle(name, spec).trim()),
+    withCode(flagDescription(name, spec)),
+  ]);
+  return [['Flag', 'Description'], ...rows];
+}
+
+/** Help text with its flags and identifiers in code font. */
+export function withCode(help: string): string {
+  return help.replace(FLAG_OR_IDENTIFIER, (match) => (match.startsWith('`') ? match : code(match)));
+}
+
 /** The default of a key; empty if it has none or depends on other keys. */
 function defaultOf(key: ConfigKey): string {
   if (key === 'sync') return code('durable');
   if (key === 'dataDir') return code('./data/node-<id>');
+  if (key === 'checkpoint') {
+    const { bytes, ms } = resolveConfig({}).checkpoint;
+    return `${formatBytes(bytes)}, ${duration(ms)}`;
+  }
   const value = resolveConfig({})[key];
-  if (typeof value === 'boolean' || value === '') return '';
-  return typeof value === 'string' || typeof value === 'number' ? code(String(value)) : '';
+  return typeof value === 'object' || value === undefined || value === ''
+    ? ''
+    : code(String(value));
 }
 
 /** A table as Markdown. */
