@@ -3,49 +3,54 @@
  * A link may close at any time; what was in flight is then lost.
  */
 
-/** One open connection. */
+/** An ordered, message-oriented connection between two processes, such as a WebSocket. */
 export interface Link {
   /**
-   * Sends one message. Never throws; after `close` it does nothing. The bytes must not change afterwards; they may be a
-   * view of a larger buffer, which is not to be transferred.
+   * Sends one message. Never throws, and does nothing after `close`. The caller must not modify the bytes afterwards.
+   * They may be a view of a larger buffer, so an implementation must not transfer that buffer.
    */
   send(bytes: Uint8Array): void;
-  /** Bytes handed to `send` that have not left this process yet, as far as the runtime knows. */
+  /** The number of bytes passed to `send` that have not left this process yet, as far as the runtime knows. */
   readonly bufferedBytes: number;
   /**
-   * Closes after what was sent before; `reason` (at most 120 bytes) reaches the other side where the medium can carry it.
-   * The owner who closes is told nothing any more, not even `closed`.
+   * Closes the link after sending the buffered messages. `reason` (at most 120 bytes) reaches the peer if the transport
+   * supports it. The caller receives no further events, not even `closed`.
    */
   close(reason?: string): void;
   /**
-   * Closes the link as soon as more than `bytes` have come in since it was opened, even inside one unfinished message;
-   * null lifts the limit. Only where the medium can: it keeps strangers from filling the memory.
+   * Closes the link as soon as it has received more than `bytes` in total, even within an incomplete message. Null
+   * removes the limit. This bounds the memory that an unauthenticated peer can use.
    */
   limitIncoming?(bytes: number | null): void;
 }
 
-/** What the owner of a link is told. Nothing comes after `closed`. */
+/** The event handlers of a link. No event follows `closed`. */
 export interface LinkEvents {
-  /** A dialled link is open. Not called for accepted ones. */
+  /** Called when an outgoing link has opened. Not called for incoming links. */
   opened(): void;
-  /** The bytes belong to the receiver. */
+  /** Called for each incoming message. The handler owns the bytes. */
   message(bytes: Uint8Array): void;
-  /** What was buffered has left this process. Only where the medium can tell; elsewhere `bufferedBytes` is polled. */
+  /** Called when the send buffer is empty. If a transport cannot report this, `bufferedBytes` is polled instead. */
   drained?(): void;
+  /** Called when the peer has closed the link or the connection has failed. */
   closed(reason: string): void;
-  /** Somebody answered, and takes no links from here. Comes instead of `closed` to who listens. */
+  /** Called instead of `closed`, if defined, when the peer responded but refused the connection. */
   refused?(problem: LinkProblem): void;
 }
 
-/** Why a link was refused. */
+/** The reason why a peer refused a link. */
 export interface LinkProblem {
+  /** A description of the problem. */
   readonly detail: string;
-  /** What to do about it. */
+  /** How to fix the problem. */
   readonly hint?: string | undefined;
 }
 
-/** Opens links. Servers hand accepted links to the transport themselves. */
+/** Opens outgoing links. */
 export interface Dialer {
-  /** Starts connecting to the Raft endpoint below `url`; failures come as `closed`, never before this returns. */
+  /**
+   * Starts connecting to the Raft endpoint under `url`. A failure is reported through `closed`, never before this
+   * method returns.
+   */
   dial(url: string, events: LinkEvents): Link;
 }
