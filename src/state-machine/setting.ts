@@ -5,7 +5,7 @@ export interface SettingSpec {
   readonly default: number;
   readonly min: number;
   readonly max: number;
-  /** What it bounds, with its unit. */
+  /** Description for users. Stored errors must not quote it: see `stored-setting-texts.ts`. */
   readonly help: string;
   /** What clusters begin with that are founded at level 2 or above; absent: the default. */
   readonly founding?: number | undefined;

@@ -7,6 +7,7 @@ import { QuorliteError } from '../wire/error.ts';
 import { FIRST_LEVELS, type LevelChange, requireLevel } from '../wire/feature-level.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS, SETTINGS, type SettingName } from './settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from './state-module.ts';
+import { STORED_SETTING_TEXTS } from './stored-setting-texts.ts';
 
 /** Version of the encoding. */
 const SETTING_VERSION = 1;
@@ -128,7 +129,7 @@ function encodeValue(value: number): Uint8Array {
 function unknown(name: string): QuorliteError {
   return new QuorliteError('NOT_SUPPORTED', `the checkpoint has the unknown setting ${name}`, {
     outcome: 'unknown',
-    hint: 'a newer release wrote it: run that one on this node',
+    hint: 'a newer release wrote it; upgrade this node',
   });
 }
 
@@ -152,10 +153,9 @@ function checkSetting(name: string, value: number, level: number): void {
     throw new QuorliteError('BAD_REQUEST', `${name} stays as the cluster was founded with it`);
   }
   if (!Number.isInteger(value) || value < spec.min || value > spec.max) {
-    throw new QuorliteError(
-      'BAD_REQUEST',
-      `${name} must be an integer from ${spec.min} to ${spec.max} (${spec.help})`,
-    );
+    const range = `${name} must be an integer from ${spec.min} to ${spec.max}`;
+    const text = STORED_SETTING_TEXTS[name as SettingName];
+    throw new QuorliteError('BAD_REQUEST', text === undefined ? range : `${range} (${text})`);
   }
 }
 

@@ -1,22 +1,26 @@
 /**
- * Adds the broken constraint and a hint to errors that a node hands out: the log does not hold them. Loaded with the
- * first of them.
+ * Prepares an error for the caller: adds the violated constraint and a hint, which the log does not store, and replaces
+ * the stored wording. Loaded with the first error.
  */
 import type { SchemaSource } from '../../state-machine/contract.ts';
 import { Constraints } from '../../state-machine/reads/constraints.ts';
 import { withHint } from '../../state-machine/refusal-hints.ts';
+import { reword } from '../../state-machine/rewording.ts';
 import { amendError, type QuorliteError, withReading } from '../../wire/error.ts';
 import { readSqlite } from '../../wire/sqlite-reading.ts';
 
 /** What is known of the constraints of a database. */
 const known = new WeakMap<SchemaSource, Constraints>();
 
-/** The error with the number of its code, the constraint that was broken as far as the schema tells, and what to do about it. */
-export function explain(schema: SchemaSource | undefined, refused: QuorliteError): QuorliteError {
-  const error = withReading(refused, readSqlite);
-  if (schema === undefined || error.constraint === undefined) return withHint(error);
+/** Returns the error as callers see it. Constraints and hints are looked up by the stored wording, so rewording comes last. */
+export function explain(schema: SchemaSource | undefined, error: QuorliteError): QuorliteError {
+  return reword(withHint(withConstraint(schema, withReading(error, readSqlite))));
+}
+
+function withConstraint(schema: SchemaSource | undefined, error: QuorliteError): QuorliteError {
+  if (schema === undefined || error.constraint === undefined) return error;
   let constraints = known.get(schema);
   if (constraints === undefined) known.set(schema, (constraints = new Constraints(schema)));
   const constraint = constraints.of(error);
-  return withHint(constraint === error.constraint ? error : amendError(error, { constraint }));
+  return constraint === error.constraint ? error : amendError(error, { constraint });
 }
