@@ -113,17 +113,22 @@ export interface LateFile {
   load(): Promise<void>;
 }
 
-/** A compiled engine; opens any number of independent instances over page stores. */
+/**
+ * A compiled SQL engine, such as `sqljs` from `quorlite/sqljs`. Pass it as `engine` in a node's configuration.
+ * Applications do not need its members.
+ */
 export interface Engine {
+  /** Identifies the build. All nodes of a cluster must run the same one. */
   readonly id: EngineId;
+  /** The optional features that the engine supports. */
   readonly capabilities: EngineCapabilities;
-  /** Absent: reads of this engine stay on the thread of its owner. */
+  /** The data that a reader thread needs to load the engine. If absent, all reads run on the node's thread. */
   readonly parts?: EngineParts | undefined;
-  /** What of it may not be here yet; absent where all of it is loaded at once. */
+  /** The lazily loaded part of the engine. Absent if the engine is loaded in full. */
   readonly late?: LateFile | undefined;
-  /** Hashes a page as the engine does when it writes it: to check pages that come back from a disk or a peer. */
+  /** Computes the engine's page hash, used to verify pages read from disk or received from a peer. */
   readonly pageHash?: PageHasher | undefined;
-  /** Opens a fresh instance holding the one writer connection of `store`; aborts what an older writer left open. */
+  /** Opens a new instance with the single writer connection of `store`. Aborts an open transaction of the previous writer. */
   openWriter(store: PageStore, host: EngineHost, limits: EngineLimits): Writer;
   /** Opens a fresh instance for readers of `store`. */
   openReaders(store: PageStore, host: EngineHost, limits: EngineLimits): ReaderHost;

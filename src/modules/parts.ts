@@ -5,7 +5,7 @@ import { type CacheChange, cacheCall } from './cache/operations.ts';
 import { type CounterChange, writtenCall } from './counters/operations.ts';
 import { type TopicNotice, type TopicReceipt, topicCall } from './topics/operations.ts';
 
-/** What may stand there beside SQL. Each module has a field of its own, by which it is known. */
+/** A counter, cache or topic operation in the statement list of `txn`. */
 export type ModulePart = CounterChange | CacheChange | TopicNotice | TopicReceipt;
 
 /** The same as it goes to the cluster; null for what is no part of a module. Throws `BAD_REQUEST`. */

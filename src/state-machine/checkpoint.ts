@@ -229,7 +229,7 @@ export function restoreModules(
     }
     throw new QuorliteError('NOT_SUPPORTED', `the checkpoint has the unknown section ${section}`, {
       outcome: 'unknown',
-      hint: 'a newer release wrote it: run that one on this node',
+      hint: 'a newer release wrote it; upgrade this node',
     });
   }
 }

@@ -63,7 +63,7 @@ describe('hints', () => {
   );
 
   it.each([
-    ['BEGIN; DELETE FROM t; COMMIT', /^leave it out/],
+    ['BEGIN; DELETE FROM t; COMMIT', /^remove it/],
     ['PRAGMA foreign_keys = OFF; DROP TABLE t', /as one migration/],
     ['PRAGMA hard_heap_limit', /foreign_keys, .*journal_mode, /],
   ])('%s, in a batch and in a migration', (sql, hint) => {

@@ -290,6 +290,8 @@ describe('validate', () => {
     expect(() => machine.validate(Uint8Array.of(1, 0, 9))).toThrow(/malformed/);
     expect(() => machine.validate(Uint8Array.of())).toThrow(/malformed/);
     expect(() => machine.validate(Uint8Array.of(1, 0, 1, 0xff, 0))).toThrow(/UTF-8/);
-    expect(() => machine.validate(new Uint8Array(17 * 1024 * 1024))).toThrow(/an entry holds/);
+    expect(() => machine.validate(new Uint8Array(17 * 1024 * 1024))).toThrow(
+      /a log entry can hold/,
+    );
   });
 });

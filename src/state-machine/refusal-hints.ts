@@ -19,47 +19,47 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'SQL_ERROR',
     /^too many terms in compound SELECT/,
-    `at most ${COMPOUND_TERMS_MAX} SELECTs are joined by UNION and its like; write rows as VALUES (…), (…), which may be as many as you like`,
+    `UNION, EXCEPT and INTERSECT can combine at most ${COMPOUND_TERMS_MAX} SELECTs; write rows as VALUES (…), (…), which has no such limit`,
   ],
   [
     'SQL_ERROR',
     /^Expression tree is too large/,
-    `an expression nests at most ${EXPRESSION_DEPTH_MAX} deep: compare with many values by IN (…), and put parentheses around the halves of long chains of AND, OR or ||`,
+    `the maximum expression depth is ${EXPRESSION_DEPTH_MAX}; use IN (…) to compare with many values, and group long chains of AND, OR or || with parentheses`,
   ],
   [
     'SQL_ERROR',
     /^near "(ORDER|LIMIT)": syntax error$/i,
-    'DELETE and UPDATE choose their rows with WHERE id IN (SELECT id FROM … ORDER BY … LIMIT 1); in a SELECT ORDER BY comes before LIMIT; a name that is a keyword stands in double quotes',
+    'in DELETE and UPDATE, use WHERE id IN (SELECT id FROM … ORDER BY … LIMIT 1); in SELECT, put ORDER BY before LIMIT; put double quotes around a name that is a keyword',
   ],
   [
     'SQL_ERROR',
     /^(too many SQL variables|variable number must be between)/,
-    `a statement has at most 32,766 parameters, of which ${NAMED_PARAMETERS_MAX} have names: send the values as one JSON text and read them with json_each(?), or run the statement once per row: txn([{ sql, many }])`,
+    `a statement can have at most 32,766 parameters, or ${NAMED_PARAMETERS_MAX} named ones; send the values as one JSON string and read them with json_each(?), or run the statement once per row: txn([{ sql, many }])`,
   ],
   [
     'SQL_ERROR',
     /^too many columns/,
-    `a table, a result and a GROUP BY have at most ${COLUMNS_MAX} columns`,
+    `a table, a result or a GROUP BY can have at most ${COLUMNS_MAX} columns`,
   ],
   [
     'SQL_ERROR',
     /^no such module: (fts5|rtree)/,
-    "full text search and R-Tree need the engine 'sqlite'",
+    "full-text search and R-Tree require the engine 'sqlite'",
   ],
   [
     'SQL_NOT_ALLOWED',
     /^(migration .* failed: )?(BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE) is not allowed/,
-    'leave it out of a batch or a migration, which are transactions already; statements known beforehand go into txn([…]) (POST /v1/txn), reads that decide about writes into transaction(async (tx) => …) or begin() (POST /v1/transactions), which has savepoints, changes of the schema into migrate',
+    'remove it from a batch or a migration, which is already a transaction; use txn([…]) (POST /v1/txn) for statements known in advance, transaction(async (tx) => …) or begin() (POST /v1/transactions) when writes depend on reads, begin() for savepoints, and migrate for schema changes',
   ],
   [
     'SQL_NOT_ALLOWED',
     /PRAGMA (defer_)?foreign_keys is not allowed: /,
-    'foreign keys are enforced; to rebuild a table send the statements as one migration (migrate, POST /v1/migrate) with PRAGMA foreign_keys = OFF among them',
+    'foreign keys are enforced; to rebuild a table, send the statements as one migration (migrate, POST /v1/migrate) that includes PRAGMA foreign_keys = OFF',
   ],
   [
     'SQL_NOT_ALLOWED',
     /PRAGMA \S+ is not allowed: Quorlite makes/,
-    `answered as SQLite does, as statements but not as tables (pragma_…), and in writes once all nodes run Quorlite 0.2, are also ${ANSWERED}; reads have module_list, too`,
+    `these PRAGMAs are also accepted, as statements but not as pragma_… tables (in writes, only once all nodes run Quorlite 0.2): ${ANSWERED}; reads also accept module_list`,
   ],
   [
     'BAD_REQUEST',
@@ -74,7 +74,7 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   [
     'RESULT_TOO_LARGE',
     /^the statement is too large/,
-    'send a long list as one JSON text and read it with json_each(?): WHERE id IN (SELECT value FROM json_each(?))',
+    'send a long list as one JSON string and read it with json_each(?): WHERE id IN (SELECT value FROM json_each(?))',
   ],
   [
     'RESULT_TOO_LARGE',
@@ -83,12 +83,12 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
   ],
   ['OVERLOADED', /idempotency keys are in use/, 'raise the cluster setting keys'],
   ['OVERLOADED', /^this token has used/, 'raise the cluster setting keysPerToken'],
-  ['IDEMPOTENCY_MISMATCH', /./, 'take a new key for each request that is not a retry'],
-  ['CONFLICT', /^table /, 'read again and send the write anew; transaction does so by itself'],
+  ['IDEMPOTENCY_MISMATCH', /./, 'use a new key for each request that is not a retry'],
+  ['CONFLICT', /^table /, 'read again and retry the write; transaction() does this automatically'],
   [
     'RESULT_NOT_KEPT',
     /too big to be kept/,
-    'read what the write did; the cluster settings keptResultBytes and keptBytes bound what is kept',
+    'query the data to see the effect of the write; the cluster settings keptResultBytes and keptBytes limit the results stored for retries',
   ],
 ];
 

@@ -53,7 +53,7 @@ export function openStateMachine(options: StateMachineOptions): StateMachine {
   if (checkpoint !== null && checkpoint.meta.engine !== own) {
     throw new QuorliteError(
       'ENGINE_MISMATCH',
-      `the checkpoint was written by ${checkpoint.meta.engine}, this is ${own}`,
+      `the checkpoint was written by ${checkpoint.meta.engine}, but this node runs ${own}`,
     );
   }
   const store = openPageStore(options);

@@ -24,7 +24,7 @@ export function validateOperation(
   if (body.length > settings.entryBytes) {
     throw new QuorliteError(
       'ENTRY_TOO_LARGE',
-      `the operation has ${body.length} bytes, an entry holds ${settings.entryBytes}`,
+      `the operation has ${body.length} bytes, but a log entry can hold at most ${settings.entryBytes}`,
       { hint: 'send it in smaller pieces, or raise the cluster setting entryBytes' },
     );
   }
@@ -48,7 +48,7 @@ function refuseLoosened(operation: DecodedOperation): void {
   if (pragma === null) return;
   throw new QuorliteError(
     'SQL_NOT_ALLOWED',
-    `PRAGMA ${pragma.name} is not allowed: in a batch it holds once all nodes run Quorlite 0.2`,
+    `PRAGMA ${pragma.name} is not allowed: in a batch it requires Quorlite 0.2 on all nodes`,
     { sqliteCode: 'SQLITE_AUTH' },
   );
 }

@@ -13,17 +13,18 @@ export const CONSTRAINT_KINDS = [
   'primaryKey',
   'datatype',
 ] as const;
-/** One of them. */
+/** The kind of a violated constraint. `datatype` is the column type of a STRICT table. */
 export type ConstraintKind = (typeof CONSTRAINT_KINDS)[number];
 
-/** A broken constraint. */
+/** The constraint that a statement violated, as reported in `QuorliteError.constraint`. */
 export interface Constraint {
+  /** The kind of constraint. */
   readonly kind: ConstraintKind;
-  /** Unknown for checks and foreign keys. */
+  /** The table. Absent for CHECK constraints and foreign keys. */
   readonly table?: string | undefined;
-  /** In the order of the key; `rowid` for that of a table without a key of its own. */
+  /** The columns, in key order. `rowid` for a table without a declared primary key. */
   readonly columns?: readonly string[] | undefined;
-  /** Of a unique index over expressions, which has no columns; of a CHECK, or its text when it has none. */
+  /** The name of a unique expression index or of a CHECK constraint. For an unnamed CHECK, its expression. */
   readonly name?: string | undefined;
 }
 

@@ -78,7 +78,7 @@ export class TextDecoding {
       throw this.#refusal(bytes, firstWrong(bytes, encoding), `is not ${encoding.name}`);
     }
     if (text.includes('\0')) {
-      const why = 'is zero: this is no text, or UTF-16 without a byte-order mark';
+      const why = 'is zero: the file is binary, or UTF-16 without a byte-order mark';
       throw this.#refusal(bytes, firstZero(bytes, encoding), why);
     }
     this.#bytes += bytes.length;

@@ -108,11 +108,11 @@ export function makeEntry(
  * checksum are wrong, `NOT_SUPPORTED` for what a newer release wrote.
  */
 export function readEntry(bytes: Uint8Array, at: number = 0): Entry {
-  if (bytes.length - at < ENTRY_HEADER_BYTES) throw corrupt('a record is cut off');
+  if (bytes.length - at < ENTRY_HEADER_BYTES) throw corrupt('a record is truncated');
   const view = new DataView(bytes.buffer, bytes.byteOffset + at, ENTRY_HEADER_BYTES);
   const length = view.getUint32(0, true);
   if (length < ENTRY_HEADER_BYTES || length > bytes.length - at) {
-    throw corrupt(`a record claims ${length} bytes, ${bytes.length - at} are there`);
+    throw corrupt(`a record claims ${length} bytes, but only ${bytes.length - at} remain`);
   }
   const version = view.getUint16(26, true);
   const record = bytes.subarray(at, at + length);
@@ -122,7 +122,7 @@ export function readEntry(bytes: Uint8Array, at: number = 0): Entry {
   if (kind > EntryKind.level) {
     throw new QuorliteError('NOT_SUPPORTED', `the log has an entry of the unknown kind ${kind}`, {
       outcome: 'unknown',
-      hint: 'a newer release wrote it: run that one on this node',
+      hint: 'a newer release wrote it; upgrade this node',
     });
   }
   return { term: getU53(view, 8), index: getU53(view, 16), kind: kind as EntryKind, bytes: record };

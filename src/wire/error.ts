@@ -5,7 +5,10 @@
  */
 import type { Constraint } from './constraint.ts';
 
-/** What is known about the write that failed. Never a guess. */
+/**
+ * Whether a failed write took effect. `not-applied`: it did not and never will. `applied`: it took effect, in full or in
+ * part. `unknown`: it may have taken effect, or still may.
+ */
 export type Outcome = 'not-applied' | 'applied' | 'unknown';
 
 /** HTTP status of every error code. */
@@ -55,7 +58,7 @@ export const ERROR_STATUS = {
   TRANSACTION_ENDED: 409,
 } as const;
 
-/** A stable error code. */
+/** A stable error code. `docs/reference/errors.md` describes the cause and remedy of each. */
 export type ErrorCode = keyof typeof ERROR_STATUS;
 
 /** All codes in a fixed order: the position is the code's number on the wire, so append only. */
@@ -80,14 +83,17 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'TRANSACTION_ENDED',
 ]);
 
-/** The details an error may carry beside code and message. */
+/** Optional fields of a `QuorliteError`. Each sets the property of the same name. */
 export interface ErrorDetails {
+  /** Whether the write took effect. Default: `not-applied`. */
   readonly outcome?: Outcome | undefined;
+  /** Whether the same call may succeed later. The default depends on the code. */
   readonly retryable?: boolean | undefined;
   /** SQLite's symbolic result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
   readonly sqliteCode?: string | undefined;
-  /** The number of `sqliteCode`, and the broken constraint: `withReading` fills them in. */
+  /** The numeric value of `sqliteCode`. */
   readonly sqliteErrno?: number | undefined;
+  /** The violated constraint. */
   readonly constraint?: Constraint | undefined;
   /** Position of the failing statement in a transaction or batch, from 0. */
   readonly statement?: number | undefined;
@@ -95,8 +101,9 @@ export interface ErrorDetails {
   readonly offset?: number | undefined;
   /** URL or number of the leader, when known. */
   readonly leader?: string | undefined;
-  /** What to do about it, when the message alone does not say. */
+  /** A suggested remedy. */
   readonly hint?: string | undefined;
+  /** The underlying error. */
   readonly cause?: unknown;
 }
 
@@ -112,27 +119,43 @@ const OPTIONAL = [
 ] as const;
 
 /**
- * The one error class of the public surface.
+ * The error that Quorlite's clients and nodes throw. Branch on `code` and the other fields; the wording of `message` and
+ * `hint` can change between releases.
  *
  * @example
- * throw new QuorliteError('BAD_REQUEST', 'params must be an array or an object', { outcome: 'not-applied' });
+ * try {
+ *   await db.execute('INSERT INTO users (name) VALUES (?)', ['ada']);
+ * } catch (error) {
+ *   if (!(error instanceof QuorliteError) || error.constraint?.kind !== 'unique') throw error;
+ *   console.log('this name is taken');
+ * }
  */
 export class QuorliteError extends Error {
+  /** Always `QuorliteError`. */
   override readonly name = 'QuorliteError';
+  /** The stable error code. */
   readonly code: ErrorCode;
+  /** Whether the failed write took effect. Check it before you repeat a write. */
   readonly outcome: Outcome;
+  /** Whether the same call may succeed later. Repeating a write is safe only if `outcome` is `not-applied`. */
   readonly retryable: boolean;
   // Declared, not defined: an error that is printed shows what it has.
+  /** SQLite's symbolic result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
   declare readonly sqliteCode: string | undefined;
   /** SQLite's extended result code, such as 2067. */
   declare readonly sqliteErrno: number | undefined;
-  /** The constraint that was broken. */
+  /** The violated constraint, for `SQL_CONSTRAINT`. */
   declare readonly constraint: Constraint | undefined;
+  /** Zero-based position of the failing statement in a transaction, batch or migration. */
   declare readonly statement: number | undefined;
+  /** Offset of the offending token in the SQL, in UTF-16 code units. */
   declare readonly offset: number | undefined;
+  /** URL or node id of the leader, if known. */
   declare readonly leader: string | undefined;
+  /** A suggested remedy. */
   declare readonly hint: string | undefined;
 
+  /** Creates an error with a code, a message and optional details. */
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
@@ -143,12 +166,12 @@ export class QuorliteError extends Error {
     }
   }
 
-  /** HTTP status of this error. */
+  /** The HTTP status for `code`. */
   get status(): number {
     return ERROR_STATUS[this.code];
   }
 
-  /** With the message, which JSON leaves out of errors. */
+  /** Returns all fields including `message`, which `JSON.stringify` omits for ordinary errors. */
   toJSON(): object {
     return { ...this, message: this.message };
   }
@@ -198,7 +221,7 @@ export function asQuorliteError(error: unknown, outcome: Outcome = 'unknown'): Q
   if (NOT_FOUND.has((error as { code?: unknown } | null)?.code) || NOT_LOADED.test(message)) {
     return new QuorliteError('NOT_READY', `a file of this release cannot be loaded: ${message}`, {
       outcome,
-      hint: 'after an upgrade in place start the process again, or load the page again',
+      hint: 'after an in-place upgrade, restart the process or reload the web page',
       cause: error,
     });
   }

@@ -1,15 +1,15 @@
 /** What `expect` of a statement in a transaction may ask for (rows, changed rows), and its bytes. */
 import { flagged, type Layout, UINT } from './layout.ts';
 
-/** What a statement of a transaction must do, or the transaction rolls back with `EXPECTATION_FAILED`. */
+/** Conditions on the result of a statement in a transaction. If one fails, the transaction rolls back with `EXPECTATION_FAILED`. */
 export interface Expectation {
   /** Exact number of rows returned. */
   readonly rows?: number | undefined;
   /** Exact number of rows changed. */
   readonly rowsAffected?: number | undefined;
-  /** At least so many rows returned. */
+  /** Minimum number of rows returned. */
   readonly minRows?: number | undefined;
-  /** At least so many rows changed. */
+  /** Minimum number of rows changed. */
   readonly minRowsAffected?: number | undefined;
 }
 

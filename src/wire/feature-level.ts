@@ -60,7 +60,7 @@ export function requireLevel(level: number, what: string): void {
   if (level >= oldest && level <= newest) return;
   throw new QuorliteError(
     'NOT_SUPPORTED',
-    `${what} has feature level ${level}, this release applies ${oldest} to ${newest}`,
+    `${what} has feature level ${level}, but this release supports ${oldest} to ${newest}`,
     { outcome: 'unknown', hint: `run ${releaseOf(level)} on this node` },
   );
 }

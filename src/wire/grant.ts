@@ -4,7 +4,7 @@ import type { Role } from './module-operation.ts';
 import { didYouMean } from './nearest.ts';
 import { folded } from './sql-names.ts';
 
-/** Every right includes `read`, and `admin` includes all. `observe` lets an observer copy the database. */
+/** A right of a token. Every right includes `read`, and `admin` includes all rights. `observe` lets an observer replicate the database. */
 export type Right = Role | 'observe';
 
 /** All of them. */
@@ -12,12 +12,12 @@ export const RIGHTS: readonly Right[] = ['read', 'write', 'observe', 'admin'];
 
 /** The lists that narrow a token, with what each means. */
 export const SCOPES = {
-  tables: 'tables that it may use',
-  readTables: 'tables that it may only read',
-  caches: 'caches that it may use',
-  topics: 'topics that it may use',
-  counters: 'counters that it may use',
-  locks: 'locks that it may use',
+  tables: 'Tables that the token can use',
+  readTables: 'Tables that the token can only read',
+  caches: 'Caches that the token can use',
+  topics: 'Topics that the token can use',
+  counters: 'Counters that the token can use',
+  locks: 'Locks that the token can use',
 } as const;
 
 /** The limits of a token. Each node counts for itself. */
@@ -38,12 +38,18 @@ export const TOKEN_LIMITS = [
 /** A list that narrows. */
 export type ScopeName = keyof typeof SCOPES;
 
-/** Limits by their names. */
+/** Rate limits and quotas of a token, by name. Each is a positive integer, and each node enforces it separately. */
 export type TokenLimits = { readonly [name in (typeof TOKEN_LIMITS)[number]]?: number | undefined };
 
-/** With any list, a token gets nothing but what its lists name. A name that ends in `*` stands for all that begin so. */
+/**
+ * The permissions of a token: its rights, scopes and limits. The scopes are the lists `tables`, `readTables`, `caches`,
+ * `topics`, `counters` and `locks`. A token with any scope can access only what its scopes name. A name that ends in `*`
+ * matches every name with that prefix.
+ */
 export interface Grant extends Readonly<Partial<Record<ScopeName, readonly string[] | undefined>>> {
+  /** One or more rights. */
   readonly rights: readonly Right[];
+  /** Rate limits and quotas. */
   readonly limits?: TokenLimits | undefined;
 }
 

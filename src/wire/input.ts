@@ -1,7 +1,7 @@
 /** Which JavaScript objects count as bytes when they are passed as values, and what the refusal of others says. */
 import { amendError, type ErrorDetails, QuorliteError } from './error.ts';
 
-/** An object with a field for each named parameter; an `interface` is one, too. What else is an object is none. */
+/** A plain object or interface with one property per named parameter. Excludes arrays, dates, maps, promises and functions. */
 export type NamedInput = object & {
   readonly [Symbol.iterator]?: never;
   readonly [Symbol.toPrimitive]?: never;
@@ -23,7 +23,7 @@ export function bytesOf(value: unknown): Uint8Array | null {
 
 /** The refusal of what SQL has no value for: `BAD_REQUEST`. */
 export function noValue(value: unknown): QuorliteError {
-  const message = `${kindOf(value)} is no value: pass null, a number, a bigint, text, a boolean, a Date or bytes`;
+  const message = `${kindOf(value)} is not a valid SQL value: pass null, a number, a bigint, a string, a boolean, a Date or bytes`;
   return new QuorliteError('BAD_REQUEST', message, { hint: hintFor(value) });
 }
 
@@ -36,10 +36,10 @@ function kindOf(value: unknown): string {
 }
 
 function hintFor(value: unknown): string | undefined {
-  if (value === undefined) return 'write null, or value ?? null, for NULL';
-  if (Array.isArray(value)) return 'a list takes one ? for each element, which sql.join writes';
+  if (value === undefined) return 'pass null, or value ?? null, for NULL';
+  if (Array.isArray(value)) return 'a list needs one ? per element; use sql.join';
   if (value instanceof Promise) return 'await it';
-  return typeof value === 'object' ? 'JSON.stringify makes text of it' : undefined;
+  return typeof value === 'object' ? 'convert it to a string with JSON.stringify' : undefined;
 }
 
 /** `error`, told of the parameter at a position from 1, or with a name. */

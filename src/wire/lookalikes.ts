@@ -26,7 +26,7 @@ const PLAIN: { readonly [char: string]: string } = {
  * What to do about the first such character of a text that was not understood; undefined when it has none.
  *
  * @example
- * lookalikeIn('“a”'); // 'U+201C (“) stands where " is meant'
+ * lookalikeIn('“a”'); // 'replace U+201C (“) with "'
  */
 export function lookalikeIn(text: string): string | undefined {
   for (const char of text) {
@@ -36,8 +36,8 @@ export function lookalikeIn(text: string): string | undefined {
     const plain = PLAIN[char] ?? wide;
     if (plain === undefined) continue;
     const name = `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
-    const shown = plain === 'nothing' || plain === 'a plain space' ? name : `${name} (${char})`;
-    return `${shown} stands where ${plain} is meant`;
+    if (plain === 'nothing') return `remove the invisible character ${name}`;
+    return `replace ${plain === 'a plain space' ? name : `${name} (${char})`} with ${plain}`;
   }
   return undefined;
 }

@@ -20,13 +20,13 @@ export interface ModuleOperation {
   readonly listens?: true;
 }
 
-/** Which names or keys are listed. They come in the order of their UTF-16 units. */
+/** Filter and pagination for a list of names or keys. Lists are sorted by UTF-16 code units. */
 export interface ListOptions {
-  /** How they begin. */
+  /** Returns only names that start with this prefix. */
   readonly prefix?: string | undefined;
-  /** Those behind this one: the last one of the list before. */
+  /** Returns only names after this one. Pass the last name of the previous result page. */
   readonly after?: string | undefined;
-  /** Up to 1,000; 100 unless given. */
+  /** Maximum number of results, up to 1,000. Default: 100. */
   readonly limit?: number | undefined;
 }
 

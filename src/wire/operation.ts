@@ -43,10 +43,13 @@ export function isStep(code: number | undefined): boolean {
 
 /** One statement with its parameters. */
 export interface Statement {
+  /** One SQL statement. */
   readonly sql: string;
+  /** Its parameters. A value can be a `ref()` to the result of an earlier statement. */
   readonly params?: Params<SqlInput | Ref> | undefined;
-  /** Runs the statement once per parameter list. */
+  /** Runs the statement once per parameter list. Cannot be combined with `params`. */
   readonly many?: readonly Params<SqlInput | Ref>[] | undefined;
+  /** Conditions on the result. If one fails, the transaction rolls back with `EXPECTATION_FAILED`. */
   readonly expect?: Expectation | undefined;
 }
 
@@ -55,16 +58,21 @@ export interface CallStatement extends Statement {
   readonly call: true;
 }
 
-/** Makes a transaction fail with `CONFLICT` when one of `tables` changed after `index`. */
+/** An optimistic concurrency check: the transaction fails with `CONFLICT` if one of `tables` changed after `index`. */
 export interface Guard {
+  /** The log index at which the caller read the tables. */
   readonly index: number;
+  /** Names of the tables or views that must be unchanged. */
   readonly tables: readonly string[];
 }
 
-/** A migration: `id` orders and identifies it, `name` is for people, `sql` is hashed. */
+/** A schema migration. Each one is applied once, as one transaction. */
 export interface Migration {
+  /** Unique number. Migrations are applied in ascending order of `id`. */
   readonly id: number;
+  /** Descriptive name, shown in results and errors. */
   readonly name: string;
+  /** The SQL script. Changing its statements after it was applied causes `MIGRATION_MISMATCH`. */
   readonly sql: string;
 }
 

@@ -8,8 +8,9 @@ import { readCell, writeCell } from './whole-reals.ts';
 
 /** A column of a result. */
 export interface Column {
+  /** The column name, or its `AS` alias. */
   readonly name: string;
-  /** As declared in the schema; null for expressions. */
+  /** The type declared in the schema, or `null` for an expression. */
   readonly decltype: string | null;
 }
 

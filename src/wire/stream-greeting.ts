@@ -13,7 +13,7 @@ import {
 
 /** The opposite of `writeHello`; what newer versions append is ignored. */
 export function readHello(input: ByteReader, end: number): StreamHello {
-  if (input.u32() !== MAGIC) throw malformed('this is no Quorlite client');
+  if (input.u32() !== MAGIC) throw malformed('the peer is not a Quorlite client');
   const hello = {
     oldest: input.uint(),
     newest: input.uint(),

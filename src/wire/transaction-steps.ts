@@ -145,7 +145,7 @@ export function stepAnswer(parts: readonly (StatementResult | StatementFailure)[
 /** The error of a step whose transaction was rolled back. */
 export function transactionEnded(
   why: string,
-  hint: string = 'run it again from its beginning',
+  hint: string = 'retry the whole transaction',
 ): QuorliteError {
   return new QuorliteError('TRANSACTION_ENDED', `the transaction has ended: ${why}`, { hint });
 }

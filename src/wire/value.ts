@@ -5,36 +5,38 @@ import { type ByteReader, type ByteWriter, malformed, refuseHalfPairs, repeated 
 import { badRequest, type QuorliteError } from './error.ts';
 import { bytesOf, type NamedInput, noValue, ofParameter } from './input.ts';
 
-/** A value as SQL has it: integers are `number` when safe, else `bigint`; other numbers are REAL. */
+/** A value in a result. An INTEGER is a `number` if it is a safe integer, and a `bigint` otherwise. A BLOB is a `Uint8Array`. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
 
-/** A number that binds as REAL also when it is whole: `5` alone is an INTEGER. */
+/** A parameter that binds as REAL even if it has no fraction. A plain `5` binds as INTEGER. Create one with `real()`. */
 export interface Real {
+  /** The number. */
   readonly $real: number;
 }
 
 /**
- * What callers may pass: booleans bind as 0 and 1, dates as ISO 8601 text with milliseconds; an ArrayBuffer and all
- * views of one are bytes.
+ * A value that can be passed as a parameter. Booleans bind as 0 and 1. An `ArrayBuffer` or a view of one binds as a BLOB.
+ * A `Date` binds as text in UTC, such as `2026-01-02 03:04:05.678`, or in ISO 8601 if the cluster setting `dateForm` is 0.
  */
 export type SqlInput = SqlValue | boolean | Date | Real | ArrayBuffer | ArrayBufferView;
 
 /** What is bound to a parameter of a read. */
 export type BoundValue = SqlValue | Real;
 
-/** A value from an earlier statement of the same transaction. */
+/** A reference to a value returned by an earlier statement of the same transaction. Create one with `ref()`. */
 export interface Ref {
+  /** The location of the value. */
   readonly $ref: {
-    /** Position of the earlier statement, from 0. */
+    /** Zero-based position of the earlier statement. */
     readonly statement: number;
-    /** Name or position of its column. */
+    /** Name or zero-based position of the column. */
     readonly column: string | number;
-    /** Row of its result, 0 unless said. */
+    /** Zero-based row of the result. Default: 0. */
     readonly row?: number | undefined;
   };
 }
 
-/** Parameters of a statement: positional, or named with or without the prefix `:`, `@`, `$`. */
+/** Parameters of a statement: an array for positional ones, or an object for named ones. The prefix `:`, `@` or `$` is optional. */
 export type Params<V = SqlInput> = readonly V[] | { readonly [name: string]: V } | NamedInput;
 
 // Tags of encoded values. Append only.
@@ -97,7 +99,7 @@ function writeReal(out: ByteWriter, value: number): void {
 }
 
 function notANumber(): QuorliteError {
-  return badRequest('NaN has no place in SQL; pass null');
+  return badRequest('NaN is not a valid SQL value; pass null');
 }
 
 function isReal(value: unknown): value is Real {
@@ -237,7 +239,7 @@ function writeNamed(out: ByteWriter, params: { readonly [name: string]: SqlInput
 
 function namedParams<V>(params: Params<V>): { readonly [name: string]: V } {
   if (typeof params === 'object' && params !== null) return params as { [name: string]: V };
-  throw badRequest('params must be an array or an object: [value] for a single one');
+  throw badRequest('params must be an array or an object; pass a single parameter as [value]');
 }
 
 /** Reads parameters into JavaScript values; refs included. */

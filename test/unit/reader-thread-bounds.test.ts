@@ -58,7 +58,7 @@ test('a thread that crashes fails its read only, which may be sent again', async
   threads.running[0]!.crash();
   expect(await lost).toMatchObject({
     code: 'SNAPSHOT_TOO_OLD',
-    message: 'the thread of this read ended: start it again',
+    message: 'the thread running this read exited; retry the read',
     retryable: true,
     outcome: 'not-applied',
   });

@@ -17,9 +17,9 @@ export async function fetchModule(
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new QuorliteError(
       'NOT_READY',
-      `a file of the SQL engine has not come: ${url} (${reason})`,
+      `a file of the SQL engine could not be loaded: ${url} (${reason})`,
       {
-        hint: 'try again when the server is reached, and has this file',
+        hint: 'check that the server is reachable and serves this file, then retry',
         cause,
       },
     );
@@ -27,7 +27,7 @@ export async function fetchModule(
 }
 
 function answered(status: number): Error {
-  return new Error(`the server answered ${status}`);
+  return new Error(`the server returned ${status}`);
 }
 
 /** Workers may wait for a file without a promise; pages may not. */

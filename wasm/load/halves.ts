@@ -90,8 +90,8 @@ export class ColdHalf implements ColdFile {
     void this.load();
     throw new QuorliteError(
       'NOT_READY',
-      `a file of the SQL engine has not come, and this needs it: ${this.url} (${this.#problem ?? 'it is on its way'})`,
-      { hint: 'the node goes on asking for the file; ordinary SQL works without it' },
+      `this needs a file of the SQL engine that is not loaded yet: ${this.url} (${this.#problem ?? 'still loading'})`,
+      { hint: 'the node keeps trying to load the file; common SQL works without it' },
     );
   }
 
@@ -142,7 +142,7 @@ export class ColdHalf implements ColdFile {
   /** Throws when it is a half of something else. */
   #take(module: WebAssembly.Module): void {
     if (this.#hot !== null && !areHalves(this.#hot, module)) {
-      throw new Error('it is of another release: load the page again');
+      throw new Error('it belongs to a different release; reload the web page');
     }
     this.#module = module;
     this.#endPause();

@@ -35,8 +35,8 @@ export abstract class SlotTable {
   allocate(_page: PageNumber): number {
     if (this.used >= this.#maxSlots) {
       throw new PageStoreFull(
-        `the page store is full: its limit is ${this.#maxBytes} bytes of pages, versions that open readers and ` +
-          'checkpoints still need included; raise it, or let pages that memory has no room for go to disk',
+        `the page store is full: its limit is ${this.#maxBytes} bytes, including old page versions that readers ` +
+          'and checkpoints still need; raise limits.maxPageBytes, or set limits.pageCacheBytes to keep pages on disk',
       );
     }
     this.used++;

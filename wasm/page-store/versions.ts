@@ -262,7 +262,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     this.#pendingPages = pageCount;
     this.commit();
     if (hash !== undefined && hash !== this.hash()) {
-      throw corrupt(`the pages hash to ${this.hash()}, their source says ${hash}`);
+      throw corrupt(`the pages hash to ${this.hash()}, but their source recorded ${hash}`);
     }
   }
 

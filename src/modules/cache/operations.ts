@@ -41,29 +41,32 @@ export function isVolatile(name: string): boolean {
   return name.startsWith('volatile.cache.');
 }
 
-/** What must be there for a change to happen: nothing, something, or a version; 0 is nothing, too. */
+/** A precondition for a cache write: the key is absent, is present, or has the given version. Version 0 means absent. */
 export type CacheCondition = 'absent' | 'present' | { readonly version: number };
 
 /**
- * A change of a cache as it is written down: by one of `set`, `delete` and `clear`. It may stand among the statements of a
- * transaction, which takes effect as a whole or not at all.
+ * A cache operation in the statement list of `txn`. It commits or rolls back with the transaction. Specify exactly one of
+ * `set`, `delete` and `clear`.
  *
  * @example
  * await db.txn([{ sql: 'DELETE FROM users WHERE id = 7' }, { cache: 'users', key: '7', delete: true }]);
  */
 export interface CacheChange {
-  /** Its name. */
+  /** The cache name. */
   readonly cache: string;
+  /** The key. Required for `set` and `delete`. */
   readonly key?: string | undefined;
-  /** A `Uint8Array`, or anything that JSON can hold. */
+  /** The value to store: a `Uint8Array` or a JSON-serializable value. */
   readonly set?: unknown;
+  /** Removes the entry. */
   readonly delete?: boolean | undefined;
   /** Removes all entries. */
   readonly clear?: boolean | undefined;
-  /** How long the entry lives from now on. */
+  /** TTL of the entry in milliseconds. Default: no expiry. */
   readonly ttlMs?: number | undefined;
-  /** An entry that is there keeps its end; `ttlMs` is for one that begins. */
+  /** Keeps the expiry time of an existing entry. `ttlMs` then applies only to a new entry. */
   readonly keepTtl?: boolean | undefined;
+  /** A precondition. If it fails, the transaction rolls back with `VERSION_MISMATCH`. */
   readonly onlyIf?: CacheCondition | undefined;
 }
 
@@ -81,17 +84,17 @@ export function cacheCall(change: CacheChange, previous: boolean = false): Modul
     volatile,
     ...rest
   } = change as CacheChange & { readonly volatile?: boolean };
-  for (const name in rest) throw badRequest(`a cache has no field ${name}`);
+  for (const name in rest) throw badRequest(`a cache operation has no field ${name}`);
   const sets = Object.hasOwn(change, 'set');
   if (Number(sets) + Number(remove ?? false) + Number(clear ?? false) !== 1) {
-    throw badRequest('a cache takes one of set, delete and clear');
+    throw badRequest('a cache operation needs exactly one of set, delete and clear');
   }
   if (sets) {
-    const value = writeContent(set, 'a cache holds bytes and JSON');
+    const value = writeContent(set, 'a cache value must be bytes or JSON');
     const params = [cache, key, value, ttlMs, conditionOf(onlyIf), keepTtl, previous];
     return { operation: ofKind(SET, volatile), params };
   }
-  if (ttlMs !== null || keepTtl) throw badRequest('ttlMs and keepTtl go with set');
+  if (ttlMs !== null || keepTtl) throw badRequest('ttlMs and keepTtl are only valid with set');
   const operation = ofKind(remove ? DELETE : CLEAR, volatile);
   if (remove) return { operation, params: [cache, key, conditionOf(onlyIf), previous] };
   if (key !== null || onlyIf !== undefined) throw badRequest('clear takes no key and no onlyIf');

@@ -24,27 +24,30 @@ export const LIST: ModuleOperation = { code: 36, name: 'counters.list', since: 2
 /** All of them. */
 export const COUNTER_OPERATIONS: readonly ModuleOperation[] = [ADD, SET, DELETE, GET, LIST];
 
-/** An integer of 64 bits; beyond ±(2^53 − 1) a bigint. */
+/** A 64-bit integer: a `number`, or a `bigint` beyond ±(2^53 − 1). */
 export type Integer = number | bigint;
 
 /**
- * A change of a counter as it is written down: by one of `add`, `set` and `delete`. It may stand among the statements of a
- * transaction, which takes effect as a whole or not at all.
+ * A counter operation in the statement list of `txn`. It commits or rolls back with the transaction. Specify exactly one
+ * of `add`, `set` and `delete`.
  *
  * @example
  * await db.txn([{ sql: 'INSERT INTO orders (item) VALUES (7)' }, { counter: 'stock:7', add: -1, min: 0 }]);
  */
 export interface CounterChange {
-  /** Its name. */
+  /** The counter name. */
   readonly counter: string;
+  /** The amount to add. Can be negative. */
   readonly add?: Integer | undefined;
+  /** The new value. Also replaces the previous TTL. */
   readonly set?: Integer | undefined;
+  /** Removes the counter. */
   readonly delete?: boolean | undefined;
-  /** How long a counter lives that begins with this; adding to one that is there does not prolong its life. */
+  /** TTL in milliseconds. With `add`, it applies only if the counter is new. */
   readonly ttlMs?: number | undefined;
-  /** Nothing is added when the counter would be below this. */
+  /** Lower bound for `add`. If the sum is below it, the transaction rolls back with `EXPECTATION_FAILED`. */
   readonly min?: Integer | undefined;
-  /** Nothing is added when the counter would be above this. */
+  /** Upper bound for `add`. If the sum is above it, the transaction rolls back with `EXPECTATION_FAILED`. */
   readonly max?: Integer | undefined;
 }
 
@@ -53,7 +56,7 @@ const FIELDS: readonly string[] = ['counter', 'add', 'set', 'delete', 'ttlMs', '
 /** The operation that a change stands for which somebody wrote down. Throws `BAD_REQUEST`, also for a misspelt field. */
 export function writtenCall(change: CounterChange): ModuleCall {
   for (const name in change) {
-    if (!FIELDS.includes(name)) throw badRequest(`a counter has no field ${name}`);
+    if (!FIELDS.includes(name)) throw badRequest(`a counter operation has no field ${name}`);
   }
   return counterCall(change);
 }
@@ -62,10 +65,10 @@ export function writtenCall(change: CounterChange): ModuleCall {
 export function counterCall(change: CounterChange): ModuleCall {
   const { counter, add, set, delete: remove, ttlMs = null, min = null, max = null } = change;
   if (Number(add !== undefined) + Number(set !== undefined) + Number(remove === true) !== 1) {
-    throw badRequest('a counter takes one of add, set and delete');
+    throw badRequest('a counter operation needs exactly one of add, set and delete');
   }
   if (add !== undefined) return { operation: ADD, params: [counter, add, ttlMs, min, max] };
-  if (min !== null || max !== null) throw badRequest('min and max go with add');
+  if (min !== null || max !== null) throw badRequest('min and max are only valid with add');
   if (set !== undefined) return { operation: SET, params: [counter, set, ttlMs] };
   return { operation: DELETE, params: [counter] };
 }

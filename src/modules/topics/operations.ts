@@ -34,29 +34,35 @@ export const ACK: ModuleOperation = { code: 59, name: 'topics.ack', since: 2, ro
 export const TOPIC_OPERATIONS: readonly ModuleOperation[] = [PUBLISH, EVENTS, LIST, ACK];
 
 /**
- * An event as it is written down. It may stand among the statements of a transaction: it is sent if that takes effect, and only then.
+ * An event in the statement list of `txn`. It is published if and only if the transaction commits.
  *
  * @example
  * await db.txn([{ sql: 'INSERT INTO orders VALUES (7)' }, { topic: 'orders', notify: { id: 7 } }]);
  */
 export interface TopicNotice {
+  /** The topic name. */
   readonly topic: string;
-  /** A `Uint8Array`, or anything that JSON can hold. */
+  /** The value to publish: a `Uint8Array` or a JSON-serializable value. */
   readonly notify: unknown;
 }
 
 /** The operation that an event stands for. Throws `BAD_REQUEST`. */
 export function publishCall({ topic, notify, ...rest }: TopicNotice): ModuleCall {
   for (const name in rest) throw badRequest(`an event has no field ${name}`);
-  const event = writeContent(notify, 'an event is bytes or JSON');
+  const event = writeContent(notify, 'an event must be bytes or JSON');
   return { operation: PUBLISH, params: [topic, event] };
 }
 
-/** Among the statements of a transaction: an event of a group is handled by it. `LOCK_LOST` when another member has got the event since. */
+/**
+ * An acknowledgement in the statement list of `txn`. The event counts as handled if and only if the transaction commits.
+ * The transaction fails with `LOCK_LOST` if the event has since been delivered to another consumer.
+ */
 export interface TopicReceipt {
+  /** The topic name. */
   readonly topic: string;
+  /** The consumer group name. */
   readonly group: string;
-  /** What came with the event. */
+  /** The receipt that was delivered with the event. */
   readonly receipt: string;
 }
 

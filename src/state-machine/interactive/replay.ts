@@ -15,7 +15,12 @@ import { digestOf } from './transcript.ts';
 export function* runTranscript(context: CommandContext): Sliced<OperationResult> {
   const { host, input } = context;
   const notes = new ByteReader(input.blob());
-  if (notes.remaining === 0) throw transactionEnded('the leader does not have it any more');
+  if (notes.remaining === 0) {
+    throw transactionEnded(
+      'the leader does not have it any more',
+      'run it again from its beginning',
+    );
+  }
   const seed = notes.raw(SEED_BYTES);
   const { wall, entropy } = host;
   host.entropy = new CommandEntropy();

@@ -16,7 +16,7 @@ export function openThreadView(engine: Engine, store: PageStore): (work: ViewWor
       view.close();
       pages = scratchOver(store);
     }
-    if (pages === null) throw new Error('the thread of the transaction has ended meanwhile');
+    if (pages === null) throw new Error('the thread running the transaction has exited');
     const { answer = [], ...rest } = atOnce(view.run(work, pages));
     const outcomes = encodeOutcome(
       'code' in answer

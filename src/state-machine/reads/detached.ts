@@ -37,7 +37,11 @@ export function threadReadError(error: ThreadError, request: ReadRequest): Quorl
 export function threadLost(cause: Error, overtime: boolean): QuorliteError {
   if (cause instanceof QuorliteError) return cause;
   if (overtime) return ranTooLong('the statement ran too long: its deadline has passed');
-  return new QuorliteError('SNAPSHOT_TOO_OLD', 'the thread of this read ended: start it again', {
-    cause,
-  });
+  return new QuorliteError(
+    'SNAPSHOT_TOO_OLD',
+    'the thread running this read exited; retry the read',
+    {
+      cause,
+    },
+  );
 }

@@ -15,8 +15,8 @@ export function readError(error: unknown): unknown {
     if (/too large/.test(error.message)) {
       return new QuorliteError('RESULT_TOO_LARGE', error.message);
     }
-    return new QuorliteError('RESULT_TOO_LARGE', 'this read needs more memory than a node grants', {
-      hint: 'sort and group less at a time, or raise limits.maxReadMemoryBytes of the node',
+    return new QuorliteError('RESULT_TOO_LARGE', 'this read exceeds the memory limit for reads', {
+      hint: 'sort or group fewer rows, or raise limits.maxReadMemoryBytes of the node',
     });
   }
   return error.kind === 'timeout' ? ranTooLong(error.message) : publicError(error);
@@ -27,7 +27,7 @@ export function ranTooLong(message: string): QuorliteError {
   return new QuorliteError('SQL_TIMEOUT', message, {
     sqliteCode: 'SQLITE_INTERRUPT',
     sqliteErrno: 9,
-    hint: 'ask for less (an index, WHERE, LIMIT), or allow more: timeoutMs of the call, limits.readDeadlineMs and limits.readerThreads of the node',
+    hint: 'make the query cheaper (an index, WHERE, LIMIT), or raise timeoutMs of the call, or limits.readDeadlineMs and limits.readerThreads of the node',
   });
 }
 
@@ -41,8 +41,8 @@ export function storageFailure(error: unknown): QuorliteError | null {
 export function endedTwice(error: unknown): QuorliteError {
   const failure = storageFailure(error);
   if (failure !== null) return failure;
-  return new QuorliteError('RESULT_TOO_LARGE', 'this read ended the SQL engine twice', {
-    hint: 'it probably needs more memory than there is',
+  return new QuorliteError('RESULT_TOO_LARGE', 'this read crashed the SQL engine twice', {
+    hint: 'it probably needs more memory than is available',
     cause: error,
   });
 }
@@ -70,7 +70,7 @@ export function lost(error: unknown): QuorliteError {
   if (failure !== null) return failure;
   return new QuorliteError(
     'SNAPSHOT_TOO_OLD',
-    'the SQL engine of this read ended: start it again',
+    'the SQL engine running this read stopped; retry the read',
     {
       cause: error,
     },

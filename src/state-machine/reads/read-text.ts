@@ -58,7 +58,7 @@ export function prepareRead(reader: Reader, sql: string, limits: () => EngineLim
   const answer = pragma === null ? null : answerToRead(pragma, limits);
   if (answer !== null) refuseMore(sql);
   const statement = reader.prepare(answer ?? sql);
-  if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the text holds no statement');
+  if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the SQL contains no statement');
   if (statement.readonly || statement.explain) return statement;
   throw writes();
 }

@@ -28,7 +28,7 @@ export function roundTrip<T>(name: string, codec: Codec<T>): Target {
       const value = decode(trial.input(valid, mutator));
       const again = outcomeOf(() => encode(value));
       // Eight bytes of a REAL may spell it, and no encoder writes it: SQL refuses it where it is bound.
-      if ('refused' in again && again.refused.includes('NaN has no place')) return;
+      if ('refused' in again && again.refused.includes('NaN is not a valid SQL value')) return;
       assert('value' in again, 'what was accepted cannot be encoded');
       if (trial.isIntact) assert.deepEqual(again.value, valid);
       else

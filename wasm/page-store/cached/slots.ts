@@ -241,9 +241,9 @@ export class CachedSlots extends SlotTable {
     const { lo, hi } = this.#hash(page, bytes);
     if (lo === this.lo[slot] && hi === this.hi[slot]) return;
     const where = this.#file[slot] === SCRATCH ? 'the scratch file' : 'a checkpoint';
-    throw new QuorliteError('STORAGE_FAILED', `page ${page} comes damaged out of ${where}`, {
+    throw new QuorliteError('STORAGE_FAILED', `page ${page} read from ${where} is corrupt`, {
       outcome: 'unknown',
-      hint: 'the disk loses or changes what is written: check it, then start the node again',
+      hint: 'the disk is losing or corrupting data; check it, then restart the node',
     });
   }
 
