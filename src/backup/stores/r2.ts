@@ -3,10 +3,15 @@ import { QuorliteError } from '../../wire/error.ts';
 import { collect } from '../waiting.ts';
 import type { BackupStore, Bytes } from './contract.ts';
 
+/** One result page of `R2Bucket.list()`. */
 interface Listing {
+  /** The objects on this result page. */
   readonly objects: readonly { readonly key: string }[];
+  /** The common key prefixes up to the delimiter. */
   readonly delimitedPrefixes: readonly string[];
+  /** Whether more results follow. */
   readonly truncated: boolean;
+  /** The cursor for the next result page. */
   readonly cursor?: string;
 }
 
