@@ -13,13 +13,13 @@ export const CHANGE_SETTINGS: { readonly [N in ChangeSetting]: SettingSpec } = {
     min: 0,
     max: 31_536_000_000,
     since: 2,
-    help: 'how long changes are kept; 0: no change feed',
+    help: 'Retention time of the change feed; 0 turns the feed off',
   },
   changeBytes: {
     default: 32 * MIB,
     min: 64 * 1024,
     max: 65_536 * MIB,
     since: 2,
-    help: 'bytes of the changes that are kept',
+    help: 'Maximum size of the retained changes',
   },
 };

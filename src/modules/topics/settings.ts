@@ -13,20 +13,20 @@ export const TOPIC_SETTINGS: { readonly [N in TopicSetting]: SettingSpec } = {
     min: 1,
     max: 100_000_000,
     since: 2,
-    help: 'events that all topics together keep; beyond it the topic with most of them loses its oldest',
+    help: 'Maximum retained events in all topics; above it, the largest topic drops its oldest events',
   },
   topicBytes: {
     default: 64 * MIB,
     min: 64 * 1024,
     max: 65_536 * MIB,
     since: 2,
-    help: 'bytes of the events that all topics together keep; beyond it the topic with most of them loses its oldest',
+    help: 'Maximum size of the retained events in all topics; above it, the largest topic drops its oldest events',
   },
   topicMs: {
     default: 86_400_000,
     min: 1000,
     max: 31_536_000_000,
     since: 2,
-    help: 'how long events are kept',
+    help: 'Retention time of topic events',
   },
 };
