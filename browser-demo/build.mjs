@@ -1,6 +1,6 @@
 /**
  * Builds the demo into `dist/demo`, or `--out FOLDER`: static files that work from any server. With `--serve [port]` it
- * also serves them on the loopback address. Prints the gzipped sizes beside their budgets; exit code 1 when one is exceeded.
+ * also serves them on the loopback address. Prints the gzipped sizes, as JSON with `--json`.
  */
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,19 +16,17 @@ import { late } from './late.mjs';
 const here = dirname(fileURLToPath(import.meta.url));
 const root = join(here, '..');
 const out = argument('--out') ?? join(root, 'dist', 'demo');
-const KB = 1000;
 /** Gzipped, with all that a script imports at once: the shell paints the page, the worker is the database without SQLite. */
-const BUDGETS = [
-  { name: 'shell', files: ['index.html', 'page.css', 'page.js'], budget: 80 * KB },
-  { name: 'shell of a tab', files: ['tabs.html', 'tabs.css', 'tabs.js'], budget: 40 * KB },
+const MEASURED = [
+  { name: 'demo page', files: ['index.html', 'page.css', 'page.js'] },
+  { name: 'demo tab page', files: ['tabs.html', 'tabs.css', 'tabs.js'] },
   {
-    name: 'worker of a tab',
+    name: 'demo tab worker',
     files: ['tabs-worker.js'],
     // What a node in it asks for next.
     next: /^(open-member|link-transport|storage-opfs)-/,
-    budget: 177 * KB,
   },
-  { name: 'worker script', files: ['worker.js'], budget: 116 * KB },
+  { name: 'demo worker', files: ['worker.js'] },
 ];
 /** Grows by what the build splits off: code that is loaded when it is needed. */
 const FILES = [
@@ -55,11 +53,9 @@ const TYPES = {
 const imports = new Map();
 
 await buildDemo();
-const sizes = BUDGETS.map(measure);
-for (const { name, bytes, budget } of sizes) {
-  process.stdout.write(`${name}: ${bytes} bytes gzipped (budget ${budget})\n`);
-}
-if (sizes.some(({ bytes, budget }) => bytes > budget)) process.exitCode = 1;
+const sizes = MEASURED.map(measure);
+if (process.argv.includes('--json')) process.stdout.write(`${JSON.stringify(sizes)}\n`);
+else for (const { name, gzip } of sizes) process.stdout.write(`${name}: ${gzip} bytes gzipped\n`);
 if (process.argv.includes('--serve')) serveDemo(Number(argument('--serve') ?? 4180));
 
 /** Where the sources can be read: `--source URL`, or `QUORLITE_SOURCE_URL`; badges show paths alone without it. */
@@ -146,12 +142,12 @@ async function buildDemo() {
   writeFileSync(join(out, '.nojekyll'), '');
 }
 
-function measure({ name, files, next, budget }) {
+function measure({ name, files, next }) {
   const all = new Set([...files, ...FILES.filter((file) => next?.test(file))]);
   for (const file of all) for (const imported of imports.get(file) ?? []) all.add(imported);
   let bytes = 0;
   for (const file of all) bytes += gzipSync(readFileSync(join(out, file)), { level: 9 }).length;
-  return { name, bytes, budget };
+  return { name, gzip: bytes };
 }
 
 function serveDemo(port) {

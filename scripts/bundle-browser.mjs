@@ -3,16 +3,14 @@
  * plain script, the script of the node's worker, the second engine, and the engines' files. Everything refers to its
  * neighbours.
  */
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { minifySync } from 'oxc-minify';
 import { buildInFewParts } from './fewer-parts.mjs';
 import { flattenImports } from './flat-imports.mjs';
-import { withPlainExports } from './plain-exports.mjs';
 import { writeHalves } from './split-sqlite/sqlite.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -104,34 +102,16 @@ export const BROWSER_OPTIONS = {
   plugins: [OWN_COPIES, NEIGHBOURS],
 };
 
-/** The parts of a page's bundle as they are served, by their paths among esbuild's `outputs`. */
-export function tightened(outputs, textOf) {
-  const texts = new Map(Object.keys(outputs).map((path) => [path, minified(textOf(path))]));
-  return withPlainExports(texts, outputs);
-}
-
-/** Once more: with these names a part is 2 % smaller after gzip. */
-function minified(text) {
-  const compress = { target: BROWSER_OPTIONS.target };
-  const { code, errors } = minifySync('part.js', text, { module: true, compress });
-  if (errors.length > 0) throw new Error(`a part cannot be minified: ${errors[0].message}`);
-  return code;
-}
-
 /** Builds the bundles into `folder` and puts the engine's files beside them. */
 export async function bundleForBrowsers(folder) {
   mkdirSync(folder, { recursive: true });
-  const options = { ...BROWSER_OPTIONS, outdir: folder, metafile: true };
+  const options = { ...BROWSER_OPTIONS, outdir: folder, metafile: true, sourcemap: true };
   const builds = await Promise.all(
     BROWSER_BUNDLES.map((one) => ({ ...options, ...one })).map((one) =>
       one.splitting ? buildInFewParts(one, FIRST_SCRIPTS) : build(one),
     ),
   );
   for (const { metafile } of builds) flattenImports(metafile, root);
-  const parts = tightened(builds[0].metafile.outputs, (path) =>
-    readFileSync(join(root, path), 'utf8'),
-  );
-  for (const [path, text] of parts) writeFileSync(join(root, path), text);
   writeHalves(folder);
   for (const path of ENGINE_FILES) copyFileSync(path, join(folder, basename(path)));
 }

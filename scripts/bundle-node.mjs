@@ -127,6 +127,7 @@ export async function bundleForNode(folder) {
     chunkNames: 'part-[hash]',
     bundle: true,
     splitting: true,
+    sourcemap: true,
     format: 'esm',
     platform: 'node',
     target: 'node20',
@@ -135,6 +136,8 @@ export async function bundleForNode(folder) {
     plugins: [EMBEDDED, PLACES],
   });
   mkdirSync(folder, { recursive: true });
-  for (const { path, text } of outputFiles) writeFileSync(path, withConstants(text));
+  for (const { path, text } of outputFiles) {
+    writeFileSync(path, path.endsWith('.js') ? withConstants(text) : text);
+  }
   chmodSync(join(folder, 'quorlite.js'), 0o755);
 }

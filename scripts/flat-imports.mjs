@@ -1,33 +1,43 @@
 /**
- * A browser learns what a script imports when it has the script. With pieces that import pieces it would ask in many rounds,
- * each as long as the network takes; so whoever asks for a script asks at once for all that comes with it.
+ * Lets a browser request all chunks of a script in parallel. Otherwise it discovers each chunk's imports only
+ * after downloading that chunk, which costs one network round trip per level.
+ *
+ * The edits only append code or replace text of equal length, so esbuild's source maps stay valid.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 
-/** Rewrites the scripts of one build; `metafile` is esbuild's account of it, whose paths count from `root`. */
-export function flattenImports({ outputs }, root) {
-  const entries = Object.keys(outputs).filter((path) => !isImported(outputs, path));
-  for (const path of entries) rewrite(path, (text) => importsOf(outputs, path) + text);
-  const together = entries.map((path) => neededBy(outputs, path).add(path));
-  for (const path of Object.keys(outputs)) {
-    const asking = together.filter((scripts) => scripts.has(path));
-    // A part that is late itself has what came before it, nearly always.
-    const atHand = (script) =>
-      asking.length > 0
-        ? asking.every((scripts) => scripts.has(script))
-        : together.some((scripts) => scripts.has(script));
-    for (const late of imported(outputs, path, 'dynamic-import')) {
-      const more = [...neededBy(outputs, late)].filter((needed) => !atHand(needed));
-      if (more.length === 0) continue;
-      const all = `Promise.all([${[late, ...more].map(importOf)}]).then(([module])=>module)`;
-      rewrite(path, (text) => text.replaceAll(importOf(late), all));
-    }
-  }
+/** Replaces the keyword `import` in dynamic imports, and has the same length. */
+const LOADER = '$chunk';
 
-  function rewrite(path, change) {
-    const file = join(root, path);
-    writeFileSync(file, change(readFileSync(file, 'utf8')));
+/** Rewrites the scripts of one build. The paths in esbuild's metafile are relative to `root`. */
+export function flattenImports({ outputs }, root) {
+  const scripts = Object.keys(outputs).filter((path) => path.endsWith('.js'));
+  const entries = scripts.filter((path) => !isImported(outputs, path));
+  const initialLoads = entries.map((path) => neededBy(outputs, path).add(path));
+
+  for (const path of scripts) {
+    const importers = initialLoads.filter((loaded) => loaded.has(path));
+    // A lazy chunk nearly always runs after the initial load of some entry.
+    const isLoaded = (script) =>
+      importers.length > 0
+        ? importers.every((loaded) => loaded.has(script))
+        : initialLoads.some((loaded) => loaded.has(script));
+
+    let text = readFileSync(join(root, path), 'utf8');
+    let cases = '';
+    for (const lazy of new Set(imported(outputs, path, 'dynamic-import'))) {
+      const missing = [...neededBy(outputs, lazy)].filter((needed) => !isLoaded(needed));
+      if (missing.length === 0) continue;
+      text = text.replaceAll(importOf(lazy), `${LOADER}(${specifier(lazy)})`);
+      cases += `case${specifier(lazy)}:return Promise.all([${[lazy, ...missing].map(importOf)}]).then(([module])=>module);`;
+    }
+    const loader = cases === '' ? '' : `function ${LOADER}(path){switch(path){${cases}}}`;
+    const appended = (entries.includes(path) ? indirectImports(outputs, path) : '') + loader;
+    if (appended === '') continue;
+    const end = text.lastIndexOf('//# sourceMappingURL=');
+    const at = end < 0 ? text.length : end;
+    writeFileSync(join(root, path), `${text.slice(0, at)}${appended}\n${text.slice(at)}`);
   }
 }
 
@@ -39,7 +49,7 @@ function imported(outputs, path, kind) {
   return outputs[path].imports.filter((one) => one.kind === kind).map((one) => one.path);
 }
 
-/** All that has to be there before the script at `path` runs. */
+/** The transitive static imports of a script. */
 function neededBy(outputs, path, found = new Set()) {
   for (const needed of imported(outputs, path, 'import-statement')) {
     if (found.has(needed)) continue;
@@ -49,13 +59,17 @@ function neededBy(outputs, path, found = new Set()) {
   return found;
 }
 
-/** Statements for what an entry needs without importing it itself. */
-function importsOf(outputs, path) {
-  const own = imported(outputs, path, 'import-statement');
-  const others = [...neededBy(outputs, path)].filter((needed) => !own.includes(needed));
-  return others.map((needed) => `import"./${basename(needed)}";`).join('');
+/** Import statements for the chunks that an entry needs but does not import directly. */
+function indirectImports(outputs, path) {
+  const direct = imported(outputs, path, 'import-statement');
+  const others = [...neededBy(outputs, path)].filter((needed) => !direct.includes(needed));
+  return others.map((needed) => `import${specifier(needed)};`).join('');
+}
+
+function specifier(path) {
+  return `"./${basename(path)}"`;
 }
 
 function importOf(path) {
-  return `import("./${basename(path)}")`;
+  return `import(${specifier(path)})`;
 }

@@ -18,13 +18,16 @@ const NEEDED = [
   'package.json',
   'README.md',
   'LICENSE',
+  'docs/README.md',
   'dist/src/exports/browser.js',
   'dist/src/exports/worker.js',
   'dist/src/exports/index.d.ts',
   'dist/node/index.js',
+  'dist/node/index.js.map',
   'dist/node/quorlite.js',
   'dist/console/console.json',
   'dist/browser/quorlite.js',
+  'dist/browser/quorlite.js.map',
   'dist/browser/sql-wasm.wasm',
   'dist/wasm/sqlite/sqlite3.wasm',
   'dist/wasm/fast/sqlite3-fast.wasm',
@@ -39,7 +42,7 @@ const NEEDED = [
 const UNWANTED = [
   /\.test\./,
   /^(src|wasm|test|node_modules|data|dist\/demo|dist\/src\/cli)\//,
-  /\.(map|tgz)$/,
+  /\.tgz$/,
   /\.built$/,
 ];
 /** Modules that are published one by one, as bundlers take them. */

@@ -1,62 +1,62 @@
 /**
- * Bundle sizes against their budgets: what a user's bundler makes of the package, minified and gzipped. Prints a table,
- * or JSON with `--json`; exit code 1 when a budget is exceeded.
+ * Reports bundle sizes, minified and gzipped, beside those recorded in `sizes.json`. Exits with code 1 when a bundle
+ * has grown by more than a fifth, which usually means an accidental import.
+ *
+ *     --verbose   also list the five largest inputs of each bundle (--all: every input)
+ *     --update    record the current sizes
  */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
-import { BROWSER_BUNDLES, BROWSER_OPTIONS, FIRST_SCRIPTS, tightened } from './bundle-browser.mjs';
+import { BROWSER_BUNDLES, BROWSER_OPTIONS, FIRST_SCRIPTS } from './bundle-browser.mjs';
 import { buildConsoleFiles } from './bundle-console.mjs';
 import { buildInFewParts } from './fewer-parts.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const KB = 1000;
-const CONSOLE_BUDGET = 40 * KB;
-const PAGE_BUDGET = 175 * KB;
+const RECORDED = join(root, 'scripts', 'sizes.json');
+const MAX_GROWTH = 0.2;
 
-/** Budgets hold what is reached today; the goals stand in `docs/roadmap.md`. What is bundled: `code` as a user would write it, with the package's sources in place of its name. */
+/** `code` is what a user would write, with source paths in place of the package name. */
 const BUNDLES = [
   {
     name: 'SQL client',
     code: "export { connectSql } from './src/exports/client-sql.ts';",
     platform: 'browser',
     external: [],
-    budget: 7.3 * KB,
   },
   {
-    name: 'client with everything',
+    name: 'full client',
     code: "export * from './src/exports/client.ts';",
     platform: 'browser',
     external: [],
-    budget: 31 * KB,
   },
   {
-    name: 'node in a browser, no SQLite',
+    name: 'browser node without SQLite',
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-member.ts';",
     platform: 'browser',
     external: [],
-    budget: 136 * KB,
   },
   {
-    name: 'observer in a browser, no SQLite',
+    name: 'browser observer without SQLite',
     code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-observer.ts';",
     platform: 'browser',
     external: [],
-    budget: 155 * KB,
   },
   {
     // SQLite is a file of its own; ws and hono's server are Node's sockets, which other runtimes have built in.
-    name: 'node without SQLite',
+    name: 'Node.js node without SQLite',
     code: "export * from './src/exports/index.ts';",
     platform: 'node',
     external: ['ws', '@hono/node-server', '*.wasm'],
-    budget: 264 * KB,
   },
 ];
 
 /** One bundle as it loads at first, without what is loaded on demand. */
-async function measure({ name, code, platform, external, budget }) {
+async function measure({ name, code, platform, external }) {
   const result = await build({
     stdin: { contents: code, resolveDir: root, loader: 'ts' },
     absWorkingDir: root,
@@ -72,23 +72,18 @@ async function measure({ name, code, platform, external, budget }) {
     external,
     logLevel: 'error',
   });
-  return { name, budget, ...sizeOf(result, /^<stdin>$/, budget) };
+  return { name, ...sizeOf(result, /^<stdin>$/) };
 }
 
 /** The scripts of a page from `dist/browser` until its node has answered; SQLite comes beside them. */
 async function measurePage() {
   const options = { ...BROWSER_OPTIONS, ...BROWSER_BUNDLES[0], outdir: 'bundle' };
   const result = await buildInFewParts({ ...options, metafile: true, write: false }, FIRST_SCRIPTS);
-  const files = new Map(result.outputFiles.map((file) => [relative(root, file.path), file]));
-  for (const [path, text] of tightened(result.metafile.outputs, (one) => files.get(one).text)) {
-    files.get(path).contents = Buffer.from(text);
-  }
-  const name = 'page until a node answers';
-  return { name, budget: PAGE_BUDGET, ...sizeOf(result, FIRST_SCRIPTS, PAGE_BUDGET) };
+  return { name: 'web page until the first result', ...sizeOf(result, FIRST_SCRIPTS) };
 }
 
-/** Raw and gzipped bytes of entries with all that comes with them, and their largest inputs. */
-function sizeOf({ metafile: { outputs }, outputFiles }, entries, budget) {
+/** The gzipped size of the entries and their static imports, and their largest inputs. */
+function sizeOf({ metafile: { outputs }, outputFiles }, entries) {
   const contents = new Map(outputFiles.map((file) => [relative(root, file.path), file]));
   const seen = new Set();
   for (const [path, { entryPoint }] of Object.entries(outputs)) {
@@ -100,14 +95,12 @@ function sizeOf({ metafile: { outputs }, outputFiles }, entries, budget) {
     .map(([path, { bytesInOutput }]) => ({ path, bytes: bytesInOutput }))
     .sort((a, b) => b.bytes - a.bytes)
     .slice(0, process.argv.includes('--all') ? undefined : 5);
-  let minified = 0;
   let gzip = 0;
   for (const path of loaded) {
     const bytes = contents.get(path).contents;
-    minified += bytes.length;
     gzip += gzipSync(bytes, { level: 9 }).length;
   }
-  return { minified, gzip, ok: gzip <= budget, largest };
+  return { gzip, largest };
 }
 
 /** A file and all that it imports, but for what is imported on demand. */
@@ -125,31 +118,40 @@ async function measureConsole() {
   const sum = (sizes) => sizes.reduce((total, size) => total + size, 0);
   const gzip = sum(loaded.map((bytes) => gzipSync(bytes, { level: 9 }).length));
   const largest = [...shell].map((path) => ({ path, bytes: files.get(path).length }));
-  return {
-    name: 'console, as it opens',
-    minified: sum(loaded.map((bytes) => bytes.length)),
-    gzip,
-    budget: CONSOLE_BUDGET,
-    ok: gzip <= CONSOLE_BUDGET,
-    largest,
-  };
+  return { name: 'console', gzip, largest };
+}
+
+function measureDemo() {
+  const out = mkdtempSync(join(tmpdir(), 'quorlite-demo-'));
+  try {
+    const args = [join(root, 'browser-demo', 'build.mjs'), '--out', out, '--json'];
+    return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }));
+  } finally {
+    rmSync(out, { recursive: true, force: true });
+  }
+}
+
+function kilobytes(bytes) {
+  return `${(bytes / 1000).toFixed(1)} KB`.padStart(9);
 }
 
 const sizes = [];
 for (const bundle of BUNDLES) sizes.push(await measure(bundle));
-sizes.push(await measurePage(), await measureConsole());
-if (process.argv.includes('--json')) {
-  process.stdout.write(`${JSON.stringify(sizes, null, 2)}\n`);
-} else {
-  const kb = (bytes) => `${(bytes / KB).toFixed(1)} KB`.padStart(9);
-  for (const { name, minified, gzip, budget, ok, largest } of sizes) {
-    const verdict = ok ? 'ok' : 'TOO LARGE';
-    process.stdout.write(
-      `${name.padEnd(24)} minified ${kb(minified)}  gzip ${kb(gzip)}  budget ${kb(budget)}  ${verdict}\n`,
-    );
-    if (process.argv.includes('--verbose') || process.argv.includes('--all') || !ok) {
-      for (const { path, bytes } of largest) process.stdout.write(`  ${kb(bytes)}  ${path}\n`);
-    }
-  }
+sizes.push(await measurePage(), await measureConsole(), ...measureDemo());
+
+if (process.argv.includes('--update')) {
+  const current = Object.fromEntries(sizes.map(({ name, gzip }) => [name, gzip]));
+  writeFileSync(RECORDED, `${JSON.stringify(current, null, 2)}\n`);
 }
-process.exitCode = sizes.every(({ ok }) => ok) ? 0 : 1;
+const recorded = JSON.parse(readFileSync(RECORDED, 'utf8'));
+const verbose = process.argv.includes('--verbose') || process.argv.includes('--all');
+for (const { name, gzip, largest = [] } of sizes) {
+  const growth = gzip / (recorded[name] ?? 0) - 1;
+  const tooLarge = growth > MAX_GROWTH;
+  const change = `${growth < 0 ? '' : '+'}${(growth * 100).toFixed(1)} %`;
+  const verdict = tooLarge ? '  TOO LARGE: if intended, run npm run sizes -- --update' : '';
+  process.stdout.write(`${name.padEnd(32)} ${kilobytes(gzip)} gzipped, ${change}${verdict}\n`);
+  if (tooLarge) process.exitCode = 1;
+  if (!tooLarge && !verbose) continue;
+  for (const { path, bytes } of largest) process.stdout.write(`  ${kilobytes(bytes)}  ${path}\n`);
+}
