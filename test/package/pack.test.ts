@@ -24,7 +24,7 @@ import { testWorkerTypes } from './worker-types.ts';
 
 /** What the package is built from, besides its dependencies. */
 const SOURCES =
-  /^(src|wasm|worker|ui|scripts|package\.json|tsconfig.*\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(src|wasm|worker|ui|scripts|docs|package\.json|tsconfig.*\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 
 let scratch = '';
 /** The copy in which the package is built, and the user's folder in which it is installed. */

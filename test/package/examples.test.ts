@@ -1,0 +1,141 @@
+/** Follows the README of each project in `examples/`, with the packed package. Only the port numbers are replaced. */
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { fencedBlocks } from '../docs/blocks.ts';
+import { outputMismatch } from '../docs/expected-output.ts';
+import { eventually, freePorts } from '../kit/process-cluster.ts';
+import { serverRuntime } from '../kit/runtimes.ts';
+import { ensureBuilt } from '../support/build.ts';
+import { ROOT } from '../tidy/source.ts';
+
+const exec = promisify(execFile);
+const timeout = 240_000;
+const PORTS = /\b[34]00[0-3]\b/g;
+const env = {
+  ...process.env,
+  npm_config_prefer_offline: 'true',
+  npm_config_audit: 'false',
+  DENO_NO_UPDATE_CHECK: '1',
+  WRANGLER_SEND_METRICS: 'false',
+  CLOUDFLARE_CF_FETCH_ENABLED: 'false',
+  // Last, so that it supplies Bun and Deno but not Node.js.
+  PATH: [process.env['PATH'], join(ROOT, 'test/runtimes/node_modules/.bin')].join(delimiter),
+};
+
+let scratch = '';
+const started: App[] = [];
+
+beforeAll(async () => {
+  ensureBuilt();
+  scratch = mkdtempSync(join(tmpdir(), 'quorlite-examples-'));
+  await exec('npm', ['pack', '--ignore-scripts', '--pack-destination', scratch], { cwd: ROOT });
+}, timeout);
+afterEach(() => Promise.all(started.splice(0).map((app) => app.stop('SIGKILL'))));
+afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+
+/** A long-running command in its own process group. */
+class App {
+  output = '';
+  readonly #child: ChildProcess;
+  readonly #exit: Promise<number | null>;
+
+  constructor(command: string, cwd: string) {
+    this.#child = spawn('sh', ['-c', `exec ${command}`], { cwd, env, detached: true });
+    this.#exit = new Promise((resolve) => this.#child.once('exit', resolve));
+    for (const stream of [this.#child.stdout!, this.#child.stderr!]) {
+      stream.on('data', (chunk) => (this.output += chunk));
+    }
+    started.push(this);
+  }
+
+  get isRunning(): boolean {
+    return this.#child.exitCode === null && this.#child.signalCode === null;
+  }
+
+  async listening(): Promise<void> {
+    await eventually(() => /Listening on|Ready on/.test(this.output) || !this.isRunning);
+    expect(this.isRunning, this.output).toBe(true);
+  }
+
+  stop(signal: NodeJS.Signals): Promise<number | null> {
+    if (this.isRunning) process.kill(-this.#child.pid!, signal);
+    return this.#exit;
+  }
+}
+
+async function copyExample(name: string) {
+  const cwd = join(scratch, 'examples', name);
+  cpSync(join(ROOT, 'examples', name), cwd, { recursive: true });
+  const free = await freePorts(8);
+  const withPorts = (text: string) =>
+    text.replace(PORTS, (port) => String(free[(port[0] === '4' ? 4 : 0) + Number(port[3])]));
+  for (const file of readdirSync(cwd).filter((one) => /\.[jt]s$/.test(one))) {
+    writeFileSync(join(cwd, file), withPorts(readFileSync(join(cwd, file), 'utf8')));
+  }
+  const shell = async (code: string) => (await exec('sh', ['-ec', code], { cwd, env })).stdout;
+  return {
+    blocks: fencedBlocks(`examples/${name}/README.md`).map(({ code }) => withPorts(code)),
+    start: (command: string) => new App(command, cwd),
+    url: (port: number) => withPorts(`http://127.0.0.1:${port}`),
+    shell,
+    async check(code: string) {
+      expect(outputMismatch({ language: 'sh', code }, await shell(code))).toBe(null);
+    },
+  };
+}
+
+for (const runtime of ['bun', 'deno'] as const) {
+  const { missing } = serverRuntime(runtime);
+  test.skipIf(missing)(`${runtime}-hono-drizzle ${missing}`, { timeout }, async () => {
+    const example = await copyExample(`${runtime}-hono-drizzle`);
+    const [install, start] = example.blocks[0]!.split('\n');
+    await example.shell(install!);
+    const app = example.start(start!);
+    await app.listening();
+    await example.check(example.blocks[1]!);
+    const todos = `${example.url(3000)}/todos`;
+    expect((await fetch(todos, { method: 'POST', body: '{' })).status).toBe(400);
+    expect((await fetch(`${todos}/2/done`, { method: 'POST' })).status).toBe(404);
+    expect(await app.stop('SIGINT'), app.output).toBe(0);
+
+    await example.start(start!).listening();
+    expect(await (await fetch(todos)).json()).toEqual([
+      { id: 1, title: 'Try Quorlite', done: true },
+    ]);
+  });
+}
+
+test('worker-per-tenant', { timeout }, async () => {
+  const example = await copyExample('worker-per-tenant');
+  const [install, secrets, start] = example.blocks[0]!.split('\n');
+  await example.shell(`${install}\n${secrets}`);
+  await example.start(start!).listening();
+  await example.check(example.blocks[1]!);
+  expect((await fetch(`${example.url(3000)}/tenants/acme/notes`)).status).toBe(401);
+});
+
+test('embedded-cluster', { timeout }, async () => {
+  const example = await copyExample('embedded-cluster');
+  await example.shell(example.blocks[0]!);
+  const commands = example.blocks[1]!.split('\n');
+  const apps = commands.map(example.start);
+  await Promise.all(apps.map((app) => app.listening()));
+  await example.check(example.blocks[2]!);
+
+  const jobHolder = () =>
+    eventually(() => apps.find((app) => app.isRunning && app.output.includes('cleanup job')));
+  const visit = async (at: number) =>
+    (await fetch(`${example.url(3001 + at)}/visits`, { method: 'POST' })).json();
+  const killed = apps.indexOf(await jobHolder());
+  await apps[killed]!.stop('SIGKILL');
+  const successor = apps.indexOf(await jobHolder());
+  expect(await visit(successor)).toEqual({ instance: successor + 1, visits: 3 });
+
+  await example.start(commands[killed]!).listening();
+  expect(await visit(killed)).toEqual({ instance: killed + 1, visits: 4 });
+  expect(await apps[successor]!.stop('SIGTERM'), apps[successor]!.output).toBe(0);
+});
