@@ -1,30 +1,67 @@
+import { availableParallelism } from 'node:os';
 import { relative } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/** Files that start processes and browsers take longest. */
-const LONG = /^test\/(runtimes|engines|faults|cluster|package|upgrade|proxy|deploy)\//;
+/** Globs for the test files that match each of the whitespace-separated patterns. */
+function tests(patterns: string): string[] {
+  return patterns
+    .trim()
+    .split(/\s+/)
+    .map((pattern) => (pattern.endsWith('/') ? `${pattern}**/*.test.ts` : `${pattern}.test.ts`));
+}
 
-/** The longest files first: one that begins last would leave the other cores without work. */
-class LongestFirst extends BaseSequencer {
+/** A file belongs to the first tier that matches it, so the last tier takes all that remain. */
+const TIERS = {
+  campaigns: tests('test/soak/'),
+  compat: tests('test/{deploy,orms,package,protocols,upgrade}/'),
+  runtimes: tests('test/runtimes/'),
+  core: tests(`
+    src/ wasm/ test/{scenarios,tidy,unit}/
+    test/docs/!(snippets|production)
+    test/sim/simulator
+    test/faults/kill
+  `),
+  integration: tests('test/'),
+};
+
+/** Directories whose tests start processes and browsers. */
+const SLOW = /^test\/(runtimes|engines|faults|cluster|package|upgrade|proxy|deploy)\//;
+
+/** Starts the slow files first, so that none of them runs alone at the end. */
+class SlowFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isLong = ({ moduleId, project }: TestSpecification): boolean =>
-      LONG.test(relative(project.config.root, moduleId));
+    const isSlow = ({ moduleId, project }: TestSpecification): boolean =>
+      SLOW.test(relative(project.config.root, moduleId));
     const sorted = await super.sort(files);
-    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+    return [...sorted.filter(isSlow), ...sorted.filter((file) => !isSlow(file))];
   }
 }
 
-// Nothing here goes beyond this machine, and each of hundreds of Node processes would read all certificates at its start.
+// Otherwise each of the hundreds of Node.js processes that tests start would load these certificates.
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
 export default defineConfig({
   test: {
-    include: ['src/**/*.test.ts', 'wasm/**/*.test.ts', 'test/**/*.test.ts'],
     pool: 'forks',
-    maxWorkers: 2,
-    sequence: { sequencer: LongestFirst },
+    // test/kit/process-cluster.ts has port ranges for ten workers.
+    maxWorkers: Math.min(availableParallelism(), 10),
+    // Files share their worker's loaded modules, so a test must restore any global that it changes.
+    isolate: false,
+    sequence: { sequencer: SlowFirst },
     testTimeout: 30_000,
     hookTimeout: 30_000,
+    projects: Object.entries(TIERS).map(([name, include], at) => ({
+      extends: true,
+      test: {
+        name,
+        include,
+        exclude: ['**/node_modules/**', ...Object.values(TIERS).slice(0, at).flat()],
+      },
+    })),
+    coverage: {
+      include: ['src/**/*.ts', 'wasm/**/*.ts'],
+      reporter: ['text-summary', 'html'],
+    },
   },
 });

@@ -1,13 +1,13 @@
 /**
- * The whole test suite: build, types, lint, then every test, then one line `N passed, N failed, N skipped` over all of it.
- * A complete run also holds the README's support table against what the tests have shown; `UPDATE_DOCS=1` writes it anew.
- * `--fast` leaves out the folders whose tests start processes or simulate for long. `--slowest` names the files that
- * took longest.
+ * Runs test tiers: `node scripts/test.mjs [TIER…] [--slowest]`. The default tier is `core`, and `all` selects every
+ * tier. Installs what the tiers need, builds, runs their checks and tests, lists the skipped tests, and prints
+ * `N passed, N failed, N skipped`. `--slowest` also lists the slowest test files.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
+import { parseArgs } from 'node:util';
 import {
   drift,
   isNodeOfTheTable,
@@ -17,143 +17,187 @@ import {
   writeSummary,
 } from './support-table.mjs';
 
-/** Folders without processes and long simulations. */
-const FAST = ['src', 'wasm', 'test/scenarios', 'test/tidy', 'test/unit'];
-/** Folders of `test` with packages of their own, which their tests import. */
-const PACKAGES = ['operations', 'orms', 'protocols'];
-const SHOWN_FILES = 15;
-const fast = process.argv.includes('--fast');
-const slowest = process.argv.includes('--slowest');
-const scratch = mkdtempSync(join(tmpdir(), 'quorlite-test-'));
-const report = join(scratch, 'report.json');
-const totals = { passed: 0, failed: 0, skipped: 0 };
-
-/** Runs a command to its end; `text` is what it wrote, unless that went to the terminal at once. */
-function run(command, args, stdio) {
-  return new Promise((resolve) => {
-    const child = spawn(command, args, { stdio });
-    let text = '';
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.setEncoding('utf8').on('data', (chunk) => {
-        text += chunk;
-      });
-    }
-    child.once('error', (error) => resolve({ ok: false, text: `${error.message}\n` }));
-    child.once('close', (code) => resolve({ ok: code === 0, text }));
-  });
-}
-
-function told(name, ok, started) {
-  const seconds = ((Date.now() - started) / 1000).toFixed(1);
-  process.stdout.write(`${ok ? 'ok    ' : 'FAILED'} ${name} (${seconds} s)\n`);
-}
-
-/** A step that is no test run itself counts as one test. */
-async function step(name, command, args) {
-  const started = Date.now();
-  const { ok, text } = await run(command, args, ['ignore', 'pipe', 'pipe']);
-  totals[ok ? 'passed' : 'failed']++;
-  if (!ok) process.stdout.write(text);
-  told(name, ok, started);
-}
-
-function bin(name) {
-  return join('node_modules', '.bin', name);
-}
+/** Scripts that Node.js runs directly, which also works on Windows. */
+const TSC = 'node_modules/typescript/bin/tsc';
+const BIOME = 'node_modules/@biomejs/biome/bin/biome';
+const VITEST = 'node_modules/vitest/vitest.mjs';
 
 /**
- * The runtimes beside this one have a package of their own, so that the quick start stays light. Where they cannot be
- * installed their tests are skipped, and say so.
+ * `packages` are directories with their own lock file. `checks` run concurrently before the tests, and `campaigns` one
+ * by one after them; each counts as one test. vitest.config.ts assigns the test files to the tiers.
  */
-async function runtimes() {
-  const folder = join('test', 'runtimes');
-  if (isInstalled(folder)) return;
+const TIERS = {
+  core: {
+    checks: {
+      types: [TSC, '-p', 'tsconfig.json'],
+      'types of portable code': [TSC, '-p', 'tsconfig.shared.json'],
+      'types of the demo': [TSC, '-p', 'browser-demo/tsconfig.json'],
+      'lint and format': [BIOME, 'check', '.', '--diagnostic-level=warn', '--error-on-warnings'],
+    },
+  },
+  integration: {
+    packages: ['test/runtimes', 'test/operations'],
+    checks: { 'types of test/operations': [TSC, '-p', 'test/operations'] },
+  },
+  runtimes: { packages: ['test/runtimes'] },
+  compat: {
+    packages: ['test/runtimes', 'test/orms', 'test/protocols', 'scripts/api-docs'],
+    checks: {
+      'types of test/orms': [TSC, '-p', 'test/orms'],
+      'types of test/protocols': [TSC, '-p', 'test/protocols'],
+      'API reference': ['scripts/api-docs/generate.mjs', '--check'],
+      'bundle sizes': ['scripts/sizes.mjs'],
+    },
+  },
+  campaigns: {
+    packages: ['test/runtimes'],
+    campaigns: {
+      simulator: ['dist/node/quorlite.js', 'sim', '--minutes', campaignMinutes()],
+      mutants: ['scripts/proof.mjs'],
+      fuzzing: ['scripts/fuzz.mjs', '--minutes', campaignMinutes()],
+      soak: ['scripts/soak.mjs', '--minutes', campaignMinutes()],
+    },
+  },
+};
+/** Together, these tiers hold every test that the runtime support table is generated from. */
+const SUPPORT_TIERS = ['integration', 'runtimes'];
+const SLOWEST_FILES = 25;
+
+const totals = { passed: 0, failed: 0, skipped: 0 };
+
+function campaignMinutes() {
+  return process.env.CAMPAIGN_MINUTES ?? '15';
+}
+
+function print(line) {
+  process.stdout.write(`${line}\n`);
+}
+
+/** Runs a Node.js script and prints its verdict. Unless `live`, its output is shown only on failure. */
+async function run(name, args, { live = false, command = process.execPath, shell = false } = {}) {
   const started = Date.now();
-  const { ok, text } = await run('npm', ['ci', '--prefix', folder], ['ignore', 'pipe', 'pipe']);
-  told('runtimes installed', ok, started);
-  if (!ok) process.stdout.write(`${text}the tests of other runtimes are skipped\n`);
+  const child = spawn(command, args, {
+    shell,
+    stdio: live ? 'inherit' : ['ignore', 'pipe', 'pipe'],
+  });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) {
+    stream?.setEncoding('utf8').on('data', (chunk) => {
+      output += chunk;
+    });
+  }
+  const ok = await new Promise((resolve) => {
+    child.once('error', (error) => {
+      output += `${error.message}\n`;
+      resolve(false);
+    });
+    child.once('close', (code) => resolve(code === 0));
+  });
+  if (!ok) process.stdout.write(output);
+  print(`${ok ? 'ok    ' : 'FAILED'} ${name} (${((Date.now() - started) / 1000).toFixed(1)} s)`);
+  return ok;
 }
 
-/** Installs the packages of a folder of tests, and checks the folder's types against them. */
-async function packagesOf(name) {
-  const folder = join('test', name);
-  const install = ['ci', '--ignore-scripts', '--prefix', folder];
-  if (!isInstalled(folder)) await step(`${name} installed`, 'npm', install);
-  await step(`types of ${folder}`, bin('tsc'), ['-p', folder]);
+async function step(name, args, options) {
+  totals[(await run(name, args, options)) ? 'passed' : 'failed']++;
 }
 
-function isInstalled(folder) {
-  const lock = changedAt(join(folder, 'package-lock.json'));
-  return changedAt(join(folder, 'node_modules', '.package-lock.json')) > lock;
+async function install(directory) {
+  const changedAt = (path) =>
+    statSync(join(directory, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  if (changedAt('node_modules/.package-lock.json') > changedAt('package-lock.json')) return;
+  // Only the runtimes need their install scripts, which put the binaries in place.
+  const scripts = directory === 'test/runtimes' ? [] : ['--ignore-scripts'];
+  const npm = { command: 'npm', shell: process.platform === 'win32' };
+  await step(`install ${directory}`, ['ci', ...scripts, '--prefix', directory], npm);
 }
 
-function changedAt(path) {
-  return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-}
-
-/** Test files run beside each other, and one after the other in a process: none may depend on who was there before. */
-async function tests() {
-  const started = Date.now();
-  const outputs = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-  const args = ['run', '--no-isolate', ...outputs, ...(fast ? FAST : [])];
-  const { ok } = await run(bin('vitest'), args, 'inherit');
-  told('tests', ok, started);
+/** Returns Vitest's JSON report, or null if Vitest wrote none. */
+async function runTests(tiers) {
+  const scratch = mkdtempSync(join(tmpdir(), 'quorlite-test-'));
+  const file = join(scratch, 'report.json');
+  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
+  const projects = tiers.map((tier) => `--project=${tier}`);
+  const ok = await run('tests', [VITEST, 'run', ...projects, ...reporters], { live: true });
   try {
-    const results = JSON.parse(readFileSync(report, 'utf8'));
-    count(results, ok);
-    if (!fast && isNodeOfTheTable()) support(results);
+    const report = JSON.parse(readFileSync(file, 'utf8'));
+    totals.passed += report.numPassedTests;
+    totals.failed += report.numFailedTests;
+    totals.skipped += report.numPendingTests + report.numTodoTests;
+    // A file that fails to load, or an unhandled error, fails the run without failing a test.
+    if (!ok && report.numFailedTests === 0) totals.failed++;
+    return report;
   } catch (error) {
-    process.stdout.write(`no test report: ${error.message}\n`);
+    print(`Vitest wrote no report: ${error.message}`);
     totals.failed++;
+    return null;
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
   }
 }
 
-function count({ numPassedTests, numFailedTests, numPendingTests, numTodoTests, testResults }, ok) {
-  totals.passed += numPassedTests;
-  totals.failed += numFailedTests;
-  totals.skipped += numPendingTests + numTodoTests;
-  // A file that does not load has no failed test of its own.
-  if (!ok && numFailedTests === 0) totals.failed++;
-  if (!slowest) return;
-  const took = testResults.map(({ name, startTime, endTime }) => [endTime - startTime, name]);
-  took.sort(([a], [b]) => b - a);
-  for (const [ms, name] of took.slice(0, SHOWN_FILES)) {
-    const seconds = (ms / 1000).toFixed(1).padStart(6);
-    process.stdout.write(`${seconds} s ${relative(process.cwd(), name)}\n`);
-  }
-}
-
-/** The README's table of runtimes says what tests have shown: what this run shows must be what is committed. */
-function support(results) {
-  const started = Date.now();
-  const summary = summarize([results]);
+function checkSupportTable(report) {
+  const summary = summarize([report]);
   if (process.env.UPDATE_DOCS !== undefined) writeSummary(summary);
   const committed = readSummary();
-  const wrong = drift(committed, summary);
-  totals[wrong.length === 0 ? 'passed' : 'failed']++;
-  for (const line of wrong) process.stdout.write(`docs/support.json: ${line}\n`);
-  if (wrong.length > 0) process.stdout.write('UPDATE_DOCS=1 npm test writes it anew\n');
-  const left = untried(committed, summary);
-  if (left.length > 0) process.stdout.write(`not tried here, or not all: ${left.join(', ')}\n`);
-  told('support table', wrong.length === 0, started);
+  const differences = drift(committed, summary);
+  totals[differences.length === 0 ? 'passed' : 'failed']++;
+  for (const line of differences) print(`docs/support.json: ${line}`);
+  if (differences.length > 0) print('To update it, repeat this run with UPDATE_DOCS=1.');
+  const skipped = untried(committed, summary);
+  if (skipped.length > 0) print(`Not fully tested here: ${skipped.join(', ')}`);
+  print(`${differences.length === 0 ? 'ok    ' : 'FAILED'} runtime support table`);
 }
 
-await step('build', process.execPath, ['scripts/build.mjs']);
-await Promise.all([
-  fast || runtimes(),
-  ...(fast ? [] : PACKAGES.map(packagesOf)),
-  step('types', bin('tsc'), ['-p', 'tsconfig.json']),
-  step('types of shared code', bin('tsc'), ['-p', 'tsconfig.shared.json']),
-  step('types of the demo', bin('tsc'), ['-p', 'browser-demo/tsconfig.json']),
-  step('lint and format', bin('biome'), [
-    'check',
-    '.',
-    '--diagnostic-level=warn',
-    '--error-on-warnings',
-  ]),
-]);
-await tests();
-rmSync(scratch, { recursive: true, force: true });
-const { passed, failed, skipped } = totals;
-process.stdout.write(`\n${passed} passed, ${failed} failed, ${skipped} skipped\n`);
-process.exit(failed === 0 ? 0 : 1);
+function listSlowest({ testResults }) {
+  const files = testResults.map(({ name, startTime, endTime }) => ({
+    name,
+    ms: endTime - startTime,
+  }));
+  print('\nSlowest files:');
+  for (const { name, ms } of files.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_FILES)) {
+    print(`${(ms / 1000).toFixed(1).padStart(6)} s ${relative('.', name)}`);
+  }
+}
+
+function listTests({ testResults }, title, matches) {
+  const lines = testResults.flatMap(({ name, assertionResults }) =>
+    assertionResults
+      .filter(({ status }) => matches(status))
+      .map(({ fullName }) => `  ${relative('.', name)}: ${fullName}`),
+  );
+  if (lines.length > 0) print(`\n${title}\n${lines.sort().join('\n')}`);
+}
+
+const { values: flags, positionals } = parseArgs({
+  options: { slowest: { type: 'boolean' } },
+  allowPositionals: true,
+});
+const names = positionals.length === 0 ? ['core'] : positionals;
+const selected = names.includes('all') ? Object.keys(TIERS) : names;
+const unknown = selected.find((name) => !Object.hasOwn(TIERS, name));
+if (unknown !== undefined) {
+  print(`Unknown tier "${unknown}". Choose from: ${Object.keys(TIERS).join(', ')}, all.`);
+  process.exit(2);
+}
+const tiers = selected.map((name) => TIERS[name]);
+const stepsOf = (kind) => tiers.flatMap((tier) => Object.entries(tier[kind] ?? {}));
+
+process.chdir(join(import.meta.dirname, '..'));
+const packages = new Set(tiers.flatMap((tier) => tier.packages ?? []));
+await Promise.all([step('build', ['scripts/build.mjs']), ...[...packages].map(install)]);
+await Promise.all(stepsOf('checks').map(([name, args]) => step(name, args)));
+const report = await runTests(selected);
+for (const [name, args] of stepsOf('campaigns')) await step(name, args, { live: true });
+
+if (report !== null) {
+  if (isNodeOfTheTable() && SUPPORT_TIERS.every((name) => selected.includes(name))) {
+    checkSupportTable(report);
+  }
+  if (flags.slowest) listSlowest(report);
+  const skippedTitle = 'Skipped (CONTRIBUTING.md lists the optional tools):';
+  listTests(report, skippedTitle, (status) => status !== 'passed' && status !== 'failed');
+  listTests(report, 'Failed:', (status) => status === 'failed');
+}
+print(`\n${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
+process.exit(totals.failed === 0 ? 0 : 1);
