@@ -31,7 +31,7 @@ test('connections: one more gets in when one has left', async () => {
   await Promise.all([a.query('SELECT 1'), b.query('SELECT 1')]);
   await expect(c.query('SELECT 1', [], SOON)).rejects.toMatchObject({
     code: 'RATE_LIMITED',
-    message: expect.stringContaining('its limit connections, 2'),
+    message: expect.stringContaining('its connections limit of 2'),
   });
   await other.query('SELECT 1');
   await a.close();
@@ -44,7 +44,7 @@ test('sessions: they count until the cluster has let go of them', async () => {
   await Promise.all([a.execute(INSERT), b.execute(INSERT)]);
   await expect(c.execute(INSERT, [], SOON)).rejects.toMatchObject({
     outcome: 'not-applied',
-    message: expect.stringContaining('its limit sessions, 2'),
+    message: expect.stringContaining('its sessions limit of 2'),
   });
   await Promise.all([c.query('SELECT 1'), other.execute(INSERT)]);
   await a.close();
