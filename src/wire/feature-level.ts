@@ -8,6 +8,7 @@
  * | --- | --- | --- |
  * | 1 | 0.1 | |
  * | 2 | 0.2 | a statement's own ids and counts, foreign keys off in every script, barred numbers, guards that see through every join, operations of modules, this level itself |
+ * | 3 | 0.3 | table rebuilds that keep child rows, LRU cache eviction |
  */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';
@@ -16,13 +17,13 @@ import { QuorliteError } from './error.ts';
 export type LevelRange = readonly [oldest: number, newest: number];
 
 /** What this release can apply. */
-export const FEATURE_LEVELS: LevelRange = [1, 2];
+export const FEATURE_LEVELS: LevelRange = [1, 3];
 
 /** What a peer that says nothing about it can apply. */
 export const FIRST_LEVELS: LevelRange = [1, 1];
 
 /** The release that brought each level, for people. */
-const RELEASES: readonly string[] = ['', '0.1', '0.2'];
+const RELEASES: readonly string[] = ['', '0.1', '0.2', '0.3'];
 
 /** Names the releases that can apply `level`. */
 export function releaseOf(level: number): string {
