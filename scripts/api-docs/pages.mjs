@@ -1,8 +1,9 @@
 /** The pages of the API reference, and the types that it does not expand. */
 
 /**
- * Each declaration appears once, on the first page that lists one of its `entries` (keys of
- * `exports` in package.json) and whose `from` pattern, if any, matches its source file.
+ * `entries` are keys of `exports` in package.json. Each declaration appears once: on the page of its
+ * only entry point, or else on the first page whose entries reach it. A page with a `from` pattern
+ * takes only declarations from matching source files.
  */
 export const PAGES = [
   {
@@ -96,13 +97,12 @@ export const OTHER_ENTRIES = {
 export const OPAQUE = new Set([
   'BunWebSockets',
   'ClientRuntime',
-  'Clock',
   'Driver',
   'Engine',
   'NodeService',
-  'NodeTracing',
   'OpenTelemetryApi',
   'PrismaConnection',
+  'Tracing',
   'UpgradeRequest',
   'UpgradeSocket',
 ]);

@@ -29,12 +29,15 @@ export function readSurface(root) {
   const surface = new Surface(root, ts.createProgram([...files.values()], options));
   const entries = new Map([...files].map(([entry, file]) => [entry, surface.exportsOf(file)]));
   for (const [entry, items] of entries) for (const item of items) item.exportedBy.push(entry);
-  for (const page of PAGES) {
-    const exported = page.entries.flatMap((entry) => entries.get(entry));
-    for (const item of surface.reachableFrom(exported)) {
-      if (page.from?.test(item.place) ?? true) item.page ??= page;
+  const assign = (select) => {
+    for (const page of PAGES) {
+      for (const item of select(page.entries.flatMap((entry) => entries.get(entry)))) {
+        if (page.from?.test(item.place) ?? true) item.page ??= page;
+      }
     }
-  }
+  };
+  assign((exported) => exported.filter(({ exportedBy }) => exportedBy.length === 1));
+  assign((exported) => surface.reachableFrom(exported));
   return { entries, items: surface.items().filter(({ page }) => page) };
 }
 
