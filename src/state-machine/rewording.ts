@@ -93,11 +93,11 @@ const BAD_REQUEST: readonly Rule[] = [
   ['rights is a list of one or more of {}', 'rights must be a list of one or more of $1'],
   [
     'admin and observe reach the whole database: they cannot be narrowed, nor limited in rows or bytes',
-    'the admin and observe rights cover the whole database and cannot be combined with scopes or with limits on rows or bytes',
+    'the admin and observe rights cover the whole database and cannot be restricted or limited in rows or bytes',
   ],
   [
     'the lists of a token have up to {} characters: use PREFIX*',
-    'the scopes of a token can have at most $1 characters; use PREFIX* patterns',
+    'the name lists of a token can have at most $1 characters; use PREFIX* patterns',
   ],
   [
     'tables lets it write {}, and readTables takes nothing away: narrow tables',
@@ -178,7 +178,7 @@ export const MESSAGE_RULES: { readonly [code in ErrorCode]?: readonly Rule[] } =
   FORBIDDEN: [
     [
       '{} is not for a token that is narrowed to tables',
-      '$1 is not allowed for a token that is restricted to specific tables',
+      '$1 is not available to a restricted token',
     ],
   ],
   MIGRATION_MISMATCH: [

@@ -42,8 +42,8 @@ export type ScopeName = keyof typeof SCOPES;
 export type TokenLimits = { readonly [name in (typeof TOKEN_LIMITS)[number]]?: number | undefined };
 
 /**
- * The permissions of a token: its rights, scopes and limits. The scopes are the lists `tables`, `readTables`, `caches`,
- * `topics`, `counters` and `locks`. A token with any scope can access only what its scopes name. A name that ends in `*`
+ * The permissions of a token: its rights, restrictions and limits. The restrictions are the lists `tables`, `readTables`, `caches`,
+ * `topics`, `counters` and `locks`. A token with any of these lists can access only what they name. A name that ends in `*`
  * matches every name with that prefix.
  */
 export interface Grant extends Readonly<Partial<Record<ScopeName, readonly string[] | undefined>>> {
