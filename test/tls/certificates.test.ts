@@ -118,7 +118,7 @@ test(
       [pemOf(new OwnAuthority('ours').issue('db')), 'not issued by a CA in tls.ca'],
       [{ ...good, key: pemOf(authority.issue('db')).key }, 'does not match'],
       [{ ...good, key: good.key.slice(0, 100) }, 'complete PEM private key'],
-      [{ ...good, cert: '' }, 'holds no certificate'],
+      [{ ...good, cert: '' }, 'contains no PEM certificate'],
       [
         { ...good, cert: good.cert + readFileSync(authority.ca, 'utf8').slice(0, 200) },
         'truncated',
