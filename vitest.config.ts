@@ -18,7 +18,7 @@ const TIERS = {
   runtimes: tests('test/runtimes/'),
   core: tests(`
     src/ wasm/ test/{scenarios,tidy,unit}/
-    test/docs/!(snippets|production)
+    test/docs/!(clustering|production|snippets)
     test/sim/simulator
     test/faults/kill
   `),

@@ -34,6 +34,7 @@ const LATE = [
   'src/state-machine/reads/read-tables.ts',
   'src/state-machine/refusal-hints.ts',
   'src/state-machine/rehearsal.ts',
+  'src/state-machine/rewording.ts',
   'src/state-machine/sessions/session.ts',
   'src/state-machine/sql-text.ts',
   'src/state-machine/validate.ts',

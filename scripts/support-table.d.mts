@@ -37,9 +37,9 @@ export declare function untried(committed: SupportSummary, summary: SupportSumma
 export declare function isNodeOfTheTable(): boolean;
 /** The summary that is committed; empty where there is none. */
 export declare function readSummary(): SupportSummary;
-/** Writes the summary, and the table into the README. */
+/** Writes the summary, and the table into the page. */
 export declare function writeSummary(summary: SupportSummary): void;
-/** What stands between the markers of the README, with them. */
+/** What stands between the markers of the page, with them. */
 export declare function marked(summary: SupportSummary): string;
-/** The part of the README that is generated. */
+/** The part of the page that is generated. */
 export declare function readTable(): string;

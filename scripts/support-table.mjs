@@ -1,12 +1,11 @@
 /**
- * The table of what was shown on which runtime, from the results of tests. Tests say themselves what they show
- * (`proves`); here stand only the words and their order. Vitest's JSON reports go in; `docs/support.json` and the table
- * between its markers in README.md come out.
+ * Generates the runtime support table from test results. Each test declares what it shows with `proves`. The input is
+ * Vitest's JSON reports; the output is `docs/support.json` and the marked table in `docs/installation.md`.
  *
- *     UPDATE_DOCS=1 npm test
+ *     UPDATE_DOCS=1 npm run test:ci
  *     npx vitest run <files> --reporter=json --outputFile=report.json && node scripts/support-table.mjs report.json
  *
- * The second way takes the results of a few files into what is known; several reports may be named.
+ * The second form merges the results of some files into the committed summary. It accepts several reports.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,43 +14,37 @@ import { join } from 'node:path';
 export const RUNTIMES = ['Node 20', 'Node 24', 'Deno', 'Bun', 'workerd', 'miniflare', 'Chromium'];
 /** Rows of the table. */
 export const FEATURES = [
-  'the same answers and database, byte for byte',
-  'acknowledged writes survive a kill',
-  'stops in order, goes on where it was',
-  'large values, streamed answers',
-  'one node at a time on one storage',
-  'clusters with other runtimes',
-  'survives the loss of its leader',
-  'catches up from a snapshot',
-  'databases beyond memory',
-  'long reads in threads',
-  'clients over WebSocket and plain HTTP',
-  'observers',
-  'nodes linked by WebRTC',
-  'the second engine',
-  'inside a server or object of yours',
-  'put away when nobody asks',
+  'Identical results and database',
+  'Acknowledged writes survive a crash',
+  'Graceful shutdown and restart',
+  'Large values and streamed results',
+  'Storage is locked against a second node',
+  'Mixed-runtime clusters',
+  'Leader failover',
+  'Catch-up from a snapshot',
+  'Databases larger than memory',
+  'Long reads in threads',
+  'WebSocket and HTTP clients',
+  'Read replicas',
+  'WebRTC between nodes',
+  'The sql.js engine',
+  'Mounted in your server or Durable Object',
+  'Hibernation when idle',
 ];
 const SERVERS = ['Node 20', 'Node 24', 'Deno', 'Bun'];
 const WORKERS = ['workerd', 'miniflare'];
 /** Where a feature cannot be, and why: a dash in the table, and a word below it. */
 const NOWHERE = {
-  'long reads in threads': [WORKERS, 'Workers have no threads'],
-  'nodes linked by WebRTC': [
-    [...SERVERS, ...WORKERS],
-    'WebRTC is for pages, which nobody can dial',
-  ],
-  'inside a server or object of yours': [['Chromium'], 'a page with a node serves nobody else'],
-  'put away when nobody asks': [
-    [...SERVERS, 'Chromium'],
-    'only objects are put away by their platform',
-  ],
+  'Long reads in threads': [WORKERS, 'Workers have no threads'],
+  'WebRTC between nodes': [[...SERVERS, ...WORKERS], 'WebRTC is only for browsers'],
+  'Mounted in your server or Durable Object': [['Chromium'], 'a web page cannot serve requests'],
+  'Hibernation when idle': [[...SERVERS, 'Chromium'], 'only Durable Objects hibernate'],
 };
 /** What a test on Node 20 alone can say of a runtime; on another Node the column would be a lie. */
 const NODE_OF_THE_TABLE = '20';
 const ROOT = join(import.meta.dirname, '..');
 const SUMMARY = join(ROOT, 'docs', 'support.json');
-const README = join(ROOT, 'README.md');
+const PAGE = join(ROOT, 'docs', 'installation.md');
 const MARKED = /<!-- support: .* -->\n[\s\S]*?<!-- end of support -->/;
 const MARKS = {
   passed: '✓',
@@ -95,7 +88,7 @@ export function markdown(summary) {
     });
     return `| ${[feature, ...cells].join(' | ')} |`;
   });
-  const head = `| | ${columns.join(' | ')} |`;
+  const head = `| Feature | ${columns.join(' | ')} |`;
   return [head, `|---|${':-:|'.repeat(columns.length)}`, ...rows].join('\n');
 }
 
@@ -143,12 +136,12 @@ export function readSummary() {
   }
 }
 
-/** Writes the summary, and the table into the README. */
+/** Writes the summary, and the table into its page. */
 export function writeSummary(summary) {
   writeFileSync(SUMMARY, `${JSON.stringify(summary, null, 2)}\n`);
-  const text = readFileSync(README, 'utf8');
-  if (!MARKED.test(text)) throw new Error('README.md has no <!-- support: … -->');
-  writeFileSync(README, text.replace(MARKED, marked(summary)));
+  const text = readFileSync(PAGE, 'utf8');
+  if (!MARKED.test(text)) throw new Error('docs/installation.md has no <!-- support: … -->');
+  writeFileSync(PAGE, text.replace(MARKED, marked(summary)));
 }
 
 /** What stands between the markers, with them. */
@@ -157,13 +150,13 @@ export function marked(summary) {
   return `<!-- support: made by scripts/support-table.mjs -->
 ${markdown(summary)}
 
-A dash where it cannot be: ${reasons.join(';\n')}.
+A dash means not applicable: ${reasons.join(';\n')}.
 <!-- end of support -->`;
 }
 
-/** The part of the README that is generated. */
+/** The part of the page that is generated. */
 export function readTable() {
-  return MARKED.exec(readFileSync(README, 'utf8'))?.[0] ?? '';
+  return MARKED.exec(readFileSync(PAGE, 'utf8'))?.[0] ?? '';
 }
 
 function ordered(resultOf) {

@@ -54,7 +54,7 @@ describe('bodies', () => {
     ['/v1/migrate', { migrations: [{ id: 0, name: 'a', sql: '' }] }, 'migrations[0].id must be'],
     ['/v1/migrate', { migrations: [{ id: 1, name: 'a' }] }, 'migrations[0].sql is missing'],
     ['/v1/cluster/members', { id: 4, url: 'ftp://x' }, 'url is not a valid node URL'],
-    ['/v1/cluster/members', { id: 4, url: 'http://u:p@x' }, 'must not carry a user'],
+    ['/v1/cluster/members', { id: 4, url: 'http://u:p@x' }, 'must not contain a user'],
     ['/v1/cluster/transfer', { to: '2' }, 'to must be an integer'],
     ['/v1/snapshot', { a: 1 }, 'unknown field "a"'],
     ['/v1/execute', '{"sql":', 'the body is not JSON'],

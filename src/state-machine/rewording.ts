@@ -221,9 +221,10 @@ export const MESSAGE_RULES: { readonly [code in ErrorCode]?: readonly Rule[] } =
     ['key {}, which onlyIf does not allow', 'key $1, so the onlyIf condition failed'],
   ],
   INDEX_GONE: [
+    // Release 0.2 documents that this message ends with the index.
     [
       'changes behind index {} are gone: the oldest index to go on after is {}',
-      'changes after index $1 have expired; resume with after=$2 or later',
+      'changes after index $1 have expired; the oldest index to resume after is $2',
     ],
     [
       'events of topic {} behind index {} are gone: none is kept now',

@@ -3,18 +3,27 @@
 /** A SQLite file, a dump as `sqlite3` writes it, CSV, CSV with tabs, JSON lines. */
 export const EXPORT_FORMATS = ['sqlite', 'sql', 'csv', 'tsv', 'jsonl'] as const;
 
-/** One of them. */
+/** The file format of an export. */
 export type ExportFormat = (typeof EXPORT_FORMATS)[number];
 
-/** What an export holds, and how it is written. */
+/** The contents and format of an export. */
 export interface ExportForm {
-  /** Default `sqlite`. */
+  /** The file format. Default: `'sqlite'`. */
   readonly format?: ExportFormat | undefined;
-  /** Only these, with their indexes and triggers. `csv`, `tsv` and `jsonl` hold one table, unless they are a `folder`. */
+  /**
+   * Exports only these tables, with their indexes and triggers. `csv`, `tsv` and `jsonl` export a
+   * single table unless `folder` is set.
+   */
   readonly tables?: readonly string[] | undefined;
-  /** For `csv` and `tsv`: no text becomes a formula. Texts are changed for that, so they do not come back equal. */
+  /**
+   * For `csv` and `tsv`: escapes values that a spreadsheet would treat as formulas. Escaped values
+   * differ from the originals when imported again.
+   */
   readonly spreadsheet?: boolean | undefined;
-  /** For `csv`, `tsv` and `jsonl`: `schema.sql` and a file for each table, each behind its name between two bytes 0xFF. */
+  /**
+   * For `csv`, `tsv` and `jsonl`: exports `schema.sql` and one file per table in a single stream.
+   * Each file is preceded by its name, enclosed in two 0xFF bytes.
+   */
   readonly folder?: boolean | undefined;
 }
 

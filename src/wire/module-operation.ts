@@ -4,7 +4,7 @@
  */
 import type { SqlInput } from './value.ts';
 
-/** What somebody must be allowed to do who asks for an operation. */
+/** The permission level that an operation requires. */
 export type Role = 'read' | 'write' | 'admin';
 
 /** An operation of a module. */

@@ -148,14 +148,14 @@ test('what is no token is refused with a reason', async () => {
   const cases: [string, object, string][] = [
     ['taken', {}, 'already'],
     ['a b', {}, 'the name of a token'],
-    ['a', { rights: [] }, 'rights is a list'],
+    ['a', { rights: [] }, 'rights must be a list'],
     ['a', { table: ['t'] }, 'tables'],
     ['a', { tables: null }, 'list of names'],
     ['a', { tables: ['a*b'] }, 'at the end'],
     ['a', { tables: ['a'.repeat(5000)] }, '4096'],
-    ['a', { rights: ['observe'], tables: ['t'] }, 'cannot be narrowed'],
-    ['a', { tables: ['*'], readTables: ['prices'] }, 'lets it write prices'],
-    ['a', { tables: ['Shop_*'], readTables: ['shop_old*'] }, 'lets it write shop_old*'],
+    ['a', { rights: ['observe'], tables: ['t'] }, 'cannot be restricted'],
+    ['a', { tables: ['*'], readTables: ['prices'] }, 'prices is in both'],
+    ['a', { tables: ['Shop_*'], readTables: ['shop_old*'] }, 'shop_old* is in both'],
     ['a', { limits: { rows: 0 } }, 'limits.rows'],
     ['a', { ttlMs: 0 }, 'ttlMs'],
   ];

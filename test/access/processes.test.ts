@@ -55,7 +55,7 @@ test('the command line makes, lists and revokes, for all nodes at once', async (
     narrowed: true,
   });
   expect((await run('list')).stdout).toMatch(/reports.*read.*tables=mine.*bytes=1024.*20\d\d-/);
-  expect((await run('create other --expires 30')).stderr).toContain('with its unit');
+  expect((await run('create other --expires 30')).stderr).toContain('with a unit');
   expect((await run('revoke reports')).code).toBe(0);
   expect(await everywhere(token)).toEqual([401, 401, 401]);
   expect((await run('revoke reports')).stderr).toContain('no token named reports');

@@ -37,15 +37,15 @@ test.each([
   ['b,publicKey=', 'public keys'],
   ['b,publicKey=age1cutoff', 'truncated'],
   ['b,publicKey=AGE-SECRET-KEY-1HIDDEN', 'public keys'],
-  ['b,privateKey=AGE-SECRET-KEY-1HIDDEN', 'encrypts nothing'],
+  ['b,privateKey=AGE-SECRET-KEY-1HIDDEN', 'does not enable encryption'],
   ['b,publicKey=age1a,privateKey=AGE-SECRET-KEY-1HIDDEN', 'truncated'],
   ['b,verifyEvery=24', 'from 1s'],
   ['b,keep=30', 'from 1h'],
   ['b,cron=nightly', 'not a valid schedule'],
   ['b,cron=0 0 31 2 *', 'not a valid schedule'],
-  ['b,continuous=false,interval=5s', 'does nothing'],
-  ['b,accessKeyId=a,secretAccessKey=HIDDEN', 'does nothing'],
-  ['b,s3://other', 'one place'],
+  ['b,continuous=false,interval=5s', 'has no effect'],
+  ['b,accessKeyId=a,secretAccessKey=HIDDEN', 'has no effect'],
+  ['b,s3://other', 'single destination'],
   ['gs://b/p', 'unsupported backup location gs:'],
 ])('--backup %s is refused', async (value, said) => {
   const { code, stderr } = await runHere(['config', 'check', '--backup', value]);
@@ -64,10 +64,10 @@ test('a private key that would not open the backups is refused', async () => {
 });
 
 test('where nobody would write backups the key is refused', () => {
-  expect(() => resolveConfig({ backup: 'b' })).toThrow('for servers and Workers');
-  expect(() => resolveObjectConfig({ backup: 'b' }, 1)).toThrow('needs its code');
+  expect(() => resolveConfig({ backup: 'b' })).toThrow('only on servers and in Workers');
+  expect(() => resolveObjectConfig({ backup: 'b' }, 1)).toThrow('created with backups()');
   expect(() => resolveNodeConfig({ backup: 'b', observe: ['http://db.example'] })).toThrow(
-    'is for members',
+    'only to cluster members',
   );
 });
 
@@ -91,7 +91,7 @@ test('keygen overwrites no key; doctor warns of what would burn with the data', 
   expect(
     await checkBackups(resolveNodeConfig({ backup, dataDir: join(folder, 'data') })),
   ).toMatchObject([
-    { status: 'warn', detail: expect.stringContaining('on the disk of the data') },
+    { status: 'warn', detail: expect.stringContaining('same disk as the data directory') },
     {
       status: 'warn',
       detail: `encrypted to ${fingerprint}; the private key is on this machine (${file})`,

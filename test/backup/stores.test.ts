@@ -24,7 +24,7 @@ test('a folder keeps the contract, and its files to their owner', async () => {
   const folder = join(scratch(), 'new', 'backups');
   await expectStore(openServerStore(folder));
   expect(statSync(join(folder, 'top')).mode & 0o77).toBe(0);
-  await expect(openServerStore(folder).get('../x')).rejects.toThrow('outside of the folder');
+  await expect(openServerStore(folder).get('../x')).rejects.toThrow('outside the backup');
 });
 
 test.each(['honoured', 'ignored', 'refused'] as const)(

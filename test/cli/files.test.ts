@@ -52,14 +52,14 @@ describe('the TOML file', () => {
     const { stderr } = await shown('id = 1\nrole = “voter”\n');
     expect(JSON.parse(stderr).error).toMatchObject({
       message: expect.stringMatching(/my node\.toml:2: /),
-      hint: 'U+201C (“) stands where " is meant',
+      hint: 'replace U+201C (“) with "',
     });
   });
 
   test('a Windows path in double quotes is no other folder', async () => {
     const { code, stderr } = await shown('dataDir = "C:\\new"\n');
     expect(code).toBe(2);
-    expect(stderr).toMatch(/dataDir holds a line end .*my node\.toml:1.*single quotes/);
+    expect(stderr).toMatch(/dataDir contains a line break .*my node\.toml:1.*single quotes/);
   });
 
   test('one that sets nothing is worth a warning', async () => {
@@ -78,7 +78,7 @@ describe('the TOML file', () => {
     );
     mkdirSync(join(folder, 'conf'));
     const directory = await runHere(['config', 'check', join(folder, 'conf')]);
-    expect(directory.stderr).toMatch(/conf: this is a folder, not a file\n$/);
+    expect(directory.stderr).toMatch(/conf: this is a directory, not a file\n$/);
   });
 });
 

@@ -148,7 +148,7 @@ describe('wrong use is exit code 2 and says what would be right', () => {
     const dataDir = join(folder, 'no-member');
     const { code, stderr } = await run(['cluster', 'recover', '--data-dir', dataDir, '--yes']);
     expect(code).toBe(2);
-    expect(stderr).toMatch(/CONFIG_INVALID: there is no data folder/);
+    expect(stderr).toMatch(/CONFIG_INVALID: the data directory .* does not exist/);
     expect(existsSync(dataDir)).toBe(false);
   });
 });

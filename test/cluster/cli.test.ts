@@ -208,7 +208,7 @@ describe('dev', () => {
     expect(missing.stderr).toBe(`error .read mor.sql: there is no such file in ${folder}\n`);
     expect(missing.code).toBe(2);
     const directory = await run(['sql', urls[0]!], { input: `.read ${folder}\n` });
-    expect(directory.stderr).toMatch(/^error \.read .*: this is a folder, not a file$/m);
+    expect(directory.stderr).toMatch(/^error \.read .*: this is a directory, not a file$/m);
   });
 
   test('counters in the shell', async () => {

@@ -13,7 +13,7 @@ import { proves } from '../kit/proves.ts';
 const TOKEN = 'the API secret of this suite';
 const RAFT_SECRET = 'the Raft secret of this suite';
 
-describe('a client over HTTP', proves('clients over WebSocket and plain HTTP', 'Node 20'), () => {
+describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), () => {
   let cluster: ProcessCluster;
   let db: Client;
 
@@ -197,7 +197,9 @@ describe('a client over HTTP', proves('clients over WebSocket and plain HTTP', '
       await expect(second).rejects.toMatchObject({
         code: 'BAD_REQUEST',
         statement: 1,
-        message: expect.stringMatching(/^many\[1\]: parameter 1: an object is no value/),
+        message: expect.stringMatching(
+          /^many\[1\]: parameter 1: an object is not a valid SQL value/,
+        ),
       });
       const wrong = connectSql(cluster.urls, { token: 'x'.repeat(20) });
       await expect(wrong.query('SELECT 1')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });

@@ -45,7 +45,7 @@ async function underTest(): Promise<ClientUnderTest> {
 
 testClient('through an observer', underTest);
 
-describe('an observer in Node.js', proves('observers', 'Node 20'), () => {
+describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
   let cluster: GuardedCluster;
   let observer: RunningNode;
 
@@ -141,7 +141,7 @@ describe('an observer in Node.js', proves('observers', 'Node 20'), () => {
     const stranger = await observe(cluster, 'stranger', { token: 'a wrong one of some length' });
     await expect(stranger.client.ready({ timeoutMs: 1500 })).rejects.toMatchObject({
       code: 'NO_QUORUM',
-      message: expect.stringContaining('the token is wrong'),
+      message: expect.stringContaining('the token is invalid'),
     });
     // Whose token it is: not that of who asks the observer.
     const refused = { code: 'NOT_READY', message: expect.stringMatching(/rejected this observer/) };

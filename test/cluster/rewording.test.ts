@@ -49,6 +49,7 @@ async function checkClient(db: Client): Promise<void> {
   });
   await expect(db.counter('').add(1)).rejects.toThrow('must be a string');
   await expect(db.counter('').get()).rejects.toThrow('must be a string');
+  await expect(db.cache('c').get('', { consistency: 'stale' })).rejects.toThrow('must be a string');
   const tx = await db.begin();
   await expect(tx.execute(INSERT)).rejects.toThrow(SHOWN);
   await expect(tx.execute('COMMIT')).rejects.toThrow('COMMIT cannot be sent as SQL');

@@ -261,7 +261,7 @@ test('files that are none, and names with spaces', async () => {
     code: 2,
     stderr: `error nowhere.sql: there is no such file in ${folder}\n`,
   });
-  expect((await sqlHere(['-f', folder])).stderr).toMatch(/this is a folder, not a file\n$/);
+  expect((await sqlHere(['-f', folder])).stderr).toMatch(/this is a directory, not a file\n$/);
   const path = (name: string, text: string) => join(folder, save(name, text));
   const empty = path('empty.sql', '-- nothing\n');
   expect(await sqlHere(['-f', empty])).toEqual({

@@ -114,7 +114,7 @@ describe('without a majority', () => {
   test('a write that was sent ends with exit code 4: nobody knows', async () => {
     shell.stdin!.end("INSERT INTO t (a) VALUES ('in doubt');\n");
     expect(await ended(shell)).toBe(4);
-    expect(printed).toContain('it is not known whether the write happened');
+    expect(printed).toContain('the write may or may not have been applied');
   }, 30_000);
 
   test('what no leader takes ends with exit code 3, over HTTP with 503 and a time to retry', async () => {

@@ -104,16 +104,16 @@ export function testClientCache(fixture: ClientFixture): void {
         const wrong: [() => Promise<unknown>, string][] = [
           [() => cache.set('a', undefined), 'bytes or JSON, not undefined'],
           [() => cache.set('a', 1n), 'cannot be serialized as JSON'],
-          [() => cache.set('a', 1, { ttlMs: 0 }), 'ttlMs must be a whole number'],
+          [() => cache.set('a', 1, { ttlMs: 0 }), 'ttlMs must be a positive integer'],
           [
             () => cache.set('a', 1, { onlyIf: 'never' as 'absent' }),
             "onlyIf takes 'absent', 'present'",
           ],
           [() => cache.set('a', 1, { onlyIf: { version: -1 } }), 'onlyIf takes'],
-          [() => cache.set('', 1), 'a key is a text of 1 to 1024 characters'],
-          [() => cache.get('x'.repeat(1025)), 'a key is a text'],
-          [() => cache.getMany(Array(1001).fill('x')), 'up to 1000 keys'],
-          [() => fixture.client.cache('', kind).clear(), 'the name of a cache is a text'],
+          [() => cache.set('', 1), 'a key must be a string of 1 to 1024 characters'],
+          [() => cache.get('x'.repeat(1025)), 'a key must be a string'],
+          [() => cache.getMany(Array(1001).fill('x')), 'at most 1000 keys'],
+          [() => fixture.client.cache('', kind).clear(), 'the name of a cache must be a string'],
           [() => fixture.client.txn([{ cache: 'a', key: 'b' }]), 'one of set, delete and clear'],
         ];
         for (const [call, words] of wrong) {

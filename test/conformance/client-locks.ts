@@ -18,7 +18,7 @@ export function testClientLocks(fixture: ClientFixture): void {
         () => client.live('SELECT 1', [], typo).next(),
         async () => client.listen('t', typo),
       ])
-        await expect(call()).rejects.toThrow('takes the options');
+        await expect(call()).rejects.toThrow('accepts only the options');
     });
 
     test('one holder at a time, in the order in which they asked', async () => {

@@ -113,14 +113,14 @@ export function testClientValues(fixture: ClientFixture): void {
     });
 
     describe.each<[string, unknown, RegExp]>([
-      ['a REAL that is none', { $real: '5' }, /an object is no value/],
-      ['NaN', Number.NaN, /NaN has no place in SQL/],
-      ['undefined', undefined, /undefined is no value: pass null/],
-      ['an object', { a: 1 }, /an object is no value: pass null, .* or bytes/],
-      ['an instance', new Map(), /an object of class Map is no value/],
-      ['an array', [1], /an array is no value/],
-      ['a function', () => 1, /a function is no value/],
-      ['a symbol', Symbol('s'), /a symbol is no value/],
+      ['a REAL that is none', { $real: '5' }, /an object is not a valid SQL value/],
+      ['NaN', Number.NaN, /NaN is not a valid SQL value/],
+      ['undefined', undefined, /undefined is not a valid SQL value: pass null/],
+      ['an object', { a: 1 }, /an object is not a valid SQL value: pass null, .* or bytes/],
+      ['an instance', new Map(), /an object of class Map is not a valid SQL value/],
+      ['an array', [1], /an array is not a valid SQL value/],
+      ['a function', () => 1, /a function is not a valid SQL value/],
+      ['a symbol', Symbol('s'), /a symbol is not a valid SQL value/],
       ['an invalid date', new Date(Number.NaN), /invalid Date/],
       ['an integer beyond 64 bits', 2n ** 63n, /exceeds 64 bits/],
     ])('%s is refused', (_name, value, what) => {

@@ -90,20 +90,20 @@ export function describeCache(api: () => HttpCaller): void {
   test('too large, or too deep', async () => {
     const large = JSON.stringify('x'.repeat(2 * 1024 * 1024));
     const refused = await api().send('PUT', '/v1/cache/wrong/x', large);
-    expect(expectProblem(refused, 413, 'ENTRY_TOO_LARGE').detail).toContain('a cache takes');
+    expect(expectProblem(refused, 413, 'ENTRY_TOO_LARGE').detail).toContain('a cache accepts');
     const deep = await api().send('PUT', '/v1/cache/wrong/x', '['.repeat(5000));
     expect(expectProblem(deep, 400, 'BAD_REQUEST').detail).toContain('nests deeper');
   });
 
   test.each([
-    ['?ttlMs=0', '1', {}, 'ttlMs must be a whole number'],
+    ['?ttlMs=0', '1', {}, 'ttlMs must be an integer'],
     ['?ifVersion=x', '1', {}, 'ifVersion must be a version'],
     ['?swap=yes', '1', {}, 'swap must be true or false'],
     ['?ttl=5', '1', {}, 'unknown field "ttl"'],
     ['', '1', { 'if-match': '5' }, 'If-Match must be * or one quoted version'],
     ['', '{', {}, 'the body is not JSON'],
     ['', '', {}, 'the body is not JSON'],
-    ['', '1', { 'content-type': 'text/plain' }, 'text/plain is refused'],
+    ['', '1', { 'content-type': 'text/plain' }, 'text/plain is not supported'],
   ])('refuses %j with %j and %j', async (query, body, headers, words) => {
     const answer = await api().send('PUT', `/v1/cache/wrong/x${query}`, body, headers);
     expect(expectProblem(answer, 400, 'BAD_REQUEST').detail).toContain(words);

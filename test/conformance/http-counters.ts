@@ -60,7 +60,7 @@ export function describeCounters(api: () => HttpCaller): void {
     [{}, 'one of add, set and delete'],
     [{ add: 1, set: 1 }, 'one of add, set and delete'],
     [{ add: 1.5 }, 'add must be an integer'],
-    [{ add: 1, ttlMs: 0 }, 'ttlMs must be a whole number'],
+    [{ add: 1, ttlMs: 0 }, 'ttlMs must be an integer'],
     [{ by: 1 }, 'unknown field "by"'],
   ])('refuses %j', async (body, words) => {
     const answer = await api().post('/v1/counters/x', body);

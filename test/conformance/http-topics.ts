@@ -154,7 +154,7 @@ export function describeTopics(api: () => HttpCaller): void {
       for (let i = 0; i < 3; i++) await api().post(path, event);
       const gone = await api().get(`${path}/events?after=${index}`);
       expect(expectProblem(gone, 410, 'INDEX_GONE').detail).toMatch(
-        /the oldest kept has index \d+$/,
+        /the oldest retained event has index \d+$/,
       );
       const back = { 'last-event-id': String(second - 1) };
       const response = await api().fetch(`${path}/events`, { headers: back });

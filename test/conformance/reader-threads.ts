@@ -42,7 +42,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
   const columns = runtime.column === undefined ? [] : [runtime.column];
   const options = {
     timeout: runtime.timeoutMs ?? 60_000,
-    ...proves('long reads in threads', ...columns),
+    ...proves('Long reads in threads', ...columns),
   };
   describe(`reader threads: ${name}`, options, () => {
     let node: ThreadedNode;

@@ -145,7 +145,7 @@ export function testRuntime(
 
     test('results and database are those of every runtime', {
       timeout: timeoutMs,
-      ...proves('the same answers and database, byte for byte', column),
+      ...proves('Identical results and database', column),
     }, async () => {
       const expected = await reference();
       const node = await started();
@@ -156,7 +156,7 @@ export function testRuntime(
 
     test('what was acknowledged survives a kill, also behind a snapshot', {
       timeout: timeoutMs,
-      ...proves('acknowledged writes survive a kill', column),
+      ...proves('Acknowledged writes survive a crash', column),
     }, async () => {
       const expected = await reference();
       const node = await started();
@@ -274,7 +274,7 @@ export function testRuntime(
     if (stops) {
       test('stops in order, and goes on where it was', {
         timeout: timeoutMs,
-        ...proves('stops in order, goes on where it was', column),
+        ...proves('Graceful shutdown and restart', column),
       }, async () => {
         const node = await started();
         const client = connected(node);
@@ -288,7 +288,7 @@ export function testRuntime(
 
     test('a large answer and a large value pass', {
       timeout: timeoutMs,
-      ...proves('large values, streamed answers', column),
+      ...proves('Large values and streamed results', column),
     }, async () => {
       const client = connected(await started());
       await client.execute('CREATE TABLE large (id INTEGER PRIMARY KEY, bytes BLOB)');
@@ -309,7 +309,7 @@ export function testRuntime(
     if (!runtime.serves) return;
     test('clients come over a WebSocket and over plain requests', {
       timeout: timeoutMs,
-      ...proves('clients over WebSocket and plain HTTP', column),
+      ...proves('WebSocket and HTTP clients', column),
     }, async () => {
       const node = await started();
       let opened = 0;

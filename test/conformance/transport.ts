@@ -299,7 +299,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         const one = await start(1);
         one.transport.setPeers([{ node: 0, url: one.host.url }]);
         await medium.until(() => one.refusals.length > 0, 'a refusal');
-        expect(one.refusals[0]).toContain('reached itself');
+        expect(one.refusals[0]).toContain('connected to itself');
         expect(one.transport.peers()).toEqual([]);
       });
 
@@ -316,7 +316,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(one.transport.peers()[0]?.hello.boot).toBe(2);
         old.dial(one);
         await medium.until(() => old.refusals.length > 0, 'the old boot to be refused');
-        expect(old.refusals[0]).toContain('older boot');
+        expect(old.refusals[0]).toContain('newer process');
         expect(one.transport.peers()[0]?.hello.boot).toBe(2);
       });
     });
@@ -351,13 +351,13 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         await refusal(
           await start(1, { cluster: 1 }),
           await start(2, { cluster: 2 }),
-          'another cluster',
+          'cluster ID mismatch',
         );
       });
 
-      test('another protocol version', async () => {
+      test('protocol version mismatch', async () => {
         const one = await start(1, { protocol: [1, 2] });
-        await refusal(one, await start(2, { protocol: [3, 4] }), 'another protocol version');
+        await refusal(one, await start(2, { protocol: [3, 4] }), 'protocol version mismatch');
       });
 
       test('by the dialler: it sees who answers, and the acceptor hears why', async () => {
@@ -376,7 +376,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         const [one, two] = [await start(1), await start(2)];
         one.transport.setPeers([{ node: 3, url: two.host.url }]);
         await medium.until(() => one.refusals.length > 0, 'a refusal');
-        expect(one.refusals[0]).toContain('node 2 answers under the address of node 3');
+        expect(one.refusals[0]).toContain('node 2 responded at the address of node 3');
       });
 
       test('nodes that belong to no cluster talk to any; the newest protocol of both is spoken', async () => {
@@ -424,8 +424,8 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         one.self = { ...one.self, cluster: 5 };
         one.transport.refreshHello();
         await medium.until(() => one.refusals.length + two.refusals.length >= 2, 'both to part');
-        expect(one.refusals[0]).toContain('another cluster');
-        expect(two.refusals[0]).toContain('another cluster');
+        expect(one.refusals[0]).toContain('cluster ID mismatch');
+        expect(two.refusals[0]).toContain('cluster ID mismatch');
         expect(one.sees(two)).toBe(false);
       });
 
@@ -438,7 +438,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         two.transport.setPeers([]);
         one.transport.send(two.self.replica, Lane.control, [text('vote')]);
         await medium.until(() => one.refusals.length > 0 && two.refusals.length > 0, 'a refusal');
-        expect(one.refusals[0]).toBe('a frame of another cluster');
+        expect(one.refusals[0]).toBe('the frame belongs to another cluster');
         expect(two.received).toEqual([]);
       });
 
@@ -477,7 +477,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         const events = await stranger(one);
         events.link!.send(text('GET / HTTP/1.1 and some more words, longer than a header'));
         await gone(events);
-        expect(one.refusals[0]).toContain('not a frame of Quorlite');
+        expect(one.refusals[0]).toContain('not a Quorlite frame');
       });
 
       test('a frame of a later handshake', async () => {
@@ -485,7 +485,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         const events = await stranger(one);
         events.link!.send(joinFrame(frameTemplate(9, 0, 5, 0), FrameKind.start, [text('future')]));
         await gone(events);
-        expect(one.refusals[0]).toContain('another handshake version: 9');
+        expect(one.refusals[0]).toContain('unsupported handshake version: 9');
       });
 
       test('frames before a proof', async () => {
@@ -493,7 +493,7 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         const events = await stranger(one);
         events.link!.send(joinFrame(frameTemplate(0, 0, 5, 0), FrameKind.control, [text('vote')]));
         await gone(events);
-        expect(one.refusals[0]).toContain('out of its turn');
+        expect(one.refusals[0]).toContain('unexpected handshake message');
         expect(one.received).toEqual([]);
       });
 

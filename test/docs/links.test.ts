@@ -5,8 +5,11 @@ import { expect, test } from 'vitest';
 import { listFiles, ROOT } from '../tidy/source.ts';
 
 const ELSEWHERE = /^[a-z]+:/;
-const TOP = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md'];
-const documents = [...TOP, ...listFiles(['docs'], (path) => path.endsWith('.md'))];
+const TOP = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', 'SECURITY.md'];
+const documents = [
+  ...TOP,
+  ...listFiles(['docs', 'examples', 'bench', 'browser-demo'], (path) => path.endsWith('.md')),
+];
 
 /** The text without its code, where brackets mean something else. */
 function prose(file: string): string {

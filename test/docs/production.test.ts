@@ -102,7 +102,7 @@ test.skipIf(missing !== '')(
     expect(await new Script(desk, read, place).done()).toContain(NOTE);
 
     const plain = await new Script(desk, 'curl -s http://10.0.0.2:4001/sent-plain').done();
-    expect(plain).toContain('takes only TLS');
+    expect(plain).toContain('requires TLS');
     await wire.says(/sent-plain/);
     expect(new Set(wire.output.match(/seen: .*/g))).toEqual(new Set(['seen: sent-plain']));
 

@@ -1,4 +1,4 @@
-/** The support table: how results become cells, and that the README shows what is committed. */
+/** The support table: how results become cells, and that the installation page shows what is committed. */
 import { expect, test } from 'vitest';
 import {
   drift,
@@ -13,8 +13,8 @@ import {
 } from '../../scripts/support-table.mjs';
 import { proves } from '../kit/proves.ts';
 
-const FEATURE = 'catches up from a snapshot';
-const OTHER = 'observers';
+const FEATURE = 'Catch-up from a snapshot';
+const OTHER = 'Read replicas';
 
 /** A report of tests with these results, each of which shows `FEATURE` on Deno and on Bun. */
 function report(...results: readonly string[]): SupportReport {
@@ -23,7 +23,7 @@ function report(...results: readonly string[]): SupportReport {
   return { testResults: [{ assertionResults: [...assertionResults, { status: 'passed' }] }] };
 }
 
-test('the README shows what is committed', () => {
+test('the installation page shows what is committed', () => {
   expect(readTable()).toBe(marked(readSummary()));
 });
 
@@ -44,7 +44,7 @@ test('what failed or was not run shows as such', () => {
     [OTHER]: { Deno: 'skipped' },
   });
   expect(table.split('\n')).toEqual([
-    '| | Deno | Bun |',
+    '| Feature | Deno | Bun |',
     '|---|:-:|:-:|',
     `| ${FEATURE} | ✓ | **failed** |`,
     `| ${OTHER} | not run |  |`,
@@ -52,7 +52,7 @@ test('what failed or was not run shows as such', () => {
 });
 
 test('what cannot be shows as a dash, unless a test says otherwise', () => {
-  const threads = 'long reads in threads';
+  const threads = 'Long reads in threads';
   expect(markdown({ [threads]: { Deno: 'passed' }, [OTHER]: { workerd: 'passed' } })).toContain(
     `| ${threads} | ✓ | – |`,
   );

@@ -13,7 +13,7 @@ await suitesOn('sqljs', loadSqljsEngine, [
   'test/faults/kill.test.ts',
 ]);
 
-describe('a cluster on sqljs', proves('the second engine', 'Node 20'), () => {
+describe('a cluster on sqljs', proves('The sql.js engine', 'Node 20'), () => {
   let cluster: ProcessCluster | null = null;
   afterEach(async () => {
     await cluster?.dispose();
@@ -32,7 +32,7 @@ describe('a cluster on sqljs', proves('the second engine', 'Node 20'), () => {
     const other = cluster.guest(2, '', folder, args);
     other.launch({ args: ['--engine', 'sqlite'] });
     const refusal =
-      /ENGINE_MISMATCH: node (1|2) runs \w+\/[\w.]+\/\w+, this node \w+\/[\w.]+\/\w+: give all nodes the same engine/;
+      /ENGINE_MISMATCH: node (1|2) runs \w+\/[\w.]+\/\w+, but this node runs \w+\/[\w.]+\/\w+: use the same engine on all nodes/;
     await Promise.race([other.says(refusal), one!.says(refusal)]);
     await other.stop();
   });

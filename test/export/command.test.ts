@@ -30,12 +30,12 @@ test('an export that fails leaves no file, and the one that was there as it was'
     [[path('t.csv'), '--table', 't'], 2, '--force'],
     [[path('t.csv'), '--table', 't', '--force'], 1, 'was not written: malformed JSON'],
     [[path('all/'), '--format', 'jsonl'], 1, 'malformed JSON'],
-    [[path('/'), '--force'], 2, 'no empty folder'],
-    [[path('no/such.db')], 1, 'has to exist'],
+    [[path('/'), '--force'], 2, 'not an empty directory'],
+    [[path('no/such.db')], 1, 'its directory exists'],
     [[path('open.db')], 2, 'open.db-wal'],
-    [[path('u.csv')], 2, 'holds one table'],
+    [[path('u.csv')], 2, 'holds only one table'],
     [[path('u.xlsx')], 2, '--format'],
-    [[], 2, 'name the file'],
+    [[], 2, 'must be the output file'],
   ] as const) {
     expect(await cli('export', ...args)).toMatchObject({
       code,

@@ -170,7 +170,7 @@ describe('a webhook', LONG, () => {
     await eventually(() =>
       receiver.requests.some(({ events }) => events[0]?.changes[0]?.op === 'insert'),
     );
-    expect(receiver.requests.find(({ gap }) => gap)!.gap).toContain('are gone');
+    expect(receiver.requests.find(({ gap }) => gap)!.gap).toContain('have expired');
 
     await db.webhooks.set('w', receiver.target);
     const { url } = await cluster.leader();

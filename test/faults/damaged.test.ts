@@ -131,7 +131,7 @@ test('damage among others heals: flipped bytes, a file that was cut, a log, chec
     await client.execute('INSERT INTO t VALUES (?)', [`without node ${node!.id}`]);
     rows++;
     await node!.start();
-    expect(node!.output).toContain('damaged data set aside');
+    expect(node!.output).toContain('damaged data moved aside');
     expect((await node!.status())!.replica).not.toBe(before);
     await untilVoter(node!);
     expect(await rowsAt(node!)).toBe(rows);

@@ -70,7 +70,7 @@ async function exportHash(url: string, index: number): Promise<{ index: number; 
 
 test('no acknowledged write is lost or doubled when leaders and then all nodes are killed', {
   timeout: 90_000,
-  ...proves(['acknowledged writes survive a kill', 'survives the loss of its leader'], 'Node 20'),
+  ...proves(['Acknowledged writes survive a crash', 'Leader failover'], 'Node 20'),
 }, async () => {
   cluster = await ProcessCluster.create(3);
   await cluster.start();

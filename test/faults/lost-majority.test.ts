@@ -80,7 +80,7 @@ test('two of three disks are lost: recover goes on with the third', async () => 
     rmSync(lost!.dataDir, { recursive: true });
     cpSync(old, lost!.dataDir, { recursive: true });
     lost!.launch();
-    await lost!.says(new RegExp(`${before}|another cluster|CLUSTER_MISMATCH`));
+    await lost!.says(new RegExp(`${before}|cluster ID mismatch|another cluster|CLUSTER_MISMATCH`));
     const writing = patientClient([survivor!.url, leader.url]);
     await writing.execute('INSERT INTO t VALUES (22)');
     await writing.close();

@@ -246,7 +246,7 @@ describe('connections', () => {
         socket.once('data', (bytes) => resolve(String(bytes)));
       });
       socket.write(randomBytes(2000));
-      expect(await answer).toMatch(/^HTTP\/1\.1 400 (.|\r\n)*this is not HTTP/);
+      expect(await answer).toMatch(/^HTTP\/1\.1 400 (.|\r\n)*not valid HTTP/);
       socket.destroy();
     });
   });

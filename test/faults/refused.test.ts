@@ -57,15 +57,15 @@ describe('at start', () => {
     writeFileSync(file, '');
     const args = ['--data-dir', join(file, 'data'), '--listen', '127.0.0.1:0'];
     const output = await refusedAtStart(cluster.guest(1, '', '', args), FAILED);
-    expect(output).toMatch(/STORAGE_FAILED: the data folder cannot be used: .*ENOTDIR/);
-    expect(output).toMatch(/correct dataDir/);
+    expect(output).toMatch(/STORAGE_FAILED: the data directory cannot be used: .*ENOTDIR/);
+    expect(output).toMatch(/check dataDir/);
   });
 
   test('a second process on a port that is in use', async () => {
     const { id, url, dataDir } = cluster.nodes[1]!;
     const args = ['--data-dir', `${dataDir}-twin`, '--listen', new URL(url).host];
     const output = await refusedAtStart(cluster.guest(id, url, dataDir, args), USAGE);
-    expect(output).toMatch(/is in use: stop the process that has it, or set listen/);
+    expect(output).toMatch(/is in use: stop the process that uses it, or set listen/);
     await expectHealthy();
   });
 
@@ -125,14 +125,14 @@ describe('at the connection', () => {
   test('another secret, or none', async () => {
     for (const secret of ['the Raft secret of another cluster', null]) {
       const { refused } = await knock(newcomer(10, engine), secret);
-      expect(refused).toMatch(/the Raft secrets differ: give all nodes the same secretRaft/);
+      expect(refused).toMatch(/the Raft secrets differ: set the same secretRaft on all nodes/);
     }
   });
 
   test('another cluster', async () => {
     const { refused } = await knock({ ...newcomer(11, engine), cluster: 4711, pristine: false });
-    expect(refused).toMatch(/another cluster: node 1 belongs to [0-9a-f]{14}, node 11 to/);
-    expect(refused).toMatch(/wipe the data folder of the one that is wrong/);
+    expect(refused).toMatch(/cluster ID mismatch: node 1 belongs to [0-9a-f]{14}, node 11 to/);
+    expect(refused).toMatch(/delete the data directory of the node that is in the wrong cluster/);
   });
 
   test('another engine', async () => {
@@ -142,7 +142,7 @@ describe('at the connection', () => {
 
   test('another protocol version', async () => {
     const { refused } = await knock({ ...newcomer(13, engine), protocol: [7, 9] });
-    expect(refused).toMatch(/another protocol version: .*; upgrade the older one/);
+    expect(refused).toMatch(/protocol version mismatch: .*; upgrade the older one/);
   });
 
   test('a release that cannot apply what the cluster does', async () => {
@@ -167,7 +167,7 @@ describe('at the connection', () => {
 
     const args = ['--nodes', cluster.nodesFlag, '--secret-raft', RAFT_SECRET];
     founder.launch({ args });
-    await founder.says(/another cluster: .*wipe the data folder/);
+    await founder.says(/cluster ID mismatch: .*delete the data directory/);
     await founder.stop();
     await expectHealthy();
     const { members } = (await cluster.nodes[0]!.status())!;

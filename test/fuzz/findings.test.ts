@@ -134,7 +134,7 @@ describe('what makes no sense behind a good checksum is damage', () => {
       handle: folder.open(name, { create: false }),
       bytes: first.length,
     });
-    expect(() => assembleLog(folder, [segment])).toThrow('the log begins behind its end');
+    expect(() => assembleLog(folder, [segment])).toThrow('the start of the log is after its end');
   });
 
   test.each([

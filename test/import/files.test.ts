@@ -122,7 +122,7 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     truncateSync(file, 4 * 4096);
     expect((await cli('import', file)).stderr).toContain('truncated after 4 of');
     writeFileSync(`${file}-journal`, Uint8Array.of(0xd9, 0xd5));
-    expect((await cli('import', file)).stderr).toContain('half a transaction');
+    expect((await cli('import', file)).stderr).toContain('incomplete transaction');
     expect(await names(db)).toEqual([]);
     await db.import(damaged, { skip: ['t'] });
     expect(await names(db)).toEqual(['good']);

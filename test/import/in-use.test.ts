@@ -128,7 +128,7 @@ describe('an import that broke off', () => {
     expect(await refusal(db.import(BIG, { existing: 'append' }))).toContain('was started with');
     await db.execute('DROP TABLE big');
     await breakOff(db, bigDump(9000), 0.1, { restart: true });
-    expect(await ok('import', '--discard')).toContain('is discarded');
+    expect(await ok('import', '--discard')).toContain('discarded the');
     expect(await names(db)).toEqual(OWN);
   });
 
@@ -148,7 +148,7 @@ describe('an import that broke off', () => {
   test('at the largest size of the database goes on when that is raised', async () => {
     const { db } = await nodeWith();
     await db.settings.set({ maxPageCount: 300 });
-    expect(await refusal(db.import(BIG))).toMatch(/largest size.*maxPageCount.*to resume/);
+    expect(await refusal(db.import(BIG))).toMatch(/maximum size.*maxPageCount.*to resume/);
     await db.settings.set({ maxPageCount: 3000 });
     expect((await db.import(BIG)).resumedRows).toBeGreaterThan(0);
   });
@@ -160,7 +160,7 @@ test('others write meanwhile, and a name that they take stays theirs', async () 
     BIG,
     atShare(0.1, () => void db.execute('CREATE TABLE big (mine)')),
   );
-  expect(await refusal(call)).toContain('table big was taken meanwhile');
+  expect(await refusal(call)).toContain('table big was taken during the import');
   expect(await values(db, 'SELECT count(mine) FROM big')).toEqual([0]);
 });
 

@@ -143,7 +143,7 @@ describe('list-append', () => {
     ['an aborted read', /aborted read/, [{ ...one, ending: 'fail' }, at(2, r(0, 1))]],
     ['an intermediate read', /intermediate/, [at(0, a(0, 1), a(0, 2)), at(0, r(0, 1))]],
     ['a duplicate', /duplicate/, [one, at(2, r(0, 1, 1))]],
-    ['a value from nowhere', /nobody appended/, [at(0, r(0, 1))]],
+    ['a value from nowhere', /never appended/, [at(0, r(0, 1))]],
     ['a lost append', /lost append/, [one, two, at(2, r(0, 2))]],
     ['a fork', /incompatible/, [one, two, at(0, r(0, 1)), at(0, r(0, 2))]],
     ['a forgotten own append', /its transaction/, [at(0, a(0, 1), r(0))]],

@@ -1,4 +1,4 @@
-/** Tests say what they show, and where: the support table of the README is made of their results. */
+/** Tests say what they show, and where: the support table is made of their results. */
 import { FEATURES, RUNTIMES } from '../../scripts/support-table.mjs';
 
 declare module 'vitest' {
@@ -18,7 +18,7 @@ export interface Proof {
  * words that the table does not have.
  *
  * @example
- * test('comes back', { timeout: 60_000, ...proves('observers', 'Node 20') }, async () => {});
+ * test('comes back', { timeout: 60_000, ...proves('Read replicas', 'Node 20') }, async () => {});
  */
 export function proves(
   feature: string | readonly string[],

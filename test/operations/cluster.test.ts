@@ -34,7 +34,7 @@ async function follow({ fix }: Finding): Promise<void> {
 test('the doctor finds a full database, a lost node and a lost majority, and its commands mend', async () => {
   const cluster = await clusterOf(3);
   await cluster.start({ args: ['--backup', join(cluster.directory, 'backups')] });
-  await diagnosis(cluster.urls[0]!, /ok voters: 3 of 3 connected; 1 may fail/);
+  await diagnosis(cluster.urls[0]!, /ok voters: 3 of 3 connected; failures tolerated: 1/);
   await diagnosis(cluster.urls[0]!, /ok backups/);
   expect((await runHere(['doctor', cluster.urls[0]!])).code).toBe(0);
 
@@ -64,8 +64,8 @@ test('the doctor finds a full database, a lost node and a lost majority, and its
   expect((await runHere(['top', url, '--interval', '100'])).stdout).toContain(
     `${leader.id}  no answer`,
   );
-  await follow(await diagnosis(url, new RegExp(`fail node ${leader.id}: is away`)));
-  await diagnosis(url, /warn voters: 2 of 2 connected; none may fail/);
+  await follow(await diagnosis(url, new RegExp(`fail node ${leader.id}: is unreachable`)));
+  await diagnosis(url, /warn voters: 2 of 2 connected; failures tolerated: 0/);
   await goes!.stop('SIGKILL');
   expect((await diagnosis(url, /fail leader: no majority/)).fix).toContain(
     `start node ${goes!.id}`,
@@ -81,7 +81,7 @@ test('and an older release, a wrong clock, a small disk, backups on one node alo
   const disk = canMount() ? await mountSmallDisk(small!.dataDir, 48) : null;
   onTestFinished(() => disk?.close());
   small!.launch({ through: disk?.through, args: ['--backup', join(cluster.directory, 'backups')] });
-  await diagnosis(url, /fail leader: .* is in no cluster yet/);
+  await diagnosis(url, /fail leader: .* has not joined a cluster yet/);
   const clock = join(cluster.directory, 'clock.cjs');
   writeFileSync(clock, 'const { now } = Date; Date.now = () => now() + 3_650_000;');
   await Promise.all([
@@ -90,7 +90,7 @@ test('and an older release, a wrong clock, a small disk, backups on one node alo
   ]);
   await diagnosis(url, /warn releases: .*node 3 runs 0\.1/);
   await diagnosis(url, /warn node 2: its clock is 36\d\d s ahead/);
-  await diagnosis(url, /warn backups: they stop when node 2 or 3 leads/);
+  await diagnosis(url, /warn backups: backups stop while node 2 or 3 is the leader/);
   if (disk) await diagnosis(url, /fail node 1: has .* free on its disk/);
   expect(await runHere(['top', old!.url, '--interval', '100'])).toMatchObject({
     code: 0,

@@ -124,13 +124,13 @@ test('over TLS a token that only reads serves doctor and top, and reloads nothin
     runHere([...words, ...urls, '--token', token, ...tlsFlag({ ca: authority.ca })]);
   const reader = (await as(SECRET, 'token', 'create', 'reader', '--read')).stdout.trim();
   await as(SECRET, 'sql', '-c', 'SELECT 1 AS of_an_admin');
-  expect((await as(reader, 'doctor')).stdout).toContain('its certificate ends in 3.0 days');
+  expect((await as(reader, 'doctor')).stdout).toContain('its certificate expires in 3.0 days');
   expect((await as(SECRET, 'top', '--interval', '100')).stdout).toContain('of_an_admin');
   expect(await as(reader, 'top', '--interval', '100')).toMatchObject({
     code: 0,
     stdout: expect.not.stringContaining('of_an_admin'),
   });
   expect((await as(reader, 'config', 'reload')).stderr).toContain('FORBIDDEN');
-  expect((await as(SECRET, 'config', 'reload')).stdout).toMatch(/applied nothing new\n/);
+  expect((await as(SECRET, 'config', 'reload')).stdout).toMatch(/applied no changes\n/);
   expect((await runHere(['doctor', ...urls])).stdout).toContain('--tls');
 });

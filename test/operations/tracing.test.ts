@@ -237,5 +237,5 @@ test('what is no tracing is refused with a sentence', async () => {
     '--tracing',
     'missing.mjs',
   ]);
-  expect(stderr).toContain('missing.mjs, which does not load');
+  expect(stderr).toContain('missing.mjs, which failed to load');
 });

@@ -127,8 +127,12 @@ describe('queries', () => {
 
   test('mistakes are told at once', () => {
     expect(() => drizzle('http://127.0.0.1:1' as never)).toThrow('needs a client');
-    expect(() => drizzle(project.client, { shema: {} } as never)).toThrow('accepts only the options');
-    expect(() => drizzle(project.client, { consistency: 'x' as never })).toThrow('consistency must be');
+    expect(() => drizzle(project.client, { shema: {} } as never)).toThrow(
+      'accepts only the options',
+    );
+    expect(() => drizzle(project.client, { consistency: 'x' as never })).toThrow(
+      'consistency must be',
+    );
   });
 });
 

@@ -100,13 +100,13 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     second.wipe();
 
     const printed = await paste('backup list');
-    expect(printed).toContain('equal to the recorded one');
+    expect(printed).toContain('matches the recorded hash');
     const restored = Number(/, index (\d+),/.exec(printed)![1]);
     expect(restored).toBeGreaterThanOrEqual(safe);
     // The third disk turns up again: its longer log must not win.
     await first.start({ env });
     third.launch({ env });
-    await third.says(/connection refused.*another cluster/);
+    await third.says(/connection refused.*cluster ID mismatch/);
     await third.stop('SIGKILL');
     third.wipe();
     await startAll();
@@ -129,7 +129,7 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     await db.execute('DELETE FROM t');
     const printed = await paste('--dry-run');
     expect(await numbers(db)).toEqual(rows);
-    samples.set('48211', /way back .* (\d+)/.exec(printed)![1]!);
+    samples.set('48211', /to undo .* (\d+)/.exec(printed)![1]!);
     await paste('48211');
     expect(await numbers(db)).toEqual([]);
     const key = readFileSync(keyFile, 'utf8');
@@ -144,7 +144,7 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     expect(await response.json()).toHaveProperty('undo');
     expect(await numbers(db)).toEqual(rows);
     expect(await paste('./copy')).toContain('restored  into');
-    expect(await paste('backup verify')).toContain('equal to the recorded one');
+    expect(await paste('backup verify')).toContain('matches the recorded hash');
     for (const { output } of cluster.nodes) expect(output).not.toContain('AGE-SECRET');
   });
 

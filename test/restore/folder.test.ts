@@ -280,5 +280,5 @@ test.skipIf(!canMount())('a disk that is too small, or fills (needs user namespa
   expect(restore()).toMatchObject({ status: 1, stderr: expect.stringContaining('no space') });
   expect(inside('find', site.path('disk'), '-size', '+1k').stdout).toBe('');
   disk.resize(100);
-  expect(restore().stdout).toContain('equal to the recorded one');
+  expect(restore().stdout).toContain('matches the recorded hash');
 });

@@ -84,7 +84,7 @@ test('the usual ways to misname the backups are told the right one', async () =>
   writeFileSync(site.path('today.tar'), '');
   const said = async (...words: string[]) =>
     (await runHere(['restore', '--dry-run', ...words])).stderr;
-  expect(await said(site.backups)).toContain('behind --from');
+  expect(await said(site.backups)).toContain('with --from');
   expect(await said('--from', site.path('today.tar'))).toContain('tar -xf');
   expect(await said('--from', site.path('backups', name))).toContain(`--cluster ${name}`);
 });

@@ -107,7 +107,7 @@ test('what is refused: a second restore, a mistyped option, no --yes, a cluster 
   expect(both).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'CONFLICT' } }]);
   await expect(db.backups.restore({ dryrun: true } as object)).rejects.toThrow('dryrun');
   await expect(db.backups.restore({ at: new Date(Number.NaN) })).rejects.toThrow('at must be');
-  expect((await runHere(['backup', 'verify', url])).stdout).toContain('equal to');
+  expect((await runHere(['backup', 'verify', url])).stdout).toContain('matches the recorded hash');
   expect((await runHere(['restore', url])).stderr).toContain('--yes');
   expect((await runHere(['restore', url, '--yes', '--from', 'x'])).stderr).toContain('not both');
   const { client: first } = await new Site().begin({}, { featureLevel: 1 });
@@ -121,7 +121,7 @@ test('a proof from elsewhere reaches the metric; the timer finds damage, and tak
   expect(await metric(node.client, 'backup_verified_age_ms')).toBe(-1);
   await node.shutdown();
   expect((await runHere(['backup', 'verify', '--from', site.backups])).stdout).toContain(
-    'equal to',
+    'matches the recorded hash',
   );
   const again = await site.start('old', {});
   await eventually(async () => (await metric(again.client, 'backup_verified_age_ms')) > 0);

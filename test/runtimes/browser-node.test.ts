@@ -167,7 +167,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
 
   test('has the database hash of Node for the same commands', {
     timeout: 60_000,
-    ...proves('the same answers and database, byte for byte', 'Chromium'),
+    ...proves('Identical results and database', 'Chromium'),
   }, async () => {
     await newProfile();
     const page = await openTab();
@@ -182,7 +182,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
 
   test('tabs share one node; another takes over when its tab goes', {
     timeout: 60_000,
-    ...proves('one node at a time on one storage', 'Chromium'),
+    ...proves('Storage is locked against a second node', 'Chromium'),
   }, async () => {
     await newProfile();
     const first = await openTab();
@@ -201,7 +201,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
 
   test('three tabs are a cluster, which survives the loss of its leader', {
     timeout: 90_000,
-    ...proves('survives the loss of its leader', 'Chromium'),
+    ...proves('Leader failover', 'Chromium'),
   }, async () => {
     await newProfile();
     const tabs = await Promise.all([openTab(), openTab(), openTab()]);
@@ -230,7 +230,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
 
   test('a server and a tab are a cluster, over the WebSocket that the tab opens', {
     timeout: 60_000,
-    ...proves('clusters with other runtimes', 'Chromium'),
+    ...proves('Mixed-runtime clusters', 'Chromium'),
   }, async () => {
     await newProfile();
     const page = await openTab();

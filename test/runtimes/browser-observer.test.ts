@@ -122,7 +122,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
       return members.find(({ reachable }) => reachable)!.id;
     }
 
-    describe('an observer', proves('observers', 'Chromium'), () => {
+    describe('an observer', proves('Read replicas', 'Chromium'), () => {
       test.each(["Q.opfs('copy')", "Q.indexedDb('copy')"])(
         'goes on from what it stored, without the servers too: %s',
         async (storage) => {
@@ -246,14 +246,14 @@ describe.skipIf(NO_CHROMIUM !== null)(
         message: expect.stringContaining('this node is an observer'),
       });
       await observe(page, "token: 'a wrong one of some length'");
-      await explained(page, READY, 'the token is wrong');
+      await explained(page, READY, 'the token is invalid');
     });
 
     test('a page of an origin that the servers do not know is told so', async () => {
       const elsewhere = await serveFiles(BROWSER_FOLDER);
       try {
         const page = await openTab(elsewhere.url);
-        const why = `not for pages of ${elsewhere.url}`;
+        const why = `does not allow the origin ${elsewhere.url}`;
         const hint = expect.stringContaining(`add ${elsewhere.url} to origins`);
         await observe(page);
         expect(await explained(page, READY, why)).toMatchObject({ code: 'NO_QUORUM', hint });
@@ -286,7 +286,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
     });
 
     test('clients come over a WebSocket and over plain requests', {
-      ...proves('clients over WebSocket and plain HTTP', 'Chromium'),
+      ...proves('WebSocket and HTTP clients', 'Chromium'),
     }, async () => {
       const page = await openTab();
       // To one node: moving to the leader would open another socket.

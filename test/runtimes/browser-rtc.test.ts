@@ -100,7 +100,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`WebRTC ${NO_CHROMIUM ?? ''}`, () => {
 
   test('three devices are a cluster; large entries pass; one that is loaded again comes back', {
     timeout: 90_000,
-    ...proves('nodes linked by WebRTC', 'Chromium'),
+    ...proves('WebRTC between nodes', 'Chromium'),
   }, async () => {
     const pages = await startThree();
     await sql(pages[0]!, 'CREATE TABLE t (x INTEGER PRIMARY KEY, y BLOB)');
@@ -125,7 +125,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`WebRTC ${NO_CHROMIUM ?? ''}`, () => {
 
   test('the loss of the leader is survived, and that of two texts in five', {
     timeout: 90_000,
-    ...proves(['nodes linked by WebRTC', 'survives the loss of its leader'], 'Chromium'),
+    ...proves(['WebRTC between nodes', 'Leader failover'], 'Chromium'),
   }, async () => {
     let texts = 0;
     loses = () => texts++ % 5 < 2;

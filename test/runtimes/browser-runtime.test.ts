@@ -58,7 +58,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`Chromium ${NO_CHROMIUM ?? ''}`, () => {
 
     test(`a tab that crashes loses nothing that was acknowledged: ${name}`, {
       timeout: TIMEOUT_MS,
-      ...proves('acknowledged writes survive a kill', 'Chromium'),
+      ...proves('Acknowledged writes survive a crash', 'Chromium'),
     }, async () => {
       const expected = await reference();
       const node = await create();
@@ -84,7 +84,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`Chromium ${NO_CHROMIUM ?? ''}`, () => {
     'catches up from a snapshot of servers: $name',
     {
       timeout: TIMEOUT_MS,
-      ...proves('catches up from a snapshot', 'Chromium'),
+      ...proves('Catch-up from a snapshot', 'Chromium'),
     },
     async ({ name: _, ...place }) => {
       const ports = await freePorts(2);

@@ -76,7 +76,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`threads in Chromium ${NO_CHROMIUM ?? ''}`
   ]) {
     test(`a long read runs beside the node: ${config}`, {
       timeout: 120_000,
-      ...proves('long reads in threads', 'Chromium'),
+      ...proves('Long reads in threads', 'Chromium'),
     }, async () => {
       const page = await started(isolated.url, config);
       const { answer, written } = await readLong(page, 1_000_000);

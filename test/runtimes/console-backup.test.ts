@@ -51,7 +51,7 @@ describe.skipIf(!INSTALLED)(
       const file = join(folder, 'towns.csv');
       writeFileSync(file, 'town;people\n<img src=x>;335.789\n=Ulm;\n');
       await page.locator('input[type=file]').setInputFiles(file);
-      await shows('decimals or thousands');
+      await shows('decimal or a thousands separator');
       await choose('Decimal mark', ',');
       await shows('<img src=x>');
       await expect(served.client.query('SELECT * FROM towns')).rejects.toThrow('no such table');

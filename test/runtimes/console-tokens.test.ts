@@ -48,7 +48,7 @@ describe.skipIf(!INSTALLED)(
       await press('New token');
       await named('textbox', 'Name').fill('root');
       await press('Create token');
-      await shows('a token named root already');
+      await shows('a token named root already exists');
       await named('textbox', 'Name').fill('billing');
       await named('combobox', 'Rights').selectOption('write');
       await page.locator('text="Restrict to names"').click();

@@ -46,7 +46,7 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
 
   test('a database four times its page cache takes no more memory than the cache', {
     timeout: 240 * SECONDS,
-    ...proves('databases beyond memory', 'miniflare'),
+    ...proves('Databases larger than memory', 'miniflare'),
   }, async () => {
     const worker = await created();
     await worker.start();

@@ -28,7 +28,7 @@ for (const { name, guide, below, hono } of GUIDES) {
     `the server of the guide${hono ? ' with Hono' : ''}: ${name} ${runtime.missing}`,
     {
       timeout: 60_000,
-      ...proves('inside a server or object of yours', runtime.column),
+      ...proves('Mounted in your server or Durable Object', runtime.column),
     },
     async () => {
       const program = fencedBlocks(`docs/guides/${guide}.md`).find(

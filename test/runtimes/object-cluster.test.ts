@@ -12,11 +12,7 @@ import { WORKER_HOSTS } from './worker-hosts.ts';
 const TIMEOUT_MS = 150_000;
 const OBJECT = 3;
 const SECRETS = { secretRaft: 'secret-of-the-nodes-1', secretApi: 'secret-of-the-clients' };
-const SHOWN = [
-  'clusters with other runtimes',
-  'survives the loss of its leader',
-  'catches up from a snapshot',
-];
+const SHOWN = ['Mixed-runtime clusters', 'Leader failover', 'Catch-up from a snapshot'];
 
 const undo: (() => Promise<unknown>)[] = [];
 afterEach(async () => {

@@ -60,7 +60,7 @@ describe('objects that sleep', () => {
     test.concurrent(`a database on its own, though a client is connected: ${host.column} ${host.missing}`, {
       timeout: 180 * SECONDS,
       skip: host.missing !== '',
-      ...proves('put away when nobody asks', host.column),
+      ...proves('Hibernation when idle', host.column),
     }, async (context) => {
       const worker = await started(context, {}, host);
       const client = patientClient(worker.url);
@@ -85,7 +85,7 @@ describe('objects that sleep', () => {
   test.concurrent(`a learner: what is new wakes it, and who asks it is told what is new ${MINIFLARE.missing}`, {
     skip: MINIFLARE.missing !== '',
     timeout: 300 * SECONDS,
-    ...proves('put away when nobody asks', 'miniflare'),
+    ...proves('Hibernation when idle', 'miniflare'),
   }, async (context) => {
     const [port] = await freePorts(1);
     const home = `http://127.0.0.1:${port}`;
@@ -134,7 +134,7 @@ describe('objects that sleep', () => {
   test.concurrent(`an observer: it holds a token alone, and catches up with who asks it ${MINIFLARE.missing}`, {
     skip: MINIFLARE.missing !== '',
     timeout: 180 * SECONDS,
-    ...proves(['observers', 'put away when nobody asks'], 'miniflare'),
+    ...proves(['Read replicas', 'Hibernation when idle'], 'miniflare'),
   }, async (context) => {
     const [port] = await freePorts(1);
     const home = `http://127.0.0.1:${port}`;

@@ -6,9 +6,9 @@ import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TIMEOUT_MS = 90_000;
 const SHOWN = [
-  'inside a server or object of yours',
-  'stops in order, goes on where it was',
-  'one node at a time on one storage',
+  'Mounted in your server or Durable Object',
+  'Graceful shutdown and restart',
+  'Storage is locked against a second node',
 ];
 
 const undo: (() => Promise<unknown>)[] = [];

@@ -43,7 +43,7 @@ function clientOf(url: string): Client {
 describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
   test('one cluster, with a database ten times the page cache', {
     timeout: TIMEOUT_MS,
-    ...proves(['the second engine', 'databases beyond memory'], ...columns),
+    ...proves(['The sql.js engine', 'Databases larger than memory'], ...columns),
   }, async () => {
     const limits = ['--engine', 'sqljs', '--limits', `pageCacheBytes=${CACHE_BYTES}`];
     const cluster = await ProcessCluster.create(
@@ -78,14 +78,7 @@ describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
 
   test('Node 24 leads, dies with its disk, and comes back', {
     timeout: TIMEOUT_MS,
-    ...proves(
-      [
-        'clusters with other runtimes',
-        'survives the loss of its leader',
-        'catches up from a snapshot',
-      ],
-      'Node 24',
-    ),
+    ...proves(['Mixed-runtime clusters', 'Leader failover', 'Catch-up from a snapshot'], 'Node 24'),
   }, async () => {
     const cluster = await ProcessCluster.create(3, [], SERVERS.map(quorliteOn));
     undo.push(() => cluster.dispose());
@@ -117,7 +110,7 @@ for (const { column, missing: why, create } of WORKER_HOSTS) {
     `${column} ${why}`,
     {
       timeout: TIMEOUT_MS,
-      ...proves('the second engine', column),
+      ...proves('The sql.js engine', column),
     },
     async () => {
       const entry = 'test/runtimes/sqljs-worker.ts';
@@ -133,7 +126,7 @@ test.skipIf(NO_CHROMIUM !== null)(
   `Chromium ${NO_CHROMIUM ?? ''}`,
   {
     timeout: TIMEOUT_MS,
-    ...proves('the second engine', 'Chromium'),
+    ...proves('The sql.js engine', 'Chromium'),
   },
   async () => {
     ensureBuilt();

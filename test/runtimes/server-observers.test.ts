@@ -84,7 +84,7 @@ describe('an observer that is a server', () => {
       `${runtime.name} ${runtime.missing}`,
       {
         timeout: 60_000,
-        ...proves('observers', runtime.column),
+        ...proves('Read replicas', runtime.column),
       },
       async () => {
         const observer = await observerOn(runtime);
@@ -101,7 +101,7 @@ describe('an observer that is a server', () => {
     `workerd ${MISSING_WORKERD}`,
     {
       timeout: 60_000,
-      ...proves('observers', 'workerd'),
+      ...proves('Read replicas', 'workerd'),
     },
     async ({ onTestFinished }) => {
       const observer = await WorkerdProcess.create({

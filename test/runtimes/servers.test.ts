@@ -60,7 +60,7 @@ for (const runtime of SERVER_RUNTIMES) {
 
     test('a second process on the same folder is refused, on whatever runtime', {
       timeout: TIMEOUT_MS,
-      ...proves('one node at a time on one storage', column),
+      ...proves('Storage is locked against a second node', column),
     }, async () => {
       const cluster = await ProcessCluster.create(1, [], [quorliteOn(runtime)]);
       try {
@@ -106,7 +106,7 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
 
   test('each of them leads, is killed and comes back; nothing acknowledged is lost', {
     timeout: 3 * TIMEOUT_MS,
-    ...proves(['clusters with other runtimes', 'survives the loss of its leader'], ...COLUMNS),
+    ...proves(['Mixed-runtime clusters', 'Leader failover'], ...COLUMNS),
   }, async () => {
     cluster = await ProcessCluster.create(
       3,
@@ -191,7 +191,7 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
     const { column } = serverRuntime(name);
     test(`${name} catches up from a snapshot`, {
       timeout: TIMEOUT_MS,
-      ...proves('catches up from a snapshot', column),
+      ...proves('Catch-up from a snapshot', column),
     }, async () => {
       const order = ['node', 'node', name] as const;
       cluster = await ProcessCluster.create(

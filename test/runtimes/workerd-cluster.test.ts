@@ -29,7 +29,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
 
   test('two Nodes and an object, through losses', {
     timeout: 150 * SECONDS,
-    ...proves('clusters with other runtimes', 'workerd'),
+    ...proves('Mixed-runtime clusters', 'workerd'),
   }, async () => {
     const ports = await freePorts(2);
     let nodes: { [id: number]: string } = {};
@@ -92,7 +92,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
 
   test('an object leads Nodes', {
     timeout: 120 * SECONDS,
-    ...proves('clusters with other runtimes', 'workerd'),
+    ...proves('Mixed-runtime clusters', 'workerd'),
   }, async () => {
     const [port] = await freePorts(1);
     let nodes: { [id: number]: string } = {};
@@ -128,7 +128,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
 
   test('three objects in three places: each of them leads, is killed and comes back', {
     timeout: 240 * SECONDS,
-    ...proves('survives the loss of its leader', 'workerd'),
+    ...proves('Leader failover', 'workerd'),
   }, async () => {
     const ports = await freePorts(3);
     const nodes = Object.fromEntries(

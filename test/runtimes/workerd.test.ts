@@ -96,7 +96,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
 
   test('a database ten times its page cache', {
     timeout: 120 * SECONDS,
-    ...proves('databases beyond memory', 'workerd'),
+    ...proves('Databases larger than memory', 'workerd'),
   }, async () => {
     const it = await workerd(() => ({
       QUORLITE_LIMITS: 'pageCacheBytes=512KiB',

@@ -194,7 +194,7 @@ test('a flipped bit in the log stops the node that reads it, and says where', ()
   act(player, { type: 'restart', node: 5 });
   player.forward(200);
   const { events } = newsOf(player);
-  expect(events.some(({ text }) => /^n5 refuses to start: .*is bad/.test(text))).toBe(true);
+  expect(events.some(({ text }) => /^n5 refuses to start: .*is corrupt/.test(text))).toBe(true);
 });
 
 test('a sixth node joins, is promoted, and a wiped one comes back as a new replica', () => {

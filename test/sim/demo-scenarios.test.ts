@@ -39,7 +39,12 @@ const TOLD: { readonly [name: string]: readonly RegExp[] } = {
   ],
   'members change under load': [/asks to join/, /6 voters/, /both the old and the new/, /5 voters/],
   'a clock runs fast': [/runs 10 times as fast/, /starts a pre-vote/, /accurate clock again/],
-  'log corruption': [/flipped bit/, /refuses to start: .*is bad/, /empty disk/, /membership at/],
+  'log corruption': [
+    /flipped bit/,
+    /refuses to start: .*is corrupt/,
+    /empty disk/,
+    /membership at/,
+  ],
   'an old disk comes back': [/copy of its disk/, /restored from the old disk copy/, /refused/],
   'one direction fails': [/link blocked/, /starts a pre-vote/, /link restored/],
   'the power fails everywhere': [/lost power/, /starts/, /elected leader/, /ok at index/],

@@ -5,12 +5,16 @@ import { withProbed } from '../sqlite/known.ts';
 import { fetchModule, mayBlock } from './fetch-module.ts';
 import { ColdHalf, ofHalves } from './halves.ts';
 
-/** Where the engine's files are. */
+/** The URLs of the engine's WebAssembly files. */
 export interface SqliteUrls {
-  /** `sqlite3-hot.wasm`, which a start waits for. */
+  /** The URL of `sqlite3-hot.wasm`, which a node needs to start. */
   readonly hot: string | URL;
-  /** `sqlite3-cold.wasm`: what ordinary SQL does not call. It is loaded a second later, or when it is needed. */
+  /**
+   * The URL of `sqlite3-cold.wasm`, which contains rarely used code. It is loaded one second after
+   * the start, or on first use.
+   */
   readonly cold: string | URL;
+  /** The URL of `trampolines.wasm`, through which SQLite calls JavaScript functions. */
   readonly trampolines: string | URL;
 }
 

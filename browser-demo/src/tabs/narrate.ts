@@ -30,7 +30,7 @@ export function narrator(
         membership = text;
         return ['member', text];
       }
-      case 'founding cluster':
+      case 'bootstrapping cluster':
         return ['member', `All nodes are connected: node ${self} bootstraps the cluster.`];
       case 'checkpoint':
         return ['disk', `Checkpoint written at index ${fields['index']}.`];

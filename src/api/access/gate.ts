@@ -5,6 +5,7 @@
 
 import type { ResolvedJwt } from '../../config/jwt-config.ts';
 import type { StoredToken } from '../../modules/tokens/state.ts';
+import { reword } from '../../state-machine/rewording.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { isJwt, tokenId } from '../../wire/token-form.ts';
@@ -218,7 +219,7 @@ export class NodeGate implements Gate {
     try {
       holder = holderOfClaims(await config.verify(jwt), config);
     } catch (thrown) {
-      const error = asQuorliteError(thrown, 'not-applied');
+      const error = reword(asQuorliteError(thrown, 'not-applied'));
       throw error.retryable ? error : this.#failure(`the JWT is not valid: ${error.message}`);
     }
     const known = { ...this.#inForce(this.#meet(holder)), token: jwt, until: this.#now() + JWT_MS };

@@ -12,6 +12,7 @@ import type {
   Verification,
   VerifyRequest,
 } from '../../node/restore-contract.ts';
+import { reword } from '../../state-machine/rewording.ts';
 import { must } from '../../wire/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -86,7 +87,7 @@ export class NodeRestores {
   async restore(request: RestoreRequest, timeoutMs: number): Promise<RestoreResult> {
     const { node, setup, ask } = this.#tools;
     const { session, replica } = node;
-    if (this.#running.has('restoring')) throw anotherRestore();
+    if (this.#running.has('restoring')) throw reword(anotherRestore());
     const { wall } = boundOf(request, this.#wallMs);
     const until = node.now() + timeoutMs;
     const leftMs = (): number => Math.max(1, Math.ceil(until - node.now()));

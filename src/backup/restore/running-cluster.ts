@@ -10,6 +10,7 @@ import { settled } from '../../node/recovery/successor.ts';
 import type { RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
+import { reword } from '../../state-machine/rewording.ts';
 import { DEFAULT_SETTINGS } from '../../state-machine/settings.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -216,7 +217,7 @@ class Replacement {
     writeOperation(out, operation);
     return new Promise((resolve, reject) => {
       this.#node.session.write({ operation: out.view(), timeoutMs }, (outcome) =>
-        outcome.ok ? resolve(outcome.index) : reject(outcome.error),
+        outcome.ok ? resolve(outcome.index) : reject(reword(outcome.error)),
       );
     });
   }

@@ -4,6 +4,7 @@
  */
 import type { NodeParts } from '../../node/parts.ts';
 import { ModuleReads } from '../../node/reads/module-reads.ts';
+import { reword } from '../../state-machine/rewording.ts';
 import { crc32c } from '../../wire/crc32c.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import { writeOperation } from '../../wire/operation.ts';
@@ -105,7 +106,7 @@ export class Delivery {
     try {
       return await this.#page(after, tables, QUIET_MS);
     } catch (thrown) {
-      const { code, message } = asQuorliteError(thrown);
+      const { code, message } = reword(asQuorliteError(thrown));
       if (code !== 'INDEX_GONE') throw thrown;
       return { ...(await this.#page('0', tables, 0)), gap: message };
     }

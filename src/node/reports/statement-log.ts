@@ -120,8 +120,14 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
         );
       });
     },
-    peek: (cache, key, isVolatile) =>
-      settings.logStatements ? undefined : service.peek?.(cache, key, isVolatile),
+    peek(cache, key, isVolatile) {
+      try {
+        return settings.logStatements ? undefined : service.peek?.(cache, key, isVolatile);
+      } catch {
+        // The caller falls back to `query`, which returns the same error, explained.
+        return undefined;
+      }
+    },
     whenFresh: (request, done) => service.whenFresh(request, done),
     ready: (timeoutMs, done) => service.ready(timeoutMs, done),
     status: () => service.status(),

@@ -116,7 +116,7 @@ test('a node that was not told its path says so', async () => {
   const answer = await fetch(`${url}/db/v1/cluster`);
   expect(await answer.json()).toMatchObject({
     code: 'NOT_FOUND',
-    hint: expect.stringContaining('mounted below /db is told by advertise'),
+    hint: expect.stringContaining('under /db, include that path in advertise'),
   });
   const db = connect(`${url}/db`);
   await expect(db.query('SELECT 1')).rejects.toMatchObject({
@@ -128,7 +128,7 @@ test('a node that was not told its path says so', async () => {
 
 test.each(WAYS)(
   'HTTP and WebSocket below a path: %s',
-  { timeout: 30_000, ...proves('inside a server or object of yours', 'Node 20') },
+  { timeout: 30_000, ...proves('Mounted in your server or Durable Object', 'Node 20') },
   async (_name, listener) => {
     const { server, url } = await existing();
     const refused: string[] = [];
@@ -152,7 +152,9 @@ test.each(WAYS)(
     expect(document.servers).toEqual([{ url: '/db' }]);
     expect(refused).toEqual([]);
     const elsewhere = connect(`${url}/else`);
-    await expect(elsewhere.query('SELECT 1')).rejects.toThrow(/Quorlite.* at .*\/else/);
+    await expect(elsewhere.query('SELECT 1')).rejects.toThrow(
+      /Quorlite node at .*\/else|\/else reaches a Quorlite node/,
+    );
     await elsewhere.close();
     expect(new Set(refused)).toEqual(new Set(['/else/v1/stream']));
   },

@@ -49,7 +49,7 @@ async function fill(db: Client): Promise<void> {
 
 describe(
   'a database ten times the page memory',
-  proves('databases beyond memory', 'Node 20'),
+  proves('Databases larger than memory', 'Node 20'),
   () => {
     test('serves, is checkpointed, and comes back; its scratch ends with it', async () => {
       const db = await start();

@@ -144,7 +144,7 @@ describe('errors name file and line', () => {
     save('1_a.sql', 'SELECT 2');
     await expect(db.migrate(folder)).rejects.toMatchObject({
       code: 'MIGRATION_MISMATCH',
-      message: `${join(folder, '1_a.sql')}: migration 1 "a" was applied with another text`,
+      message: `${join(folder, '1_a.sql')}: migration 1 "a" was already applied with different SQL`,
     });
   });
 });

@@ -89,7 +89,7 @@ class Pinger implements TransportHandler {
 
   refused(url: string, reason: string): void {
     // An older boot may still knock after a newer one is known; nothing else may be refused here.
-    expect(`${url}: ${reason}`).toContain('older boot');
+    expect(`${url}: ${reason}`).toContain('newer process');
   }
 }
 

@@ -19,7 +19,7 @@ const HTTP_WORDS = withWords([
 ]);
 
 function isMalformed(error: unknown): boolean {
-  return (error as Error).message.startsWith('its answer is no HTTP');
+  return (error as Error).message.startsWith('malformed HTTP response');
 }
 
 function read(chunks: readonly Uint8Array[]) {

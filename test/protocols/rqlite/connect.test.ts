@@ -113,7 +113,7 @@ test('over TLS the certificate is checked', async () => {
   const tls = { fingerprint: FINGERPRINT };
   expect(await clientOf(url, { tls }).queryValue('SELECT 1')).toBe(1);
   await expect(clientOf(url, { timeoutMs: 500 }).query('SELECT 1')).rejects.toThrow();
-  expect(() => clientOf(url.replace('rqlites', 'rqlite'), { tls })).toThrow('write rqlites://');
+  expect(() => clientOf(url.replace('rqlites', 'rqlite'), { tls })).toThrow('with rqlites://');
 });
 
 test('the only node that it was given dies: it goes on, and every outcome is true', async () => {

@@ -252,6 +252,6 @@ test('addresses', () => {
     'rqlite://a?lvl=1',
     'rqlite://a,http://b',
   ])
-    expect(() => parseAddress([bad])).toThrow('write all nodes like');
-  expect(() => clientOf([], { agent: 'x' } as never)).toThrow('takes the options');
+    expect(() => parseAddress([bad])).toThrow('invalid rqlite URL');
+  expect(() => clientOf([], { agent: 'x' } as never)).toThrow('accepts only the options');
 });

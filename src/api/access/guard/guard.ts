@@ -2,6 +2,7 @@
 import { tokenEnded } from '../../../modules/tokens/state.ts';
 import type { Callback } from '../../../node/contract.ts';
 import { rowBytes } from '../../../state-machine/kept.ts';
+import { reword } from '../../../state-machine/rewording.ts';
 import { asQuorliteError, type Outcome, QuorliteError } from '../../../wire/error.ts';
 import { type Grant, isNarrowed, type Right, type TokenLimits } from '../../../wire/grant.ts';
 import type { Rows } from '../../../wire/live.ts';
@@ -121,7 +122,8 @@ export function thrownBy(run: () => void): QuorliteError | null {
     run();
     return null;
   } catch (error) {
-    return asQuorliteError(error, 'not-applied');
+    // Some checks are shared with the state machine and have its stored wording.
+    return reword(asQuorliteError(error, 'not-applied'));
   }
 }
 
