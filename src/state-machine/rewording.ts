@@ -93,11 +93,11 @@ const BAD_REQUEST: readonly Rule[] = [
   ['rights is a list of one or more of {}', 'rights must be a list of one or more of $1'],
   [
     'admin and observe reach the whole database: they cannot be narrowed, nor limited in rows or bytes',
-    'the admin and observe rights cover the whole database and cannot be combined with scopes or with limits on rows or bytes',
+    'the admin and observe rights cover the whole database and cannot be restricted or limited in rows or bytes',
   ],
   [
     'the lists of a token have up to {} characters: use PREFIX*',
-    'the scopes of a token can have at most $1 characters; use PREFIX* patterns',
+    'the name lists of a token can have at most $1 characters; use PREFIX* patterns',
   ],
   [
     'tables lets it write {}, and readTables takes nothing away: narrow tables',
@@ -178,7 +178,7 @@ export const MESSAGE_RULES: { readonly [code in ErrorCode]?: readonly Rule[] } =
   FORBIDDEN: [
     [
       '{} is not for a token that is narrowed to tables',
-      '$1 is not allowed for a token that is restricted to specific tables',
+      '$1 is not available to a restricted token',
     ],
   ],
   MIGRATION_MISMATCH: [
@@ -221,9 +221,10 @@ export const MESSAGE_RULES: { readonly [code in ErrorCode]?: readonly Rule[] } =
     ['key {}, which onlyIf does not allow', 'key $1, so the onlyIf condition failed'],
   ],
   INDEX_GONE: [
+    // Release 0.2 documents that this message ends with the index.
     [
       'changes behind index {} are gone: the oldest index to go on after is {}',
-      'changes after index $1 have expired; resume with after=$2 or later',
+      'changes after index $1 have expired; the oldest index to resume after is $2',
     ],
     [
       'events of topic {} behind index {} are gone: none is kept now',

@@ -118,7 +118,7 @@ test(
       [pemOf(new OwnAuthority('ours').issue('db')), 'not issued by a CA in tls.ca'],
       [{ ...good, key: pemOf(authority.issue('db')).key }, 'does not match'],
       [{ ...good, key: good.key.slice(0, 100) }, 'complete PEM private key'],
-      [{ ...good, cert: '' }, 'holds no certificate'],
+      [{ ...good, cert: '' }, 'contains no PEM certificate'],
       [
         { ...good, cert: good.cert + readFileSync(authority.ca, 'utf8').slice(0, 200) },
         'truncated',
@@ -204,8 +204,8 @@ test(
 test('a pin is never quietly left out', async () => {
   const url = 'https://127.0.0.1:1';
   expect(() => connect('http://127.0.0.1:1', { tls })).toThrow('is not encrypted');
-  expect(() => connect(url, { tls: { fingerprint: undefined } })).toThrow('sets nothing');
+  expect(() => connect(url, { tls: { fingerprint: undefined } })).toThrow('is empty');
   expect(() => connect(url, { tls, webSocket: class {} })).toThrow('your own webSocket');
-  expect(() => connectInPage(url, { tls })).toThrow("no option 'tls'");
+  expect(() => connectInPage(url, { tls })).toThrow("unknown option 'tls'");
   expect((await openTls(resolveTls(tls))).secureUrl('ws://db/v1')).toBe('wss://db:80/v1');
 });
