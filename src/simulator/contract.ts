@@ -16,7 +16,7 @@ export interface Workload {
   /** As `--workloads` names it. Its tables, keys and topics are its own: several workloads share a cluster. */
   readonly name: string;
   /** The feature level that it needs. In a run that upgrades, it is set up when the cluster has got there. */
-  readonly level: 1 | 2;
+  readonly level: number;
   /** It needs nodes that ask for tokens, and `createToken`. */
   readonly needsSecret?: boolean;
   create(context: WorkloadContext): WorkloadRun;
@@ -64,7 +64,7 @@ export interface Conditions {
   /** The cluster may have one voter only, at times. */
   readonly soleVoter: boolean;
   /** The feature level at which the cluster is founded. */
-  readonly firstLevel: 1 | 2;
+  readonly firstLevel: number;
 }
 
 /** What a workload is given. */

@@ -4,6 +4,7 @@
  */
 import type { Engine } from '../../wasm/engine.ts';
 import { createRandom } from '../runtime/virtual/random.ts';
+import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { Bucket } from './backups/bucket.ts';
 import { RestoreDrill } from './backups/drill.ts';
 import { Cluster } from './cluster/cluster.ts';
@@ -16,7 +17,7 @@ import type { Fault, Scene } from './faults/contract.ts';
 import { FAULTS } from './faults/list.ts';
 import { churn, recallFounders } from './faults/members.ts';
 import { Nemesis } from './faults/nemesis.ts';
-import { heldBack, upgrade } from './faults/upgrade.ts';
+import { heldAt, upgrade } from './faults/upgrade.ts';
 import { watchAdmission } from './invariants/admission.ts';
 import { watchDurability } from './invariants/durability.ts';
 import { compareReplicas } from './invariants/replicas.ts';
@@ -30,6 +31,9 @@ import { WORKLOADS } from './workloads/list.ts';
 
 /** What a healed cluster has for each step of its way, virtual milliseconds: a join that was given up (`JOIN_MS`) is made again in it. */
 const PATIENCE_MS = 120_000;
+const [, NEWEST_LEVEL] = FEATURE_LEVELS;
+/** The feature level that introduced tokens. */
+const TOKENS_LEVEL = 2;
 
 /** What a run of whole nodes needs, and how it is narrowed. */
 export interface NodeRunOptions {
@@ -39,7 +43,7 @@ export interface NodeRunOptions {
   readonly faults?: readonly Fault[] | undefined;
   /** Options that hold whatever the seed says. */
   readonly swarm?: Partial<Swarm> | undefined;
-  /** What upgrades begin with; default this release, held at feature level 1. */
+  /** What upgrades begin with; default this release, limited to the feature level `upgradeFrom`. */
   readonly earlierRelease?: Release | undefined;
   /** Takes the story of the run, line by line: faults, and the logs of all nodes. It changes nothing. */
   readonly log?: ((line: string) => void) | undefined;
@@ -93,7 +97,7 @@ class Story {
     this.#bucket = swarm.backups ? new Bucket(run) : null;
     this.#cluster = new Cluster(run, swarm, {
       engine: cast.engine,
-      release: swarm.upgrade ? (cast.earlierRelease ?? heldBack) : thisRelease,
+      release: swarm.upgrade ? (cast.earlierRelease ?? heldAt(swarm.upgradeFrom)) : thisRelease,
       openBackups: this.#bucket?.openBackups,
     });
     this.#invariants = new Invariants(this.#cluster);
@@ -107,24 +111,19 @@ class Story {
       clockJumps: cast.faults.includes(clockJump),
       driftPpm: swarm.driftPpm,
       restarts: swarm.upgrade || cast.faults.some(({ restarts }) => restarts),
-      firstLevel: swarm.upgrade ? 1 : 2,
+      firstLevel: swarm.upgrade ? swarm.upgradeFrom : NEWEST_LEVEL,
     });
   }
 
   async tell(): Promise<void> {
     const { swarm } = this.#cluster;
     const load = this.#load;
-    const { workloads } = this.#cast;
     await this.#suffer('founding', swarm.roughFounding ? 4 * swarm.electionMs : 0);
-    const early = workloads.filter(({ level }) => swarm.upgrade && level === 1);
     if (swarm.upgrade) {
-      await this.#demand('the setup does not finish', load.begin(early));
+      await this.#beginLoad(0, swarm.upgradeFrom);
       await this.#suffer('upgrade', swarm.faultsMs / 2, upgrade);
     }
-    await this.#reach('the feature level does not rise', () => this.#level === 2);
-    if (swarm.access === 'token') await this.#demand('no token is created', load.useToken());
-    const late = workloads.filter((workload) => !early.includes(workload));
-    await this.#demand('the setup does not finish', load.begin(late));
+    await this.#beginLoad(swarm.upgrade ? swarm.upgradeFrom : 0, NEWEST_LEVEL);
     await this.#suffer('faults', swarm.faultsMs / (swarm.upgrade ? 2 : 1));
     await this.#run.within(PATIENCE_MS, load.stop(), () => this.#lack(`${load.acting} hang`));
     await this.#demand('the checks do not finish', load.check());
@@ -132,6 +131,16 @@ class Story {
     await this.#demand('not every node serves', this.#serve());
     await this.#reach('the observer does not catch up', () => this.#observer?.isCaughtUp ?? true);
     await this.#compare();
+  }
+
+  /** Waits for the feature level `to`, then starts the load that needs a level above `from` and at most `to`. */
+  async #beginLoad(from: number, to: number): Promise<void> {
+    const isNew = (level: number): boolean => level > from && level <= to;
+    await this.#reach('the feature level does not rise', () => this.#level === to);
+    if (this.#cluster.swarm.access === 'token' && isNew(TOKENS_LEVEL))
+      await this.#demand('no token is created', this.#load.useToken());
+    const workloads = this.#cast.workloads.filter(({ level }) => isNew(level));
+    await this.#demand('the setup does not finish', this.#load.begin(workloads));
   }
 
   /** Faults for `ms`, perhaps beside `work`; then healing, until the cluster is whole and all of it is ready. */

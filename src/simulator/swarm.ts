@@ -6,6 +6,7 @@ import type { NodeLimits } from '../config/limits.ts';
 import type { Range } from '../runtime/virtual/contract.ts';
 import type { Random } from '../runtime/virtual/random.ts';
 import type { SyncMode } from '../storage/contract.ts';
+import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 
 /** The options of one run; plain JSON. */
 export interface Swarm {
@@ -21,8 +22,10 @@ export interface Swarm {
   readonly faultsMs: number;
   /** Faults strike while the cluster is founded, too. */
   readonly roughFounding: boolean;
-  /** The cluster begins at feature level 1, and its nodes are exchanged one by one. */
+  /** The cluster begins with an earlier release, and its nodes are upgraded one by one. */
   readonly upgrade: boolean;
+  /** The feature level of that earlier release. */
+  readonly upgradeFrom: number;
   /** The leader ships backups; in the end one is verified, and restored into the cluster. */
   readonly backups: boolean;
   /** What clients show: nothing, the API secret, or from feature level 2 on a token. */
@@ -86,6 +89,7 @@ export function drawSwarm(
     faultsMs: 2000 + random.between(12, 20) * electionMs,
     roughFounding: random.chance(0.2),
     upgrade: random.chance(0.15),
+    upgradeFrom: random.split('upgrade').between(FEATURE_LEVELS[0], FEATURE_LEVELS[1] - 1),
     backups: random.chance(0.15),
     access: needsSecret && access === 'open' ? 'secret' : access,
     observer: random.split('observer').chance(0.25),

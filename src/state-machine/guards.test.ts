@@ -33,10 +33,10 @@ function outcomeAfter(change: string, tables: string[]): CommandOutcome {
   return guarded();
 }
 
-describe.runIf(engineUnderTest().capabilities.fts5).each([1, 2])('at level %i', (level) => {
+describe.runIf(engineUnderTest().capabilities.fts5).each([1, 2, 3])('at level %i', (level) => {
   beforeAll(() => {
     trio = new Trio();
-    if (level > 1) trio.raise();
+    if (level > 1) trio.raise(level);
     write(SCHEMA);
   });
   afterAll(() => trio.close());

@@ -17,10 +17,10 @@ function script(sql: string): CommandOutcome {
   return trio.apply({ op: 'batch', sql, atomic: true })[0]!;
 }
 
-describe.runIf(fts5).each([1, 2])('at level %i', (level) => {
+describe.runIf(fts5).each([1, 2, 3])('at level %i', (level) => {
   beforeEach(() => {
     trio = new Trio();
-    if (level > 1) trio.raise();
+    if (level > 1) trio.raise(level);
     expect(script(SCHEMA)).toMatchObject({ ok: true });
   });
   afterEach(() => trio.close());

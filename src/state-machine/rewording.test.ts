@@ -29,7 +29,7 @@ function migrate(...scripts: string[]): Operation {
 function storedError(operations: readonly Operation[]): QuorliteError {
   const machine = openTestMachine();
   try {
-    raiseLevel(machine);
+    raiseLevel(machine, 2);
     run(machine, 'CREATE TABLE t (a)');
     const outcomes = operations.flatMap((operation) => applyNext(machine, operation));
     const error = failureOf(outcomes.at(-1)!);

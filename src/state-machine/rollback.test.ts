@@ -23,8 +23,9 @@ const each = (sql: string) => applyNext(machine, { op: 'batch', sql, atomic: fal
 it.each([
   [1, 3],
   [2, 0],
+  [3, 0],
 ])('at feature level %i OR ROLLBACK makes others run again %i times', (level, redos) => {
-  if (level > 1) raiseLevel(machine);
+  if (level > 1) raiseLevel(machine, level);
   const result = resultOf(
     each('INSERT INTO t (a) VALUES (1); INSERT OR ROLLBACK INTO t VALUES (1, 1);'.repeat(3)),
   );

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { deriveAuthority } from '../../src/runtime/tls/authority.ts';
+import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import { eventually } from '../kit/process-cluster.ts';
 import { RELEASES, releasedBuild } from '../kit/released.ts';
 import { clientOf } from '../proxy/kit.ts';
@@ -115,7 +116,9 @@ async function upgrade(site: Site): Promise<void> {
     expect(await site.node(id).stop()).toBe(0);
     await site.start([id]);
   }
-  await eventually(async () => (await site.db.cluster.status()).features?.level === 2);
+  await eventually(
+    async () => (await site.db.cluster.status()).features?.level === FEATURE_LEVELS[1],
+  );
 }
 
 async function scaleUp(site: Site): Promise<void> {

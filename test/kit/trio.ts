@@ -224,9 +224,9 @@ export class Trio {
     return this.#machines[3]!;
   }
 
-  /** Raises the feature level of all to the newest one. */
-  raise(): void {
-    this.#applyAll(levelEntry(this.#log.length + 1));
+  /** Raises the feature level of all, to the newest one unless given. */
+  raise(level?: number): void {
+    this.#applyAll(levelEntry(this.#log.length + 1, level));
   }
 
   /** Applies operations as one entry on all three; returns the outcomes after comparing everything. */

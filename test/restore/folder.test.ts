@@ -12,9 +12,10 @@ import { COMMAND, runHere } from '../support/cli.ts';
 import { insert, numbers, Site } from './kit.ts';
 
 test.each([
+  ['sqlite', 3],
   ['sqlite', 2],
   ['sqlite', 1],
-  ['sqljs', 2],
+  ['sqljs', 3],
 ] as const)(
   'any index and any time have the hash of then: %s, level %i',
   async (engine, featureLevel) => {

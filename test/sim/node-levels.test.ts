@@ -58,6 +58,23 @@ describe('a cluster with nodes of an older release', () => {
     );
   });
 
+  test('with nodes of three releases rises step by step, to the level of the oldest', () => {
+    const featureLevel: { [node: number]: number } = { 1: 1, 2: 2 };
+    const cluster = new VirtualCluster(5, { featureLevel });
+    cluster.elect();
+    cluster.converge();
+    expect(levels(cluster)).toEqual([1, 1, 1]);
+    for (const [id, level] of [
+      [1, 2],
+      [2, NEWEST],
+    ] as const) {
+      delete featureLevel[id];
+      restart(cluster, id);
+      cluster.world.run(10_000);
+      expect(levels(cluster)).toEqual([level, level, level]);
+    }
+  });
+
   test('has no counters before it has risen, and says on whom that depends', async () => {
     const cluster = new VirtualCluster(4, { featureLevel: { 3: 1 } });
     cluster.until(() => cluster.leader() !== null, 10_000, 'no leader');
@@ -100,17 +117,17 @@ describe('a cluster with nodes of an older release', () => {
     expect([...outcomes].sort()).toEqual([`3 members at level ${NEWEST}`, '4 members at level 1']);
   });
 
-  test('lets nobody in any more who cannot apply its level', () => {
+  test.each([1, 2])('rejects a new node that supports only level %i', (level) => {
     const cluster = new VirtualCluster(3, {
       configured: { 4: [1, 2, 3, 4] },
-      featureLevel: { 4: 1 },
+      featureLevel: { 4: level },
     });
     cluster.until(() => cluster.leader() !== null, 10_000, 'no leader');
     cluster.start(4);
     cluster.world.run(10_000);
     expect(cluster.status(1).members).toHaveLength(3);
     expect(cluster.member(4).service.readiness().reasons.join()).toContain(
-      `the cluster has feature level ${NEWEST}, but node 4 supports level 1`,
+      `the cluster has feature level ${NEWEST}, but node 4 supports ${level === 1 ? 'level 1' : `levels 1 to ${level}`}`,
     );
   });
 });

@@ -4,8 +4,9 @@ import { runCampaign } from '../../src/simulator/campaign.ts';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { Violation, type Workload, type WorkloadContext } from '../../src/simulator/contract.ts';
 import { FAULTS } from '../../src/simulator/faults/list.ts';
-import { heldBack } from '../../src/simulator/faults/upgrade.ts';
+import { heldAt } from '../../src/simulator/faults/upgrade.ts';
 import { type SimulateOptions, simulate } from '../../src/simulator/simulate.ts';
+import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 
 const SAMPLE = 24;
@@ -89,6 +90,33 @@ test(
   },
 );
 
+test.each([1, 2])(
+  'an upgrade from level %i runs load before the level rises',
+  LONG,
+  async (from) => {
+    const levels: unknown[] = [];
+    const noting = (level: number): Workload => ({
+      name: `level-${level}`,
+      level,
+      create: (context) => ({
+        async setup() {
+          levels.push((await context.connect().cluster.status()).features?.level);
+        },
+        actors: [],
+        check: async () => {},
+      }),
+    });
+    const workloads = [noting(from), noting(from + 1)];
+    const swarm = {
+      upgrade: true,
+      upgradeFrom: from,
+      workloads: workloads.map(({ name }) => name),
+    };
+    expect((await simulate(1, small({ workloads, swarm }))).failure).toBeNull();
+    expect(levels).toEqual([from, FEATURE_LEVELS[1]]);
+  },
+);
+
 test('in a run with a token its clients show it', LONG, async () => {
   let refusal: unknown;
   const revoking = trickle(async (context) => {
@@ -116,11 +144,11 @@ describe('failures are told apart', () => {
   /** Node 2 of a run begins with a release to which `flaw` happens. */
   function flawed(flaw: (node: ReturnType<Release>) => void): Partial<SimulateOptions> {
     const earlierRelease: Release = (runtime, given) => {
-      const node = heldBack(runtime, given);
+      const node = heldAt(1)(runtime, given);
       if (given.node === 2) runtime.platform.timers.after(1, () => flaw(node));
       return node;
     };
-    return { earlierRelease, swarm: { upgrade: true, roughFounding: false } };
+    return { earlierRelease, swarm: { upgrade: true, upgradeFrom: 1, roughFounding: false } };
   }
 
   test('a node that stops without a cause', LONG, async () => {

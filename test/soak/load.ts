@@ -1,10 +1,12 @@
 /** What the simulator's workloads run on in a soak: real time, real clients, and a record of their calls. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../src/client/contract.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import type { Random } from '../../src/runtime/virtual/random.ts';
 import type { PostedWrite, WorkloadContext } from '../../src/simulator/contract.ts';
 import { type ErrorCode, type Outcome, QuorliteError } from '../../src/wire/error.ts';
+import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import type { CommandOutcome, StatementResult } from '../../src/wire/result.ts';
 import { CallRecord } from './call-record.ts';
 
@@ -36,7 +38,7 @@ export class Load {
         driftPpm: 0,
         restarts: true,
         soleVoter: false,
-        firstLevel: 2,
+        firstLevel: FEATURE_LEVELS[1],
       },
       get running() {
         return load.running;

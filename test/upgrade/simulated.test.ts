@@ -26,7 +26,7 @@ describe.each(RELEASES)('from %s', (commit) => {
       kind: 'node',
       // The node of the release asks for no token here.
       workloads: WORKLOADS.filter(({ needsSecret }) => !needsSecret),
-      swarm: { upgrade: true, access: 'open' },
+      swarm: { upgrade: true, upgradeFrom: 1, access: 'open' },
       earlierRelease(...given) {
         starts++;
         return earlierRelease(...given);

@@ -1,11 +1,13 @@
-/** A rolling upgrade: the nodes of a cluster at feature level 1 are exchanged one by one, while other faults go on. */
+/** A rolling upgrade: the nodes of an earlier release are replaced one by one, while other faults continue. */
 import { type Release, thisRelease } from '../cluster/machine.ts';
 import type { Scene } from './contract.ts';
 import { shutDown } from './processes.ts';
 
-/** This release, held at the level of the first one. */
-export const heldBack: Release = (runtime, given) =>
-  thisRelease(runtime, { ...given, options: { ...given.options, featureLevel: 1 } });
+/** This release, limited to the feature level of an earlier one. */
+export function heldAt(featureLevel: number): Release {
+  return (runtime, given) =>
+    thisRelease(runtime, { ...given, options: { ...given.options, featureLevel } });
+}
 
 /** Resolves when every machine has this release. */
 export async function upgrade(scene: Scene): Promise<void> {

@@ -27,9 +27,9 @@ export function watchAdmission(cluster: Cluster): void {
 }
 
 /** The level rises when all members have been upgraded, learners and those who are away too. */
-function earlyLevel({ replica }: NodeInside, { machines }: Cluster): string | null {
+function earlyLevel({ replica }: NodeInside, { machines, swarm }: Cluster): string | null {
   const { level = 1 } = replica.stateMachine;
-  if (level < 2) return null;
+  if (level <= swarm.upgradeFrom) return null;
   const old = replica.raft.membership.members.find(
     ({ node }) => machines[node - 1]!.release !== thisRelease,
   );

@@ -48,7 +48,14 @@ function rehearse(
   const settings = machine.settings() as ClusterSettings;
   const seed = new Uint8Array(32).fill(machine.applied.index);
   const schemaAt = machine.schema!.changedAt();
-  const manner = { level: 2, scope: '', mayWrite: true, mayLeave: false, slow: false, steps: 1000 };
+  const manner = {
+    level: machine.level,
+    scope: '',
+    mayWrite: true,
+    mayLeave: false,
+    slow: false,
+    steps: 1000,
+  };
   const opening = { ...manner, seed, settings, schemaAt, past: [] };
   const pages = machine.scratch();
   const recorded: Recorded[] = [];
@@ -182,9 +189,9 @@ test.each([
   trio.close();
 });
 
-test.runIf(fts5).each([1, 2])('nor what a plain write stores, at level %i', (level) => {
+test.runIf(fts5).each([1, 2, 3])('nor what a plain write stores, at level %i', (level) => {
   const trio = new Trio();
-  if (level > 1) trio.raise();
+  if (level > 1) trio.raise(level);
   trio.apply({ op: 'batch', sql: `${SCHEMA}; CREATE TABLE seen (n)`, atomic: true });
   const sql = "INSERT INTO words VALUES ('a'); INSERT INTO seen SELECT words FROM words";
   for (let round = 0; round < 4; round++)

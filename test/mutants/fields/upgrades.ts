@@ -33,7 +33,7 @@ export const UPGRADES: readonly Mutant[] = [
     file: 'src/node/members/joining.ts',
     find: 'commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : FIRST_LEVELS)))',
     put: '2',
-    runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { upgrade: true } }),
+    runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { upgrade: true, upgradeFrom: 1 } }),
   },
   {
     name: 'the level is not in a checkpoint',
@@ -54,6 +54,10 @@ export const UPGRADES: readonly Mutant[] = [
     file: 'src/state-machine/state-machine.ts',
     find: 'this.#useSettings(entry.index);',
     put: '',
-    runs: nodes({ workloads: ['migrations'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
+    runs: nodes({
+      workloads: ['migrations'],
+      faults: ['kill', 'crash'],
+      swarm: { upgrade: true, upgradeFrom: 1 },
+    }),
   },
 ];
