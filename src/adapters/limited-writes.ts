@@ -2,7 +2,7 @@
  * `UPDATE` and `DELETE` with `ORDER BY … LIMIT`, which ORMs write and our builds of SQLite do not parse. They become what SQLite
  * itself makes of them: `WHERE _rowid_ IN (SELECT _rowid_ … ORDER BY … LIMIT …)`.
  */
-import { endOfToken, skipBlank } from '../state-machine/sql-text.ts';
+import { endOfToken, skipBlank } from '../wire/sql-tokenizer.ts';
 
 const OTHER = /^(?:select|insert)/i;
 const LIMIT = /\blimit\b/i;
@@ -53,15 +53,14 @@ function scan(sql: string): Scanned | null {
   const words: Word[] = [];
   let [text, depth, parameters] = ['', 0, 0];
   for (let at = skipBlank(sql, 0); skipBlank(sql, at, true) < sql.length; ) {
-    let end = endOfToken(sql, at);
-    if (sql[at] === '?') while (/\d/.test(sql[end] ?? '')) end++;
+    const end = endOfToken(sql, at);
     let token = sql.slice(at, end);
     if (token === '?') token += parameters + 1;
     if (token[0] === '?') parameters = Math.max(parameters, Number(token.slice(1)));
     if (token === '(') depth++;
     if (depth === 0) words.push({ word: token.toUpperCase(), at: text.length });
     if (token === ')') depth--;
-    if (depth < 0 || /^[;:@$]/.test(token)) return null;
+    if (depth < 0 || /^[;:@$#]/.test(token)) return null;
     at = skipBlank(sql, end);
     text += at > end ? `${token} ` : token;
   }

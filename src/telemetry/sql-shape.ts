@@ -1,28 +1,26 @@
 /** What slow queries and traces show of a statement: its text with `?` for every value, and no comments. */
+import { endOfToken, kindAt, skipBlank } from '../wire/sql-tokenizer.ts';
 
 /** Characters that are looked at, and that are shown. */
 const MAX_READ = 20_000;
 const MAX_SHOWN = 2000;
 
-/** In SQLite's rules; whatever is open at the end of a text that was cut ends there. */
-const KINDS = {
-  blank: /(?:[ \t\n\f\r]|--[^\n]*|\/\*.*?(?:\*\/|$))+/,
-  value: /x?(?:'[^']*(?:'|$))+|\.?\d(?:e[+-]\d|[\w.])*/,
-  parameter: /\?\d*|[:@$][\w$\u0080-\uffff]+/,
-  other: /"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\u0080-\uffff]+|./,
-};
-const TOKEN = new RegExp(
-  Object.values(KINDS)
-    .map(({ source }) => `(${source})`)
-    .join('|'),
-  'gis',
-);
+/** The first tokens of a text, with '?' for each token of the `hidden` kinds and ' ' for white space and comments. */
+function* maskedTokens(text: string, hidden: readonly string[]): Generator<string> {
+  const sql = text.slice(0, MAX_READ);
+  for (let at = 0; at < sql.length; ) {
+    const start = skipBlank(sql, at);
+    if (start > at) yield ' ';
+    if (start === sql.length) return;
+    at = endOfToken(sql, start);
+    yield hidden.includes(kindAt(sql, start)) ? '?' : sql.slice(start, at);
+  }
+}
 
 /** Statements that differ in their values, or in how many of them a list has, have one shape. */
 export function shapeOf(sql: string): string {
-  const shape = sql
-    .slice(0, MAX_READ)
-    .replace(TOKEN, (_, blank, _value, _parameter, other) => other ?? (blank ? ' ' : '?'))
+  const shape = [...maskedTokens(sql, ['string', 'blob', 'number', 'parameter'])]
+    .join('')
     .replace(/\?(?: ?, ?\?)+/g, '?, …')
     .replace(/(\(\?(?:, …)?\))(?: ?, ?\1)+/g, '$1')
     .trim();
@@ -39,12 +37,11 @@ export interface Unbound {
 /** The statements of a text, without comments. Those in the body of a trigger count, too. */
 export function unboundStatements(text: string): Unbound[] {
   const statements: Unbound[] = [{ sql: '', parameters: 0 }];
-  for (const [token, blank, , parameter] of text.slice(0, MAX_READ).matchAll(TOKEN)) {
+  for (const token of maskedTokens(text, ['parameter'])) {
     const last = statements.at(-1)!;
-    if (parameter) last.parameters++;
+    if (token === '?') last.parameters++;
     if (token === ';') statements.push({ sql: '', parameters: 0 });
-    else if (blank) last.sql &&= `${last.sql} `;
-    else last.sql += parameter ? '?' : token;
+    else if (token !== ' ' || last.sql !== '') last.sql += token;
   }
   return statements.filter(({ sql }) => sql !== '');
 }

@@ -6,7 +6,6 @@ import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { S3Store } from '../../src/backup/stores/s3.ts';
 import { parseS3Address } from '../../src/backup/stores/s3-address.ts';
 import { collect } from '../../src/backup/waiting.ts';
-import { splitStatements } from '../../src/cli/shell/split.ts';
 import { Differences } from '../../src/client/live/differences.ts';
 import { connectSql, type SqlClient } from '../../src/client/remote/sql-client.ts';
 import { parseAnswer } from '../../src/client/rqlite/json.ts';
@@ -33,6 +32,7 @@ import { withHead } from '../../src/wire/live.ts';
 import { readLongOutcome } from '../../src/wire/long-result.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
 import { decodeOutcome, encodeOutcome } from '../../src/wire/result.ts';
+import { splitStatements } from '../../src/wire/sql-statements.ts';
 import {
   applyOne,
   execute,

@@ -1,150 +1,42 @@
-/** The little of SQL's grammar that must be known before SQLite sees a text: tokens, and what they begin. */
+/** What the engine host reads from a statement before SQLite compiles it, with the frozen `ENGINE_DIALECT`. */
+import { ENGINE_DIALECT, type TokenKind } from '../../src/wire/sql-dialects.ts';
+import { StatementScan } from '../../src/wire/sql-statements.ts';
+import { endOfToken, kindAt, skipBlank } from '../../src/wire/sql-tokenizer.ts';
 
-/** A token: its class and where it stands in the text. */
+/** A token and its position. */
 export interface Token {
-  readonly kind: 'word' | 'string' | 'variable' | 'number' | 'semicolon' | 'symbol';
+  readonly kind: TokenKind | 'variable';
   readonly start: number;
   readonly end: number;
 }
 
-/** Kinds of ASCII characters by their code. Texts have millions of them, so that no regular expression looks at each. */
-const KINDS: Uint8Array = new Uint8Array(128);
-const SPACE = 1;
-const DIGIT = 2;
-const LETTER = 3;
-const VARIABLE = 4;
-const QUOTE = 5;
-const KIND_CHARACTERS: readonly (readonly [kind: number, characters: string])[] = [
-  [SPACE, ' \t\n\f\r'],
-  [DIGIT, '0123456789'],
-  [LETTER, 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_'],
-  [VARIABLE, '?:@$'],
-  [QUOTE, `'"\`[`],
-];
-for (const [kind, characters] of KIND_CHARACTERS) {
-  for (let i = 0; i < characters.length; i++) KINDS[characters.charCodeAt(i)] = kind;
+function skip(sql: string, at: number, semicolons: boolean): number {
+  return skipBlank(sql, at, semicolons, sql.length, ENGINE_DIALECT);
 }
 
-const BYTE_ORDER_MARK = 0xfeff;
-const DOLLAR = 0x24;
-const STAR = 0x2a;
-const MINUS = 0x2d;
-const SLASH = 0x2f;
-const SEMICOLON = 0x3b;
-const BRACKET = 0x5b;
-const CLOSING_BRACKET = 0x5d;
-
-/** What may end a statement, or hide a semicolon: a text may have a million other characters. */
-const ENDS: Uint8Array = KINDS.map((kind, code) =>
-  kind === QUOTE || code === SEMICOLON || code === MINUS || code === SLASH ? 1 : 0,
-);
-
-/** The kind of the character that a token begins with; everything beyond ASCII is a letter. */
-function kindOf(code: number): number {
-  return code < 128 ? KINDS[code]! : LETTER;
-}
-
-/** Skips white space and comments from `at`. An unterminated block comment reaches to the end, as in SQLite. */
-export function skipBlank(sql: string, at: number): number {
-  for (; at < sql.length; ) {
-    const code = sql.charCodeAt(at);
-    if (kindOf(code) === SPACE || code === BYTE_ORDER_MARK) {
-      at++;
-    } else if (code === MINUS && sql.charCodeAt(at + 1) === MINUS) {
-      at = behind(sql, '\n', at);
-    } else if (code === SLASH && sql.charCodeAt(at + 1) === STAR) {
-      at = behind(sql, '*/', at + 2);
-    } else {
-      return at;
-    }
-  }
-  return at;
-}
-
-function behind(sql: string, what: string, at: number): number {
-  const found = sql.indexOf(what, at);
-  return found < 0 ? sql.length : found + what.length;
-}
-
-/** The token at or behind `at`, or null at the end. */
+/** The first token from `at` on, or null at the end of the text. */
 export function nextToken(sql: string, at: number): Token | null {
-  const start = skipBlank(sql, at);
+  const start = skip(sql, at, false);
   if (start >= sql.length) return null;
-  return {
-    kind: TOKENS[kindOf(sql.charCodeAt(start))] ?? symbolAt(sql, start),
-    start,
-    end: endOfToken(sql, start),
-  };
+  const kind = kindAt(sql, start, ENGINE_DIALECT);
+  const end = endOfToken(sql, start, ENGINE_DIALECT);
+  return { kind: kind === 'parameter' ? 'variable' : kind, start, end };
 }
 
-const TOKENS: { readonly [kind: number]: Token['kind'] } = {
-  [DIGIT]: 'number',
-  [LETTER]: 'word',
-  [VARIABLE]: 'variable',
-  [QUOTE]: 'string',
-};
-
-function symbolAt(sql: string, at: number): Token['kind'] {
-  return sql.charCodeAt(at) === SEMICOLON ? 'semicolon' : 'symbol';
-}
-
-/** The end of the token that begins at `start`. */
-function endOfToken(sql: string, start: number): number {
-  const kind = kindOf(sql.charCodeAt(start));
-  if (kind === QUOTE) return endOfQuoted(sql, start);
-  return kind === 0 ? start + 1 : endOfWord(sql, start + 1);
-}
-
-function endOfQuoted(sql: string, start: number): number {
-  const open = sql.charCodeAt(start);
-  const close = open === BRACKET ? CLOSING_BRACKET : open;
-  for (let end = start + 1; end < sql.length; end++) {
-    if (sql.charCodeAt(end) !== close) continue;
-    if (close === CLOSING_BRACKET || sql.charCodeAt(end + 1) !== close) return end + 1;
-    end++;
-  }
-  return sql.length;
-}
-
-function endOfWord(sql: string, at: number): number {
-  for (; at < sql.length; at++) {
-    const code = sql.charCodeAt(at);
-    const kind = kindOf(code);
-    if (kind !== LETTER && kind !== DIGIT && code !== DOLLAR) return at;
-  }
-  return at;
-}
-
-/** Whether only white space, comments and semicolons stand from `at` on. */
+/** Whether only white space, comments and semicolons follow `at`. */
 export function isBlank(sql: string, at: number): boolean {
-  return skipEmpty(sql, at) >= sql.length;
+  return skip(sql, at, true) >= sql.length;
 }
 
-/** Skips white space, comments and semicolons from `at`. */
-function skipEmpty(sql: string, at: number): number {
-  let start = skipBlank(sql, at);
-  while (sql.charCodeAt(start) === SEMICOLON) start = skipBlank(sql, start + 1);
-  return start;
-}
-
-/** Offset of the first semicolon from `at` on, outside of quotes and comments, or of the end of the text. */
+/** The offset of the first semicolon from `at` on, outside of quotes and comments, or the length of the text. */
 export function statementEnd(sql: string, at: number): number {
-  while (at < sql.length) {
-    const code = sql.charCodeAt(at);
-    if (code > 127 || ENDS[code] === 0) at++;
-    else if (code === SEMICOLON) return at;
-    else if (KINDS[code] === QUOTE) at = endOfQuoted(sql, at);
-    else at = Math.max(at + 1, skipBlank(sql, at));
-  }
-  return at;
+  const scan = new StatementScan(at, ENGINE_DIALECT);
+  return scan.toSemicolon(sql) ? scan.at - 1 : sql.length;
 }
 
-/**
- * What stands from `from` on until the first semicolon behind a token: a statement, or the first one in the body of a
- * trigger. What is asked of it costs no look at the rest of a script.
- */
+/** The statement at `from`, up to its first semicolon. Checks read this instead of the whole rest of a script. */
 export function headOf(sql: string, from: number): string {
-  return sql.slice(from, statementEnd(sql, skipEmpty(sql, from)));
+  return sql.slice(from, statementEnd(sql, skip(sql, from, true)));
 }
 
 /** Whether the statement at `from` defines columns: CREATE TABLE without `AS SELECT`, or ALTER TABLE. */
@@ -165,8 +57,8 @@ export function nextGenerated(sql: string, at: number): GeneratedColumns {
   let first = Number.POSITIVE_INFINITY;
   let count = 0;
   let after = false;
-  for (let start = skipBlank(sql, at); start < sql.length; ) {
-    const end = endOfToken(sql, start);
+  for (let start = skip(sql, at, false); start < sql.length; ) {
+    const end = endOfToken(sql, start, ENGINE_DIALECT);
     const char = sql[start];
     if (char === ';' && count > 0) break;
     if (after && char === '(') {
@@ -174,7 +66,7 @@ export function nextGenerated(sql: string, at: number): GeneratedColumns {
       first = Math.min(first, start);
     }
     after = end - start === 2 && isAs(sql, start);
-    start = skipBlank(sql, end);
+    start = skip(sql, end, false);
   }
   return { first, count };
 }
@@ -193,9 +85,9 @@ export function countNamedParameters(sql: string, most: number): number {
 /** The first `count` words of the statement at `at`, upper case, without a leading EXPLAIN [QUERY PLAN]. */
 export function leadingWords(sql: string, at: number, count: number): string[] {
   const words: string[] = [];
-  let token = nextToken(sql, skipEmpty(sql, at));
+  let token = nextToken(sql, skip(sql, at, true));
   for (; token !== null && words.length < count + 3; token = nextToken(sql, token.end)) {
-    if (token.kind !== 'word' && token.kind !== 'string') break;
+    if (token.kind !== 'word' && token.kind !== 'string' && token.kind !== 'name') break;
     words.push(sql.slice(token.start, token.end).toUpperCase());
   }
   if (words[0] === 'EXPLAIN') words.splice(0, words[1] === 'QUERY' && words[2] === 'PLAN' ? 3 : 1);

@@ -1,5 +1,7 @@
 /** The state of the demo's page: the recorded run and its worker, the first seed, what is selected and shown. */
+
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
+import { skipBlank } from '../../../src/wire/sql-tokenizer.ts';
 import type {
   Ask,
   CheckView,
@@ -317,8 +319,7 @@ export function restart(run: Run, until: number | null = null): void {
 }
 
 export function runSql(): void {
-  const said = sqlText.value.replace(/--.*|\/\*[\s\S]*?(?:\*\/|$)/g, '');
-  if (!/[^\s;]/.test(said)) {
+  if (skipBlank(sqlText.value, 0, true) === sqlText.value.length) {
     notice.value = 'There is no statement to run: enter one, or choose an example.';
     return;
   }

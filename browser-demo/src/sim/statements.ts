@@ -1,12 +1,14 @@
 /** How the demo runs a visitor's statements and changes of counters, and how long it waits for an answer. */
-import { splitStatements } from '../../../src/cli/shell/split.ts';
+
 import { splitWords } from '../../../src/cli/shell/words.ts';
 import { type CounterChange, counterCall, GET } from '../../../src/modules/counters/operations.ts';
 import { readCounterWords } from '../../../src/modules/counters/words.ts';
 import type { NodeService, QueryRequest, QueryResult } from '../../../src/node/contract.ts';
 import type { QuorliteError } from '../../../src/wire/error.ts';
+import { mayRead } from '../../../src/wire/may-read.ts';
 import { type Operation, writeOperation } from '../../../src/wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../../src/wire/result.ts';
+import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { Checker } from './checker.ts';
 import type { Member } from './member.ts';
@@ -15,7 +17,6 @@ import { type AnswerView, type ReadLevel, ROWS_SHOWN } from './protocol.ts';
 const TIMEOUT_MS = 4000;
 /** As in the shell. */
 const COUNTER = /^\s*\.counter\b/;
-const READS = /^(?:\s|--[^\n]*\n|\/\*[\s\S]*?\*\/|\()*(?:select|values|explain|pragma|with)\b/i;
 
 /** Where a run's statements report to. */
 export interface StatementsHost {
@@ -63,7 +64,7 @@ export class Statements {
     }
     const split = splitStatements(sql);
     const texts = split.rest === '' ? split.statements : [...split.statements, split.rest];
-    if (texts.length === 1 && READS.test(texts[0]!)) this.#read(service, member, answer, { sql });
+    if (texts.length === 1 && mayRead(texts[0]!)) this.#read(service, member, answer, { sql });
     else this.#write(service, member, answer, operationOf(texts, sql));
   }
 

@@ -1,16 +1,16 @@
 /** How a tab runs its visitor's statements, how long it waits, and how many rows it shows. */
 
-import { splitStatements } from '../../../src/cli/shell/split.ts';
 import type { Client, ExecuteResult } from '../../../src/client/contract.ts';
 import { encodeBase64 } from '../../../src/wire/base64.ts';
 import { asQuorliteError, type QuorliteError } from '../../../src/wire/error.ts';
+import { mayRead } from '../../../src/wire/may-read.ts';
+import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { JsonValue } from '../../../ui/kit/values.ts';
 import type { Answer, ReadLevel } from './protocol.ts';
 
 const TIMEOUT_MS = 5000;
 const ROWS = 200;
-const READS = /^(?:\s|--[^\n]*\n|\/\*[\s\S]*?\*\/|\()*(?:select|values|explain|pragma|with)\b/i;
 
 type Found = Partial<Omit<Answer, 'call' | 'sql' | 'tookMs'>>;
 
@@ -31,7 +31,7 @@ async function find(client: Client, sql: string, level: ReadLevel, newest: numbe
   const texts = split.rest === '' ? split.statements : [...split.statements, split.rest];
   if (texts.length === 0) return { error: 'There is no statement.' };
   if (texts.length > 1) return write(client, texts);
-  if (!READS.test(texts[0]!)) return write(client, texts);
+  if (!mayRead(texts[0]!)) return write(client, texts);
   try {
     return await read(client, texts[0]!, level, newest);
   } catch (error) {

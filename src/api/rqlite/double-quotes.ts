@@ -2,9 +2,10 @@
  * Texts in double quotes, which rqlite takes and our SQLite does not, get single ones before they reach the log. That is done where no
  * column can be meant, and where SQLite has said that there is none of that name.
  */
-import { endOfToken, skipBlank } from '../../state-machine/sql-text.ts';
+
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
+import { endOfToken, skipBlank, unquoted } from '../../wire/sql-tokenizer.ts';
 
 /** Characters of a text; changing the quotes of a longer one could hold up the loop. */
 const MAX_TEXT = 65_536;
@@ -31,7 +32,7 @@ export function* requoteValues(sql: string): Steps<string> {
     else if (depth === 0 && token !== ',') isInRows = token.toUpperCase() === 'VALUES';
     const isAlone = (before === '(' || before === ',') && (sql[next] === ',' || sql[next] === ')');
     if (isInRows && depth === 1 && isAlone && token[0] === '"' && token.length <= MAX_TEXT) {
-      result += sql.slice(copied, at) + literal(contentOf(token));
+      result += sql.slice(copied, at) + literal(unquoted(token));
       copied = end;
     }
     before = token;
@@ -46,16 +47,12 @@ export function requoteRefused(sql: string, { message, offset }: QuorliteError):
   if (offset === undefined || sql[offset] !== '"' || !message.startsWith(NO_COLUMN)) return null;
   const end = endOfToken(sql, offset);
   if (end - offset > MAX_TEXT) return null;
-  const content = contentOf(sql.slice(offset, end));
+  const content = unquoted(sql.slice(offset, end));
   // The name may stand in a trigger or a view. Long messages are cut short.
   const expected = `${NO_COLUMN}${content}" - `;
   if (!message.startsWith(expected) && !expected.startsWith(message.slice(0, -1))) return null;
   // With blanks, so that it joins neither an x before it nor a text behind it.
   return `${sql.slice(0, offset)} ${literal(content)} ${sql.slice(end)}`;
-}
-
-function contentOf(token: string): string {
-  return token.slice(1, -1).replaceAll('""', '"');
 }
 
 function literal(text: string): string {

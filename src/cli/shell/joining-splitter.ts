@@ -5,8 +5,8 @@
  * command would enforce again, and a DROP TABLE delete what refers to the table.
  */
 import { isLoosening, pragmaAt, switchOf } from '../../state-machine/pragmas.ts';
-import { firstTokens } from '../../state-machine/sql-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import { DumpedCounters } from './dumped-counters.ts';
 import { HeldParts, type Mark } from './held-parts.ts';
 import { type ScriptPart, ScriptSplitter } from './script-splitter.ts';

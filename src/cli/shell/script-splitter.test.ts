@@ -73,7 +73,7 @@ describe('the parts of a script', () => {
         '.help',
         '[x;y]',
       ],
-      ...['CREATE TRIGGER t', ' END', 'é', '\ufeff'],
+      ...['CREATE TRIGGER t', ' END', '$a(', ')', 'é', '\ufeff'],
     );
     fc.assert(
       fc.property(fc.array(token, { maxLength: 30 }), fc.array(fc.nat(9)), (tokens, sizes) => {

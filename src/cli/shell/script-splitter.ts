@@ -1,6 +1,7 @@
 /** Cuts a script that comes in pieces into SQL statements and dot commands, and knows the line of each. */
 import type { QuorliteError } from '../../wire/error.ts';
-import { isSpace, kindOfToken, NEXT_STATE, START, Token, tokenEnd } from './split.ts';
+import { StatementScan } from '../../wire/sql-statements.ts';
+import { commentCloser, offsetAfter, skipBlank } from '../../wire/sql-tokenizer.ts';
 
 /**
  * One statement with its semicolon, one line that begins with a dot, or several statements that hold only together;
@@ -30,80 +31,76 @@ export class ScriptSplitter {
   /** How many parts there were. */
   parts = 0;
   #text = '';
-  #state = START;
-  /** Where the part under way begins; -1 between parts. */
-  #begin = -1;
-  /** Where the next token begins, and from where its end is to be looked for. */
+  /** The start of the next part, or of the blanks before it. */
   #at = 0;
-  #search = 0;
+  /** The offset after the last semicolon. No statement can end later. */
+  #lastEnd = 0;
+  /** The search for the end of the statement at `#at`. */
+  #scan: StatementScan | null = null;
   /** Lines counted so far, and the next line end to count; -1 when the text has none. */
   #line = 1;
   #lineEnd = -1;
-  /** Whether only white space stands before `#at` in its line. */
+  /** Whether only white space precedes `#at` in its line. */
   #lineIsBlank = true;
 
-  /** Whether nothing but white space and comments came behind the last part. */
+  /** Whether only white space and comments followed the last part. */
   get idle(): boolean {
-    return this.#begin < 0 && this.#at === this.#text.length;
+    return this.#at === this.#text.length;
   }
 
-  /** Further text. */
+  /** Appends text. */
   push(text: string): void {
-    const done = this.#begin < 0 ? this.#at : this.#begin;
+    const done = this.#at;
     this.#countTo(done);
     const kept = this.#text.slice(done);
     this.#text = kept + text;
-    this.#at -= done;
-    this.#search = Math.max(0, this.#search - done);
-    if (this.#begin >= 0) this.#begin = 0;
+    if (done > 0) this.#moveTo(0);
+    const semicolon = text.lastIndexOf(';');
+    this.#lastEnd = semicolon < 0 ? Math.max(0, this.#lastEnd - done) : kept.length + semicolon + 1;
     if (this.#lineEnd >= 0) this.#lineEnd -= done;
     else this.#lineEnd = this.#text.indexOf('\n', kept.length);
   }
 
-  /** The next part that is complete, or null; `last` when no text follows: then the end completes a statement. */
+  /** The next complete part, or null. Pass `last` if no more text follows: the end of the text then completes a part. */
   next(last: boolean = false): ScriptPart | null {
+    this.#skipBlanks(last);
     const text = this.#text;
-    while (this.#at < text.length) {
-      if (this.#begin < 0 && this.#lineIsBlank && text[this.#at] === '.') {
-        return this.#dotLine(last);
-      }
-      const found = tokenEnd(text, this.#at, this.#search);
-      if (found < 0 && !last) {
-        this.#search = text.length;
-        return null;
-      }
-      const end = found < 0 ? text.length : found;
-      // A comment that never ends would hide the rest of the script.
-      const token =
-        found < 0 && text.startsWith('/*', this.#at)
-          ? Token.other
-          : kindOfToken(text, this.#at, end);
-      if (this.#begin < 0 && token !== Token.space && token !== Token.semicolon) {
-        this.#start();
-      }
-      this.#state = NEXT_STATE[this.#state]![token]!;
-      this.#pass(end);
-      if (token === Token.semicolon && this.#state === START && this.#begin >= 0) {
-        return this.#part('statement', end);
-      }
-    }
-    if (!last || this.#begin < 0) return null;
-    this.#state = START;
-    return this.#part('statement', text.length);
-  }
-
-  #dotLine(last: boolean): ScriptPart | null {
-    const end = this.#text.indexOf('\n', this.#at);
+    const from = this.#at;
+    if (from === text.length) return null;
+    const kind = this.#lineIsBlank && text[from] === '.' ? 'dot' : 'statement';
+    const end = kind === 'dot' ? offsetAfter(text, '\n', from) : this.#endOfStatement();
     if (end < 0 && !last) return null;
-    this.#start();
-    this.#pass(end < 0 ? this.#text.length : end + 1);
-    return this.#part('dot', this.#at);
+    this.#countTo(from);
+    this.#moveTo(end < 0 ? text.length : end);
+    this.#lineIsBlank = kind === 'dot';
+    this.parts++;
+    return { kind, text: text.slice(from, this.#at).trim(), line: this.#line };
   }
 
-  /** A part begins here. */
-  #start(): void {
-    this.#begin = this.#at;
-    this.#countTo(this.#at);
+  #skipBlanks(last: boolean): void {
+    const text = this.#text;
+    for (let at = this.#at; at < text.length; at = this.#at) {
+      const closer = commentCloser(text, at);
+      // A block comment that is never closed becomes a part, so that it does not hide the rest of the script.
+      const isOpen = closer !== '' && offsetAfter(text, closer, at + 2) < 0;
+      if (isOpen && !(last && closer === '\n')) return;
+      const end = skipBlank(text, at, true, at + 1);
+      if (end === at) return;
+      const isSpace = closer === '' && text[at] !== ';';
+      this.#lineIsBlank = text[end - 1] === '\n' || (isSpace && this.#lineIsBlank);
+      this.#moveTo(end);
+    }
+  }
+
+  /** The end of the statement at `#at`, or -1 if it is incomplete. */
+  #endOfStatement(): number {
+    this.#scan ??= new StatementScan(this.#at);
+    return this.#scan.toEnd(this.#text.slice(0, this.#lastEnd)) ? this.#scan.at : -1;
+  }
+
+  #moveTo(at: number): void {
+    this.#at = at;
+    this.#scan = null;
   }
 
   #countTo(end: number): void {
@@ -111,21 +108,5 @@ export class ScriptSplitter {
       this.#line++;
       this.#lineEnd = this.#text.indexOf('\n', this.#lineEnd + 1);
     }
-  }
-
-  #part(kind: ScriptPart['kind'], end: number): ScriptPart {
-    const text = this.#text.slice(this.#begin, end).trim();
-    this.#begin = -1;
-    this.parts++;
-    return { kind, text, line: this.#line };
-  }
-
-  /** Goes on behind a token. */
-  #pass(end: number): void {
-    const text = this.#text;
-    const blank = isSpace(text[this.#at]!);
-    this.#lineIsBlank = text[end - 1] === '\n' || (blank && this.#lineIsBlank);
-    this.#at = end;
-    this.#search = end;
   }
 }

@@ -1,8 +1,8 @@
 /** What a statement of a dump or script is to an import, by its first words. */
 import { pragmaAt } from '../../state-machine/pragmas.ts';
-import { Tokens } from '../../state-machine/staging/tokens.ts';
 import { CONFLICTS } from '../../wire/import-steps.ts';
 import { folded } from '../../wire/sql-names.ts';
+import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { RowsHead } from '../blocks.ts';
 
 const TYPES = ['table', 'index', 'view', 'trigger'] as const;
@@ -102,7 +102,7 @@ export function withoutSchemaRow(sql: string): string {
 export function namesIn(sql: string): Set<string> {
   const names = new Set<string>();
   for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
-    if (tokens.token[0] === "'") tokens.next();
+    if (tokens.kind === 'string' || tokens.kind === 'blob') tokens.next();
     else names.add(folded(tokens.name()));
   }
   return names;

@@ -5,7 +5,6 @@ import { kindOf } from '../../../src/api/hrana/sql/kind.ts';
 import { requoteValues } from '../../../src/api/rqlite/double-quotes.ts';
 import { JoiningSplitter } from '../../../src/cli/shell/joining-splitter.ts';
 import { type ScriptPart, ScriptSplitter } from '../../../src/cli/shell/script-splitter.ts';
-import { splitStatements } from '../../../src/cli/shell/split.ts';
 import { splitWords } from '../../../src/cli/shell/words.ts';
 import { meaningOf, namesIn, patternBytes } from '../../../src/import/sql/statements.ts';
 import { atOnce } from '../../../src/state-machine/pace.ts';
@@ -17,6 +16,7 @@ import {
   withoutRollback,
 } from '../../../src/state-machine/sql-text.ts';
 import { shapeOf, unboundStatements } from '../../../src/telemetry/sql-shape.ts';
+import { splitStatements } from '../../../src/wire/sql-statements.ts';
 import { chunksOf } from '../harness/mutate.ts';
 import { REFUSED, type Target } from '../harness/target.ts';
 import {

@@ -1,6 +1,8 @@
 /** Runs what somebody types into the SQL view, and says how many statements are remembered until the page is left. */
 import { batch, type Signal, signal } from '@preact/signals';
-import { splitStatements } from '../../../src/cli/shell/split.ts';
+import { mayRead } from '../../../src/wire/may-read.ts';
+import { splitStatements } from '../../../src/wire/sql-statements.ts';
+import { Tokens } from '../../../src/wire/sql-tokenizer.ts';
 import type { JsonValue } from '../../kit/values.ts';
 import type {
   Column,
@@ -70,8 +72,6 @@ export const past: Signal<readonly Past[]> = signal([]);
 
 /** Texts that are kept. */
 const KEPT = 100;
-/** Begins of statements that read, leading comments aside. */
-const READS = /^(?:\s|--[^\n]*\n|\/\*[\s\S]*?\*\/|\()*(?:select|values|explain|pragma|with)\b/i;
 const CHANGES_SCHEMA = /\b(?:create|drop|alter)\b/i;
 
 /** The newest write of this page: what `session` reads must show. */
@@ -118,7 +118,9 @@ export async function explain(text: string): Promise<void> {
   if (statements.length === 0 || running.peek() !== null) return;
   await follow(text, async (signal) => {
     for (const sql of statements) {
-      const bare = sql.replace(/^\s*explain(\s+query\s+plan)?\s+/i, '');
+      const tokens = new Tokens(sql);
+      const isExplain = tokens.take('EXPLAIN', 'QUERY', 'PLAN') || tokens.take('EXPLAIN');
+      const bare = isExplain ? sql.slice(tokens.at) : sql;
       const begun = performance.now();
       try {
         const body = { sql: `EXPLAIN QUERY PLAN ${bare}`, consistency: 'stale' };
@@ -173,7 +175,7 @@ function add(part: Part): void {
 
 /** True when it went well. */
 async function single(sql: string, signal: AbortSignal): Promise<boolean> {
-  if (!READS.test(sql)) return write(sql, signal, newKey());
+  if (!mayRead(sql)) return write(sql, signal, newKey());
   const begun = performance.now();
   try {
     const answer = await send<QueryAnswer>('v1/query', { sql, ...freshness() }, { signal });

@@ -4,6 +4,7 @@
  */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { firstTokens } from '../../../src/wire/sql-tokenizer.ts';
 import { count, duration, plural } from '../../kit/format.ts';
 import { RowsTable } from '../../kit/rows-table.tsx';
 import { toCsv } from '../../kit/values.ts';
@@ -13,7 +14,7 @@ import { type Outcome, outcomes, running } from '../state/sql.ts';
 import { ProblemNote } from './problem.tsx';
 import { RowDialog } from './row-dialog.tsx';
 
-const DEFINES = /^\s*(?:create|drop|alter)\b/i;
+const DEFINES = ['CREATE', 'DROP', 'ALTER'];
 
 /** All of them. */
 export function Results(): JSX.Element {
@@ -106,7 +107,9 @@ function Facts({ outcome }: { readonly outcome: Outcome }): JSX.Element {
 
 /** What a write did; a definition changes no rows. */
 function changed(sql: string, rows: number): string {
-  return DEFINES.test(sql) ? 'done' : `${plural(rows, 'row')} changed`;
+  return DEFINES.includes(firstTokens(sql, 0, 1)[0] ?? '')
+    ? 'done'
+    : `${plural(rows, 'row')} changed`;
 }
 
 function toJson(names: readonly string[], rows: Outcome['rows']): string {

@@ -4,10 +4,10 @@
  */
 import { refuseMore } from '../../../state-machine/pragmas.ts';
 import { folded, quotedName } from '../../../wire/sql-names.ts';
+import { type Token, tokensOf, unquoted } from '../../../wire/sql-tokenizer.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import { MAIN } from '../../database-name.ts';
 import { hranaError } from '../errors.ts';
-import { nameOf, type Token, tokensOf } from './tokens.ts';
 
 /** Runs a statement in the open transaction. */
 export type Run = (sql: string, ...params: SqlValue[]) => Promise<readonly (readonly SqlValue[])[]>;
@@ -129,6 +129,10 @@ function definitionOf(sql: string, tokens: readonly Token[]): Definition {
   const first = tokens[0]!;
   const words = tokens.filter(({ depth }) => depth === first.depth).map(({ word }) => word);
   return { name: nameOf(sql, first), words, from: first.from, to: tokens.at(-1)!.to };
+}
+
+function nameOf(sql: string, { from, to }: Token): string {
+  return unquoted(sql.slice(from, to));
 }
 
 function refused(message: string, hint?: string): Error {

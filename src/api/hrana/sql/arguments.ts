@@ -2,7 +2,7 @@
  * Which argument goes to which parameter. Hrana binds as SQLite numbers them, whatever they are called and however they are
  * mixed; a node takes either a list for plain `?` or an object for names, so that is made of them.
  */
-import { endOfToken, skipBlank } from '../../../state-machine/sql-text.ts';
+import { Tokens } from '../../../wire/sql-tokenizer.ts';
 import type { BoundValue, Params } from '../../../wire/value.ts';
 import { MAX_PARAMS } from '../../json/values.ts';
 import { hranaError } from '../errors.ts';
@@ -22,27 +22,23 @@ export interface Parameters {
   readonly plain: readonly (readonly [end: number, number: number])[];
 }
 
-const MAY_HAVE_NAMES = /[:@$]|\?\d/;
-const NUMBERED = /\?\d*/y;
+const MAY_HAVE_NAMES = /[:@$#]|\?\d/;
 
 /** Finds them. */
 export function parametersOf(sql: string): Parameters {
   const names: (string | null)[] = [];
   const plain: [number, number][] = [];
   const seen = new Set<string>();
-  for (let at = skipBlank(sql, 0), end = 0; at < sql.length; at = skipBlank(sql, end)) {
-    const sign = sql[at];
-    end = endOfToken(sql, sign === ':' || sign === '@' ? at + 1 : at);
-    if (sign === '?') {
-      NUMBERED.lastIndex = at;
-      const [name] = NUMBERED.exec(sql)!;
+  for (const tokens = new Tokens(sql); tokens.token !== ''; tokens.next()) {
+    if (tokens.kind !== 'parameter') continue;
+    const name = tokens.token;
+    if (name === '?') {
+      plain.push([tokens.at + 1, names.push(null)]);
+    } else if (name[0] === '?') {
       const number = Number(name.slice(1));
-      end = at + name.length;
-      if (name === '?') plain.push([end, names.push(null)]);
-      else if (number >= 1 && number <= MAX_PARAMS) names[number - 1] ??= name;
-    } else if (sign === ':' || sign === '@' || sign === '$') {
-      const name = sql.slice(at, end);
-      if (seen.size < seen.add(name).size) names.push(name);
+      if (number >= 1 && number <= MAX_PARAMS) names[number - 1] ??= name;
+    } else if (seen.size < seen.add(name).size) {
+      names.push(name);
     }
   }
   return { names: Array.from(names, (name) => name ?? null), plain };

@@ -1,8 +1,8 @@
 /** What a statement is to a stream: a read, a write, or something that changes the state of the connection that it stands for. */
 import { type Control, controlOf } from '../../../state-machine/interactive/control.ts';
 import { pragmaAt, switchOf } from '../../../state-machine/pragmas.ts';
-import { endOfStatement, firstTokens, skipBlank } from '../../../state-machine/sql-text.ts';
-import { tokensOf } from './tokens.ts';
+import { endOfStatement } from '../../../wire/sql-statements.ts';
+import { firstTokens, skipBlank, tokensOf } from '../../../wire/sql-tokenizer.ts';
 
 /** `schema` is a write that may take long. Of `other`, a PRAGMA or a mistake, SQLite decides whether it writes. */
 export type Kind =

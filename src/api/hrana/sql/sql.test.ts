@@ -34,6 +34,9 @@ test('arguments go where SQLite puts them', () => {
     '? /* :c */',
     '2 AS "?"',
     '?3x',
+    '$a::b',
+    '@a(;)',
+    '#a',
   );
   const property = fc.property(fc.array(term, { minLength: 1 }), (terms) => {
     const sql = `SELECT ${terms}`;

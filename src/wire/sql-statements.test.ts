@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { splitStatements } from './split.ts';
+import { splitStatements } from './sql-statements.ts';
 
 describe('splitStatements', () => {
   const cases: readonly (readonly [string, readonly string[], string])[] = [
