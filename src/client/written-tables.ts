@@ -3,14 +3,12 @@
  * than a text says; where an older one does not, the text has to do.
  */
 import type { Statement } from '../wire/operation.ts';
+import { Tokens } from '../wire/sql-tokenizer.ts';
 import type { Params } from '../wire/value.ts';
 import type { CallLimits, Driver } from './driver.ts';
 
 /** Stands in front of the tables that an explained write changes; no table can be called so. */
 const WRITTEN = '';
-/** The table that a text names behind INSERT INTO, UPDATE or DELETE FROM. */
-const TARGET =
-  /\b(?:INTO|UPDATE(?:\s+OR\s+\w+)?|DELETE\s+FROM)\s+(?:main\s*\.\s*)?(?:["[`]([^"\]`]+)|([\w$\u0080-\uffff]+))/i;
 
 /** Knows what was buffered, each write asked about once, when a read comes behind it. */
 export class WrittenTables {
@@ -50,7 +48,13 @@ export class WrittenTables {
   }
 }
 
+/** The table that a statement names after INTO, UPDATE or DELETE FROM. */
 function namedBy(sql: string): readonly string[] {
-  const target = TARGET.exec(sql);
-  return target === null ? [] : [(target[1] ?? target[2]!).toLowerCase()];
+  for (const tokens = new Tokens(sql); tokens.token !== ''; tokens.next()) {
+    if (!tokens.take('INTO') && !tokens.take('UPDATE') && !tokens.take('DELETE', 'FROM')) continue;
+    if (tokens.take('OR')) tokens.next();
+    const name = tokens.name();
+    return [(tokens.take('.') ? tokens.name() : name).toLowerCase()];
+  }
+  return [];
 }

@@ -18,8 +18,11 @@ const SEMICOLON = 1;
 const QUOTE = 2;
 const COMMENT = 3;
 /** The characters that are a semicolon or start something that can contain one; 0 for all others. */
-const STOPS = Uint8Array.from({ length: 128 }, (_, code) =>
-  [';', '\'"`[', '-/', ':@$#'].findIndex((chars) => chars.includes(String.fromCharCode(code))) + 1,
+const STOPS = Uint8Array.from(
+  { length: 128 },
+  (_, code) =>
+    [';', '\'"`[', '-/', ':@$#'].findIndex((chars) => chars.includes(String.fromCharCode(code))) +
+    1,
 );
 
 /**

@@ -47,9 +47,9 @@ test('finds the token that SQLite quotes in a syntax error', () => {
     if (sql[start] === '.') fc.pre(kindAt(sql, start) === 'number');
     const error = attempt(() => writer.prepareNext(sql, 0).statement!.finalize());
     if (start === sql.length || sql[start] === ';') {
-expect(error).toBeUndefined();
-return;
-}
+      expect(error).toBeUndefined();
+      return;
+    }
     const token = sql.slice(start, endOfToken(sql, start));
     const messages = [`near "${token}": syntax error`, `unrecognized token: "${token}"`];
     expect(messages).toContain((error as SqlError).message);
@@ -63,7 +63,9 @@ test('gives a token the kind and the value that SQLite gives it', () => {
   const seen = new Set<string>();
   const property = fc.property(noise, (text) => {
     const { token, kind } = new Tokens(text);
-    const statement = attempt(() => writer.prepare(`SELECT typeof(v), v FROM (SELECT (${token} ) AS v)`)!);
+    const statement = attempt(
+      () => writer.prepare(`SELECT typeof(v), v FROM (SELECT (${token} ) AS v)`)!,
+    );
     if (statement instanceof SqlError) {
       if (!statement.message.startsWith('no such column')) return;
       expect(['word', 'name']).toContain(kind);

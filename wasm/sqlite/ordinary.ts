@@ -2,6 +2,7 @@
  * Which SQL is so ordinary that the hot half runs it, by its words: a quick look, which takes some for rare that is not. The
  * words are those of `test/kit/ordinary-sql.ts`, by which the halves are made.
  */
+import { Tokens } from '../../src/wire/sql-tokenizer.ts';
 
 /** Functions, and keywords that may stand before a parenthesis. */
 const BEFORE_PARENTHESIS = words(`
@@ -17,19 +18,17 @@ const RARE = words(`
   filter first following full generated groups ignore immediate indexed initially instead isnull last match materialized natural notnull
   nulls others outer pragma range regexp reindex release restrict right rollback savepoint temp temporary ties unbounded using
   vacuum virtual window`);
-/** Texts, quoted names and comments; what is left are words, and what stands between them. */
-const QUOTED = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[\s\S]*?\*\//g;
-const WORD = /([a-z_]\w*)(\s*\()?/g;
 
 /** Whether nothing in `sql` is rare. */
 export function isOrdinary(sql: string): boolean {
   let before = '';
-  for (const [, word = '', parenthesis] of sql
-    .replace(QUOTED, ' q ')
-    .toLowerCase()
-    .matchAll(WORD)) {
+  for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
+    const { kind } = tokens;
+    const token = tokens.next();
+    if (kind !== 'word' && kind !== 'name' && kind !== 'string') continue;
+    const word = kind === 'word' ? token.toLowerCase() : '';
     if (RARE.has(word)) return false;
-    const isCalled = parenthesis !== undefined && !BEFORE_NAME.has(before);
+    const isCalled = tokens.token === '(' && !BEFORE_NAME.has(before);
     if (isCalled && !BEFORE_PARENTHESIS.has(word)) return false;
     before = word;
   }

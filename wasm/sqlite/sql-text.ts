@@ -1,26 +1,15 @@
 /** What the engine host reads from a statement before SQLite compiles it, with the frozen `ENGINE_DIALECT`. */
-import { ENGINE_DIALECT, type TokenKind } from '../../src/wire/sql-dialects.ts';
+import { ENGINE_DIALECT } from '../../src/wire/sql-dialects.ts';
 import { StatementScan } from '../../src/wire/sql-statements.ts';
-import { endOfToken, kindAt, skipBlank } from '../../src/wire/sql-tokenizer.ts';
-
-/** A token and its position. */
-export interface Token {
-  readonly kind: TokenKind | 'variable';
-  readonly start: number;
-  readonly end: number;
-}
+import { endOfToken, skipBlank, Tokens } from '../../src/wire/sql-tokenizer.ts';
 
 function skip(sql: string, at: number, semicolons: boolean): number {
   return skipBlank(sql, at, semicolons, sql.length, ENGINE_DIALECT);
 }
 
-/** The first token from `at` on, or null at the end of the text. */
-export function nextToken(sql: string, at: number): Token | null {
-  const start = skip(sql, at, false);
-  if (start >= sql.length) return null;
-  const kind = kindAt(sql, start, ENGINE_DIALECT);
-  const end = endOfToken(sql, start, ENGINE_DIALECT);
-  return { kind: kind === 'parameter' ? 'variable' : kind, start, end };
+/** A cursor over the tokens from `at` on. */
+export function tokensAt(sql: string, at: number): Tokens {
+  return new Tokens(sql, at, ENGINE_DIALECT);
 }
 
 /** Whether only white space, comments and semicolons follow `at`. */
@@ -85,10 +74,11 @@ export function countNamedParameters(sql: string, most: number): number {
 /** The first `count` words of the statement at `at`, upper case, without a leading EXPLAIN [QUERY PLAN]. */
 export function leadingWords(sql: string, at: number, count: number): string[] {
   const words: string[] = [];
-  let token = nextToken(sql, skip(sql, at, true));
-  for (; token !== null && words.length < count + 3; token = nextToken(sql, token.end)) {
-    if (token.kind !== 'word' && token.kind !== 'string' && token.kind !== 'name') break;
-    words.push(sql.slice(token.start, token.end).toUpperCase());
+  const tokens = tokensAt(sql, skip(sql, at, true));
+  while (words.length < count + 3) {
+    const { kind } = tokens;
+    if (kind !== 'word' && kind !== 'string' && kind !== 'name') break;
+    words.push(tokens.next().toUpperCase());
   }
   if (words[0] === 'EXPLAIN') words.splice(0, words[1] === 'QUERY' && words[2] === 'PLAN' ? 3 : 1);
   return words.slice(0, count);

@@ -2,9 +2,11 @@
  * Cuts the texts of a request to rqlite's API into statements, and says which value goes to which parameter: by name where one is
  * given, else in order. How many statements a request may have.
  */
-import { endOfToken, findEndOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
+
 import { QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
+import { findEndOfStatement } from '../../wire/sql-statements.ts';
+import { skipBlank, Tokens } from '../../wire/sql-tokenizer.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import { MAX_PARAMS } from '../json/values.ts';
 import { type Item, isScalar, readItem } from './body.ts';
@@ -23,9 +25,10 @@ const MAX_STATEMENTS = 500_000;
 /** Characters that are passed between two looks at the clock. */
 const STEP = 65_536;
 /** A text without these is one statement with plain parameters. */
-const NOT_PLAIN = /[;:@$]/;
+const NOT_PLAIN = /[;:@$#]/;
 const STARTS_PLAIN = /^[a-z]/i;
-const NAME_START = /[\w\u0080-\uffff]/;
+/** A parameter prefix without a name, which SQLite rejects. */
+const NAMELESS = /^[:@$#]:*$/;
 
 /** What `readParts` gives for the usual request, one plain statement; null for any other. */
 export function plainParts(list: readonly unknown[]): Part[] | null {
@@ -107,9 +110,10 @@ function* bind(text: string, named: Item['named'], left: SqlInput[]): Steps<Omit
   const places: number[] = [];
   const values: (SqlInput | undefined)[] = [];
   let [sql, copied, count] = ['', 0, 0];
-  for (let at = 0; at < text.length && places.length <= MAX_PARAMS; ) {
-    const name = parameterAt(text, at);
-    if (name !== '') {
+  for (const tokens = new Tokens(text); tokens.token !== '' && places.length <= MAX_PARAMS; ) {
+    const { at, kind } = tokens;
+    const name = tokens.next();
+    if (kind === 'parameter' && !NAMELESS.test(name)) {
       const own = name[0] === '?' ? Number(name.slice(1)) : numbers.get(name);
       const number = own || count + 1;
       if (number > MAX_PARAMS) break;
@@ -120,19 +124,10 @@ function* bind(text: string, named: Item['named'], left: SqlInput[]): Steps<Omit
       sql += `${text.slice(copied, at)}?`;
       copied = at + name.length;
     }
-    at = skipBlank(text, name === '' ? endOfToken(text, at) : copied);
     yield;
   }
   for (let n = 1; n <= count && left.length > 0; n++)
     if (values[n] === undefined) values[n] = left.pop();
   const params = places.map((number) => values[number]).filter((value) => value !== undefined);
   return { sql: sql + text.slice(copied), params };
-}
-
-/** '' for any other token. */
-function parameterAt(sql: string, at: number): string {
-  const first = sql[at]!;
-  if (first === '?') return /^\?\d*/.exec(sql.slice(at, at + 16))![0];
-  const isNamed = ':@$'.includes(first) && NAME_START.test(sql[at + 1] ?? '');
-  return isNamed ? sql.slice(at, endOfToken(sql, at + 1)) : '';
 }

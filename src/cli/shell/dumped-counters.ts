@@ -3,44 +3,53 @@
  * to that table. So a row with this number is put into the table that the dump creates, and taken out again: SQLite
  * remembers the number, also when a constraint keeps the row out.
  */
-import { firstTokens } from '../../state-machine/sql-text.ts';
+import { folded, quotedName } from '../../wire/sql-names.ts';
+import { Tokens } from '../../wire/sql-tokenizer.ts';
 
-const COUNTER =
-  /^INSERT\s+INTO\s+"?sqlite_sequence"?(?:\s*\(name,\s*seq\))?\s+VALUES\s*\('((?:[^']|'')*)',\s*(\d+)\)\s*;?$/i;
 /** Names of the number of a row; a column may have taken one. */
 const ROWID = ['rowid', '_rowid_', 'oid'] as const;
 
 /** The counters that one transaction sets, for tables that it creates. */
 export class DumpedCounters {
-  /** What tables with AUTOINCREMENT call the number of a row, by their names in upper case. */
+  /** What tables with AUTOINCREMENT call the number of a row, by their folded names. */
   readonly #tables = new Map<string, string>();
   /** Statements that set the counters. They belong in front of triggers, which they would set off. */
   readonly statements: string[] = [];
 
   /** Whether the statement sets counters, and is to be left out. Any other way to write to them stays, and is refused. */
   take(text: string): boolean {
-    const tokens = firstTokens(text, 0, 4);
-    if (tokens[0] === 'CREATE' && tokens[1] === 'TABLE') this.#created(text);
-    if (tokens[2] !== 'SQLITE_SEQUENCE' || this.#tables.size === 0) return false;
-    if (tokens[0] === 'DELETE') return tokens.length === 3;
-    const [, name, counter] = COUNTER.exec(text) ?? [];
-    if (name === undefined) return false;
-    const table = name.replaceAll("''", "'").replaceAll('"', '""');
-    const rowid = this.#tables.get(table.toUpperCase());
-    if (rowid === undefined) return false;
+    const tokens = new Tokens(text);
+    if (tokens.take('CREATE', 'TABLE')) this.#created(tokens);
+    if (this.#tables.size === 0) return false;
+    const isDelete = tokens.take('DELETE', 'FROM');
+    if (!isDelete && !tokens.take('INSERT', 'INTO')) return false;
+    if (folded(tokens.name()) !== 'sqlite_sequence') return false;
+    if (isDelete) return isAtEnd(tokens);
+    tokens.take('(', 'NAME', ',', 'SEQ', ')');
+    if (!tokens.take('VALUES', '(') || tokens.kind !== 'string') return false;
+    const name = tokens.name();
+    const counter = tokens.take(',') ? tokens.next() : '';
+    const rowid = this.#tables.get(folded(name));
+    if (rowid === undefined || !/^\d+$/.test(counter)) return false;
+    if (!tokens.take(')') || !isAtEnd(tokens)) return false;
     this.statements.push(
-      `INSERT OR IGNORE INTO "${table}" (${rowid}) VALUES (${counter});`,
+      `INSERT OR IGNORE INTO ${quotedName(name)} (${rowid}) VALUES (${counter});`,
       // A row that was there before has changed nothing.
-      `DELETE FROM "${table}" WHERE ${rowid} = ${counter} AND changes() = 1;`,
+      `DELETE FROM ${quotedName(name)} WHERE ${rowid} = ${counter} AND changes() = 1;`,
     );
     return true;
   }
 
-  #created(text: string): void {
-    if (!/\bautoincrement\b/i.test(text)) return;
-    const tokens = firstTokens(text, 0, 6);
-    const name = tokens[2] === 'IF' && tokens[3] === 'NOT' ? tokens[5] : tokens[2];
-    const rowid = ROWID.find((word) => !new RegExp(`\\b${word}\\b`, 'i').test(text));
-    if (name !== undefined && rowid !== undefined) this.#tables.set(name, rowid);
+  #created(tokens: Tokens): void {
+    tokens.take('IF', 'NOT', 'EXISTS');
+    const name = folded(tokens.name());
+    const words = new Set<string>();
+    while (tokens.token !== '') words.add(folded(tokens.name()));
+    const rowid = ROWID.find((word) => !words.has(word));
+    if (words.has('autoincrement') && rowid !== undefined) this.#tables.set(name, rowid);
   }
+}
+
+function isAtEnd({ token }: Tokens): boolean {
+  return token === '' || token === ';';
 }

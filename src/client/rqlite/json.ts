@@ -1,9 +1,10 @@
 /** Statements in rqlite's JSON, and its results as ours; integers keep all their digits. */
-import { endOfToken, firstTokens, skipBlank } from '../../state-machine/sql-text.ts';
+
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
 import type { DecodedStatement } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import { endOfToken, firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { BoundValue, Ref, SqlValue } from '../../wire/value.ts';
 
 /** One run of a statement. */

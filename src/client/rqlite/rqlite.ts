@@ -1,8 +1,10 @@
 /** Which request to rqlite a query or a write becomes, and which level each consistency gets. */
-import { endOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
+
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { type DecodedStatement, decodeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
+import { endOfStatement } from '../../wire/sql-statements.ts';
+import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { CallLimits, DriverQuery, DriverResult } from '../driver.ts';
 import type { Address } from './address.ts';
 import { statementError, strangeAnswer } from './errors.ts';

@@ -2,12 +2,13 @@
  * Which values of an INSERT are understood without SQLite. They are literals, and what dumps write for texts with control characters, which is
  * `replace`, `char`, `unistr`, `||` and `CAST(X'…' AS TEXT)`.
  */
-
 import type { ByteWriter } from '../../wire/bytes.ts';
-import { endOfToken, skipBlank, unquoted } from '../../wire/sql-tokenizer.ts';
+import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { type BoundValue, TAG_POSITIVE, TAG_TEXT, writeValue } from '../../wire/value.ts';
 
 const NUMBER = /[-+]?(?:(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?|Inf\b)/iy;
+const WORD = /[a-z]+\b/iy;
+const AS_TEXT = /\s*AS\s+TEXT\s*\)/iy;
 const ESCAPE = /\\(?:\\|u?([\da-fA-F]{4})|\+([\da-fA-F]{6})|U([\da-fA-F]{8})|)/g;
 const CONSTANTS = new Map([
   ['NULL', null],
@@ -79,25 +80,21 @@ export class Literals {
     this.at = skipBlank(this.text, this.at);
     const first = this.text[this.at];
     // Where no column can be meant, sqlite3 takes a name in double quotes for a text.
-    if (first === "'" || first === '"') return unquoted(this.#token());
+    if (first === "'" || first === '"') return this.#quoted(first);
     const number = this.#match(NUMBER);
     if (number !== undefined) return numberOf(number);
-    const token = this.#token();
-    if (token[1] === "'" && (first === 'x' || first === 'X')) return bytesOf(token.slice(2, -1));
-    const word = token.toUpperCase();
+    const word = this.#match(WORD)?.toUpperCase() ?? '';
+    if (word === 'X' && this.text[this.at] === "'") return bytesOf(this.#quoted("'"));
     if (!this.take('(')) return CONSTANTS.get(word);
     return depth < DEPTH_MAX ? this.#call(word, depth + 1) : undefined;
   }
 
   #call(name: string, depth: number): Literal {
     const values = [this.#value(depth)];
-    if (name === 'CAST') {
-      const isText = ['AS', 'TEXT', ')'].every((word) => {
-this.at = skipBlank(this.text, this.at);
-return this.#token().toUpperCase() === word;
-});
-      return isText && values[0] instanceof Uint8Array ? { utf8: values[0] } : undefined;
-    }
+    if (name === 'CAST')
+      return values[0] instanceof Uint8Array && this.#match(AS_TEXT)
+        ? { utf8: values[0] }
+        : undefined;
     while (this.take(',')) values.push(this.#value(depth));
     if (!this.take(')')) return undefined;
     if (name === 'CHAR')
@@ -112,12 +109,15 @@ return this.#token().toUpperCase() === word;
       : undefined;
   }
 
-  /** Returns the token at `at` and advances. At the end of the text, where the token may be cut off, it returns ''. */
-  #token(): string {
-    const { text } = this;
-    const start = this.at;
-    this.at = endOfToken(text, start);
-    return this.at < text.length ? text.slice(start, this.at) : '';
+  #quoted(quote: string): string | undefined {
+    const { text, at } = this;
+    const first = text.indexOf(quote, at + 1);
+    let end = first;
+    while (end >= 0 && text[end + 1] === quote) end = text.indexOf(quote, end + 2);
+    if (end < 0) return undefined;
+    this.at = end + 1;
+    const inner = text.slice(at + 1, end);
+    return end === first ? inner : inner.replaceAll(quote + quote, quote);
   }
 
   #match(pattern: RegExp): string | undefined {
@@ -147,8 +147,8 @@ function numberOf(text: string): BoundValue {
   return BigInt.asIntN(64, exact) === exact ? exact : value;
 }
 
-function bytesOf(hex: string): Uint8Array | undefined {
-  if (hex.length % 2 === 1 || /[^\da-f]/i.test(hex)) return undefined;
+function bytesOf(hex: string | undefined): Uint8Array | undefined {
+  if (hex === undefined || hex.length % 2 === 1 || /[^\da-f]/i.test(hex)) return undefined;
   const digit = (at: number): number => (hex.charCodeAt(at) & 15) + 9 * (hex.charCodeAt(at) >> 6);
   const bytes = new Uint8Array(hex.length / 2);
   for (let at = 0; at < bytes.length; at++) bytes[at] = 16 * digit(2 * at) + digit(2 * at + 1);

@@ -20,8 +20,11 @@ export class TableSources {
   readonly #virtual = new Map<string, readonly [written: string, sql: string]>();
   readonly #known = new WeakMap<readonly string[], string[]>();
   #viewsMayHide = false;
+  /** The feature level whose rules apply. */
+  readonly level: number;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, level: number = 2) {
+    this.level = level;
     this.#inspector = new Inspector(connection);
     this.#inspector.each(SCHEMA, (at) => {
       const [page, table, type, sql] = at.row() as [number, string, string, string];
@@ -45,7 +48,7 @@ export class TableSources {
     for (const name of tables) {
       const owner = ownerOfShadow(name);
       if (this.#virtual.has(owner)) tables.add(owner);
-      const source = sourceOf(this.#virtual.get(name)?.[1] ?? '');
+      const source = sourceOf(this.#virtual.get(name)?.[1] ?? '', this.level);
       if (source) this.#addOpened(selectAllOf(source), tables);
     }
     return [...tables];

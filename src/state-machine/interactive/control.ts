@@ -1,4 +1,5 @@
 /** Which statements control a transaction: BEGIN, COMMIT, END, ROLLBACK, SAVEPOINT and RELEASE, in SQLite's grammar. */
+import { unquoted } from '../../wire/sql-tokenizer.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import { endOfToken, skipBlank } from '../sql-text.ts';
 
@@ -53,10 +54,4 @@ function tokensAt(sql: string, start: number): string[] {
 function kindOf(token: string): string {
   if (KEYWORD.test(token)) return token.toUpperCase();
   return NAME.test(token) ? 'n' : '?';
-}
-
-function unquoted(name: string): string {
-  const quote = name[0]!;
-  if (quote === '[') return name.slice(1, -1);
-  return '"\'`'.includes(quote) ? name.slice(1, -1).replaceAll(quote + quote, quote) : name;
 }

@@ -5,6 +5,7 @@
 import type { Connection, Reader, SqlValue, Statement } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { mayTouch, type TableScope } from '../../wire/scope.ts';
 import { type Footprint, Footprints } from './footprint.ts';
 
@@ -29,22 +30,23 @@ class Checks {
     this.#inspector = new Inspector(connection);
   }
 
-  of(statement: Statement, moment: number): Checked {
+  of(statement: Statement, moment: number, level: number): Checked {
+    if (this.#footprints?.level !== level) this.#generation = -1;
     let checked = this.#checked.get(statement);
     const isSame = moment === this.#moment && this.#inspector.generation === this.#generation;
     // A writer that takes a change of the schema back drops its statements.
-    const under = checked && isSame ? this.#footprints! : this.#current(moment);
+    const under = checked && isSame ? this.#footprints! : this.#current(moment, level);
     if (checked?.under === under) return checked;
     checked = { under, footprint: under.of(statement), passed: '' };
     this.#checked.set(statement, checked);
     return checked;
   }
 
-  #current(moment: number): Footprints {
+  #current(moment: number, level: number): Footprints {
     const { generation } = this.#inspector;
     const cookie = this.#inspector.value('PRAGMA schema_version');
     if (!this.#footprints || cookie !== this.#cookie || generation !== this.#generation) {
-      this.#footprints = new Footprints(this.#inspector);
+      this.#footprints = new Footprints(this.#inspector, level);
     }
     this.#cookie = cookie;
     this.#generation = generation;
@@ -61,10 +63,11 @@ export function enforceScope(
   statement: Statement,
   tables: string,
   moment: number,
+  level: number = 2,
 ): void {
   let checks = known.get(connection);
   if (checks === undefined) known.set(connection, (checks = new Checks(connection)));
-  const checked = checks.of(statement, moment);
+  const checked = checks.of(statement, moment, level);
   if (checked.passed === tables) return;
   const refusal = refusalOf(checked.footprint, JSON.parse(tables));
   if (refusal !== null) {
@@ -74,10 +77,10 @@ export function enforceScope(
   checked.passed = tables;
 }
 
-/** The same for a reader, which has no deadline afterwards. */
+/** The same for a reader, which has no deadline afterwards. Reads are not replicated, so the newest rules apply. */
 export function enforceReadScope(reader: Reader, statement: Statement, tables: string): void {
   reader.setDeadline(Infinity);
-  enforceScope(reader, statement, tables, reader.epoch());
+  enforceScope(reader, statement, tables, reader.epoch(), FEATURE_LEVELS[1]);
 }
 
 function refusalOf({ read, written, beyond }: Footprint, scope: TableScope): QuorliteError | null {

@@ -23,6 +23,8 @@ const ABOUT_ROWS = /^(SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 const OF_SCHEMA =
   /^(table_(x?info|list)|index_(x?info|list)|foreign_key_list|(user|schema)_version|application_id|no_answer)$/;
 const OF_JSON = /^jsonb?_(each|tree)$/;
+/** The shadow tables in which FTS5 stores the words of its content table. */
+const INDEX_SHADOW = /^(.*)_(?:data|idx|docsize)$/s;
 const SCHEMA =
   "SELECT rootpage, tbl_name, type, iif(rootpage, '', sql) FROM sqlite_schema WHERE type != 'trigger'";
 
@@ -36,8 +38,11 @@ export class Footprints {
   /** How virtual tables were created. */
   readonly #virtual = new Map<string, string>();
   readonly #keysAreOff: boolean;
+  /** The feature level whose rules apply. */
+  readonly level: number;
 
-  constructor(inspector: Inspector) {
+  constructor(inspector: Inspector, level: number) {
+    this.level = level;
     this.#inspector = inspector;
     this.#keysAreOff = inspector.value('PRAGMA foreign_keys') === 0;
     inspector.each(SCHEMA, (at) => {
@@ -74,16 +79,25 @@ export class Footprints {
     for (const name of written) for (const table of this.#tablesOf(name)) found.written.add(table);
     // A program names virtual tables by their addresses: each must be that of one that the authorizer named.
     const addresses = this.#readProgram(sql, found);
+    for (const table of this.level < 3 ? [] : [...found.read]) {
+      const owner = INDEX_SHADOW.exec(table)?.[1]?.toLowerCase() ?? '';
+      for (const index of this.#virtualOf(owner)) this.#collectSource(index, found, followed);
+    }
     if (addresses.size === 0) return;
     for (const table of [...read, ...written].flatMap((name) => this.#virtualOf(name))) {
       this.#inspector.each(`EXPLAIN ${selectAllOf(table)}`, (at) => {
         if (at.column(1) === 'VOpen') addresses.delete(at.column(5));
       });
-      const source = sourceOf(this.#virtual.get(table) ?? '');
-      if (source === null || followed.has(source)) continue;
-      this.#collect(selectAllOf(source), found, followed.add(source));
+      this.#collectSource(table, found, followed);
     }
     if (addresses.size > 0) found.beyond = 'a virtual table of this statement';
+  }
+
+  /** Adds the table whose rows a virtual table shows. */
+  #collectSource(table: string, found: Footprint, followed: Set<string>): void {
+    const source = sourceOf(this.#virtual.get(table) ?? '', this.level);
+    if (source === null || followed.has(source)) return;
+    this.#collect(selectAllOf(source), found, followed.add(source));
   }
 
   #tablesOf(name: string): readonly string[] {
