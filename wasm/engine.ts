@@ -170,6 +170,8 @@ export interface Writer extends Connection {
    * the ones before.
    */
   beginStatement(): void;
+  /** Sets what `last_insert_rowid()` and `changes()` return, until a statement changes them. */
+  setCounters(lastInsertRowid: bigint, changes: number): void;
   /** `SQLITE_DBSTATUS_DEFERRED_FKS`: true when a COMMIT would fail on a deferred foreign key. */
   deferredForeignKeysPending(): boolean;
   /**

@@ -51,6 +51,15 @@ export class Counters {
     words[this.#changes + 1] = 0;
   }
 
+  /** See `Writer.setCounters`. */
+  set(lastInsertRowid: bigint, changes: number): void {
+    const words = this.#instance.i32;
+    words[this.#rowid] = Number(BigInt.asIntN(32, lastInsertRowid));
+    words[this.#rowid + 1] = Number(BigInt.asIntN(32, lastInsertRowid >> 32n));
+    words[this.#changes] = changes;
+    words[this.#changes + 1] = 0;
+  }
+
   /** Rows of the last statement, modulo 2^32. */
   get changes(): number {
     return this.#instance.i32[this.#changes]! >>> 0;

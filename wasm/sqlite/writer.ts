@@ -149,6 +149,10 @@ export class WriterConnection extends Connection implements Writer {
     this.#counters.beginStatement();
   }
 
+  setCounters(lastInsertRowid: bigint, changes: number): void {
+    this.#counters.set(lastInsertRowid, changes);
+  }
+
   deferredForeignKeysPending(): boolean {
     return this.#counters.deferredPending;
   }

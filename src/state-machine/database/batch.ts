@@ -1,7 +1,7 @@
 /**
  * What a batch leaves when one of its statements fails: nothing where it is atomic, else what the others did. One that
  * switches foreign keys off is always atomic: each of its statements builds on those before, and a DROP TABLE behind
- * one that failed would lose the rows.
+ * one that failed would lose the rows. A batch that rebuilds a table fails as a whole if it would leave child rows without parents.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { FLAG_ATOMIC } from '../../wire/operation.ts';
@@ -14,7 +14,7 @@ import { loosensForeignKeys } from './foreign-keys.ts';
 import { readText } from './long-text.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
-import { runScript, runScriptStep } from './script.ts';
+import { planStatement, rebuildsIn, runScript, runScriptStep } from './script.ts';
 
 /** Runs a `batch` operation; `input` stands behind its op code. */
 export function* runBatch(context: CommandContext): Sliced<OperationResult> {
@@ -26,7 +26,11 @@ export function* runBatch(context: CommandContext): Sliced<OperationResult> {
     const results = yield* slicedSavepoint(context, 'batch', run);
     return { type: 'statements', results };
   }
-  return { type: 'statements', results: yield* runEach(context, sql) };
+  const rebuilds = yield* rebuildsIn(context, sql);
+  const run = () => runEach(context, sql, rebuilds);
+  if (rebuilds.size === 0) return { type: 'statements', results: yield* run() };
+  const results = yield* slicedSavepoint(context, 'batch', () => context.keys.during(run));
+  return { type: 'statements', results };
 }
 
 /**
@@ -36,6 +40,7 @@ export function* runBatch(context: CommandContext): Sliced<OperationResult> {
 function* runEach(
   context: CommandContext,
   sql: string,
+  rebuilds: ReadonlyMap<number, string>,
 ): Sliced<(StatementResult | StatementFailure)[]> {
   const results: (StatementResult | StatementFailure)[] = [];
   for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
@@ -44,6 +49,7 @@ function* runEach(
       throw new QuorliteError('RESULT_TOO_LARGE', `a batch may have ${position} statements`);
     }
     const end = yield* endOfNext(context, sql, from);
+    planStatement(context, rebuilds.get(from));
     const skipped = context.skip?.get(position);
     if (skipped !== undefined) results.push({ error: skipped });
     else results.push(yield* runPart(context, sql.slice(from, end), position, from));

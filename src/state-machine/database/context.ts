@@ -19,6 +19,7 @@ import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
 import { rowBytes } from '../kept.ts';
 import type { Pace, Sliced } from '../pace.ts';
+import { noAnswer, type Pragma } from '../pragmas.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings.ts';
 import type { Effect } from './effect.ts';
 import { EntryHost } from './entry-host.ts';
@@ -39,6 +40,9 @@ export interface CommandModules {
   runImport(context: CommandContext): Sliced<OperationResult>;
   runTranscript(context: CommandContext): Sliced<OperationResult>;
 }
+
+/** The value of `PRAGMA quorlite_counters`: the last inserted rowid and the number of changed rows. */
+const COUNTERS = /^(-?\d{1,19}),(\d{1,10})$/;
 
 const NO_ANSWERS: readonly never[] = [];
 
@@ -108,6 +112,18 @@ export class CommandContext {
   /** Who enforces foreign keys, made for the first command. */
   get keys(): ForeignKeys {
     return (this.#keys ??= new ForeignKeys(this));
+  }
+
+  /**
+   * Applies a PRAGMA that SQLite does not see, and returns the SQL to run in its place. Returns null for any other. With
+   * `quorlite_counters`, a script that spans several commands restores `last_insert_rowid()` and `changes()`.
+   */
+  obey(pragma: Pragma): string | null {
+    const setsCounters = this.level > 2 && pragma.name === 'quorlite_counters';
+    const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
+    if (counters === null) return this.keys.obey(pragma);
+    this.writer.setCounters(BigInt(counters[1]!), Number(counters[2]));
+    return noAnswer();
   }
 
   /** What guards have to watch under the schema of now. */
@@ -200,6 +216,8 @@ export class CommandContext {
     if (this.scope) this.modules().enforceScope(writer, statement, this.scope, this.index);
     if (this.level > 1) writer.beginStatement();
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
+    if (this.level > 2 && !statement.readonly && !statement.explain)
+      this.#keys?.noteWrite(statement, written);
     const before = writer.totalChanges();
     let rows: SqlValue[][] | undefined;
     this.capture?.before(statement, effect, this);

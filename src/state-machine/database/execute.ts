@@ -61,7 +61,7 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
   const { writer } = context;
   refuseLong(context, text.sql, 0);
   if (context.level > 1) {
-    const answer = text.pragma === null ? null : context.keys.obey(text.pragma);
+    const answer = text.pragma === null ? null : context.obey(text.pragma);
     if (answer !== null) {
       refuseMore(text.sql);
       return writer.privileged(() => writer.prepare(answer)!);

@@ -3,7 +3,11 @@
  * `PRAGMA foreign_keys = OFF` is how tools rebuild a table: enforcement is off from there on, what was written without
  * it must hold at the command's end, and then it is on again. Nothing is left for the next command, so a switch that
  * nothing follows is refused: a DROP TABLE sent after it would delete what refers to the table.
+ *
+ * From feature level 3, the DROP TABLE of a rebuild (`../rebuilds.ts`) runs without enforcement even without a PRAGMA, and the
+ * final check covers only the tables that were changed without enforcement.
  */
+import type { Statement } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import {
@@ -16,19 +20,24 @@ import {
   refusedAlone,
   switchOf,
 } from '../pragmas.ts';
+import { tableChangeAt } from '../rebuilds.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { firstTokens } from '../sql-text.ts';
 import { isCrash } from './errors.ts';
+import { checkKeysAfterDrop, checkKeysOf, isReferenced } from './key-check.ts';
 import { endOfNext } from './next-statement.ts';
 import { refuseDanglingKeys, type Undoable } from './savepoint.ts';
 
 interface Command extends Undoable {
   readonly pace: Pace;
   readonly settings: ClusterSettings;
+  readonly level: number;
 }
 
 /** What the PRAGMAs of the running command have asked for. */
 export class ForeignKeys {
+  /** Whether the next DROP TABLE leaves child rows unchanged. A caller that sets it does so before every DROP TABLE. */
+  keepsChildren = false;
   readonly #context: Command;
   /** Statements may follow in the same command. */
   #shared = false;
@@ -38,8 +47,14 @@ export class ForeignKeys {
   #legacy = false;
   /** What the connection does now. */
   #enforcing = true;
-  /** Something ran without enforcement, or its violations were forgotten. */
+  /** A PRAGMA made something run without enforcement, or made SQLite forget violations. */
   #unchecked = false;
+  /** SQLite forgot deferred violations, which may be in any table. */
+  #forgotViolations = false;
+  /** Lower-case names of the tables that were changed without enforcement. Empty below feature level 3. */
+  readonly #uncheckedTables = new Set<string>();
+  /** The table that the last write dropped without enforcement. */
+  #lastDropped: string | null = null;
   /** The last switch that loosened them, while nothing has run since. */
   #unused: Pragma | null = null;
 
@@ -76,7 +91,7 @@ export class ForeignKeys {
 
   /** Whether the end of the command may fail, or has to look at all tables. */
   get mustCheck(): boolean {
-    return this.#unchecked || this.#unused !== null;
+    return this.#unchecked || this.#uncheckedTables.size > 0 || this.#unused !== null;
   }
 
   /** A command begins, on a connection that enforces. */
@@ -87,7 +102,11 @@ export class ForeignKeys {
     this.#legacy = false;
     this.#enforcing = true;
     this.#unchecked = false;
+    this.#forgotViolations = false;
+    if (this.#uncheckedTables.size > 0) this.#uncheckedTables.clear();
+    this.#lastDropped = null;
     this.#unused = null;
+    this.keepsChildren = false;
   }
 
   /**
@@ -122,7 +141,10 @@ export class ForeignKeys {
     if (on === this.#deferred) return;
     const { writer } = this.#context;
     // SQLite forgets what is broken when it defers no longer.
-    if (!on && writer.deferredForeignKeysPending()) this.#unchecked = true;
+    if (!on && writer.deferredForeignKeysPending()) {
+      this.#unchecked = true;
+      this.#forgotViolations = true;
+    }
     this.#switchDeferral(on);
   }
 
@@ -141,13 +163,35 @@ export class ForeignKeys {
    */
   before(sql: string, from: number): void {
     const isLoose = this.#deferred || this.#unchecked;
-    if (this.#enforced && this.#enforcing && !isLoose) return;
+    if (this.#enforced && this.#enforcing && !isLoose && !this.keepsChildren) return;
     const [first, second] = firstTokens(sql, from, 2);
     if (first === undefined) return;
     this.#unused = null;
-    const enforce = this.#enforced && !(isLoose && first === 'DROP' && second === 'TABLE');
+    const isDrop = first === 'DROP' && second === 'TABLE';
+    const enforce = this.#enforced && !(isLoose && isDrop);
     if (!enforce) this.#unchecked = true;
-    this.#enforce(enforce);
+    this.#enforce(enforce && !(isDrop && this.keepsChildren));
+    this.keepsChildren = false;
+  }
+
+  /** Whether an ordinary DROP TABLE of `table` would now enforce the foreign keys of child tables. */
+  enforcesDropOf(table: string): boolean {
+    if (!this.#enforced || this.#deferred || this.#unchecked) return false;
+    return isReferenced(this.#context.writer, table);
+  }
+
+  /** Records which tables need the final check. Called from feature level 3, before a statement writes to `written`. */
+  noteWrite({ sql, from }: Statement, written: readonly string[]): void {
+    const tables = this.#uncheckedTables;
+    const isUnchecked = !this.#enforcing;
+    if (!isUnchecked && tables.size === 0) return;
+    const change = tableChangeAt(sql, from);
+    this.#lastDropped = isUnchecked && change?.verb === 'drop' ? change.table : null;
+    if (isUnchecked) for (const table of written) tables.add(table);
+    if (change === null || change.verb === 'create') return;
+    if (isUnchecked) tables.add(change.table.toLowerCase());
+    if (change.verb === 'rename' && tables.has(change.table.toLowerCase()))
+      tables.add(change.to.toLowerCase());
   }
 
   #enforce(on: boolean): void {
@@ -161,7 +205,14 @@ export class ForeignKeys {
   #settle(): void {
     if (this.#unused !== null) throw refusedAlone(this.#unused);
     if (this.#deferred) refuseDanglingKeys(this.#context);
-    if (this.#unchecked) checkForeignKeys(this.#context);
+    if (this.mustCheck) this.#check();
+  }
+
+  #check(): void {
+    const context = this.#context;
+    if (context.level < 3 || this.#forgotViolations) checkForeignKeys(context);
+    else if (this.#lastDropped === null) checkKeysOf(context.writer, this.#uncheckedTables);
+    else checkKeysAfterDrop(context, this.#uncheckedTables, this.#lastDropped);
   }
 
   #restore(): void {

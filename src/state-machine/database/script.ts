@@ -4,12 +4,13 @@ import { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { atOnce, type Sliced } from '../pace.ts';
 import { pragmaAt } from '../pragmas.ts';
+import { RebuildFinder, tableChangeAt } from '../rebuilds.ts';
 import { endOfStatement, maintenanceOf } from '../sql-text.ts';
 import type { CommandContext } from './context.ts';
 import { effectOf } from './effect.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 import { refuseLong, refuseUnlessAlone } from './execute.ts';
-import { beginOfNext } from './next-statement.ts';
+import { beginOfNext, endOfNext } from './next-statement.ts';
 
 /** What one statement of a script did, null when only blanks were left, and where the next one begins. */
 export interface ScriptStep {
@@ -53,7 +54,7 @@ function* step(context: CommandContext, sql: string, from: number): Sliced<Scrip
 /** Runs what answers a PRAGMA in its place; null when there is no such thing. */
 function runAnswer(context: CommandContext, sql: string, from: number): StatementResult | null {
   const pragma = pragmaAt(sql, from);
-  const answer = pragma === null ? null : context.keys.obey(pragma);
+  const answer = pragma === null ? null : context.obey(pragma);
   if (answer === null) return null;
   const { writer } = context;
   return context.run(
@@ -68,14 +69,36 @@ function refuseParameters(statement: Statement): void {
   throw new QuorliteError('BAD_REQUEST', 'statements in a script take no parameters; use txn');
 }
 
+/** The tables that a script rebuilds, by the offset of their DROP TABLE. Empty below feature level 3. */
+export function* rebuildsIn(context: CommandContext, sql: string): Sliced<Map<number, string>> {
+  const tables = new Map<number, string>();
+  if (context.level < 3 || !/rename/i.test(sql)) return tables;
+  const finder = new RebuildFinder();
+  for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
+    const change = tableChangeAt(sql, from);
+    const drops = finder.add(from, change);
+    if (change?.verb === 'rename') for (const drop of drops) tables.set(drop, change.to);
+    from = yield* beginOfNext(context, sql, yield* endOfNext(context, sql, from));
+    if (context.pace.due()) yield;
+  }
+  return tables;
+}
+
+/** Prepares foreign keys for the next statement of a script. `rebuilt` is its entry in `rebuildsIn`, if any. */
+export function planStatement({ keys }: CommandContext, rebuilt: string | undefined): void {
+  keys.keepsChildren = rebuilt !== undefined && keys.enforcesDropOf(rebuilt);
+}
+
 /** Runs every statement of `sql`; the first error ends it, telling the statement's position. */
 export function* runScript(context: CommandContext, sql: string): Sliced<StatementResult[]> {
   const results: StatementResult[] = [];
+  const rebuilds = yield* rebuildsIn(context, sql);
   for (let from = 0; from < sql.length; ) {
     // Below feature level 2 semicolons and comments count towards the length of the statement behind them.
     if (context.level > 1) from = yield* beginOfNext(context, sql, from);
     if (from === sql.length) break;
     try {
+      planStatement(context, rebuilds.get(from));
       const { result, next } = yield* runScriptStep(context, sql, from);
       if (result === null) break;
       results.push(result);

@@ -6,6 +6,7 @@ import type { Statement } from '../../../wasm/engine.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import type { Column } from '../../wire/result.ts';
 import { type Pragma, pragmaAt } from '../pragmas.ts';
+import { type TableChange, tableChangeAt } from '../rebuilds.ts';
 import { type Maintenance, maintenanceOf } from '../sql-text.ts';
 import { type Effect, effectOf } from './effect.ts';
 import { type ParamShape, shapeOf } from './params.ts';
@@ -23,6 +24,7 @@ export class SqlText {
   readonly maintenance: Maintenance | null;
   readonly pragma: Pragma | null;
   readonly effect: Effect;
+  readonly tableChange: TableChange | null;
   #shape: ParamShape | null = null;
   #columns: readonly Column[] | undefined;
   #written: readonly string[] = NONE;
@@ -35,6 +37,7 @@ export class SqlText {
     this.maintenance = maintenanceOf(sql);
     this.pragma = pragmaAt(sql);
     this.effect = effectOf(sql);
+    this.tableChange = tableChangeAt(sql);
   }
 
   /** How its parameters are bound; the text alone decides. */

@@ -4,6 +4,7 @@
  */
 import { SqlError } from '../../../wasm/engine.ts';
 import { assert } from '../../wire/assert.ts';
+import { ByteReader } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { EXPECTATION, type Expectation } from '../../wire/expectation.ts';
@@ -18,6 +19,8 @@ import {
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
 import { atOnce, type Sliced } from '../pace.ts';
+import { RebuildFinder } from '../rebuilds.ts';
+import { endOfEncoded } from '../well-formed.ts';
 import type { CommandContext } from './context.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
 import { prepareText, refuseUnlessAlone, runBound } from './execute.ts';
@@ -43,9 +46,17 @@ export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   const refs: RefReader = (ref) => resolve(context, results, ref);
   context.rememberReals();
   const run = function* (): Sliced<void> {
+    let rebuilds: RebuildFinder | undefined;
     for (let i = 0; i < count; i++) {
       try {
-        const begun = runStatement(context, refs, context.answers[i]);
+        const { at } = input;
+        const text = context.texts.read(input);
+        if (text.tableChange?.verb === 'drop' && context.level > 2) {
+          rebuilds ??= yield* findRebuilds(context, at, count - i);
+          context.keys.keepsChildren =
+            rebuilds.renames.has(at) && context.keys.enforcesDropOf(text.tableChange.table);
+        }
+        const begun = runStatement(context, text, refs, context.answers[i]);
         results.push('rowsAffected' in begun ? begun : yield* begun);
       } catch (error) {
         throw isCrash(error) || isLimit(error) ? error : publicError(error, i);
@@ -56,6 +67,21 @@ export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   };
   yield* slicedSavepoint(context, 'txn', () => context.keys.during(run));
   return { type: 'statements', results };
+}
+
+/** Finds the rebuilds among the `count` statements from offset `start` of the input. Positions are such offsets. */
+function* findRebuilds(
+  { input: { bytes }, end, texts, pace }: CommandContext,
+  start: number,
+  count: number,
+): Sliced<RebuildFinder> {
+  const finder = new RebuildFinder();
+  for (let at = start, left = count; left > 0; left--) {
+    finder.add(at, texts.read(new ByteReader(bytes, at, end)).tableChange);
+    at = endOfEncoded(bytes, at, end);
+    if (pace.due()) yield;
+  }
+  return finder;
 }
 
 /**
@@ -112,11 +138,11 @@ function tablesBehind(context: CommandContext, table: string): readonly string[]
 /** The result of a statement; for one with many lists of parameters the work that leads to it, since slices have their price. */
 function runStatement(
   context: CommandContext,
+  text: SqlText,
   refs: RefReader,
   answered: StatementResult | undefined,
 ): StatementResult | Sliced<StatementResult> {
   const { input } = context;
-  const text = context.texts.read(input);
   const shape = input.u8();
   if (answered !== undefined) {
     readParams(input);

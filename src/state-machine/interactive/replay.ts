@@ -8,6 +8,7 @@ import { slicedSavepoint } from '../database/savepoint.ts';
 import { CommandEntropy } from '../entropy.ts';
 import type { Sliced } from '../pace.ts';
 import { endOfEncoded } from '../well-formed.ts';
+import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
 import { digestOf } from './transcript.ts';
 
@@ -37,8 +38,8 @@ export function* runTranscript(context: CommandContext): Sliced<OperationResult>
 
 function* replay(context: CommandContext, notes: ByteReader, seed: Uint8Array): Sliced<void> {
   const { input, pace } = context;
-  const statements = new Statements(context);
   const count = input.uint();
+  const statements = new Statements(context, yield* planOf(context, notes, count));
   for (let position = 0; position < count; position++) {
     // One that fails has not read all of its parameters.
     const end = endOfEncoded(input.bytes, input.at, context.end);
@@ -51,4 +52,21 @@ function* replay(context: CommandContext, notes: ByteReader, seed: Uint8Array): 
     if (pace.due()) yield;
   }
   context.finish();
+}
+
+/** Reads ahead through the whole transcript, without moving `notes` or the context's input. */
+function* planOf(context: CommandContext, notes: ByteReader, count: number): Sliced<DropPlan> {
+  const plan = new DropPlan();
+  if (context.level < 3) return plan;
+  const { bytes } = context.input;
+  const ahead = new ByteReader(notes.bytes, notes.at);
+  for (let position = 0, { at } = context.input; position < count; position++) {
+    const end = endOfEncoded(bytes, at, context.end);
+    const noted = { position, flags: ahead.u8(), wall: ahead.uint(), digest: ahead.uint() };
+    yield* plan.add(context, noted, bytes.subarray(at, end));
+    at = end;
+    if (context.pace.due()) yield;
+  }
+  plan.finish();
+  return plan;
 }

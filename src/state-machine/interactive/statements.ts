@@ -11,12 +11,14 @@ import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { prepareText, refuseUnlessAlone } from '../database/execute.ts';
 import { beginOfNext } from '../database/next-statement.ts';
 import { bindEncoded } from '../database/params.ts';
-import { runScriptStep } from '../database/script.ts';
+import { runScriptStep, type ScriptStep } from '../database/script.ts';
 import type { SqlText } from '../database/texts.ts';
 import type { Sliced } from '../pace.ts';
 import { pragmaAt, refuseMore } from '../pragmas.ts';
+import { type TableChange, tableChangeAt } from '../rebuilds.ts';
 import { endOfStatement } from '../sql-text.ts';
 import { type Control, controlOf } from './control.ts';
+import { type DropPlan, placeOf } from './drop-plan.ts';
 import { type Answer, type Circumstances, FLAG_SCRIPT } from './transcript.ts';
 
 /** Savepoints that may be open: SQLite looks at each for every page that it changes. */
@@ -35,13 +37,15 @@ export class Statements {
   /** Counts what later statements depend on though it writes nothing: savepoints and PRAGMAs. */
   settings = 0;
   readonly #context: CommandContext;
+  readonly #plan: DropPlan;
   /** SQLite knows them by their depth, so that no name of a user meets one of ours. */
   readonly #savepoints: Savepoint[] = [];
   /** Items of the change feed before the running statement; null unless it has a savepoint to undo it. */
   #undoTo: number | null = null;
 
-  constructor(context: CommandContext) {
+  constructor(context: CommandContext, plan: DropPlan) {
     this.#context = context;
+    this.#plan = plan;
   }
 
   /** Runs what stands at the context's `input`. An error is an answer if the transaction outlives it, else it is thrown. */
@@ -56,14 +60,53 @@ export class Statements {
     if (input.u8() !== 0) throw malformed('statement of a transaction');
     const results: StatementResult[] = [];
     try {
-      if (flags & FLAG_SCRIPT) yield* this.#runScript(text.sql, results);
-      else results.push(this.#runOne(text));
+      if (flags & FLAG_SCRIPT) yield* this.#runScript(position, text.sql, results);
+      else if (!this.#dropsParent(text.tableChange)) results.push(this.#runOne(text));
+      else {
+        const { at } = input;
+        const attempt = (): Sliced<StatementResult> => this.#runOneAt(text, at);
+        results.push(yield* this.#dropParent(placeOf(position, 0), attempt));
+      }
       return results;
     } catch (error) {
       if (isCrash(error) || isLimit(error) || writer.autocommit()) throw error;
       this.#undo();
       return publicError(error, flags & FLAG_SCRIPT ? results.length : undefined);
     }
+  }
+
+  #dropsParent(change: TableChange | null): boolean {
+    const { level, keys } = this.#context;
+    return level > 2 && change?.verb === 'drop' && keys.enforcesDropOf(change.table);
+  }
+
+  /**
+   * Runs the DROP TABLE of a parent table as the plan says. If its foreign key actions fail, it runs again without them, because a
+   * rename may still follow. If none does, the check at commit rejects the orphaned children.
+   */
+  *#dropParent<T>(place: number, attempt: () => Sliced<T>): Sliced<T> {
+    const { keys, writer } = this.#context;
+    if (!this.#plan.decide(place)) {
+      try {
+        return yield* attempt();
+      } catch (error) {
+        if (isCrash(error) || isLimit(error) || writer.autocommit()) throw error;
+        this.#undo();
+      }
+    }
+    keys.keepsChildren = true;
+    try {
+      return yield* attempt();
+    } finally {
+      keys.keepsChildren = false;
+    }
+  }
+
+  /** Runs a statement whose parameters are at offset `at` of the input. */
+  *#runOneAt(text: SqlText, at: number): Sliced<StatementResult> {
+    if (this.#context.pace.due()) yield;
+    this.#context.input.at = at;
+    return this.#runOne(text);
   }
 
   #runOne(text: SqlText): StatementResult {
@@ -85,14 +128,15 @@ export class Statements {
     return result;
   }
 
-  *#runScript(sql: string, results: StatementResult[]): Sliced<void> {
+  *#runScript(position: number, sql: string, results: StatementResult[]): Sliced<void> {
     const context = this.#context;
     for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
       const control = controlOf(sql, from);
       if (control === null) {
-        this.#before(sql, from);
-        const { result, next } = yield* runScriptStep(context, sql, from);
-        this.#keep();
+        const attempt = (): Sliced<ScriptStep> => this.#runStep(sql, from);
+        const { result, next } = yield* this.#dropsParent(tableChangeAt(sql, from))
+          ? this.#dropParent(placeOf(position, from), attempt)
+          : attempt();
         if (result === null) return;
         results.push(result);
         from = next;
@@ -103,6 +147,13 @@ export class Statements {
       if (context.pace.due()) yield;
       from = yield* beginOfNext(context, sql, from);
     }
+  }
+
+  *#runStep(sql: string, from: number): Sliced<ScriptStep> {
+    this.#before(sql, from);
+    const step = yield* runScriptStep(this.#context, sql, from);
+    this.#keep();
+    return step;
   }
 
   /** SQLite would leave the rows of `OR FAIL`, and those of a statement whose result is refused. */

@@ -19,6 +19,7 @@ import { TableMarks } from '../database/tables.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { engineLimits } from '../settings-module.ts';
+import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
 import { digestOf, type Recorded } from './transcript.ts';
 import type { Opening, ViewResult, ViewWork } from './view-contract.ts';
@@ -45,6 +46,15 @@ class ViewContext extends CommandContext {
   }
 }
 
+/** The transaction that a view is in. */
+interface Open {
+  readonly opening: Opening;
+  readonly statements: Statements;
+  readonly plan: DropPlan;
+  /** The statements that it has run, with their digests. */
+  readonly past: Recorded[];
+}
+
 /** What is known of a transaction that a view has left. */
 export interface Left {
   /** Its pages stayed, for the next one to build on. */
@@ -58,7 +68,7 @@ export class View {
   readonly #engine: Engine;
   readonly #pace: Pace;
   #instance: { readonly context: ViewContext; readonly pages: SwitchedPages } | null = null;
-  #open: { readonly opening: Opening; readonly statements: Statements } | null = null;
+  #open: Open | null = null;
   /** Of the schema that the instance has loaded; null when that may be one that was rolled back. */
   #schemaAt: number | null = null;
 
@@ -70,7 +80,10 @@ export class View {
   /** Never throws. `pages` must stay until the view has left the transaction. */
   *run({ opening, statement }: ViewWork, pages: ScratchPages): Sliced<ViewResult> {
     try {
-      if (opening !== null) yield* this.#takeUp(opening, pages);
+      if (opening !== null) yield* this.#takeUp(opening, pages, null);
+      const { plan, past, opening: current } = must(this.#open);
+      if (yield* plan.add(must(this.#instance).context, statement, statement.bytes))
+        yield* this.#takeUp({ ...current, past }, pages, plan);
       return yield* this.#answer(statement);
     } catch (error) {
       const mayLeave = this.#open?.opening.mayLeave;
@@ -82,7 +95,8 @@ export class View {
     }
   }
 
-  *#takeUp(opening: Opening, pages: ScratchPages): Sliced<void> {
+  /** Runs the transaction's past statements again. `revised` is its plan if a decision about a DROP TABLE has changed. */
+  *#takeUp(opening: Opening, pages: ScratchPages, revised: DropPlan | null): Sliced<void> {
     const { settings, mayLeave, slow } = opening;
     this.leave();
     const context = this.#contextOver(opening, pages);
@@ -104,9 +118,15 @@ export class View {
       watch: mayLeave ? this.#pace : undefined,
     });
     context.keys.begin();
-    this.#open = { opening, statements: new Statements(context) };
+    const plan = revised ?? new DropPlan();
+    this.#open = { opening, statements: new Statements(context, plan), plan, past: [] };
+    for (const past of revised === null ? opening.past : []) {
+      yield* plan.add(context, past, past.bytes);
+      if (this.#pace.due()) yield;
+    }
     for (const past of opening.past) {
-      if ((yield* this.#answer(past)).digest !== past.digest) throw staleRead(past.position);
+      if ((yield* this.#answer(past)).digest !== past.digest)
+        throw revised === null ? staleRead(past.position) : dependsOnDrop(past.position);
       if (this.#pace.due()) yield;
     }
   }
@@ -135,11 +155,12 @@ export class View {
 
   *#answer(statement: Recorded): Sliced<ViewResult & { readonly type: 'answered' }> {
     const { context } = must(this.#instance);
-    const { opening, statements } = must(this.#open);
+    const { opening, statements, past } = must(this.#open);
     const before = statements.settings;
     context.begin(new ByteReader(statement.bytes));
     const answer = yield* statements.run(statement);
     const digest = yield* digestOf(answer, opening.seed, context.pace);
+    if (opening.mayWrite) past.push({ ...statement, digest });
     const isSetting = statements.settings !== before;
     return { type: 'answered', answer, digest, hasWritten: context.hasWritten, isSetting };
   }
@@ -181,6 +202,18 @@ export class View {
 /** After SQLite has rolled back by itself, the schema's version does not tell. */
 function mayHaveOtherSchema(writer: Writer): boolean {
   return writer.autocommit() || writer.schemaOrStatisticsChanged();
+}
+
+function dependsOnDrop(position: number): QuorliteError {
+  return new QuorliteError(
+    'SQL_ERROR',
+    `the transaction was rolled back: the result of statement ${position} depends on whether an earlier DROP TABLE keeps its child rows`,
+    {
+      sqliteCode: 'SQLITE_ERROR',
+      statement: position,
+      hint: 'rename the new table directly after DROP TABLE, or begin the transaction with PRAGMA foreign_keys = OFF',
+    },
+  );
 }
 
 function reasonOf(error: unknown): QuorliteError {
