@@ -11,18 +11,31 @@ function tests(patterns: string): string[] {
     .map((pattern) => (pattern.endsWith('/') ? `${pattern}**/*.test.ts` : `${pattern}.test.ts`));
 }
 
+/** Unit tests that take too long for `npm test`, or need a tool other than Node.js. */
+const SLOW_UNIT_TESTS = `
+  src/adapters/limited-writes
+  src/modules/cache/get-or-set
+  src/modules/changes/rebuild
+  src/state-machine/{observed,poison-limits}
+  src/storage/checkpoint/snapshot-store.faults
+  test/unit/{endless-reads,read-fairness,reader-thread-bounds,survivor}
+  wasm/sqlite/split
+  wasm/sqljs/engine
+`;
+
 /** A file belongs to the first tier that matches it, so the last tier takes all that remain. */
 const TIERS = {
   campaigns: tests('test/soak/'),
-  compat: tests('test/{deploy,orms,package,protocols,upgrade}/'),
+  compat: tests('test/{deploy,orms,package,protocols,tools,upgrade}/'),
   runtimes: tests('test/runtimes/'),
-  core: tests(`
-    src/ wasm/ test/{scenarios,tidy,unit}/
-    test/docs/!(clustering|production|snippets)
-    test/sim/simulator
-    test/faults/kill
+  integration: tests(`
+    test/!(docs|faults|scenarios|sim|tidy|unit)/
+    test/docs/{clustering,production,snippets}
+    test/faults/!(kill)
+    test/sim/!(simulator)
+    ${SLOW_UNIT_TESTS}
   `),
-  integration: tests('test/'),
+  core: tests('src/ wasm/ test/'),
 };
 
 /** Directories whose tests start processes and browsers. */

@@ -195,7 +195,7 @@ if (report !== null) {
     checkSupportTable(report);
   }
   if (flags.slowest) listSlowest(report);
-  const skippedTitle = 'Skipped (CONTRIBUTING.md lists the optional tools):';
+  const skippedTitle = 'Skipped as not applicable, or for a missing tool (see CONTRIBUTING.md):';
   listTests(report, skippedTitle, (status) => status !== 'passed' && status !== 'failed');
   listTests(report, 'Failed:', (status) => status === 'failed');
 }
