@@ -159,7 +159,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
       await page.locator('.chart-value').count(),
     );
     await page.locator('role=searchbox').fill('term');
-    expect(await textOf(page, '.all-box tbody tr')).toMatch(/^raft_term\d+Current term$/);
+    expect(await textOf(page, '.all-box tbody tr')).toMatch(/^raft_term\d+Current Raft term$/);
     await looksGood(page, 'metrics');
     await page.close();
   });
