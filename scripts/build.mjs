@@ -1,7 +1,7 @@
 /**
  * Builds the package: compiles `src` and `wasm` into `dist`, copies the .wasm files beside the code that loads them and
  * bundles what runs there for Node.js, Deno and Bun (`dist/node`), for browsers (`dist/browser`), and the console (`dist/console`).
- * `dist/.npmignore` says what of it is not published. `--no-check` only strips types (for tests, which have their own type check).
+ * `.npmignore` files list what is not published. `--no-check` only strips types (for tests, which have their own type check).
  */
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';

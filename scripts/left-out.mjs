@@ -3,15 +3,15 @@
  * benchmarks.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join, resolve, sep } from 'node:path';
+import { dirname, join, relative, resolve, sep } from 'node:path';
 
-/** The build's own mark, and what stands in `dist/browser` as well. */
-const OTHERS = ['/.built', '/wasm/sqljs/sql-wasm.wasm'];
+/** `dist/browser` has a copy of this file. */
+const DUPLICATE = 'wasm/sqljs/sql-wasm.wasm';
 /** A path beside the module, in an import or in `new URL('…', import.meta.url)`. */
 const NEIGHBOUR = /(['"])(\.\.?\/[^'"\n]+)\1/g;
 const MODULE = /\.(js|d\.ts)$/;
 
-/** Writes `dist/.npmignore`, by the entries that `package.json` in `root` names. */
+/** Writes `.npmignore` files for everything that no entry of `package.json` in `root` reaches. */
 export function leaveOut(root) {
   const dist = join(root, 'dist');
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -19,11 +19,17 @@ export function leaveOut(root) {
   // The bundles of `dist/node` are whole: paths in them say where modules stood.
   const entries = filesOf(exports).filter((path) => !path.startsWith('./dist/node/'));
   for (const path of entries) take(resolve(root, path), needed);
-  const left = readdirSync(dist, { recursive: true })
-    .filter((path) => /^(src|wasm)[\\/]/.test(path) && MODULE.test(path))
-    .filter((path) => !needed.has(join(dist, path)))
-    .map((path) => `/${path.split(sep).join('/')}`);
-  writeFileSync(join(dist, '.npmignore'), [...OTHERS, ...left.sort(), ''].join('\n'));
+  // One file per directory: npm tests each file against every pattern above it, which takes a minute with a single list.
+  const ignored = new Map();
+  for (const entry of readdirSync(dist, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    const name = relative(dist, path).replaceAll(sep, '/');
+    const isUnused = /^(src|wasm)\//.test(name) && MODULE.test(name) && !needed.has(path);
+    if (!isUnused && name !== DUPLICATE) continue;
+    ignored.set(entry.parentPath, `${ignored.get(entry.parentPath) ?? ''}/${entry.name}\n`);
+  }
+  writeFileSync(join(dist, '.npmignore'), '/.built\n');
+  for (const [directory, names] of ignored) writeFileSync(join(directory, '.npmignore'), names);
 }
 
 /** All paths in a condition tree of `exports`. */
