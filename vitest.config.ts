@@ -56,20 +56,19 @@ delete process.env['NODE_EXTRA_CA_CERTS'];
 
 export default defineConfig({
   test: {
-    pool: 'forks',
     // test/kit/process-cluster.ts has port ranges for ten workers.
     maxWorkers: Math.min(availableParallelism(), 10),
-    // Files share their worker's loaded modules, so a test must restore any global that it changes.
-    isolate: false,
     sequence: { sequencer: SlowFirst },
-    testTimeout: 30_000,
-    hookTimeout: 30_000,
     projects: Object.entries(TIERS).map(([name, include], at) => ({
-      extends: true,
       test: {
         name,
         include,
         exclude: ['**/node_modules/**', ...Object.values(TIERS).slice(0, at).flat()],
+        pool: 'forks',
+        // Files share their worker's loaded modules, so a test must restore any global that it changes.
+        isolate: false,
+        testTimeout: 30_000,
+        hookTimeout: 30_000,
       },
     })),
     coverage: {

@@ -271,7 +271,7 @@ test('files that are none, and names with spaces', async () => {
   });
   const web = path('web.sql', 'SELECT\n  ‘a’;');
   expect((await sqlHere(['-f', web])).stderr).toMatch(
-    /web\.sql:2: .*\n(.*\n)+ +U\+2018 .* stands where ' is/,
+    /web\.sql:2: .*\n(.*\n)+ +replace U\+2018 .* with '/,
   );
   const towns = path('my towns.sql', 'SELECT 5 AS five');
   expect((await sqlHere(['-c', `.read "${towns}"`])).stdout).toContain('five');

@@ -204,7 +204,7 @@ describe('a webhook', LONG, () => {
       ]);
     }
     for (const { code } of WEBHOOK_OPERATIONS) {
-      expect(() => checkWrite({ rights: ['write'] }, Uint8Array.of(code))).toThrow('right admin');
+      expect(() => checkWrite({ rights: ['write'] }, Uint8Array.of(code))).toThrow('admin right');
     }
     await db.execute('CREATE TABLE h (v)');
     await send('PUT', { ...target, tables: ['h'], after: 0 });
