@@ -94,7 +94,10 @@ describe.skipIf(!INSTALLED)(
     test('topics: groups, events as they come and after a pause, and a new one', async () => {
       const db = served.client;
       for (const n of [1, 2]) await db.notify(ODD, n);
-      await db.txn(Array.from({ length: 1500 }, (_, notify) => ({ topic: 'orders', notify })));
+      // On a busy machine the client retries, and the result of one large transaction is not kept for that.
+      for (let at = 0; at < 1500; at += 100) {
+        await db.txn(Array.from({ length: 100 }, (_, i) => ({ topic: 'orders', notify: at + i })));
+      }
       const member = db.consume('orders', 'shipping', { ttlMs: 600_000 });
       await member.next();
       await follow('Topics');

@@ -1,23 +1,29 @@
 /** Locks between the processes that run test files. */
-import { mkdirSync, rmdirSync, statSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../tidy/source.ts';
 
-/** What is locked takes seconds; a lock this old was left behind by a process that died. */
-const STALE_MS = 60_000;
-
-/** Waits until no other process has the lock `name`, and takes it; returns how to release it. */
+/** Blocks until this process holds the lock `name`. Returns the function that releases it. */
 export function acquire(name: string): () => void {
-  // A folder is made by exactly one process.
-  const lock = join(ROOT, 'node_modules', `.quorlite-${name}`);
+  const lock = join(ROOT, 'node_modules', `.quorlite-${name}.lock`);
   for (;;) {
     try {
-      mkdirSync(lock);
-      return () => rmdirSync(lock);
-    } catch {
-      const since = statSync(lock, { throwIfNoEntry: false })?.mtimeMs;
-      if (since !== undefined && Date.now() - since > STALE_MS) rmdirSync(lock);
+      writeFileSync(lock, String(process.pid), { flag: 'wx' });
+      return () => rmSync(lock);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+      if (holderIsDead(lock)) rmSync(lock, { force: true });
       else Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
     }
+  }
+}
+
+function holderIsDead(lock: string): boolean {
+  try {
+    // The file is empty until its holder has written to it.
+    process.kill(Number(readFileSync(lock, 'utf8')) || process.pid, 0);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH';
   }
 }
