@@ -4,8 +4,9 @@
  * turn: it can be one long text.
  */
 import { QuorliteError } from '../../wire/error.ts';
+import { setField } from '../../wire/json-reader.ts';
 import type { Steps } from '../../wire/long-result.ts';
-import { readExactly, setField } from './exact-numbers.ts';
+import { readExactly } from './exact-numbers.ts';
 import { notJson, notUtf8, roundsNumbers } from './parse.ts';
 import { pieceOfText } from './text-pieces.ts';
 
