@@ -60,6 +60,7 @@ export type {
 } from '../modules/cache/client.ts';
 export type { CacheChange, CacheCondition } from '../modules/cache/operations.ts';
 export type { Change, ChangeEvent, ChangeOptions } from '../modules/changes/client.ts';
+export type { EncodingOptions, ValueEncoding } from '../modules/content.ts';
 export type {
   AddOptions,
   Counter,
@@ -71,7 +72,13 @@ export type { CounterChange } from '../modules/counters/operations.ts';
 export type { LeadOptions, Lock, LockEntry, LockOptions } from '../modules/locks/client.ts';
 export type { HeldLock } from '../modules/locks/held.ts';
 export type { TokenEntry, TokenOptions, Tokens } from '../modules/tokens/client.ts';
-export type { ListenOptions, TopicEntry, TopicEvent, Topics } from '../modules/topics/client.ts';
+export type {
+  ListenOptions,
+  NotifyOptions,
+  TopicEntry,
+  TopicEvent,
+  Topics,
+} from '../modules/topics/client.ts';
 export type { ConsumeOptions, GroupEntry, GroupEvent } from '../modules/topics/consume.ts';
 export type { TopicNotice, TopicReceipt } from '../modules/topics/operations.ts';
 export type { WebhookEntry, Webhooks, WebhookTarget } from '../modules/webhooks/client.ts';

@@ -13,7 +13,7 @@ import { TOPIC_OPERATIONS } from './topics/operations.ts';
 import { EPOCH_OPERATIONS } from './volatile/operations.ts';
 import { WEBHOOK_OPERATIONS } from './webhooks/operations.ts';
 
-/** Ascending by their codes, each of which is given once and for all. */
+/** All operations. A code is never reused. */
 export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...COUNTER_OPERATIONS,
   ...CACHE_OPERATIONS,

@@ -1,6 +1,7 @@
 /** What the API and clients call on a node, and what is refused while it stops or after it was removed. */
 
-import { GET, isVolatile, VOLATILE_CODES } from '../modules/cache/operations.ts';
+import { GET, isVolatile, TOUCH, VOLATILE_CODES } from '../modules/cache/operations.ts';
+import type { DurableCaches } from '../modules/cache/state.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { STEP_CODE } from '../wire/operation.ts';
@@ -28,6 +29,7 @@ import { Node } from './node.ts';
 import type { NodeOptions } from './node-options.ts';
 import { AppliedListeners } from './observers/applied-listeners.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
+import { CacheTouches } from './reads/cache-touches.ts';
 import type { ModuleReads } from './reads/module-reads.ts';
 import { idText } from './reports/id-text.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
@@ -63,10 +65,17 @@ class Service implements NodeService {
   readonly #applied: AppliedListeners;
   /** Made when somebody reads what a module has. */
   #moduleReads: ModuleReads | null = null;
+  /** Reads of durable caches that are not yet in the log. */
+  readonly #touches: CacheTouches;
 
   constructor(node: Node) {
     this.#node = node;
     this.#applied = new AppliedListeners(node.options, node.watchers, () => this.#machine());
+    this.#touches = new CacheTouches(node, {
+      operation: TOUCH,
+      store: () => (this.#machine().acting?.section('cache') as DurableCaches | undefined)?.store,
+      write: (request, done) => this.write(request, done),
+    });
   }
 
   get id(): number {
@@ -106,6 +115,7 @@ class Service implements NodeService {
       this.#refuseWhenClosing();
       if (codeOf(request) >= VOLATILE_CODES)
         return this.#node.operators.volatile.write(request, done);
+      this.#touches.flush();
       // What is encoded here is looked at only when the engine is not whole.
       if (this.#machine().mayLackFile) this.#machine().validate(operationBytes(request.operation));
       return this.#submit(request, done);
@@ -181,6 +191,7 @@ class Service implements NodeService {
       return () => {};
     }
     return moduleReads.run(request, (error, result) => {
+      if (result && request.sql === GET.name) this.#touches.noteGet(request.params);
       if (error?.code === 'NOT_SUPPORTED' && isPremature(this.#node, error)) {
         done(new QuorliteError('NOT_READY', 'this node has not caught up yet'), null);
       } else done(error && this.#node.features.explain(error), result);
@@ -190,7 +201,10 @@ class Service implements NodeService {
   peek(cache: string, key: string, inMemory: boolean): string | Uint8Array | null | undefined {
     const { replica, volatile } = this.#node;
     if (replica.stopped || this.#machine().level < GET.since) return undefined;
-    return inMemory ? volatile?.peek(cache, key, true) : this.#machine().acting?.peek(cache, key);
+    if (inMemory) return volatile?.peek(cache, key, true);
+    const value = this.#machine().acting?.peek(cache, key);
+    if (value) this.#touches.noteRead(cache, key);
+    return value;
   }
 
   /** Throws `NOT_READY` where that code has not come yet. */
@@ -344,6 +358,7 @@ class Service implements NodeService {
   shutdown(done: (error: Error | null) => void): void {
     this.#applied.close();
     this.#moduleReads?.close();
+    this.#touches.close();
     if (this.#ended !== undefined) {
       done(this.#ended);
       return;

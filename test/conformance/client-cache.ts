@@ -89,6 +89,83 @@ export function testClientCache(fixture: ClientFixture): void {
         expect(await fixture.client.cache(long, kind).getOrSet(long, () => 7)).toBe(7);
       });
 
+      test('getOrSet does not undo a concurrent invalidation', async () => {
+        const cache = fixture.client.cache<string>('invalidated', kind);
+        const other = fixture.second.cache<string>('invalidated', kind);
+        const invalidations: (() => Promise<unknown>)[] = [
+          () => other.delete('k'),
+          () => other.take('k'),
+          () => other.clear(),
+          () => other.set('k', 'new', { onlyIf: 'present' }),
+          () => other.delete('k', { onlyIf: 'present' }),
+          () => other.set('k', 'new').then(() => other.delete('k')),
+        ];
+        if (!kind.volatile) {
+          invalidations.push(
+            () => fixture.second.txn([{ cache: 'invalidated', key: 'k', delete: true }]),
+            () => fixture.second.txn([{ cache: 'invalidated', clear: true }]),
+          );
+        }
+        for (const invalidate of invalidations) {
+          expect(await cache.getOrSet('k', () => invalidate().then(() => 'old'))).toBe('old');
+          expect(await cache.get('k'), String(invalidate)).toBe(undefined);
+        }
+      });
+
+      test('getOrSet keeps a newer value, and ignores writes to other keys', async () => {
+        const cache = fixture.client.cache<string | null>('newer', kind);
+        const other = fixture.second.cache<string | null>('newer', kind);
+        for (const [key, onlyIf] of [['a'], ['b', 'absent']] as const) {
+          const make = (): Promise<string> => other.set(key, null, { onlyIf }).then(() => 'old');
+          expect([await cache.getOrSet(key, make), await cache.get(key)]).toEqual([null, null]);
+        }
+        await cache.getOrSet('c', () => other.delete('a').then(() => 'made'));
+        expect(await cache.get('c')).toBe('made');
+      });
+
+      test('a key is missing while getOrSet computes its value', async () => {
+        const cache = fixture.client.cache<string>('reserved', kind);
+        await cache.getOrSet('k', async () => {
+          expect(await cache.getEntry('k')).toBe(undefined);
+          expect(await cache.get('k', { consistency: 'stale' })).toBe(undefined);
+          expect(await cache.keys()).toEqual([]);
+          expect(await cache.delete('k')).toMatchObject({ changed: false, version: 0 });
+          return 'made';
+        });
+        await expect(cache.getOrSet('k', () => Promise.reject(new Error()))).rejects.toThrow();
+        expect(await cache.clear()).toMatchObject({ changed: false });
+      });
+
+      test('getOrSet returns the same form on a miss as on a hit', async () => {
+        const cache = fixture.client.cache('forms', kind);
+        const make = (): unknown => ({ seen: new Date(0), gone: undefined });
+        for (const _ of ['miss', 'hit'])
+          expect(await cache.getOrSet('k', make)).toStrictEqual({ seen: new Date(0).toJSON() });
+      });
+
+      test('what JSON would lose is refused, and the structured encoding preserves it', async () => {
+        const value = { at: new Date(5), ids: new Map([[2n ** 63n, new Set([Number.NaN])]]) };
+        const plain = fixture.client.cache('structured', kind);
+        await expectCode(plain.set('a', value), 'BAD_REQUEST');
+        await expectCode(plain.swap('a', value), 'BAD_REQUEST');
+        await expectCode(
+          plain.getOrSet('a', () => value),
+          'BAD_REQUEST',
+        );
+        expect(await plain.keys()).toEqual([]);
+        const cache = fixture.client.cache('structured', { ...kind, encoding: 'structured' });
+        const seen = [
+          await cache.getOrSet('a', () => value),
+          await cache.get('a'),
+          await cache.get('a', { consistency: 'stale' }),
+          ...(await cache.getMany(['a'])),
+          (await cache.swap('a', value)).previous,
+        ];
+        expect(seen).toEqual(Array(5).fill(value));
+        expect(await plain.get('a')).toMatchObject({ at: { $date: value.at.toJSON() } });
+        expect(await cache.take('a')).toEqual(value);
+      });
+
       test('entries end by themselves', async () => {
         const cache = fixture.client.cache('short', kind);
         await cache.set('a', 1, { ttlMs: 50 });
@@ -137,6 +214,15 @@ export function testClientCache(fixture: ClientFixture): void {
       expect(error.statement).toBe(1);
       await client.txn([{ cache: 'rows', clear: true }]);
       expect(await client.cache('rows').get(table)).toBe(undefined);
+    });
+
+    test('take an encoding', async () => {
+      const { client } = fixture;
+      const step = { cache: 'encoded', key: 'k', set: { bytes: Uint8Array.of(1) } };
+      await expectCode(client.txn([step]), 'BAD_REQUEST');
+      await client.txn([{ ...step, encoding: 'structured' }]);
+      expect(await client.cache('encoded', { encoding: 'structured' }).get('k')).toEqual(step.set);
+      await expectCode(client.txn([{ ...step, encoding: 'v8' as 'json' }]), 'BAD_REQUEST');
     });
 
     test('volatile ones have names of their own, and are refused there', async () => {

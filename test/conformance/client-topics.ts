@@ -41,6 +41,25 @@ export function testClientTopics(fixture: ClientFixture): void {
       expect(indexes).toEqual(indexes.toSorted((a, b) => a - b));
     });
 
+    test('what JSON would lose is refused, and the structured encoding preserves it', async () => {
+      const { client } = fixture;
+      const topic = 'structured';
+      const encoding = 'structured';
+      const value = { at: new Date(5), tags: new Set(['a']), id: 2n ** 63n, rate: Number.NaN };
+      await expectCode(client.notify(topic, value), 'BAD_REQUEST');
+      await expectCode(client.txn([{ topic, notify: value }]), 'BAD_REQUEST');
+      await client.notify(topic, value, { encoding });
+      await client.txn([{ topic, notify: value, encoding }]);
+      for (const events of [
+        client.listen(topic, { after: 0, encoding }),
+        client.consume(topic, 'g', { encoding }),
+      ]) {
+        expect((await take(events, 2)).map((event) => event.value)).toEqual([value, value]);
+        await events.return!();
+      }
+      await client.deleteGroup(topic, 'g');
+    });
+
     test('a transaction publishes if it takes effect, and a listener goes on in its midst', async () => {
       const table = await fixture.table('id INTEGER PRIMARY KEY');
       const order = { sql: `INSERT INTO ${table} VALUES (7)` };

@@ -87,6 +87,21 @@ export function describeCache(api: () => HttpCaller): void {
     expect((await api().get(`/v1/cache/txn/${table}`)).body).toEqual({ n: 5, big: 1e30 });
   });
 
+  test('a transaction keeps the digits of 64-bit integers, in cache values and events', async () => {
+    const value = '{"id":9007199254740993,"all":[-9223372036854775808,0.5,"a"]}';
+    const name = `digits${Date.now()}`;
+    const txn = (json: string) => {
+      const steps = `{"cache":"${name}","key":"k","set":${json}},{"topic":"${name}","notify":${json}}`;
+      return api().send('POST', '/v1/txn', `{"statements":[${steps}]}`);
+    };
+    expect((await txn(value)).status).toBe(200);
+    expectProblem(await txn('[1e999]'), 400, 'BAD_REQUEST');
+    expect(await (await api().fetch(`/v1/cache/${name}/k`)).text()).toBe(value);
+    const init = { method: 'POST', body: '{}', headers: JSON_TYPE };
+    const taken = await api().fetch(`/v1/topics/${name}/groups/g/take`, init);
+    expect(await taken.text()).toContain(value);
+  });
+
   test('too large, or too deep', async () => {
     const large = JSON.stringify('x'.repeat(2 * 1024 * 1024));
     const refused = await api().send('PUT', '/v1/cache/wrong/x', large);

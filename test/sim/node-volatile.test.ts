@@ -127,7 +127,7 @@ describe('use', () => {
     }
   });
 
-  test('when they are full the least recently written go, alike everywhere', () => {
+  test('when they are full the least recently used go, alike everywhere', () => {
     const cluster = founded(5);
     cluster.write(1, { op: 'settings', patch: { cacheEntries: 3 } });
     for (const key of ['0', '1', '2', '0', '3']) change(cluster, 2, { key, set: 1 });

@@ -29,7 +29,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   cache: ['gets', 'swaps', 'takes'],
   consistency: ['writes', 'linearizable', 'session', 'maxLagMs', 'stale'],
   counters: ['gets', 'adds', 'sets', 'deletes', 'numbers', 'limiters', 'failed'],
-  eviction: ['sets', 'full looks'],
+  eviction: ['sets', 'gets', 'full looks'],
   feed: ['writes', 'transactions', 'readings', 'heard', 'posts', 'failed'],
   guards: ['commits', 'reruns', 'in steps', 'txns'],
   ids: ['ids', 'ids in steps', 'deletions'],
@@ -133,7 +133,7 @@ const endlessLives = ofCaches(
 
 const withoutFirstKey = ofCaches(
   (cache): Partial<Cache> => ({
-    getMany: async (keys) => (await cache.getMany(keys)).with(0, undefined),
+    keys: async () => (await cache.keys()).slice(1),
   }),
 );
 

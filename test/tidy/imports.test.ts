@@ -83,6 +83,7 @@ const FACES: { readonly [file: string]: string } = {
   turn: 'client',
   listen: 'client',
   content: 'wire',
+  structured: 'wire',
   routes: 'api',
   events: 'api',
   change: 'api',

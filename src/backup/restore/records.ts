@@ -52,13 +52,14 @@ function cachesOf(machine: StateMachine): Store {
   return (must(machine.acting).section(cache.section) as DurableCaches).store;
 }
 
-/** The least recently written comes first. */
+/** In eviction order, without the reservations of `getOrSet`. */
 function* entriesOf(store: Store): Pairs<WrittenEntry> {
   const frozen = store.freeze();
   const out = new ByteWriter();
   for (const segment of frozen.segments.toSorted((a, b) => a.id - b.id)) {
     frozen.write(out, segment);
-    for (const entry of readEntries(new ByteReader(out.take()))) yield [entry.key, entry];
+    for (const entry of readEntries(new ByteReader(out.take())))
+      if (!entry.value.isReservation) yield [entry.key, entry];
   }
 }
 

@@ -7,9 +7,9 @@ import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { ListOptions, ModuleOperation } from '../../wire/module-operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
-import { readContent, writeContent } from '../content.ts';
+import { checkEncoding, type EncodingOptions, readContent, writeContent } from '../content.ts';
 import type { Locks } from '../locks/client.ts';
-import type { GetOrSetOptions } from './get-or-set.ts';
+import type { Filling, GetOrSetOptions } from './get-or-set.ts';
 import {
   type CacheChange,
   CLEAR,
@@ -18,6 +18,7 @@ import {
   GET,
   KEYS,
   ofKind,
+  RESERVE_KEY,
   SET,
 } from './operations.ts';
 
@@ -49,7 +50,7 @@ export interface CacheSetOptions
 
 /**
  * A replicated key-value cache, returned by `db.cache(name)`. A `Uint8Array` is stored as bytes. Any other value is
- * stored as JSON.
+ * stored as JSON, in the `encoding` that was passed to `db.cache`.
  */
 export interface Cache<T = unknown> {
   /**
@@ -72,6 +73,10 @@ export interface Cache<T = unknown> {
    *
    * Only one caller in the cluster runs `make` for a key, and the others wait for the value. If `make` throws, its
    * caller receives the error and a waiting caller runs its own `make`.
+   *
+   * If the key is written, deleted or cleared while `make` runs, the result is not stored. The caller then receives the
+   * newer value if there is one, and otherwise the result. A miss returns the value in the same form as a hit: with the
+   * default `encoding`, a `Date` is a string both times.
    *
    * @example
    * const rates = await cache.getOrSet('rates', () => fetchRates(), { ttlMs: 60_000 });
@@ -97,7 +102,7 @@ export interface Cache<T = unknown> {
 }
 
 /** Options for `db.cache`. */
-export interface CacheOptions {
+export interface CacheOptions extends EncodingOptions {
   /**
    * Selects a volatile cache, which is replicated in memory only. Its writes do not wait for a disk, it cannot be part
    * of a transaction, and it loses all entries if a majority of the voters stop at the same time. Volatile and durable
@@ -113,9 +118,26 @@ export function createCaches(
   { peek }: Pick<Driver, 'peek'>,
 ): <T>(name: string, options?: CacheOptions) => Cache<T> {
   return function open<T>(cache: string, kind: CacheOptions = {}): Cache<T> {
-    checkOptions('cache', kind, ['volatile']);
-    const { volatile } = kind;
+    checkOptions('cache', kind, ['volatile', 'encoding']);
+    const { volatile, encoding } = kind;
+    checkEncoding(encoding);
     const get = ofKind(GET, volatile);
+    const encode = (value: T): string | Uint8Array =>
+      writeContent(value, 'a cache value', encoding);
+    const decode = (content: SqlValue): T => readContent<T>(content, encoding);
+
+    function entryIn(row: readonly SqlValue[]): CacheEntry<T> | undefined {
+      return row[0] === null ? undefined : { value: decode(row[0]!), version: Number(row[1]) };
+    }
+
+    function resultIn(
+      { rows, rowsAffected }: StatementResult,
+      index: number,
+    ): CacheResult & { previous?: T } {
+      const row = rows![0]!;
+      const result = { version: Number(row[1]), changed: rowsAffected > 0, index };
+      return row[0] === null ? result : { ...result, previous: decode(row[0]!) };
+    }
 
     /** `params` may throw. */
     function change(
@@ -123,24 +145,20 @@ export function createCaches(
       options: CallOptions | undefined,
       params: () => SqlInput[],
     ): ReturnType<Cache<T>['swap']> {
-      return write(ofKind(what, volatile), params, options, resultIn<T>);
+      return write(ofKind(what, volatile), params, options, resultIn);
     }
 
     async function entries(
       keys: readonly string[],
       options: ReadOptions | undefined,
     ): Promise<(CacheEntry<T> | undefined)[]> {
-      return (await read({ operation: get, params: [cache, ...keys] }, options)).map(entryIn<T>);
+      return (await read({ operation: get, params: [cache, ...keys] }, options)).map(entryIn);
     }
 
     function setter(previous: boolean): Cache<T>['swap'] {
       return (key, value, options) =>
         change(SET, options, () => {
-          const params: SqlInput[] = [
-            cache,
-            key,
-            writeContent(value, 'a cache value must be bytes or JSON'),
-          ];
+          const params: SqlInput[] = [cache, key, encode(value)];
           if (options || previous) {
             checkOptions('set', options, ['ttlMs', 'keepTtl', 'onlyIf', 'timeoutMs', 'signal']);
             const { ttlMs = null, onlyIf, keepTtl = false } = options ?? {};
@@ -155,7 +173,7 @@ export function createCaches(
         const mayPeek = options?.consistency === 'stale' && !options.signal;
         const value = mayPeek ? peek?.(cache, key, get !== GET) : undefined;
         if (value === undefined) return (await own.getEntry(key, options))?.value;
-        return value === null ? undefined : readContent<T>(value);
+        return value === null ? undefined : decode(value);
       },
       getEntry: async (key, options) => (await entries([key], options))[0],
       getMany: async (keys, options) => {
@@ -173,23 +191,21 @@ export function createCaches(
         change(DELETE, options, () => [cache, key, conditionOf(options?.onlyIf)]),
       clear: (options) => change(CLEAR, options, () => [cache]),
       async getOrSet(key, make, options) {
+        checkOptions('getOrSet', options, ['ttlMs', 'timeoutMs', 'signal']);
         const { getOrSet } = await latePart('getOrSet', () => import('./get-or-set.ts'));
-        return getOrSet(own, { name: cache, volatile, open, lock }, key, make, options);
+        const filling: Filling<T> = {
+          reserve: (call) => change(RESERVE_KEY, call, () => [cache, key]),
+          async store(value, version) {
+            const content = encode(value);
+            const params = [cache, key, content, options?.ttlMs ?? null, version, false, true];
+            const result = await change(SET, options, () => params);
+            if ('previous' in result) return result.previous as T;
+            return decode(typeof content === 'string' ? content : new Uint8Array(content));
+          },
+        };
+        return getOrSet(own, { name: cache, volatile, open, lock }, filling, key, make, options);
       },
     };
     return own;
   };
-}
-
-function entryIn<T>(row: readonly SqlValue[]): CacheEntry<T> | undefined {
-  return row[0] === null ? undefined : { value: readContent<T>(row[0]!), version: Number(row[1]) };
-}
-
-function resultIn<T>(
-  { rows, rowsAffected }: StatementResult,
-  index: number,
-): CacheResult & { previous?: T } {
-  const row = rows![0]!;
-  const result = { version: Number(row[1]), changed: rowsAffected > 0, index };
-  return row[0] === null ? result : { ...result, previous: readContent<T>(row[0]!) };
 }

@@ -4,6 +4,7 @@ import { formatRows } from '../../cli/shell/format.ts';
 import type { Shell } from '../../cli/shell/runner.ts';
 import { UsageError } from '../../cli/usage.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { exactJson, JsonSource } from '../content.ts';
 import { readListWords } from '../list-words.ts';
 import type { CacheResult } from './client.ts';
 
@@ -56,9 +57,10 @@ function usage(
   return new UsageError(USAGE, hint);
 }
 
-function parsed(json: string): unknown {
+function parsed(json: string): JsonSource {
   try {
-    return JSON.parse(json);
+    JSON.parse(json);
+    return new JsonSource(json);
   } catch {
     throw usage(`the value must be JSON; put it in single quotes: '{"a": 1}', '"text"'`);
   }
@@ -73,7 +75,7 @@ function ttlIn(word: string | undefined): number | undefined {
 
 /** Bytes as such, all else as JSON. */
 function shown(value: unknown): SqlValue {
-  return value instanceof Uint8Array ? value : JSON.stringify(value);
+  return value instanceof Uint8Array ? value : exactJson(value);
 }
 
 function showChange(shell: Shell, { version, changed }: CacheResult): void {

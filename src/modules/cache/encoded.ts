@@ -5,6 +5,7 @@ import {
   PARAMS_POSITIONAL,
   readValue,
   TAG_BLOB,
+  TAG_NULL,
   TAG_TEXT,
   writeValue,
 } from '../../wire/value.ts';
@@ -36,10 +37,22 @@ export class EncodedContent {
     return new EncodedContent(new ByteReader(out.bytes));
   }
 
-  decode(): string | Uint8Array {
-    return readValue(new ByteReader(this.bytes, this.start, this.end)) as string | Uint8Array;
+  /** Whether this is `RESERVATION`. */
+  get isReservation(): boolean {
+    return this.bytes[this.start] === TAG_NULL;
+  }
+
+  /** Null for a reservation. */
+  decode(): string | Uint8Array | null {
+    const input = new ByteReader(this.bytes, this.start, this.end);
+    return readValue(input) as string | Uint8Array | null;
   }
 }
+
+/** The content of a reserved key: a tag that no value has, and the length 0. */
+export const RESERVATION: EncodedContent = new EncodedContent(
+  new ByteReader(Uint8Array.of(TAG_NULL, 0)),
+);
 
 /** Whether a value with this tag can stand in a cache. */
 export function isContent(tag: number | undefined): boolean {

@@ -1,17 +1,24 @@
 /**
- * When a caller that makes a missing value (`getOrSet`) is taken for dead, and how often the others look for it. Who makes the value
- * holds a claim meanwhile: a lock, or for a volatile cache, which shall touch no disk, an entry that ends by itself.
+ * `Cache.getOrSet`. The caller that computes a missing value holds two things:
+ *
+ * - A claim, which makes other callers wait. It is a lock, or an entry with a TTL for a volatile cache, which must not write to disk.
+ * - A reservation of the key, which any write to the key removes. The value is stored only if the reservation still exists.
  */
 import type { CallOptions } from '../../client/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Locks } from '../locks/client.ts';
-import type { Cache, CacheOptions, CacheSetOptions } from './client.ts';
+import type { Cache, CacheOptions, CacheResult, CacheSetOptions } from './client.ts';
 
 /** The claim of a maker that died ends after so long, milliseconds. */
 const CLAIM_MS = 10_000;
 /** Who waits looks again after so long, twice as long each time up to `LOOK_MAX_MS`, milliseconds. */
 const LOOK_MS = 10;
 const LOOK_MAX_MS = 250;
+/**
+ * How clusters below feature level 3 refuse a reservation. A node of release 0.2 reports the unknown operation as malformed, or as
+ * one that needs the admin right. If one of these errors has another cause, the following read or write fails with it again.
+ */
+const NO_RESERVATIONS: readonly string[] = ['NOT_SUPPORTED', 'BAD_REQUEST', 'FORBIDDEN'];
 
 /** Options for `Cache.getOrSet`. */
 export type GetOrSetOptions = Omit<CacheSetOptions, 'onlyIf' | 'keepTtl'>;
@@ -22,14 +29,25 @@ export interface Claiming extends CacheOptions, Pick<Locks, 'lock'> {
   open(name: string, options: CacheOptions): Cache;
 }
 
+/** The writes that fill one key. */
+export interface Filling<T> {
+  /** Returns the existing value as `previous`, or else the version of a new reservation. */
+  reserve(call: CallOptions): Promise<Reservation<T>>;
+  /** Stores a value if the key still has this version. Returns the newer value if there is one, else `value` as a read would. */
+  store(value: T, version: number): Promise<T>;
+}
+
+type Reservation<T> = Pick<CacheResult, 'version'> & { readonly previous?: T };
+
 interface Claim {
   release(): Promise<unknown>;
 }
 
-/** See the file's comment. */
+/** See `Cache.getOrSet`. */
 export async function getOrSet<T>(
   cache: Cache<T>,
   claiming: Claiming,
+  filling: Filling<T>,
   key: string,
   make: () => T | Promise<T>,
   options: GetOrSetOptions = {},
@@ -45,15 +63,37 @@ export async function getOrSet<T>(
       continue;
     }
     try {
-      // Somebody may have been done between the two looks.
-      const late = await cache.getEntry(key, call);
-      if (late !== undefined) return late.value;
-      const value = await make();
-      await cache.set(key, value, options);
-      return value;
+      return await fill(cache, filling, key, make, call);
     } finally {
       await claim.release();
     }
+  }
+}
+
+async function fill<T>(
+  cache: Cache<T>,
+  filling: Filling<T>,
+  key: string,
+  make: () => T | Promise<T>,
+  call: CallOptions,
+): Promise<T> {
+  const reservation = await filling
+    .reserve(call)
+    .catch(async (error: QuorliteError): Promise<Reservation<T>> => {
+      if (!NO_RESERVATIONS.includes(error.code)) throw error;
+      // Version 0 requires a missing key. That protects a concurrent set, but not a concurrent delete.
+      const entry = await cache.getEntry(key, call);
+      return entry ? { version: entry.version, previous: entry.value } : { version: 0 };
+    });
+  // The previous holder of the claim may have stored the value since the first read.
+  if ('previous' in reservation) return reservation.previous as T;
+  const { version } = reservation;
+  try {
+    return await filling.store(await make(), version);
+  } catch (error) {
+    // A reservation that cannot be removed expires.
+    if (version > 0) await cache.delete(key, { ...call, onlyIf: { version } }).catch(() => null);
+    throw error;
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import { badRequest } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
-import { writeContent } from '../content.ts';
+import { type EncodingOptions, writeContent } from '../content.ts';
 
 /** Cache, key, value, ttlMs, onlyIf ('absent', 'present' or a version), keepTtl, previous (whether to answer what was there). */
 export const SET: ModuleOperation = { code: 40, name: 'cache.set', since: 2, role: 'write' };
@@ -17,9 +17,33 @@ export const CLEAR: ModuleOperation = { code: 42, name: 'cache.clear', since: 2,
 export const GET: ModuleOperation = { code: 43, name: 'cache.get', since: 2, role: 'read' };
 /** Cache, prefix, after, limit: a row of key and version for each; without a cache, of the name of each cache and 0. */
 export const KEYS: ModuleOperation = { code: 44, name: 'cache.keys', since: 2, role: 'read' };
+/**
+ * Cache, key. Returns the entry if it exists. Otherwise stores a reservation in its place and returns the reservation's version.
+ * Readers do not see a reservation, and any `set`, `delete` or `clear` removes it. A later `set` that is conditional on its version
+ * therefore succeeds only if the key was not written or invalidated in between.
+ */
+export const RESERVE_KEY: ModuleOperation = {
+  code: 88,
+  name: 'cache.reserve',
+  since: 3,
+  role: 'write',
+};
+/** Pairs of cache and key: marks these entries as recently used. Nodes send it for the reads that they served. */
+export const TOUCH: ModuleOperation = { code: 89, name: 'cache.touch', since: 3, role: 'admin' };
+
+/** Maximum number of keys in one `TOUCH`. */
+export const MAX_TOUCHED_KEYS = 1000;
 
 /** All of them. */
-export const CACHE_OPERATIONS: readonly ModuleOperation[] = [SET, DELETE, CLEAR, GET, KEYS];
+export const CACHE_OPERATIONS: readonly ModuleOperation[] = [
+  SET,
+  DELETE,
+  CLEAR,
+  GET,
+  KEYS,
+  RESERVE_KEY,
+  TOUCH,
+];
 
 /** Codes from here on are those of volatile caches, which have a log of their own. */
 export const VOLATILE_CODES = 128;
@@ -33,7 +57,7 @@ export const VOLATILE_TWINS: readonly ModuleOperation[] = CACHE_OPERATIONS.map((
 
 /** An operation of caches for those of one kind. */
 export function ofKind(operation: ModuleOperation, volatile: boolean | undefined): ModuleOperation {
-  return volatile ? VOLATILE_TWINS[operation.code - SET.code]! : operation;
+  return volatile ? VOLATILE_TWINS[CACHE_OPERATIONS.indexOf(operation)]! : operation;
 }
 
 /** Whether the operation with this name is one of volatile caches. */
@@ -51,12 +75,12 @@ export type CacheCondition = 'absent' | 'present' | { readonly version: number }
  * @example
  * await db.txn([{ sql: 'DELETE FROM users WHERE id = 7' }, { cache: 'users', key: '7', delete: true }]);
  */
-export interface CacheChange {
+export interface CacheChange extends EncodingOptions {
   /** The cache name. */
   readonly cache: string;
   /** The key. Required for `set` and `delete`. */
   readonly key?: string | undefined;
-  /** The value to store: a `Uint8Array` or a JSON-serializable value. */
+  /** The value to store: a `Uint8Array`, or a value that the `encoding` supports. */
   readonly set?: unknown;
   /** Removes the entry. */
   readonly delete?: boolean | undefined;
@@ -81,6 +105,7 @@ export function cacheCall(change: CacheChange, previous: boolean = false): Modul
     keepTtl = false,
     onlyIf,
     set,
+    encoding,
     volatile,
     ...rest
   } = change as CacheChange & { readonly volatile?: boolean };
@@ -90,7 +115,7 @@ export function cacheCall(change: CacheChange, previous: boolean = false): Modul
     throw badRequest('a cache operation needs exactly one of set, delete and clear');
   }
   if (sets) {
-    const value = writeContent(set, 'a cache value must be bytes or JSON');
+    const value = writeContent(set, 'a cache value', encoding);
     const params = [cache, key, value, ttlMs, conditionOf(onlyIf), keepTtl, previous];
     return { operation: ofKind(SET, volatile), params };
   }

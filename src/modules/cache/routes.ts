@@ -13,13 +13,14 @@ import { WholeReal } from '../../api/json/exact-numbers.ts';
 import { type Answer, WholeAnswer } from '../../api/messages.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
-import { described, flag, integer, object, type Shape, text } from '../../api/shape.ts';
+import { described, flag, integer, object, refuse, type Shape, text } from '../../api/shape.ts';
 import { write } from '../../api/write.ts';
 import type { QueryResult } from '../../node/contract.ts';
 import { encodeBase64 } from '../../wire/base64.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
+import { exactJson, JsonSource } from '../content.ts';
 import { LIST_QUERY, listAnswer, listQuery } from '../list-query.ts';
 import {
   type CacheChange,
@@ -40,15 +41,15 @@ const IF_VERSION = {
   ifVersion: 'Apply only if the entry has this version; 0 requires that it does not exist',
 };
 
-/** Any JSON. */
+/** Any JSON value. Integers keep their digits. */
 export const valueJson: Shape<unknown> = {
   schema: { description: 'Any JSON value' },
-  // Numbers as every reader of JSON takes them.
-  read: (value) =>
-    JSON.parse(
-      JSON.stringify(value, (_, one: unknown) => {
-        if (one instanceof WholeReal) return one.$real;
-        return typeof one === 'bigint' ? Number(one) : one;
+  read: (value, path) =>
+    new JsonSource(
+      exactJson(value, (one) => {
+        if (one === Infinity || one === -Infinity)
+          throw refuse(path, 'contains a number outside the range of a 64-bit float');
+        return one instanceof WholeReal ? one.$real : one;
       }),
     ),
 };
@@ -66,7 +67,7 @@ const conditionShape: Shape<CacheCondition> = {
 };
 
 /** A change of a cache among the statements of a transaction. */
-export const cachePart: Shape<CacheChange> = object<CacheChange>(
+export const cachePart: Shape<CacheChange> = object<Omit<CacheChange, 'encoding'>>(
   {
     cache: text('Cache name', 1, 1024),
     key: text('Entry key', 1, 1024),

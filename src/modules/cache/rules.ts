@@ -8,17 +8,20 @@ import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { listIn, refuseLarge, textIn, ttlIn } from '../arguments.ts';
-import { EncodedContent } from './encoded.ts';
+import { EncodedContent, RESERVATION } from './encoded.ts';
+import { MAX_TOUCHED_KEYS } from './operations.ts';
 
 /** Longest name and longest key, UTF-16 units. */
 const MAX_NAME_LENGTH = 1024;
 /** Most keys that are read at once. */
 const MAX_KEYS = 1000;
+/** The TTL of a reservation in milliseconds. It removes those of crashed clients, and bounds how long a value may take to compute. */
+const RESERVATION_MS = 3_600_000;
 
 /** What stands below a key. */
 export interface Stored {
-  /** A text of JSON, or a copy of bytes. */
-  readonly value: string | Uint8Array;
+  /** A text of JSON, or a copy of bytes. Null for a reservation (see `RESERVE_KEY`), which callers see as a missing entry. */
+  readonly value: string | Uint8Array | null;
   readonly version: number;
   /** Replicated milliseconds; `Infinity` for never. */
   readonly endsAt: number;
@@ -29,6 +32,8 @@ export interface CacheStore {
   get(cache: string, key: string): Stored | undefined;
   /** Returns the new version. */
   put(cache: string, key: string, value: EncodedContent, endsAt: number): number;
+  /** Makes an entry the most recently used one, if it exists. Its value, version and expiry time stay. */
+  touch(cache: string, key: string): void;
   /** Of an entry that is there. */
   remove(cache: string, key: string): void;
   /** False when there was nothing. */
@@ -105,8 +110,12 @@ export const set: CacheRule = (args) => {
   const previous = args[6] === 1;
   return (store, at) => {
     refuseLarge(value, mostValueBytes(at), 'a cache', 'cacheBytes');
-    const old = condition !== null || keepsTtl || previous ? store.get(cache, key) : undefined;
-    if (!holds(condition, old)) return unmet(cache, key, old, previous, at);
+    const found = condition !== null || keepsTtl || previous ? store.get(cache, key) : undefined;
+    const old = visible(found);
+    if (!holds(condition, found)) {
+      cancelIfInvalidated(store, cache, key, condition, found);
+      return unmet(cache, key, old, previous, at);
+    }
     const endsAt = keepsTtl && old !== undefined ? old.endsAt : at.elapsed + ttlMs;
     const version = store.put(cache, key, value, endsAt);
     return answer(previous ? old : undefined, version, true);
@@ -120,9 +129,13 @@ export const remove: CacheRule = (args) => {
   const condition = conditionIn(args[2]);
   const previous = args[3] === 1;
   return (store, at) => {
-    const old = store.get(cache, key);
-    if (!holds(condition, old)) return unmet(cache, key, old, previous, at);
-    if (old !== undefined) store.remove(cache, key);
+    const found = store.get(cache, key);
+    const old = visible(found);
+    if (!holds(condition, found)) {
+      cancelIfInvalidated(store, cache, key, condition, found);
+      return unmet(cache, key, old, previous, at);
+    }
+    if (found !== undefined) store.remove(cache, key);
     return answer(previous ? old : undefined, 0, old !== undefined);
   };
 };
@@ -131,6 +144,29 @@ export const remove: CacheRule = (args) => {
 export const clear: CacheRule = (args) => {
   const cache = nameIn(args[0]);
   return (store) => answer(undefined, 0, store.clear(cache));
+};
+
+/** See `RESERVE_KEY`. */
+export const reserve: CacheRule = (args) => {
+  const cache = nameIn(args[0]);
+  const key = keyIn(args[1]);
+  return (store, at) => {
+    const old = visible(store.get(cache, key));
+    if (old !== undefined) return answer(old, old.version, false);
+    return wasSet(store.put(cache, key, RESERVATION, at.elapsed + RESERVATION_MS));
+  };
+};
+
+/** See `TOUCH`. */
+export const touch: CacheRule = (args) => {
+  if (args.length > 2 * MAX_TOUCHED_KEYS)
+    throw badRequest(`cache.touch takes at most ${MAX_TOUCHED_KEYS} keys`);
+  const entries: [cache: string, key: string][] = [];
+  for (let i = 0; i < args.length; i += 2) entries.push([nameIn(args[i]), keyIn(args[i + 1])]);
+  return (store) => {
+    for (const [cache, key] of entries) store.touch(cache, key);
+    return answer(undefined, 0, false);
+  };
 };
 
 /** See `GET`. */
@@ -142,8 +178,8 @@ export const get: CacheRule = (args) => {
   return (store, { settings: { resultBytes } }) => {
     const rows: SqlValue[][] = Array(count);
     for (let i = 0, length = 0; i < count; i++) {
-      const entry = store.get(cache, args[i + 1] as string);
-      length += entry?.value.length ?? 0;
+      const entry = visible(store.get(cache, args[i + 1] as string));
+      length += entry?.value?.length ?? 0;
       if (length > resultBytes) throw tooMuch(resultBytes);
       rows[i] = [entry?.value ?? null, entry?.version ?? 0];
     }
@@ -171,8 +207,26 @@ function conditionIn(given: BoundValue | undefined): Condition {
   throw badRequest('onlyIf is absent, present or a version');
 }
 
-function holds(condition: Condition, entry: Stored | undefined): boolean {
-  if (condition === null) return true;
+/** Hides a reservation. */
+function visible(found: Stored | undefined): Stored | undefined {
+  return found?.value === null ? undefined : found;
+}
+
+/** A write with `onlyIf: 'present'` means "update this if it is cached", so a value that is being computed is outdated too. */
+function cancelIfInvalidated(
+  store: CacheStore,
+  cache: string,
+  key: string,
+  condition: Condition,
+  found: Stored | undefined,
+): void {
+  if (condition === 'present' && found?.value === null) store.remove(cache, key);
+}
+
+/** A reservation counts as absent, but also matches its own version. */
+function holds(condition: Condition, found: Stored | undefined): boolean {
+  if (condition === null || condition === found?.version) return true;
+  const entry = visible(found);
   if (condition === 'present') return entry !== undefined;
   return (entry?.version ?? 0) === (condition === 'absent' ? 0 : condition);
 }

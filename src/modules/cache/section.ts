@@ -1,5 +1,5 @@
 /**
- * How durable caches stand in checkpoints. A segment is two pairs: its entries, written when it has grown, and the versions of those
+ * How durable caches stand in checkpoints. A segment is two pairs: its entries, written when it has grown, and the stamps of those
  * that are still there. So an entry that goes costs the next checkpoint a short list, not a segment.
  */
 import type { ModuleMark, SectionChange, SectionPair } from '../../state-machine/state-module.ts';
@@ -12,9 +12,11 @@ import type { Store } from './store/store.ts';
 
 /** Version of the encoding: the first byte of every value. */
 const FORMAT = 2;
+/** A superset of format 2, for segments with touched entries or reservations. These exist only from feature level 3 on. */
+const EXTENDED_FORMAT = 3;
 
 /** The first byte of a key; the id of a segment follows. The head has the version that was given last, and the seed. */
-const Pair = { head: 0, entries: 1, versions: 2 } as const;
+const Pair = { head: 0, entries: 1, stamps: 2 } as const;
 
 /** What makes the pairs of a store as it is now. `changed` is what the store notes. */
 export function freezeSection(
@@ -26,12 +28,12 @@ export function freezeSection(
   const changedThen = [...changed];
   const out = new ByteWriter();
 
-  function pair(kind: number, id: number, write?: () => void): SectionChange {
+  function pair(kind: number, id: number, write?: () => void, format = FORMAT): SectionChange {
     out.u8(kind);
     out.uint(id);
     const key = out.take();
     if (write === undefined) return [key, null];
-    out.u8(FORMAT);
+    out.u8(format);
     write();
     return [key, out.take()];
   }
@@ -50,33 +52,38 @@ export function freezeSection(
         const { id, grownIn } = segment;
         if (since !== null && !ids.delete(id)) continue;
         if (since === null || grownIn > since)
-          yield pair(Pair.entries, id, () => frozen.write(out, segment));
-        yield pair(Pair.versions, id, () => writeVersions(out, frozen, segment));
+          yield pair(Pair.entries, id, () => frozen.write(out, segment), formatOf(frozen, segment));
+        yield pair(Pair.stamps, id, () => writeStamps(out, frozen, segment));
       }
-      for (const id of ids) yield* [pair(Pair.entries, id), pair(Pair.versions, id)];
+      for (const id of ids) yield* [pair(Pair.entries, id), pair(Pair.stamps, id)];
     },
   };
 }
 
-function writeVersions(out: ByteWriter, frozen: FrozenEntries, segment: Segment): void {
+function formatOf(frozen: FrozenEntries, segment: Segment): number {
+  const isExtended = (at: number): boolean => segment.isTouched(at) || segment.isReservation(at);
+  return frozen.within(segment).some(isExtended) ? EXTENDED_FORMAT : FORMAT;
+}
+
+function writeStamps(out: ByteWriter, frozen: FrozenEntries, segment: Segment): void {
   let last = 0;
   for (const at of frozen.within(segment)) {
-    out.uint(segment.version(at) - last);
-    last = segment.version(at);
+    out.uint(segment.stamp(at) - last);
+    last = segment.stamp(at);
   }
 }
 
-function readVersions(input: ByteReader): Set<number> {
-  const versions = new Set<number>();
-  for (let version = 0; input.remaining > 0; versions.add(version)) version += input.uint();
-  return versions;
+function readStamps(input: ByteReader): Set<number> {
+  const stamps = new Set<number>();
+  for (let stamp = 0; input.remaining > 0; stamps.add(stamp)) stamp += input.uint();
+  return stamps;
 }
 
 /** Fills an empty store. Throws `CORRUPT`. */
 export function restoreSection(store: Store, pairs: Iterable<SectionPair>): void {
   const kinds = Object.values(Pair).map(() => new Map<number, ByteReader>());
   for (const [key, value] of pairs) {
-    if (value[0] !== FORMAT)
+    if (value[0] !== FORMAT && value[0] !== EXTENDED_FORMAT)
       throw new QuorliteError('CORRUPT', `a cache has the unknown format version ${value[0]}`);
     must(kinds[key[0]!]).set(
       new ByteReader(key, 1).uint(),
@@ -92,9 +99,9 @@ export function restoreSection(store: Store, pairs: Iterable<SectionPair>): void
   const lastVersion = head.uint();
   store.seed = head.u32();
   for (const id of Float64Array.from(kinds[Pair.entries]!.keys()).sort()) {
-    const left = readVersions(take(Pair.versions, id));
+    const left = readStamps(take(Pair.stamps, id));
     store.restore(
-      [...readEntries(take(Pair.entries, id))].filter(({ version }) => left.has(version)),
+      [...readEntries(take(Pair.entries, id))].filter(({ stamp }) => left.has(stamp)),
       id,
     );
   }

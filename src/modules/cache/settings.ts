@@ -13,13 +13,13 @@ export const CACHE_SETTINGS: { readonly [N in CacheSetting]: SettingSpec } = {
     min: 1,
     max: 100_000_000,
     since: 2,
-    help: 'Maximum entries in all caches; above it, the least recently written are evicted',
+    help: 'Maximum entries in all caches; above it, the least recently used are evicted',
   },
   cacheBytes: {
     default: 256 * MIB,
     min: 64 * 1024,
     max: 65_536 * MIB,
     since: 2,
-    help: 'Maximum size of all cache entries, including keys; above it, the least recently written are evicted',
+    help: 'Maximum size of all cache entries, including keys; above it, the least recently used are evicted',
   },
 };

@@ -12,6 +12,8 @@ interface Change {
   readonly key: string;
   /** Null removes. */
   readonly value: EncodedContent | null;
+  /** The change only marks the entry as recently used. Later commands see no difference. */
+  readonly isTouch: boolean;
   readonly endsAt: number;
   /** The one that was given last, with this change. */
   readonly version: number;
@@ -50,11 +52,18 @@ export class StagedCaches implements CacheStore {
   }
 
   put(cache: string, key: string, value: EncodedContent | null, endsAt: number): number {
-    const changes = this.#changes;
-    const last = changes.length > 0 ? changes[changes.length - 1]!.version : this.#store.version;
-    const version = value === null ? last : last + 1;
-    changes.push({ cache, key, value, endsAt, version, undo: null });
+    const version = this.#lastVersion + (value === null ? 0 : 1);
+    this.#changes.push({ cache, key, value, isTouch: false, endsAt, version, undo: null });
     return version;
+  }
+
+  touch(cache: string, key: string): void {
+    const version = this.#lastVersion + 1;
+    this.#changes.push({ cache, key, value: null, isTouch: true, endsAt: 0, version, undo: null });
+  }
+
+  get #lastVersion(): number {
+    return this.#changes.at(-1)?.version ?? this.#store.version;
   }
 
   remove(cache: string, key: string): void {
@@ -74,7 +83,8 @@ export class StagedCaches implements CacheStore {
   }
 
   #lay(change: Change): void {
-    const { cache, key } = change;
+    const { cache, key, isTouch } = change;
+    if (isTouch) return;
     const overlay = this.#overlays.get(cache);
     if (overlay === undefined || key === '') {
       this.#overlays.set(cache, new Map([[key, change]]));
@@ -98,8 +108,9 @@ export class StagedCaches implements CacheStore {
     const store = this.#store;
     const count = this.#settled;
     for (let i = 0; i < count; i++) {
-      const { cache, key, value, endsAt } = this.#changes[i]!;
-      if (value !== null) store.put(cache, key, value, endsAt);
+      const { cache, key, value, isTouch, endsAt } = this.#changes[i]!;
+      if (isTouch) store.touch(cache, key);
+      else if (value !== null) store.put(cache, key, value, endsAt);
       else if (key === '') store.clear(cache);
       else store.remove(cache, key);
     }

@@ -11,8 +11,8 @@ import type {
 } from '../../state-machine/state-module.ts';
 import { readArguments } from './encoded.ts';
 import { Lookups } from './lookups.ts';
-import { CLEAR, DELETE, GET, KEYS, SET } from './operations.ts';
-import { type CacheRule, clear, keysAnswer, keysIn, remove, set } from './rules.ts';
+import { CLEAR, DELETE, GET, KEYS, RESERVE_KEY, SET, TOUCH } from './operations.ts';
+import { type CacheRule, clear, keysAnswer, keysIn, remove, reserve, set, touch } from './rules.ts';
 import { freezeSection, restoreSection } from './section.ts';
 import { StagedCaches } from './staged.ts';
 import { Store } from './store/store.ts';
@@ -133,6 +133,8 @@ export const cache: StoreModule<DurableCaches> = {
     [SET.name]: staging(set),
     [DELETE.name]: staging(remove),
     [CLEAR.name]: staging(clear),
+    [RESERVE_KEY.name]: staging(reserve),
+    [TOUCH.name]: staging(touch),
     [GET.name]: get,
     [KEYS.name]: keys,
   },

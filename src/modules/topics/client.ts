@@ -7,7 +7,7 @@ import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
-import { readContent } from '../content.ts';
+import { checkEncoding, type EncodingOptions, readContent } from '../content.ts';
 import type { ConsumeOptions, GroupEntry, GroupEvent } from './consume.ts';
 import { ACK, EVENTS, LIST, publishCall } from './operations.ts';
 
@@ -26,8 +26,11 @@ export interface TopicEvent<T = unknown> {
   readonly value: T;
 }
 
+/** Options for `db.notify`. */
+export interface NotifyOptions extends CallOptions, EncodingOptions {}
+
 /** Options for `db.listen`. */
-export interface ListenOptions {
+export interface ListenOptions extends EncodingOptions {
   /** The event `id` or log index to resume after, or 0 for all retained events. Default: only new events. */
   readonly after?: string | number | undefined;
   /** Aborts the iteration with `ABORTED`. */
@@ -49,13 +52,17 @@ export interface TopicEntry {
 /** The pub/sub API of a client: topics and consumer groups. */
 export interface Topics {
   /**
-   * Publishes a `Uint8Array` or a JSON-serializable value to all subscribers of a topic, and returns the log index of
-   * the event. To publish atomically with SQL, put `{ topic, notify: value }` in a `txn`.
+   * Publishes a `Uint8Array`, or a value that the `encoding` supports, to all subscribers of a topic. Returns the log
+   * index of the event. To publish atomically with SQL, put `{ topic, notify: value }` in a `txn`.
    *
    * @example
    * await db.notify('orders', { id: 7 });
    */
-  notify(topic: string, value: unknown, options?: CallOptions): Promise<{ readonly index: number }>;
+  notify(
+    topic: string,
+    value: unknown,
+    options?: NotifyOptions,
+  ): Promise<{ readonly index: number }>;
   /**
    * Subscribes to a topic. Events arrive in log order, at least once. The iterator reconnects after node failures. It
    * throws `INDEX_GONE` if events after its position have expired.
@@ -90,6 +97,12 @@ export interface Topics {
 /** A page of events, as `EVENTS` answers it. */
 export type Page = readonly (readonly unknown[])[];
 
+/** Returns the decoder for the events of one subscription. Throws `BAD_REQUEST`. */
+function readerFor({ encoding }: EncodingOptions = {}): <T>(content: string | Uint8Array) => T {
+  checkEncoding(encoding);
+  return (content) => readContent(content, encoding);
+}
+
 /** See `Topics`. */
 export function createTopics(
   calls: ModuleCalls,
@@ -101,13 +114,17 @@ export function createTopics(
   let minIndex = 0;
   return {
     async notify(topic, value, options) {
-      const { index } = await write(publishCall({ topic, notify: value }), options);
+      const { index } = await write(
+        publishCall({ topic, notify: value, encoding: options?.encoding }),
+        options,
+      );
       minIndex = Math.max(minIndex, index);
       return { index };
     },
     listen(topic, options = {}) {
-      checkOptions('listen', options, ['after', 'signal']);
+      checkOptions('listen', options, ['after', 'encoding', 'signal']);
       const { after, signal } = options;
+      const readContent = readerFor(options);
       const page = (position: string | null, waitMs: number): Promise<Page> =>
         read(
           { operation: EVENTS, params: [topic, position, waitMs] },
@@ -128,7 +145,8 @@ export function createTopics(
       })();
     },
     async *consume(topic, group, options) {
-      checkOptions('consume', options, ['after', 'ttlMs', 'maxHoldMs', 'signal']);
+      checkOptions('consume', options, ['after', 'ttlMs', 'maxHoldMs', 'encoding', 'signal']);
+      const readContent = readerFor(options);
       const client = { calls, clock, readContent, ACK, QuorliteError };
       yield* (await groups()).consume(client, topic, group, options);
     },

@@ -2,6 +2,7 @@
 import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { displayValue, formatRows } from '../../cli/shell/format.ts';
 import { UsageError } from '../../cli/usage.ts';
+import { exactJson, JsonSource } from '../content.ts';
 import { readListWords } from '../list-words.ts';
 import type { TopicEvent } from './client.ts';
 import type { GroupEvent } from './consume.ts';
@@ -51,7 +52,7 @@ export const listenCommand: DotCommand = {
         ? client.listen(topic, { after, signal })
         : client.consume(topic, group, { after, signal });
     for await (const { id, value, ack } of events) {
-      const shown = value instanceof Uint8Array ? value : JSON.stringify(value);
+      const shown = value instanceof Uint8Array ? value : exactJson(value);
       output.line(`${id} ${displayValue(shown)}`);
       await ack?.();
       if (--left === 0) break;
@@ -104,9 +105,10 @@ export const deleteGroupCommand: DotCommand = {
   },
 };
 
-function parsed(json: string): unknown {
+function parsed(json: string): JsonSource {
   try {
-    return JSON.parse(json);
+    JSON.parse(json);
+    return new JsonSource(json);
   } catch {
     const hint = `the value must be JSON; put it in single quotes: '{"a": 1}', '"text"'`;
     throw new UsageError(NOTIFY_USAGE, hint);

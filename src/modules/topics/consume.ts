@@ -6,6 +6,7 @@ import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { ListOptions, ModuleOperation } from '../../wire/module-operation.ts';
+import type { EncodingOptions } from '../content.ts';
 import { DEFAULT_TTL_MS, isLoss, type Leasing, renewUntilLost } from '../lease.ts';
 import { outlast } from '../outlast.ts';
 import type { TopicEvent } from './client.ts';
@@ -18,7 +19,7 @@ const WAIT_MS = 20_000;
 const PATIENCE_MS = 10_000;
 
 /** Options for `db.consume`. */
-export interface ConsumeOptions {
+export interface ConsumeOptions extends EncodingOptions {
   /**
    * The event `id` or log index after which a new group starts. Ignored for an existing group. Default: 0, all retained
    * events.

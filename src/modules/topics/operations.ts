@@ -4,7 +4,7 @@
  */
 import { badRequest } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
-import { writeContent } from '../content.ts';
+import { type EncodingOptions, writeContent } from '../content.ts';
 
 /** Topic, event. */
 export const PUBLISH: ModuleOperation = {
@@ -39,17 +39,17 @@ export const TOPIC_OPERATIONS: readonly ModuleOperation[] = [PUBLISH, EVENTS, LI
  * @example
  * await db.txn([{ sql: 'INSERT INTO orders VALUES (7)' }, { topic: 'orders', notify: { id: 7 } }]);
  */
-export interface TopicNotice {
+export interface TopicNotice extends EncodingOptions {
   /** The topic name. */
   readonly topic: string;
-  /** The value to publish: a `Uint8Array` or a JSON-serializable value. */
+  /** The value to publish: a `Uint8Array`, or a value that the `encoding` supports. */
   readonly notify: unknown;
 }
 
 /** The operation that an event stands for. Throws `BAD_REQUEST`. */
-export function publishCall({ topic, notify, ...rest }: TopicNotice): ModuleCall {
+export function publishCall({ topic, notify, encoding, ...rest }: TopicNotice): ModuleCall {
   for (const name in rest) throw badRequest(`an event has no field ${name}`);
-  const event = writeContent(notify, 'an event must be bytes or JSON');
+  const event = writeContent(notify, 'an event', encoding);
   return { operation: PUBLISH, params: [topic, event] };
 }
 

@@ -22,7 +22,7 @@ import { LIST, PUBLISH, type TopicNotice } from './operations.ts';
 const TIMEOUT = { timeoutMs: 'Request timeout in milliseconds' };
 
 /** An event among the statements of a transaction. */
-export const topicPart: Shape<TopicNotice> = object<TopicNotice>(
+export const topicPart: Shape<TopicNotice> = object<Omit<TopicNotice, 'encoding'>>(
   { topic: text('Topic name', 1, 512), notify: valueJson },
   ['topic', 'notify'],
 );

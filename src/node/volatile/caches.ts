@@ -4,19 +4,23 @@
  */
 
 import { Lookups } from '../../modules/cache/lookups.ts';
-import { GET, KEYS, ofKind } from '../../modules/cache/operations.ts';
+import { GET, KEYS, ofKind, SET, TOUCH } from '../../modules/cache/operations.ts';
 import { type CacheMoment, keysAnswer, keysIn } from '../../modules/cache/rules.ts';
+import { moduleOperation } from '../../modules/operations.ts';
 import { andThen } from '../../state-machine/first-keys.ts';
 import { SETTINGS } from '../../state-machine/settings.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { releaseOf } from '../../wire/feature-level.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult, WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
+import { CacheTouches } from '../reads/cache-touches.ts';
 import { lateRead } from '../reads/read-gate.ts';
 import { Scans } from '../reads/scans.ts';
+import { codeOf } from '../writes/encode-command.ts';
 import { NO_SESSION } from '../writes/no-session.ts';
 import { OwnSession } from '../writes/own-session.ts';
 import type { VolatilePart } from './contract.ts';
@@ -40,12 +44,18 @@ export class VolatileCaches implements VolatilePart {
   /** 0 when it has arrived. */
   #arrivesBy: number;
   readonly #lookups = new Lookups();
+  readonly #touches: CacheTouches;
 
   constructor(node: VolatileHost) {
     this.#node = node;
     this.group = new VolatileGroup(node);
     this.#session = new OwnSession(this.group.links.self);
     this.#scans = new Scans(node.options.platform);
+    this.#touches = new CacheTouches(node, {
+      operation: ofKind(TOUCH, true),
+      store: () => this.group.replica.machine.store,
+      write: (request, done) => this.write(request, done),
+    });
     this.#arrivesBy = node.waiting() === '' ? 0 : node.now() + ARRIVAL_MS;
   }
 
@@ -58,6 +68,8 @@ export class VolatileCaches implements VolatilePart {
   }
 
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
+    this.#requireLevel(request);
+    this.#touches.flush();
     const { proposals } = this.group.replica;
     const header = this.#headerOf(request);
     const open = header.sequence - header.acknowledged;
@@ -74,6 +86,13 @@ export class VolatileCaches implements VolatilePart {
         write,
         (outcome) => new QuorliteError('ABORTED', 'the caller aborted the request', { outcome }),
       );
+  }
+
+  /** The group itself waits for the first level that has volatile caches. Operations of later levels are refused here. */
+  #requireLevel(request: WriteRequest): void {
+    const { name, since } = moduleOperation(codeOf(request)) ?? SET;
+    if (since === SET.since || since <= this.#node.replica.stateMachine.level) return;
+    throw new QuorliteError('NOT_SUPPORTED', `${name} needs ${releaseOf(since)} on all nodes`);
   }
 
   #headerOf({ session, key }: WriteRequest): CommandHeader {
@@ -106,7 +125,10 @@ export class VolatileCaches implements VolatilePart {
 
   peek(cache: string, key: string): string | Uint8Array | null | undefined {
     const { isMember, replica } = this.group;
-    return isMember ? this.#lookups.peek(replica.machine.store, cache, key) : undefined;
+    if (!isMember) return undefined;
+    const value = this.#lookups.peek(replica.machine.store, cache, key);
+    this.#touches.noteRead(cache, key);
+    return value;
   }
 
   /** Returns how to give up, unless it is done. */
@@ -134,7 +156,9 @@ export class VolatileCaches implements VolatilePart {
   #get(params: readonly BoundValue[]): StatementResult {
     const { store } = this.group.replica.machine;
     const settings = this.#node.replica.stateMachine.settings() as CacheMoment['settings'];
-    return this.#lookups.get(store, params, { elapsed: store.now, settings, strict: false });
+    const found = this.#lookups.get(store, params, { elapsed: store.now, settings, strict: false });
+    this.#touches.noteGet(params);
+    return found;
   }
 
   tick(count: number): void {
@@ -167,6 +191,7 @@ export class VolatileCaches implements VolatilePart {
   }
 
   stop(error: QuorliteError): void {
+    this.#touches.close();
     this.group.stop(error);
   }
 }

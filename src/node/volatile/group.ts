@@ -89,12 +89,10 @@ export class VolatileGroup {
   }
 
   #bounds(): Bounds {
-    const {
-      cacheEntries = 0,
-      cacheBytes = 0,
-      valueBytes = 0,
-    } = this.#node.replica.stateMachine.settings();
-    return { cacheEntries, cacheBytes, valueBytes, ceiling: this.#ceiling };
+    const { stateMachine } = this.#node.replica;
+    const { cacheEntries = 0, cacheBytes = 0, valueBytes = 0 } = stateMachine.settings();
+    const { level } = stateMachine;
+    return { cacheEntries, cacheBytes, valueBytes, ceiling: this.#ceiling, level };
   }
 
   #start(): void {

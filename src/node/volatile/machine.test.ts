@@ -1,27 +1,44 @@
 import { expect, test } from 'vitest';
 import { type Change, changeRequest, rowOf } from '../../../test/kit/volatile.ts';
+import { ofKind, RESERVE_KEY, TOUCH } from '../../modules/cache/operations.ts';
 import { createVirtualWorld } from '../../runtime/virtual/world.ts';
 import { atOnce } from '../../state-machine/pace.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { BatchBuilder } from '../../wire/command.ts';
 import { type Entry, EntryKind, stampEntry } from '../../wire/entry.ts';
+import type { ModuleCall } from '../../wire/module-operation.ts';
+import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { operationBytes } from '../writes/encode-command.ts';
 import { VolatileMachine, writeBounds } from './machine.ts';
 
 const CACHES = ['a', '\ufeffb'];
 
-type Command = readonly [session: number, sequence: number, change: Change];
+type Command = readonly [session: number, sequence: number, change: Change | ModuleCall];
 
-function entryOf(elapsed: number, commands: readonly Command[], cacheEntries = 12): Entry {
+function entryOf(
+  elapsed: number,
+  commands: readonly Command[],
+  cacheEntries = 12,
+  level = 3,
+): Entry {
   const batch = new BatchBuilder();
   for (const [session, sequence, change] of commands) {
     batch.begin(session, sequence, 1);
-    batch.writer.raw(operationBytes(changeRequest(change).operation));
+    if ('operation' in change) {
+      const { code } = ofKind(change.operation, true);
+      writeOperation(batch.writer, { op: 'call', code, params: change.params });
+    } else batch.writer.raw(operationBytes(changeRequest(change).operation));
     batch.end();
   }
   const bounds = new ByteWriter(32);
-  writeBounds(bounds, { cacheEntries, cacheBytes: 2 ** 28, valueBytes: 2 ** 26, ceiling: 2 ** 28 });
+  writeBounds(bounds, {
+    cacheEntries,
+    cacheBytes: 2 ** 28,
+    valueBytes: 2 ** 26,
+    ceiling: 2 ** 28,
+    level,
+  });
   return stampEntry(batch.finish(0, elapsed, bounds.bytes), 1, 2, EntryKind.commands, 0);
 }
 
@@ -45,7 +62,14 @@ test('a snapshot that is taken while writes go on, and the log behind it, give t
     const set = { cache, key, set: random.pick([elapsed, Uint8Array.of(elapsed)]), ttlMs };
     const change = random.chance(0.03)
       ? { cache, clear: true }
-      : random.pick<Change>([set, set, set, { cache, key, delete: true }]);
+      : random.pick<Command[2]>([
+          set,
+          set,
+          set,
+          { cache, key, delete: true },
+          { operation: TOUCH, params: [cache, key] },
+          { operation: RESERVE_KEY, params: [cache, key] },
+        ]);
     elapsed += random.below(100);
     // Some are sent twice.
     return entryOf(elapsed, [[1 + random.below(3), 1 + random.below(100), change]]);
@@ -69,6 +93,16 @@ test('a snapshot that is taken while writes go on, and the log behind it, give t
     );
     expect(contentOf(follower)).toEqual(contentOf(leader));
   }
+});
+
+test('an entry of feature level 2 refuses the operations of level 3, as release 0.2 does', () => {
+  const machine = new VolatileMachine(1);
+  const commands = [TOUCH, RESERVE_KEY].map(
+    (operation, i): Command => [1, i + 1, { operation, params: ['c', 'k'] }],
+  );
+  const refused = { ok: false, error: { code: 'BAD_REQUEST' } };
+  expect(apply(machine, entryOf(0, commands, 12, 2))).toMatchObject([refused, refused]);
+  expect(machine.store.version).toBe(0);
 });
 
 test('a large cache is empty at once when it is cleared, and freed in steps', () => {

@@ -4,9 +4,25 @@
  */
 
 import { readArguments } from '../../modules/cache/encoded.ts';
-import { CLEAR, DELETE, SET, VOLATILE_CODES } from '../../modules/cache/operations.ts';
+import {
+  CLEAR,
+  DELETE,
+  MAX_TOUCHED_KEYS,
+  RESERVE_KEY,
+  SET,
+  TOUCH,
+  VOLATILE_CODES,
+} from '../../modules/cache/operations.ts';
 import { setPlain } from '../../modules/cache/plain-set.ts';
-import { type CacheMoment, type CacheRule, clear, remove, set } from '../../modules/cache/rules.ts';
+import {
+  type CacheMoment,
+  type CacheRule,
+  clear,
+  remove,
+  reserve,
+  set,
+  touch,
+} from '../../modules/cache/rules.ts';
 import { readEntries } from '../../modules/cache/store/frozen.ts';
 import { Store } from '../../modules/cache/store/store.ts';
 import { ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
@@ -14,15 +30,30 @@ import { CommandReader } from '../../wire/command.ts';
 import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import { type BoundValue, readParams } from '../../wire/value.ts';
 import { type Answer, outcomeOf } from './answers.ts';
 import { Senders, writeSender } from './senders.ts';
 
 const SET_CODE = VOLATILE_CODES + SET.code;
-const RULES: ReadonlyMap<number, CacheRule> = new Map([
-  [SET_CODE, set],
-  [VOLATILE_CODES + DELETE.code, remove],
-  [VOLATILE_CODES + CLEAR.code, clear],
+
+/** A write operation of the volatile log. */
+interface Write {
+  readonly rule: CacheRule;
+  readonly since: number;
+  /** The maximum number of versions that it takes. */
+  readonly versions: number;
+}
+
+const WRITES: ReadonlyMap<number, Write> = new Map([
+  [SET_CODE, { rule: set, since: SET.since, versions: 1 }],
+  [VOLATILE_CODES + DELETE.code, { rule: remove, since: DELETE.since, versions: 0 }],
+  [VOLATILE_CODES + CLEAR.code, { rule: clear, since: CLEAR.since, versions: 0 }],
+  [VOLATILE_CODES + RESERVE_KEY.code, { rule: reserve, since: RESERVE_KEY.since, versions: 1 }],
+  [VOLATILE_CODES + TOUCH.code, { rule: touch, since: TOUCH.since, versions: MAX_TOUCHED_KEYS }],
 ]);
+
+/** The first feature level with volatile caches. Entries store it as 0, because release 0.2 reads that field as part of `valueBytes`. */
+const FIRST_LEVEL = 2;
 
 /** What a snapshot consists of, in this order. */
 const Part = { sender: 1, entries: 2, end: 3 } as const;
@@ -34,6 +65,8 @@ export interface Bounds {
   readonly valueBytes: number;
   /** The highest version that may be given. */
   readonly ceiling: number;
+  /** The feature level of the cluster, as the leader knew it. */
+  readonly level: number;
 }
 
 type Moment = CacheMoment & { readonly settings: Bounds };
@@ -42,7 +75,8 @@ type Moment = CacheMoment & { readonly settings: Bounds };
 export function writeBounds(out: ByteWriter, bounds: Bounds): void {
   out.u53(bounds.cacheEntries);
   out.u53(bounds.cacheBytes);
-  out.u53(bounds.valueBytes);
+  out.u32(bounds.valueBytes);
+  out.u32(bounds.level > FIRST_LEVEL ? bounds.level : 0);
   out.u53(bounds.ceiling);
 }
 
@@ -50,10 +84,19 @@ function readBounds(input: ByteReader): Bounds & CacheMoment['settings'] {
   return {
     cacheEntries: input.u53(),
     cacheBytes: input.u53(),
-    valueBytes: input.u53(),
+    valueBytes: input.u32(),
+    level: input.u32() || FIRST_LEVEL,
     ceiling: input.u53(),
     resultBytes: 0,
   };
+}
+
+/** Reads any number of positional arguments. Throws `BAD_REQUEST`. */
+function readList(input: ByteReader): readonly BoundValue[] {
+  const args = readParams(input);
+  input.finish();
+  if (!Array.isArray(args)) throw malformed('expected a list of arguments');
+  return args;
 }
 
 /** A state as it was at one moment. */
@@ -105,10 +148,13 @@ export class VolatileMachine {
         const version = setPlain(store, new ByteReader(bytes, start + 1, end), at);
         if (version > 0) return version;
       }
-      const rule = RULES.get(bytes[start]!);
-      if (rule === undefined) throw malformed('no write to a volatile cache');
-      const args = readArguments(new ByteReader(bytes, start + 1, end), rule === set);
-      if (rule === set && isExhausted) {
+      const write = WRITES.get(bytes[start]!);
+      if (write === undefined || write.since > at.settings.level)
+        throw malformed('no write to a volatile cache');
+      const { rule, versions } = write;
+      const input = new ByteReader(bytes, start + 1, end);
+      const args = rule === touch ? readList(input) : readArguments(input, rule === set);
+      if (versions > 0 && store.version + versions > at.settings.ceiling) {
         throw new QuorliteError(
           'OVERLOADED',
           'volatile caches wait for the main log to reserve more versions',

@@ -1,17 +1,22 @@
 /**
- * Writes to a durable cache that has room for few entries. Oracle: never more entries than there is room for, and one is thrown out
- * only when the room is full of entries that were written later.
+ * Writes and reads on a small durable cache. Oracle: the cache never exceeds its capacity, a read changes no version, and an entry is
+ * evicted only when the cache is full of entries that were written later or have been read. A touch is asynchronous and best effort,
+ * so the oracle allows a read to save an entry but does not require it. `test/sim/cache-lru.test.ts` checks that it does.
  */
 import type { Client } from '../../client/contract.ts';
+import type { CacheEntry } from '../../modules/cache/client.ts';
 import type { Ending } from '../checkers/history.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
-import { demand } from './kit/oracles.ts';
+import { demand, demandEqual } from './kit/oracles.ts';
 
 /** The setting also holds for volatile caches, whose workload has fewer keys than this. */
 const ROOM = 32;
 const KEYS = Array.from({ length: 2 * ROOM }, (_, key) => `${key}`);
+
+/** Only these keys are read while entries are evicted, so all others must be evicted in write order. */
+const HOT_KEYS = KEYS.slice(0, ROOM / 4);
 
 /** Its position is the value that it wrote. */
 interface Write {
@@ -26,7 +31,7 @@ interface Write {
 interface Look {
   readonly begunAt: number;
   readonly endedAt: number;
-  readonly values: readonly (number | undefined)[];
+  readonly keys: readonly string[];
 }
 
 /** See the file's comment. */
@@ -35,6 +40,7 @@ export const eviction: Workload = { name: 'eviction', level: 2, create };
 function create(context: WorkloadContext): WorkloadRun {
   const writes: Write[] = [];
   const looks: Look[] = [];
+  const hits: CacheEntry<number>[] = [];
 
   async function write(actor: Actor): Promise<void> {
     const key = actor.random.pick(KEYS);
@@ -49,26 +55,56 @@ function create(context: WorkloadContext): WorkloadRun {
     one.version = result.value.version;
   }
 
-  async function look(db: Client): Promise<void> {
-    const begunAt = context.stamp();
-    const values = await db.cache<number>('crowded').getMany(KEYS);
-    looks.push({ begunAt, endedAt: context.stamp(), values });
+  async function read({ db, random }: Actor): Promise<void> {
+    const consistency = random.pick(['linearizable', 'stale'] as const);
+    const entry = await db
+      .cache<number>('crowded')
+      .getEntry(random.pick(HOT_KEYS), { consistency });
+    if (entry !== undefined) hits.push(entry);
   }
 
-  function checkLook({ begunAt, endedAt, values }: Look): void {
-    const kept = values.flatMap((value) => (value === undefined ? [] : [writes[value]!]));
-    demand(kept.length <= ROOM, () => `${kept.length} entries exceed the capacity of ${ROOM}`);
-    for (const one of kept)
-      demand(one.ending !== 'fail' && one.begunAt < endedAt, () => `read ${JSON.stringify(one)}`);
+  /** Listing keys does not count as a read. */
+  async function look(db: Client): Promise<void> {
+    const begunAt = context.stamp();
+    const keys = await db.cache('crowded').keys();
+    looks.push({ begunAt, endedAt: context.stamp(), keys });
+  }
+
+  function checkLook({ begunAt, endedAt, keys }: Look): void {
+    demand(keys.length <= ROOM, () => `${keys.length} entries exceed the capacity of ${ROOM}`);
+    const possible = writes.filter((one) => one.ending !== 'fail' && one.begunAt < endedAt);
+    /** An upper bound of the entry's position in the eviction order; 0 if it was never written. */
+    const rankOf = (key: string): number => {
+      const own = possible.filter((one) => one.key === key);
+      if (own.length > 0 && HOT_KEYS.includes(key)) return Infinity;
+      return Math.max(0, ...own.map(({ version = Infinity }) => version));
+    };
+    const lowest = Math.min(...keys.map(rankOf));
+    demand(lowest > 0, () => `one of the keys ${keys} was never written`);
     for (const one of writes.filter((any) => any.endedAt < begunAt)) {
-      const isNotOlder = ({ version = Infinity }: Write): boolean => version >= one.version!;
-      const entry = kept.find(({ key }) => key === one.key);
       demand(
-        entry ? isNotOlder(entry) : kept.length === ROOM && kept.every(isNotOlder),
-        () => `${JSON.stringify(one)} was evicted, but the cache has ${JSON.stringify(kept)}`,
+        keys.includes(one.key) || (keys.length === ROOM && lowest > one.version!),
+        () => `${JSON.stringify(one)} was evicted, but the cache has the keys ${keys}`,
       );
     }
-    if (kept.length === ROOM) context.count('full looks');
+    if (keys.length === ROOM) context.count('full looks');
+  }
+
+  /** After all writes: each entry has the value of its last write, and a touch has brought back no older one. */
+  function checkValues(values: readonly (number | undefined)[]): void {
+    const kept = values.flatMap((value) => (value === undefined ? [] : [writes[value]!]));
+    for (const one of kept) {
+      const isNewer = ({ key, version = 0 }: Write): boolean =>
+        key === one.key && version > (one.version ?? Infinity);
+      demand(one.ending !== 'fail' && !writes.some(isNewer), () => `read ${JSON.stringify(one)}`);
+    }
+    const missing = writes.find(
+      (one) => one.ending === 'ok' && !kept.some(({ key }) => key === one.key),
+    );
+    demand(
+      missing === undefined || kept.length === ROOM,
+      () => `${JSON.stringify(missing)} was evicted from a cache that is not full`,
+    );
   }
 
   return {
@@ -77,12 +113,19 @@ function create(context: WorkloadContext): WorkloadRun {
     },
     actors: [
       ...actors(context, 'writer', 4, write),
-      ...actors(context, 'reader', 1, (actor) => actor.attempt('looks', look(actor.db))),
+      ...actors(context, 'reader', 2, (actor) => actor.attempt('gets', read(actor))),
+      ...actors(context, 'lister', 1, (actor) => actor.attempt('looks', look(actor.db))),
     ],
     async check() {
       const db = context.connect();
       await eventually(context, 'a read', () => look(db));
       looks.forEach(checkLook);
+      for (const { value, version } of hits)
+        demandEqual(`the version of value ${value}`, version, writes[value]!.version ?? version);
+      const values = await eventually(context, 'a read', () =>
+        db.cache<number>('crowded').getMany(KEYS),
+      );
+      checkValues(values);
     },
   };
 }

@@ -11,7 +11,7 @@ import { REFUSED, type Target } from '../harness/target.ts';
 import * as any from '../inputs/values.ts';
 
 const BOUNDS = written((out) =>
-  writeBounds(out, { cacheEntries: 50, cacheBytes: 1e6, valueBytes: 1e5, ceiling: 1e9 }),
+  writeBounds(out, { cacheEntries: 50, cacheBytes: 1e6, valueBytes: 1e5, ceiling: 1e9, level: 3 }),
 );
 
 function anyWrite(random: Random): Uint8Array {

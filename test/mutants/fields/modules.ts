@@ -74,6 +74,13 @@ export const MODULES: readonly Mutant[] = [
     runs: nodes({ workloads: ['cache'] }),
   },
   {
+    name: 'a touch gives a cache entry a new version',
+    file: 'src/modules/cache/store/store.ts',
+    find: 'stamp, old.version(from),',
+    put: 'stamp, stamp - 1,',
+    runs: nodes({ workloads: ['cache'] }),
+  },
+  {
     name: 'a volatile read runs before its index is applied',
     file: 'src/node/volatile/reads.ts',
     find: 'if (waiting.index > index) return;',

@@ -8,6 +8,7 @@ export interface WrittenEntry {
   readonly cache: string;
   readonly key: string;
   readonly value: EncodedContent;
+  readonly stamp: number;
   readonly version: number;
   readonly endsAt: number;
   readonly bodyBytes: number;
@@ -18,6 +19,8 @@ const ENTRY = 1;
 /** The name of its cache follows, since it is not that of the entry before. */
 const NAMED = 2;
 const ENDS = 4;
+/** The version follows the stamp. Only at feature level 3 and above. */
+const TOUCHED = 8;
 
 /** It needs no release. */
 export class FrozenEntries {
@@ -36,7 +39,7 @@ export class FrozenEntries {
   within(segment: Segment): number[] {
     const found: number[] = [];
     for (let at = 0; at < segment.length; at = segment.next(at))
-      if (segment.version(at) <= this.version && segment.holds(at, this.epoch)) found.push(at);
+      if (segment.stamp(at) <= this.version && segment.holds(at, this.epoch)) found.push(at);
     return found;
   }
 
@@ -47,11 +50,13 @@ export class FrozenEntries {
       const { name } = segment.shelf(at);
       const endsAt = segment.endsAt(at);
       const bodyBytes = segment.bodyBytes(at);
-      out.u8(ENTRY | (name === named ? 0 : NAMED) | (endsAt === Infinity ? 0 : ENDS));
+      const touched = segment.isTouched(at) ? TOUCHED : 0;
+      out.u8(ENTRY | (name === named ? 0 : NAMED) | (endsAt === Infinity ? 0 : ENDS) | touched);
       if (name !== named) out.text(name);
       named = name;
       if (endsAt !== Infinity) out.f64(endsAt);
-      out.uint(segment.version(at));
+      out.uint(segment.stamp(at));
+      if (touched) out.uint(segment.version(at));
       out.reserve(bodyBytes);
       segment.copyBody(at, out.bytes, out.length);
       out.length += bodyBytes;
@@ -66,10 +71,11 @@ export function* readEntries(input: ByteReader): Generator<WrittenEntry> {
   for (let flags = input.u8(); flags !== 0; flags = input.u8()) {
     if (flags & NAMED) cache = input.wholeText();
     const endsAt = flags & ENDS ? input.f64() : Infinity;
-    const version = input.uint();
+    const stamp = input.uint();
+    const version = flags & TOUCHED ? input.uint() : stamp;
     const start = input.at;
     const key = input.wholeText();
     const value = new EncodedContent(input);
-    yield { cache, key, value, version, endsAt, bodyBytes: input.at - start };
+    yield { cache, key, value, stamp, version, endsAt, bodyBytes: input.at - start };
   }
 }

@@ -1,23 +1,29 @@
 /**
- * How entries of caches lie in memory: as bytes in segments, in the order of their writing, where the garbage collector does not look
- * at them. An entry is never changed or moved within its segment. It is marked with the epoch in which it went, so a segment can be
- * read as it was in any earlier one.
+ * The memory layout of cache entries: bytes in segments, which the garbage collector does not scan. An entry is never changed or moved
+ * within its segment. It is marked with the epoch of its removal, so a segment can be read as of any earlier epoch.
+ *
+ * Entries are ordered by their stamp, which is the eviction order. A write takes the next number of the store as both stamp and version.
+ * A touch appends a copy with a new stamp and the old version.
  */
 import type { Place } from '../../../state-machine/due-heap.ts';
 import { ByteReader } from '../../../wire/bytes.ts';
 import { crc32c } from '../../../wire/crc32c.ts';
+import { TAG_NULL } from '../../../wire/value.ts';
 
 /** Room of a segment; a larger entry has one to itself. What one held in a checkpoint must fit into one again. */
 export const SEGMENT_BYTES = 16_384;
 
 // Where the fields of an entry begin. Its body is a text, the key, and a value, both as `src/wire` writes them.
-const VERSION = 0;
+const STAMP = 0;
 const ENDS_AT = 8;
 const GONE_IN = 16;
 const BODY_BYTES = 24;
 const SHELF = 28;
+const IS_TOUCHED = 30;
 /** Where the body begins. */
 export const BODY = 32;
+/** Only a touched entry stores a version, in its last bytes. Other entries keep the size that existing checkpoints rely on. */
+const VERSION_BYTES = 8;
 
 /** A cache, until it is cleared or empty. */
 export interface Shelf {
@@ -35,8 +41,8 @@ export interface Shelf {
 }
 
 /** What an entry with a body of so many bytes takes: a multiple of 8. */
-export function roomFor(bodyBytes: number): number {
-  return (BODY + bodyBytes + 7) & ~7;
+export function roomFor(bodyBytes: number, isTouched: boolean): number {
+  return ((BODY + bodyBytes + 7) & ~7) + (isTouched ? VERSION_BYTES : 0);
 }
 
 /** Copies `from[start, end)`; a view costs more than a few dozen bytes one by one. */
@@ -53,7 +59,7 @@ export function copyBytes(
 
 /** Entries are named by the offset `at` which they begin. */
 export class Segment {
-  /** At most the version of its first entry, and above those of all older segments. */
+  /** At most the stamp of its first entry, and above those of all older segments. */
   readonly id: number;
   bytes: Uint8Array;
   length = 0;
@@ -72,6 +78,8 @@ export class Segment {
   /** The last epochs in which an entry came, and in which one came or went. */
   grownIn = 0;
   changedIn = 0;
+  /** `Segments.appendedBytes` when the segment was opened. Replicas need not agree on it. */
+  appendedBefore = 0;
   #view: DataView;
 
   constructor(id: number, room: number) {
@@ -81,20 +89,24 @@ export class Segment {
   }
 
   /** Appends an entry whose body is left to the caller. */
-  add(shelf: Shelf, version: number, endsAt: number, bodyBytes: number): number {
+  add(shelf: Shelf, stamp: number, version: number, endsAt: number, bodyBytes: number): number {
     const { length: at, shelves } = this;
     if (at === 0 || shelves[shelves.length - 1] !== shelf) {
       shelves.push(shelf);
       shelf.segments.add(this);
     }
     const view = this.#view;
-    view.setFloat64(at + VERSION, version, true);
+    const isTouched = stamp !== version;
+    const room = roomFor(bodyBytes, isTouched);
+    view.setFloat64(at + STAMP, stamp, true);
     view.setFloat64(at + ENDS_AT, endsAt, true);
     view.setFloat64(at + GONE_IN, Infinity, true);
     view.setInt32(at + BODY_BYTES, bodyBytes, true);
-    view.setInt32(at + SHELF, shelves.length - 1, true);
-    this.length += roomFor(bodyBytes);
-    this.used += roomFor(bodyBytes);
+    view.setUint16(at + SHELF, shelves.length - 1, true);
+    view.setUint8(at + IS_TOUCHED, Number(isTouched));
+    if (isTouched) view.setFloat64(at + room - VERSION_BYTES, version, true);
+    this.length += room;
+    this.used += room;
     return at;
   }
 
@@ -107,7 +119,7 @@ export class Segment {
 
   markGone(at: number, epoch: number): void {
     this.#view.setFloat64(at + GONE_IN, epoch, true);
-    this.used -= roomFor(this.bodyBytes(at));
+    this.used -= this.next(at) - at;
   }
 
   isMarked(at: number): boolean {
@@ -120,11 +132,27 @@ export class Segment {
   }
 
   next(at: number): number {
-    return at + roomFor(this.bodyBytes(at));
+    return at + roomFor(this.bodyBytes(at), this.isTouched(at));
+  }
+
+  stamp(at: number): number {
+    return this.#view.getFloat64(at + STAMP, true);
+  }
+
+  isTouched(at: number): boolean {
+    return this.bytes[at + IS_TOUCHED] === 1;
   }
 
   version(at: number): number {
-    return this.#view.getFloat64(at + VERSION, true);
+    if (!this.isTouched(at)) return this.stamp(at);
+    return this.#view.getFloat64(this.next(at) - VERSION_BYTES, true);
+  }
+
+  /** Whether the entry is a reservation, which has no value. */
+  isReservation(at: number): boolean {
+    const body = this.body(at);
+    body.skip(body.uint());
+    return body.u8() === TAG_NULL;
   }
 
   endsAt(at: number): number {
@@ -132,7 +160,7 @@ export class Segment {
   }
 
   shelf(at: number): Shelf {
-    return this.shelves[this.#view.getInt32(at + SHELF, true)]!;
+    return this.shelves[this.#view.getUint16(at + SHELF, true)]!;
   }
 
   bodyBytes(at: number): number {
@@ -149,7 +177,11 @@ export class Segment {
 
   /** Of all that replicas agree on. */
   checksum(at: number): number {
-    const head = crc32c(this.bytes, at, at + GONE_IN, this.shelf(at).checksum);
+    let head = crc32c(this.bytes, at, at + GONE_IN, this.shelf(at).checksum);
+    if (this.isTouched(at)) {
+      const end = this.next(at);
+      head = crc32c(this.bytes, end - VERSION_BYTES, end, head);
+    }
     return crc32c(this.bytes, at + BODY, at + BODY + this.bodyBytes(at), head) | 0;
   }
 }

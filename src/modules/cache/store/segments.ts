@@ -4,12 +4,12 @@
  */
 import { DueHeap } from '../../../state-machine/due-heap.ts';
 import { KeyIndex } from './key-index.ts';
-import { BODY, roomFor, SEGMENT_BYTES, Segment, type Shelf } from './segment.ts';
+import { BODY, SEGMENT_BYTES, Segment, type Shelf } from './segment.ts';
 
 /** Most segments that are written anew in one step without writes. */
 const MOST_SWEPT = 16;
 
-/** All segments of a store, in the order of their writing and of their first ends. */
+/** All segments of a store, in the order of their stamps and of their first ends. */
 export class Segments {
   readonly index: KeyIndex = new KeyIndex();
   /** Oldest first. */
@@ -17,6 +17,8 @@ export class Segments {
   oldest: Segment | null = null;
   /** Ends whenever somebody wants the entries as they are. */
   epoch = 1;
+  /** Total size of all entries that were written or touched. */
+  appendedBytes = 0;
   /** For checkpoints: the last epoch in which the segment with an id changed or went. */
   readonly #changed: Map<number, number> | undefined;
   readonly #ends = new DueHeap<number>();
@@ -29,19 +31,19 @@ export class Segments {
     this.#changed = changed;
   }
 
-  /** The segment that takes the next entry. */
-  withRoom(bodyBytes: number, version: number): Segment {
+  /** The segment that takes the next entry, which needs `room` bytes. */
+  withRoom(room: number, stamp: number): Segment {
     const newest = this.#newest;
-    const room = roomFor(bodyBytes);
     if (newest !== null && newest.length + room <= newest.bytes.length) return newest;
-    return this.open(version, bodyBytes);
+    return this.open(stamp, room);
   }
 
   /** Begins a segment, for an entry of so many bytes. */
-  open(id: number, bodyBytes: number): Segment {
+  open(id: number, room: number): Segment {
     const full = this.#newest;
     this.#opened++;
-    const segment = this.#insert(id, Math.max(SEGMENT_BYTES, roomFor(bodyBytes)), full, null);
+    const segment = this.#insert(id, Math.max(SEGMENT_BYTES, room), full, null);
+    segment.appendedBefore = this.appendedBytes;
     if (full !== null) {
       full.seal();
       this.#noteIfSparse(full);
@@ -118,6 +120,7 @@ export class Segments {
     if (joins) this.#dropCleared(older);
     const first = joins ? older : segment;
     const dense = this.#insert(first.id, joins ? first.used + used : used, first.older, newer);
+    dense.appendedBefore = first.appendedBefore;
     if (joins) this.#move(older, dense);
     this.#move(segment, dense);
   }
@@ -133,7 +136,13 @@ export class Segments {
   #move(from: Segment, to: Segment): void {
     for (let at = from.first; at < from.length; at = from.next(at)) {
       if (from.isMarked(at)) continue;
-      const target = to.add(from.shelf(at), from.version(at), from.endsAt(at), from.bodyBytes(at));
+      const target = to.add(
+        from.shelf(at),
+        from.stamp(at),
+        from.version(at),
+        from.endsAt(at),
+        from.bodyBytes(at),
+      );
       from.copyBody(at, to.bytes, target + BODY);
       this.came(to, target, this.index.remove(from, at));
     }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { createVirtualWorld } from '../../../runtime/virtual/world.ts';
 import { atOnce } from '../../../state-machine/pace.ts';
 import type { SectionPair } from '../../../state-machine/state-module.ts';
-import { EncodedContent } from '../encoded.ts';
+import { EncodedContent, RESERVATION } from '../encoded.ts';
 import type { Stored } from '../rules.ts';
 import { DurableCaches } from '../state.ts';
 import { Store } from './store.ts';
@@ -55,7 +55,7 @@ const memoryOf = (store: Store) =>
   store.freeze().segments.reduce((sum, { bytes }) => sum + bytes.length, 0);
 
 test.each([5, 30, 300, 3000])(
-  'with room for %i it holds what a map in the order of writes holds, and so do its checkpoints',
+  'with room for %i it holds what a map in the order of use holds, and so do its checkpoints',
   (room) => {
     const { random } = createVirtualWorld(room);
     const node = new Checkpointed();
@@ -63,7 +63,11 @@ test.each([5, 30, 300, 3000])(
 
     function write(store: Store): void {
       const [cache, key] = [random.pick(['a', 'é']), `${random.below(room)}`];
-      if (model.delete(cache + key) && random.chance(0.3)) store.remove(cache, key);
+      const known = model.get(cache + key);
+      if (random.chance(0.4)) {
+        store.touch(cache, key);
+        if (known && model.delete(cache + key)) model.set(cache + key, known);
+      } else if (model.delete(cache + key) && random.chance(0.3)) store.remove(cache, key);
       else {
         const endsAt = random.pick([Infinity, store.now + 1 + random.below(30)]);
         const value = key.padEnd(random.chance(2 / room) ? random.below(12_000) : 0, 'ü');
@@ -118,6 +122,24 @@ test('entries that stay between many that go keep no memory of those', () => {
   expect(memoryOf(store)).toBe(0);
 });
 
+test('a checkpoint needs the extended format only for touched entries and reservations', () => {
+  const node = new Checkpointed();
+  const { store } = node.caches;
+  const newestFormat = (): number => {
+    node.cut()();
+    return Math.max(...Array.from(node.pairs.values(), ([, value]) => value[0]!));
+  };
+  store.put('c', 'a', EncodedContent.of('1'), Infinity);
+  expect(newestFormat()).toBe(2);
+  const version = store.put('c', 'b', RESERVATION, 5);
+  store.touch('c', 'a');
+  expect(newestFormat()).toBe(3);
+  expect(['a', 'b'].map((key) => node.restored().store.get('c', key))).toEqual([
+    { value: '1', version: 1, endsAt: Infinity },
+    { value: null, version, endsAt: 5 },
+  ]);
+});
+
 test('a few writes all over a cache make a small checkpoint', () => {
   const node = new Checkpointed();
   const value = EncodedContent.of('x'.repeat(100));
@@ -150,7 +172,11 @@ test('stores that lay their entries out differently let the same ones go, when m
       const [cache, key] = [random.pick(['a', 'b', '\ufeffc']), `\ufeff${random.below(4000)}`];
       const value = EncodedContent.of('x'.repeat(random.below(i % 300 ? 99 : 30_000)));
       const endsAt = random.pick([Infinity, now + 10 - (now % 10), now + 1 + random.below(9)]);
-      for (const store of stores) store.put(cache, key, value, endsAt);
+      const isTouch = random.chance(0.3);
+      for (const store of stores) {
+        if (isTouch) store.touch(cache, key);
+        else store.put(cache, key, value, endsAt);
+      }
       stores[1]!.sweep();
     }
     for (const store of stores) {

@@ -1,6 +1,6 @@
 /**
  * Which entries of caches, durable or volatile, go when their time is over or there is no room, and how many in one log entry. First
- * go those that end first, then the least recently written.
+ * go those that end first, then the least recently used.
  */
 import { firstKeys, type Page } from '../../../state-machine/first-keys.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
@@ -11,11 +11,15 @@ import type { EncodedContent } from '../encoded.ts';
 import type { CacheStore, Stored } from '../rules.ts';
 import { FrozenEntries, type WrittenEntry } from './frozen.ts';
 import { hashOf } from './key-index.ts';
-import { BODY, copyBytes, type Segment, type Shelf } from './segment.ts';
+import { BODY, copyBytes, roomFor, type Segment, type Shelf } from './segment.ts';
 import { Segments } from './segments.ts';
 
 /** Most entries that go in one step for each reason, beyond one for each write: the next steps go on. */
 const MOST_GONE = 1000;
+/** Reads count from this fill ratio on. Below it no eviction is imminent, so they cause no writes. */
+const NEAR_CAPACITY = 0.75;
+/** An entry within this most recently used share of the capacity needs no touch. */
+const RECENT_SHARE = 0.25;
 
 /** How much room all caches of a kind have. */
 export interface Room {
@@ -27,7 +31,7 @@ export interface Room {
 export class Store implements CacheStore {
   /** Replicated milliseconds. */
   now = 0;
-  /** The version that was given last. */
+  /** The last number given out, as a version or as the stamp of a touch. */
   version = 0;
   /** Any number that clients cannot guess. */
   seed: number;
@@ -63,14 +67,22 @@ export class Store implements CacheStore {
     return { value, version: segment.version(at), endsAt: segment.endsAt(at) };
   }
 
-  put(cache: string, key: string, value: EncodedContent, endsAt: number): number {
+  /** `version` is given only to restore a touched entry. */
+  put(
+    cache: string,
+    key: string,
+    value: EncodedContent,
+    endsAt: number,
+    version: number = this.version + 1,
+  ): number {
     const shelf = this.#shelves.get(cache) ?? this.#open(cache);
     const hash = this.#hash(shelf.seed, key);
     const old = this.#find(shelf, hash);
     const { bytes, length } = this.#key;
     const bodyBytes = length + value.end - value.start;
-    const segment = this.#segments.withRoom(bodyBytes, ++this.version);
-    const at = segment.add(shelf, this.version, endsAt, bodyBytes);
+    const stamp = ++this.version;
+    const segment = this.#segments.withRoom(roomFor(bodyBytes, stamp !== version), stamp);
+    const at = segment.add(shelf, stamp, version, endsAt, bodyBytes);
     copyBytes(bytes, 0, length, segment.bytes, at + BODY);
     copyBytes(value.bytes, value.start, value.end, segment.bytes, at + BODY + length);
     return this.#enter(segment, at, hash, old);
@@ -88,15 +100,51 @@ export class Store implements CacheStore {
     const shelf = this.#shelves.get(cache) ?? this.#open(cache);
     const hash = hashOf(shelf.seed, bytes, start, keyEnd);
     const old = this.#segments.index.find(shelf, bytes, start, keyEnd, hash);
-    const segment = this.#segments.withRoom(end - start, ++this.version);
-    const at = segment.add(shelf, this.version, endsAt, end - start);
+    const stamp = ++this.version;
+    const segment = this.#segments.withRoom(roomFor(end - start, false), stamp);
+    const at = segment.add(shelf, stamp, stamp, endsAt, end - start);
     copyBytes(bytes, start, end, segment.bytes, at + BODY);
     return this.#enter(segment, at, hash, old);
   }
 
-  /** A new entry takes the place of the one that was just found in `old`. Returns its version. */
+  /** Takes a stamp even if the entry does not exist, so that staged writes can predict their versions. */
+  touch(cache: string, key: string): void {
+    const stamp = ++this.version;
+    const shelf = this.#shelves.get(cache);
+    if (shelf === undefined) return;
+    const hash = this.#hash(shelf.seed, key);
+    const old = this.#find(shelf, hash);
+    if (old === null) return;
+    const from = this.#segments.index.foundAt;
+    const bodyBytes = old.bodyBytes(from);
+    const segment = this.#segments.withRoom(roomFor(bodyBytes, true), stamp);
+    const at = segment.add(shelf, stamp, old.version(from), old.endsAt(from), bodyBytes);
+    old.copyBody(from, segment.bytes, at + BODY);
+    this.#enter(segment, at, hash, old);
+  }
+
+  /**
+   * The size of an entry whose read should be followed by a touch; 0 if the entry is missing or in no danger of eviction. The result
+   * only decides what a node proposes, so replicas need not agree on it.
+   */
+  bytesToTouch(cache: string, key: string, { cacheEntries, cacheBytes }: Room): number {
+    if (this.entries < cacheEntries * NEAR_CAPACITY && this.bytes < cacheBytes * NEAR_CAPACITY)
+      return 0;
+    const shelf = this.#shelves.get(cache);
+    const segment = shelf && this.#find(shelf, this.#hash(shelf.seed, key));
+    if (!segment) return 0;
+    const at = this.#segments.index.foundAt;
+    // Both are upper bounds of what was used more recently.
+    const isRecent =
+      this.version - segment.stamp(at) < cacheEntries * RECENT_SHARE &&
+      this.#segments.appendedBytes - segment.appendedBefore < cacheBytes * RECENT_SHARE;
+    return isRecent ? 0 : segment.bodyBytes(at);
+  }
+
+  /** A new entry takes the place of the one that was just found in `old`. Returns its stamp. */
   #enter(segment: Segment, at: number, hash: number, old: Segment | null): number {
     this.#segments.came(segment, at, hash);
+    this.#segments.appendedBytes += sizeOf(segment, at);
     this.#countEntry(segment, at, 1);
     if (old !== null) this.#drop(old, this.#segments.index.foundAt);
     return this.version;
@@ -127,7 +175,8 @@ export class Store implements CacheStore {
     const frozen = this.freeze(shelf?.segments ?? []);
     for (const segment of frozen.segments) {
       for (const at of frozen.within(segment)) {
-        const counts = segment.shelf(at) === shelf && segment.endsAt(at) > now;
+        const counts =
+          segment.shelf(at) === shelf && segment.endsAt(at) > now && !segment.isReservation(at);
         // What is passed over counts towards a step, too. No page has the empty key.
         yield [counts ? segment.body(at).wholeText() : '', segment.version(at)];
       }
@@ -193,10 +242,12 @@ export class Store implements CacheStore {
 
   /** Takes in entries that are newer than all it has; with an `id`, as the segment that a checkpoint knows by it. */
   restore(entries: readonly WrittenEntry[], id?: number): void {
-    if (id !== undefined) this.#segments.open(id, entries[0]?.bodyBytes ?? 0);
-    for (const { cache, key, value, version, endsAt } of entries) {
-      this.version = version - 1;
-      this.put(cache, key, value, endsAt);
+    const [first] = entries;
+    const room = first ? roomFor(first.bodyBytes, first.stamp !== first.version) : 0;
+    if (id !== undefined) this.#segments.open(id, room);
+    for (const { cache, key, value, stamp, version, endsAt } of entries) {
+      this.version = stamp - 1;
+      this.put(cache, key, value, endsAt, version);
     }
   }
 
@@ -233,12 +284,10 @@ export class Store implements CacheStore {
   }
 
   #countEntry(segment: Segment, at: number, sign: 1 | -1): void {
-    const shelf = segment.shelf(at);
-    const bytes = shelf.name.length + segment.bodyBytes(at);
     this.#count(
-      shelf,
+      segment.shelf(at),
       sign,
-      sign * bytes,
+      sign * sizeOf(segment, at),
       this.#isDurable ? Math.imul(sign, segment.checksum(at)) : 0,
     );
   }
@@ -252,4 +301,9 @@ export class Store implements CacheStore {
     this.digest = (this.digest + digest) | 0;
     if (shelf.entries === 0) this.#shelves.delete(shelf.name);
   }
+}
+
+/** What an entry counts towards `cacheBytes`. */
+function sizeOf(segment: Segment, at: number): number {
+  return segment.shelf(at).name.length + segment.bodyBytes(at);
 }
