@@ -1,5 +1,6 @@
 /** `quorlite sql`: the flags of the SQL shell, and whether it reads a terminal or a script. */
 import { existsSync } from 'node:fs';
+import { ConnectionState } from '../client/connection-state.ts';
 import type { Command, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import type { Output } from './output.ts';
@@ -75,6 +76,7 @@ async function sql(invocation: Invocation): Promise<number> {
       output,
       settings,
       timeoutMs: target.timeoutMs,
+      state: new ConnectionState(),
       tally: null,
       reading: [],
     };

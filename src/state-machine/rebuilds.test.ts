@@ -290,7 +290,7 @@ it.each([
   ['ALTER TABLE a RENAME COLUMN x TO b', null],
   ['DROP VIEW a', null],
   ['EXPLAIN DROP TABLE a', null],
-  ['DROP TABLE', null],
+  ['CREATE TABLE IF NOT EXISTS A(b)', { verb: 'create', table: 'a' }],
 ])('tableChangeAt(%j)', (sql, change) => {
   expect(tableChangeAt(sql)).toEqual(change);
 });

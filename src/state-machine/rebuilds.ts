@@ -2,16 +2,14 @@
  * Recognises table rebuilds in SQL. A rebuild drops a table and later renames another table to its name. With foreign keys on,
  * SQLite would run the ON DELETE actions of the dropped table's children; from feature level 3 a rebuild keeps them.
  */
-import { folded } from '../wire/sql-names.ts';
-import { endOfToken, skipBlank } from './sql-text.ts';
+import { folded, quotedText } from '../wire/sql-names.ts';
+import { skipBlank, Tokens } from '../wire/sql-tokenizer.ts';
 
 /** A CREATE TABLE, DROP TABLE or ALTER TABLE statement. Names are unquoted and folded. */
 export type TableChange =
   | { readonly verb: 'create' | 'drop' | 'addColumn'; readonly table: string }
   | { readonly verb: 'rename'; readonly table: string; readonly to: string };
 
-/** The longest form is `ALTER TABLE schema . name RENAME TO name`. */
-const TOKENS_MAX = 8;
 const VERB = /create|drop|alter/iy;
 
 /** Parses the statement of `sql` at `from`. Returns null for every other kind of statement. */
@@ -19,35 +17,16 @@ export function tableChangeAt(sql: string, from: number = 0): TableChange | null
   const start = skipBlank(sql, from, true);
   VERB.lastIndex = start;
   if (!VERB.test(sql)) return null;
-  const [verb, subject, ...rest] = foldedTokens(sql, start);
-  if (subject !== 'table') return null;
-  if (rest[0] === 'if' && rest[1] === 'exists') rest.splice(0, 2);
-  else if (rest[0] === 'if' && rest[1] === 'not') rest.splice(0, 3);
-  if (rest[1] === '.') rest.splice(0, 2);
-  const [name, action, to, target] = rest;
-  if (name === undefined) return null;
-  const table = unquoted(name);
+  const tokens = new Tokens(sql, start);
+  const verb = folded(tokens.next());
+  if (!tokens.take('TABLE')) return null;
+  if (!tokens.take('IF', 'EXISTS')) tokens.take('IF', 'NOT', 'EXISTS');
+  const first = tokens.name();
+  const table = folded(tokens.take('.') ? tokens.name() : first);
   if (verb === 'create' || verb === 'drop') return { verb, table };
   if (verb !== 'alter') return null;
-  if (action === 'add') return { verb: 'addColumn', table };
-  if (action !== 'rename' || to !== 'to' || target === undefined) return null;
-  return { verb: 'rename', table, to: unquoted(target) };
-}
-
-function foldedTokens(sql: string, start: number): string[] {
-  const tokens: string[] = [];
-  for (let at = start; at < sql.length && sql[at] !== ';' && tokens.length < TOKENS_MAX; ) {
-    const end = endOfToken(sql, at);
-    tokens.push(folded(sql.slice(at, end)));
-    at = skipBlank(sql, end);
-  }
-  return tokens;
-}
-
-function unquoted(name: string): string {
-  const quote = name[0]!;
-  if (quote === '[') return name.slice(1, -1);
-  return '"\'`'.includes(quote) ? name.slice(1, -1).replaceAll(quote + quote, quote) : name;
+  if (tokens.take('ADD')) return { verb: 'addColumn', table };
+  return tokens.take('RENAME', 'TO') ? { verb: 'rename', table, to: folded(tokens.name()) } : null;
 }
 
 /**
@@ -112,9 +91,4 @@ export function referencesQuery(parent?: string): string {
   return `SELECT DISTINCT s.name AS child, k."table" AS parent
     FROM sqlite_schema AS s CROSS JOIN pragma_foreign_key_list(s.name) AS k
     WHERE s.type = 'table' AND instr(lower(s.sql), ${quotedText(word)}) ${filter}`;
-}
-
-/** A string as a SQL literal. */
-export function quotedText(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
 }

@@ -109,9 +109,8 @@ test('a write in a read-only transaction and a begin of its own are refused', as
 test('a rebuild keeps the children; without a transaction it is refused', async () => {
   await add(db, 'a');
   await sql`INSERT INTO posts VALUES (1)`.execute(db);
-  expect(String((await migrate(REBUILD, true)).error)).toContain(
-    'foreign_keys = OFF is not allowed',
-  );
+  expect(String((await migrate(REBUILD, true)).error)).toContain('FOREIGN KEY');
+  await sql`DROP TABLE next`.execute(db);
   expect(String((await migrate(REBUILD.toSpliced(2, 1))).error)).toContain('FOREIGN KEY');
   expect(await migrate(REBUILD)).toMatchObject({ results: [{ status: 'Success' }] });
   expect(await project.client.queryColumn('SELECT * FROM posts')).toEqual([1]);

@@ -1,4 +1,4 @@
-/** kysely's queries, streams, transactions and savepoints. A connection costs nothing: it only remembers its transaction. */
+/** kysely's queries, streams, transactions and savepoints. A connection is cheap: it holds only its transaction and its `ConnectionState`. */
 import {
   CompiledQuery,
   type DatabaseConnection,
@@ -6,14 +6,18 @@ import {
   type QueryResult,
   type TransactionSettings,
 } from 'kysely';
+import { ConnectionState } from '../../client/connection-state.ts';
 import { lastWins } from '../../client/rows.ts';
 import type { Lock } from '../../modules/locks/client.ts';
 import { asBuffer, withBuffers } from '../../runtime/buffers.ts';
-import { badRequest } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
+import { mayRead } from '../../wire/may-read.ts';
 import { quotedName } from '../../wire/sql-names.ts';
+import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
 import {
   type AdapterOptions,
+  type ArrayResult,
   type ClientSource,
   Connection,
   having,
@@ -21,6 +25,7 @@ import {
   openSource,
   type Runner,
 } from '../connection.ts';
+import { withoutLimit } from '../limited-writes.ts';
 import { MIGRATION_TIMEOUT_MS } from '../migrations.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
 
@@ -32,6 +37,10 @@ const ROLLBACK = 'rollback';
 const MIGRATION_LEASE_MS = 60_000;
 /** Whatever the dialect's options say, migrations see all that is committed, and may take long. */
 const MIGRATING: AdapterOptions = { slow: true, timeoutMs: MIGRATION_TIMEOUT_MS };
+
+/** `PRAGMA foreign_keys` as upper-case tokens. The groups capture a value that turns it off or on. */
+const FOREIGN_KEYS =
+  /^PRAGMA (?:MAIN \. )?FOREIGN_KEYS(?: [=(] (?:(0|OFF|NO|FALSE)|(1|ON|YES|TRUE))(?: \))?)?$/;
 
 interface Abortable {
   readonly signal?: AbortSignal | undefined;
@@ -100,6 +109,19 @@ async function control(connection: KyselyConnection, sql: string): Promise<void>
   await connection.executeQuery(query);
 }
 
+/** Whether foreign keys cannot affect a statement. VACUUM must also be alone in its command. */
+function ignoresKeys(sql: string): boolean {
+  return /^(?:SELECT|VALUES|EXPLAIN|PRAGMA|VACUUM)$/.test(firstTokens(sql, 0, 1)[0] ?? '');
+}
+
+function keysOffAlone(): QuorliteError {
+  return new QuorliteError(
+    'SQL_NOT_ALLOWED',
+    'PRAGMA foreign_keys = OFF had no effect: it lasts only for its connection, which ran no other query',
+    { sqliteCode: 'SQLITE_AUTH', hint: 'run it inside db.connection() or db.transaction()' },
+  );
+}
+
 /** What kysely takes for a query, a transaction or a run of migrations. */
 export class KyselyConnection implements DatabaseConnection {
   /** The driver's last statement. A program's own `begin` is the cluster's to refuse: its next query would come on another connection. */
@@ -109,6 +131,8 @@ export class KyselyConnection implements DatabaseConnection {
   #open: OpenTransaction | undefined;
   #migrating: Lock | undefined;
   #isReleased = false;
+  readonly #state = new ConnectionState();
+  #queries = 0;
 
   constructor(connection: Connection) {
     this.#usual = connection;
@@ -118,9 +142,10 @@ export class KyselyConnection implements DatabaseConnection {
   async executeQuery<R>(query: CompiledQuery, options?: Abortable): Promise<QueryResult<R>> {
     const { sql, parameters } = query;
     try {
+      this.#queries++;
       if (query === this.control && (await this.#obey(sql))) return { rows: [] };
       this.#migrating?.signal.throwIfAborted();
-      const result = await this.#runner().run(sql, parameters, options?.signal);
+      const result = await this.#run(sql, parameters, options?.signal);
       if (result.columns.length > 0) return { rows: lastWins(withBuffers(result)) as R[] };
       return {
         rows: [],
@@ -154,6 +179,45 @@ export class KyselyConnection implements DatabaseConnection {
   async release(): Promise<void> {
     this.#isReleased = true;
     await this.#open?.tx.rollback();
+    // Outside connection(), Kysely acquires a connection for each query.
+    if (this.#state.keysOff && this.#queries === 1) throwAsSqlite(keysOffAlone());
+  }
+
+  async #run(
+    sql: string,
+    params: readonly unknown[],
+    signal: AbortSignal | undefined,
+  ): Promise<ArrayResult> {
+    const state = this.#state;
+    const runner = this.#runner();
+    const local = this.#answerForeignKeys(sql);
+    if (local !== null) return local;
+    if (this.#open) await state.prepare(sql, true, (pragma) => runner.run(pragma, [], signal));
+    else if (state.readsCounters(sql) || (state.keysOff && !ignoresKeys(sql))) {
+      const { client, options } = this.#connection;
+      const { timeoutMs, slow } = options;
+      const statement = { sql: withoutLimit(sql), params: params as SqlInput[] };
+      const [result] = await state.run([statement], (pragmas) => {
+        const statements = [...pragmas.map((pragma) => ({ sql: pragma })), statement];
+        return client.txn(statements, { timeoutMs, slow, signal, format: 'arrays' });
+      });
+      return result!;
+    }
+    return state.track(sql, runner.run(sql, params, signal));
+  }
+
+  /** Handles `PRAGMA foreign_keys` outside a transaction. As in SQLite, a transaction cannot turn them on again. */
+  #answerForeignKeys(sql: string): ArrayResult | null {
+    const match = mayRead(sql) ? FOREIGN_KEYS.exec(firstTokens(sql, 0, 8).join(' ')) : null;
+    if (match === null || (this.#open && !this.#state.keysOff)) return null;
+    const [, off, on] = match;
+    const result = { rowsAffected: 0, lastInsertRowid: 0, index: 0, columns: [], rows: [] };
+    if (off === undefined && on === undefined) {
+      const columns = [{ name: 'foreign_keys', decltype: null }];
+      return { ...result, columns, rows: [[Number(!this.#state.keysOff)]] };
+    }
+    if (!this.#open) this.#state.keysOff = off !== undefined;
+    return result;
   }
 
   #runner(): Runner {
@@ -185,6 +249,7 @@ export class KyselyConnection implements DatabaseConnection {
     if (sql === BEGIN || sql === BEGIN_READ_ONLY) {
       if (this.#open) throw badRequest('this connection is already in a transaction');
       this.#open = await this.#connection.begin(sql === BEGIN ? undefined : 'readonly');
+      this.#state.enterTransaction();
       return true;
     }
     if (sql !== COMMIT && sql !== ROLLBACK) return false;
@@ -196,6 +261,7 @@ export class KyselyConnection implements DatabaseConnection {
       await new Promise((resolve) => setTimeout(resolve));
     }
     this.#open = undefined;
+    this.#state.leaveTransaction();
     return true;
   }
 
@@ -205,8 +271,10 @@ export class KyselyConnection implements DatabaseConnection {
     signal: AbortSignal | undefined,
   ): Promise<AsyncIterable<Record<string, SqlValue>> | Record<string, SqlValue>[]> {
     const { client, options } = this.#connection;
-    if (this.#open || query.kind !== 'SelectQueryNode' || client.stream === undefined) {
-      return lastWins(await this.#runner().run(sql, parameters, signal));
+    this.#queries++;
+    const isPlainRead = query.kind === 'SelectQueryNode' && !this.#state.readsCounters(sql);
+    if (this.#open || !isPlainRead || client.stream === undefined) {
+      return lastWins(await this.#run(sql, parameters, signal));
     }
     const { consistency, timeoutMs } = options;
     return client.stream(sql, parameters as SqlInput[], {

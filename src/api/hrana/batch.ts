@@ -1,14 +1,17 @@
 /**
  * Which steps of a batch go to the cluster as one command. Clients spell "all or nothing" as BEGIN, statements that each
  * depend on the one before, COMMIT, and a ROLLBACK for when that failed. That needs no lock and no round trips, and outlives a
- * change of leader; if it only reads, this node answers it. Any other step runs by itself.
+ * change of leader; if it only reads, this node answers it. The steps of a table rebuild, from DROP TABLE to the rename, are
+ * also one command. Any other step runs by itself.
  */
+import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
+import { maintenanceOf } from '../../state-machine/sql-text.ts';
 import { amendError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { cleansUp, follows, holds } from './conditions.ts';
 import type { Step, Stmt } from './requests.ts';
 import { NO_RESULT, type StepOutcome } from './results.ts';
-import type { Bound } from './sql/arguments.ts';
+import { type Bound, bind } from './sql/arguments.ts';
 import { isControl, type Kind, kindOf, switchesKeysOff } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 import type { Work } from './work.ts';
@@ -27,6 +30,8 @@ export class Batch {
   readonly #work: Work;
   readonly #stream: Stream;
   readonly #steps: readonly Step[];
+  /** Found at the first DROP TABLE. */
+  #rebuilds: RebuildFinder | undefined;
 
   constructor(work: Work, stream: Stream, steps: readonly Step[]) {
     this.#work = work;
@@ -58,9 +63,51 @@ export class Batch {
     if (work.slice.isOver) await work.slice.next();
     const whole = await this.#wholeTransaction();
     if (whole !== null && (await this.#runWhole(whole))) return;
+    const rebuild = await this.#nextRebuild(stmt);
+    if (rebuild !== null) return this.#runRebuild(rebuild);
     this.outcomes.push(
       await this.#stream.execute(work, stmt).catch((error) => work.explain(error)),
     );
+  }
+
+  /** The steps up to the rename, if `next` is the DROP TABLE of a rebuild outside a transaction. */
+  async #nextRebuild(next: Stmt): Promise<Step[] | null> {
+    const { slice } = this.#work;
+    if (!this.#stream.isAutocommit || tableChangeAt(next.sql)?.verb !== 'drop') return null;
+    if (!this.#work.protectsRebuilds) return null;
+    const drop = this.outcomes.length;
+    if (this.#rebuilds === undefined) {
+      this.#rebuilds = new RebuildFinder();
+      for (let at = drop; at < this.#steps.length; at++) {
+        this.#rebuilds.add(at, tableChangeAt(this.#steps[at]!.stmt.sql));
+        if (slice.isOver) await slice.next();
+      }
+    }
+    const end = this.#rebuilds.endOf(drop);
+    return end === drop ? null : this.#steps.slice(drop, end + 1);
+  }
+
+  /** Runs all the steps atomically, and reports a failure for each. If they cannot be one command, runs only the first. */
+  async #runRebuild(steps: readonly Step[]): Promise<void> {
+    const drop = this.outcomes.length;
+    const stmts = steps.map(({ stmt }) => stmt);
+    const kinds = stmts.map(({ sql }) => kindOf(sql));
+    const isOneCommand = steps.every(
+      ({ condition, stmt }, i) =>
+        (i === 0 || condition === null || follows(condition, drop + i - 1)) &&
+        /^(?:read|write|schema|other)$/.test(kinds[i]!.verb) &&
+        maintenanceOf(stmt.sql) === null,
+    );
+    this.#work.changesSchema = true;
+    try {
+      const results = isOneCommand
+        ? await this.#write({ stmts, kinds, mayWrite: true })
+        : [await this.#stream.dropForRebuild(this.#work, bind(stmts[0]!))];
+      for (const result of results) this.outcomes.push(result);
+    } catch (thrown) {
+      const error = this.#work.explain(thrown);
+      for (let left = isOneCommand ? steps.length : 1; left > 0; left--) this.outcomes.push(error);
+    }
   }
 
   /** What stands between BEGIN and COMMIT, when the next steps are such a transaction. */
@@ -89,6 +136,7 @@ export class Batch {
     const { outcomes } = this;
     const { stmts, kinds, mayWrite } = whole;
     const writes = mayWrite && kinds.some(needsWriter);
+    if (!writes && stmts.some(({ sql }) => this.#stream.readsCounters(sql))) return false;
     try {
       const results = await (writes ? this.#write(whole) : this.#work.readAll(stmts));
       if (results === null) return false;

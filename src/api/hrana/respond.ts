@@ -22,7 +22,7 @@ export async function respond(
   const started = api.monotonicMs();
   switch (request.type) {
     case 'execute': {
-      if (mayBeLast && stream.isAutocommit) refuseVainSwitch(request.stmt.sql);
+      if (mayBeLast && stream.isAutocommit) refuseVainSwitch(work, request.stmt.sql);
       const result = await stream.execute(work, request.stmt);
       return joined(
         '{"type":"execute","result":',
@@ -53,9 +53,9 @@ export function done({ type }: { readonly type: string }): string {
   return `{"type":"${type}"}`;
 }
 
-/** `client.execute()` has a stream of its own for each statement: the DROP TABLE behind this one would delete child rows. */
-function refuseVainSwitch(sql: string): void {
-  if (!switchesKeysOff(kindOf(sql))) return;
+/** `client.execute()` opens a stream for each statement. Below feature level 3, a later DROP TABLE would delete child rows. */
+function refuseVainSwitch(work: Work, sql: string): void {
+  if (!switchesKeysOff(kindOf(sql)) || work.protectsRebuilds) return;
   throw hranaError(
     'SQLITE_AUTH',
     'PRAGMA foreign_keys = OFF has no effect beyond this call',

@@ -19,28 +19,35 @@ const LOOK_CHARS = 64 * 1024;
 
 /** Throws the first error. */
 export async function runSequence(work: Work, stream: Stream, sql: string): Promise<void> {
-  const texts = await workInTurns(statementsOf(sql, stream.isAutocommit), work.slice);
+  const texts = await workInTurns(statementsOf(sql, stream.isAutocommit, work), work.slice);
   const steps = await workInTurns(chained(texts), work.slice);
   const outcomes = await new Batch(work, stream, steps).finish();
   const error = outcomes.find((outcome) => outcome instanceof QuorliteError);
   if (error !== undefined) throw error;
 }
 
-function* statementsOf(sql: string, isAutocommit: boolean): Steps<string[]> {
+function* statementsOf(sql: string, isAutocommit: boolean, work: Work): Steps<string[]> {
   const texts: string[] = [];
   let loosens = false;
   let hasTransaction = !isAutocommit;
+  let onlyPragmas = true;
+  /** The last `PRAGMA foreign_keys = …`, which remains in effect on the stream. */
+  let lastSwitch: string[] = [];
   for (let from = skipBlank(sql, 0, true); from < sql.length; ) {
     const end = yield* findEndOfStatement(sql, from, LOOK_CHARS);
     const text = sql.slice(from, end);
     const pragma = pragmaAt(text);
     loosens ||= pragma !== null && isLoosening(pragma);
+    onlyPragmas &&= pragma !== null;
+    if (pragma?.name === 'foreign_keys' && pragma.value !== null) lastSwitch = [text];
     hasTransaction ||= isControl(kindOf(text));
     if (texts.push(text) > MAX_STEPS) throw tooManySteps();
     from = skipBlank(sql, end, true);
     yield;
   }
-  return loosens && !hasTransaction ? ['BEGIN IMMEDIATE', ...texts, 'COMMIT'] : texts;
+  if (!loosens || hasTransaction) return texts;
+  if (!work.protectsRebuilds) return ['BEGIN IMMEDIATE', ...texts, 'COMMIT'];
+  return onlyPragmas ? texts : ['BEGIN IMMEDIATE', ...texts, 'COMMIT', ...lastSwitch];
 }
 
 /** Each depends on the one before. A transaction that the script both begins and commits is rolled back when it fails. */

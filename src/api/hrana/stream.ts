@@ -1,16 +1,20 @@
 /**
- * What a stream of Hrana keeps of the SQLite connection that it stands for: an open transaction, and
- * `PRAGMA foreign_keys = OFF`. A transaction that has ended by bad luck stays in the way until its client ends it, too: the
+ * What a stream of Hrana keeps of the SQLite connection that it stands for: an open transaction, and its
+ * `ConnectionState`. A transaction that has ended by bad luck stays in the way until its client ends it, too: the
  * statements that were meant for it must not take effect one by one.
  */
 
+import { ConnectionState } from '../../client/connection-state.ts';
 import { handleOver, type TransactionHandle } from '../../client/interactive/handle.ts';
 import type { NodeService } from '../../node/contract.ts';
+import { pragmaAt, refuseMore, switchOf } from '../../state-machine/pragmas.ts';
+import { tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { maintenanceOf } from '../../state-machine/sql-text.ts';
-import { amendError, QuorliteError } from '../../wire/error.ts';
+import type { QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { folded } from '../../wire/sql-names.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
+import { isStepOfRebuild } from '../lone-drop.ts';
 import { hranaError } from './errors.ts';
 import type { Stmt } from './requests.ts';
 import { NO_RESULT } from './results.ts';
@@ -19,12 +23,12 @@ import { type Bound, bind } from './sql/arguments.ts';
 import { type Kind, kindOf } from './sql/kind.ts';
 import type { Work } from './work.ts';
 
-const KEYS_OFF: Bound = { sql: 'PRAGMA foreign_keys = OFF', params: [] };
 const KEYS_ARE_OFF: Bound = { sql: 'SELECT 0 AS foreign_keys', params: [] };
 const NOTHING: Bound = { sql: 'PRAGMA shrink_memory', params: [] };
 
 /** One stream. Its owner asks one thing at a time. */
 export class Stream {
+  readonly state: ConnectionState = new ConnectionState();
   /** Of the protocol: from 3 on clients can ask whether a transaction is open. */
   readonly #version: number;
   #transaction: TransactionHandle | null = null;
@@ -32,9 +36,6 @@ export class Stream {
   #savepoints: string[] | null = null;
   /** That of the last request: a token may be renewed amid a transaction. */
   #service: NodeService | null = null;
-  #keysOff = false;
-  /** The open transaction has not been told yet that they are off. */
-  #owesKeysOff = false;
   #isClosed = false;
 
   constructor(version: number) {
@@ -45,13 +46,18 @@ export class Stream {
     return this.#transaction === null;
   }
 
-  /** Whether a new stream would do just the same. */
+  /** Whether a new stream with the same counters would behave the same. */
   get isPlain(): boolean {
-    return this.isAutocommit && !this.#keysOff;
+    return this.isAutocommit && !this.state.loosensKeys;
   }
 
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  /** Whether `sql` calls `last_insert_rowid()` or `changes()` in a way that a plain read cannot answer. */
+  readsCounters(sql: string): boolean {
+    return this.state.readsCounters(sql);
   }
 
   /** Runs a statement of any kind. */
@@ -73,12 +79,23 @@ export class Stream {
     slow: boolean,
   ): Promise<StatementResult[]> {
     this.requireOpen();
-    if (!this.#keysOff) return work.writeAll(statements, slow);
+    return this.state.run(statements, (pragmas) =>
+      work.writeAll([...pragmas.map(plain), ...statements], slow),
+    );
+  }
+
+  /** Runs the DROP TABLE of a rebuild without its rename. It fails rather than change child rows. */
+  async dropForRebuild(work: Work, bound: Bound): Promise<StatementResult> {
     try {
-      return (await work.writeAll([KEYS_OFF, ...statements], slow)).slice(1);
+      return (await this.atomically(work, [plain('PRAGMA foreign_keys = OFF'), bound], true))[1]!;
     } catch (error) {
-      if (!(error instanceof QuorliteError && error.statement)) throw error;
-      throw amendError(error, { statement: error.statement - 1 });
+      const { code, message } = error as QuorliteError;
+      if (code !== 'SQL_CONSTRAINT') throw error;
+      throw hranaError(
+        'SQLITE_CONSTRAINT_FOREIGNKEY',
+        `DROP TABLE was not applied, because child rows would lose their parents (${message})`,
+        'to rebuild the table, copy all its rows, and send DROP TABLE and ALTER TABLE … RENAME in one transaction; to drop it for good, delete the child rows first',
+      );
     }
   }
 
@@ -87,7 +104,7 @@ export class Stream {
    * drizzle-kit switch them on behind the first of several tables that they rebuild.
    */
   bindWithin(kind: Kind, stmt: Stmt): Bound {
-    if (kind.verb !== 'foreignKeys' || !this.#keysOff) return bind(stmt);
+    if (kind.verb !== 'foreignKeys' || !this.state.keysOff) return bind(stmt);
     return kind.on === null ? KEYS_ARE_OFF : NOTHING;
   }
 
@@ -104,18 +121,20 @@ export class Stream {
   #alone(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> | StatementResult {
     switch (kind.verb) {
       case 'read':
-        return work.read(bound);
+        return this.readsCounters(bound.sql) ? this.#write(work, bound, false) : work.read(bound);
       case 'write':
+        return this.#write(work, bound, false);
       case 'schema':
-        return this.#write(work, bound, kind.verb === 'schema');
+        return this.#changeSchema(work, bound);
       case 'other':
+        if (this.#setsDeferral(work, bound.sql)) return NO_RESULT;
         return work.read(bound).catch((error: QuorliteError) => {
           if (error.code !== 'SQL_READ_ONLY') throw error;
           return work.write(bound, false);
         });
       case 'foreignKeys':
-        if (kind.on === null) return work.read(this.#keysOff ? KEYS_ARE_OFF : bound);
-        this.#keysOff = !kind.on;
+        if (kind.on === null) return work.read(this.state.keysOff ? KEYS_ARE_OFF : bound);
+        this.state.keysOff = !kind.on;
         return NO_RESULT;
       case 'begin':
         return this.#begin(work, kind.mode);
@@ -131,8 +150,29 @@ export class Stream {
     }
   }
 
+  /** Applies `PRAGMA defer_foreign_keys = …` to the stream's next transaction. False for any other statement. */
+  #setsDeferral(work: Work, sql: string): boolean {
+    const pragma = pragmaAt(sql);
+    const on = pragma?.name === 'defer_foreign_keys' ? switchOf(pragma) : null;
+    if (on === null || !work.protectsRebuilds) return false;
+    refuseMore(sql);
+    this.state.defersKeys = on;
+    return true;
+  }
+
+  async #changeSchema(work: Work, bound: Bound): Promise<StatementResult> {
+    const change = tableChangeAt(bound.sql);
+    if (change?.verb !== 'drop' || !work.protectsRebuilds) return this.#write(work, bound, true);
+    const read = async (sql: string) => (await work.read(plain(sql))).rows!;
+    const keepsChildren = this.state.loosensKeys || (await isStepOfRebuild(change.table, read));
+    return keepsChildren ? this.dropForRebuild(work, bound) : this.#write(work, bound, true);
+  }
+
   #write(work: Work, bound: Bound, slow: boolean): Promise<StatementResult> {
-    if (!this.#keysOff || maintenanceOf(bound.sql) !== null) return work.write(bound, slow);
+    const { state } = this;
+    const needsState = state.loosensKeys || state.readsCounters(bound.sql);
+    if (!needsState || maintenanceOf(bound.sql) !== null)
+      return state.track(bound.sql, work.write(bound, slow));
     return this.atomically(work, [bound], slow).then(([result]) => result!);
   }
 
@@ -140,7 +180,7 @@ export class Stream {
     const transaction = handleOver({ write: (step, done) => this.#service!.write(step, done) });
     await transaction.begin(mode, work.limits(), work.changesSchema && work.mayBeSlow);
     this.#transaction = transaction;
-    this.#owesKeysOff = this.#keysOff;
+    this.state.enterTransaction();
     if (this.#isClosed) this.close();
     this.requireOpen();
     return NO_RESULT;
@@ -184,11 +224,9 @@ export class Stream {
     const transaction = this.#transaction!;
     const run = async (one: Bound) => (await transaction.run(one, work.limits()))[0]!;
     try {
-      if (this.#owesKeysOff && (kind.verb === 'write' || kind.verb === 'schema')) {
-        await run(KEYS_OFF);
-        this.#owesKeysOff = false;
-      }
-      if (kind.verb !== 'alterColumn') return await run(bound);
+      const writes = kind.verb === 'write' || kind.verb === 'schema';
+      await this.state.prepare(bound.sql, writes, (pragma) => run(plain(pragma)));
+      if (kind.verb !== 'alterColumn') return await this.state.track(bound.sql, run(bound));
       await alterColumn(
         bound.sql,
         async (sql, ...params) => (await run({ sql, params })).rows ?? [],
@@ -216,6 +254,11 @@ export class Stream {
     const transaction = this.#transaction;
     this.#transaction = null;
     this.#savepoints = null;
+    this.state.leaveTransaction();
     return transaction;
   }
+}
+
+function plain(sql: string): Bound {
+  return { sql, params: [] };
 }

@@ -37,6 +37,11 @@ export class Work {
     return this.call.caller.holder.grant.limits?.timeMs === undefined;
   }
 
+  /** Whether the cluster keeps child rows in table rebuilds, which it does from feature level 3. */
+  get protectsRebuilds(): boolean {
+    return (this.call.api.service.status().features?.level ?? 1) >= 3;
+  }
+
   /** Throws for a statement that must not begin: it is too long, or the answer is full. */
   admit(sql: string): void {
     const { service, limits } = this.call.api;

@@ -1,5 +1,6 @@
 /** Which statements of a request to rqlite's API take effect together or not at all. */
 import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
+import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { firstTokens } from '../../state-machine/sql-text.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { Part } from './statements.ts';
@@ -17,17 +18,26 @@ const CONTROL = /^(?:BEGIN|COMMIT|END|PRAGMA)\b/i;
 /**
  * Together stand the statements of one text, those from BEGIN to COMMIT, and all behind a PRAGMA that switches foreign keys off: it
  * holds within one command, and a DROP TABLE without it would delete rows of other tables. A BEGIN without its COMMIT stays, and is
- * refused with all that follows it.
+ * refused with all that follows it. The statements of a table rebuild, from DROP TABLE to the rename, also form one group.
  */
 export function* groupsOf(parts: readonly Part[], isTransaction: boolean): Steps<Group[]> {
   const groups: Group[] = [];
   let isToTheEnd = isTransaction;
   /** Where the open BEGIN stands in the last group. */
   let begin = -1;
-  for (const part of parts) {
+  const rebuilds = new RebuildFinder();
+  for (let at = 0; parts.length > 1 && at < parts.length; at++) {
+    rebuilds.add(at, tableChangeAt(parts[at]!.sql));
+    yield;
+  }
+  /** The position of the last rename whose DROP TABLE has been passed. */
+  let rename = -1;
+  for (const [at, part] of parts.entries()) {
+    const isJoined = isToTheEnd || begin >= 0 || at <= rename;
+    rename = Math.max(rename, rebuilds.renames.get(at) ?? -1);
     let group = groups.at(-1);
     if (group !== undefined) yield;
-    if (group === undefined || !(isToTheEnd || begin >= 0 || group.lastItem === part.item)) {
+    if (group === undefined || !(isJoined || group.lastItem === part.item)) {
       group = { parts: [], lastItem: 0 };
       groups.push(group);
     }

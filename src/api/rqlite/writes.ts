@@ -2,14 +2,16 @@
  * How the statements of a request to rqlite's API become commands of the log, and how many go into one. They are sent as one
  * transaction. When one fails that should stand alone, nothing was applied: those before it are sent again, then those behind it.
  */
+import { ConnectionState } from '../../client/connection-state.ts';
 import { effectOf } from '../../state-machine/database/effect.ts';
 import { tableBytes } from '../../state-machine/kept.ts';
 import { refuseLongStatement } from '../../state-machine/long-statement.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { mayRead } from '../../wire/may-read.ts';
+import type { StatementResult } from '../../wire/result.ts';
 import type { Call } from '../context.ts';
 import { Slice } from '../turns.ts';
-import { type Written, write } from '../write.ts';
+import { write } from '../write.ts';
 import { requoteRefused } from './double-quotes.ts';
 import { failedResult, failureText, isOfStatement } from './errors.ts';
 import type { Group } from './groups.ts';
@@ -30,6 +32,7 @@ export class Writes {
   readonly #options: Options;
   readonly #groups: readonly Group[];
   readonly #results: Result[] = [];
+  readonly #state = new ConnectionState();
   /** The first group that has no result yet, and how many are sent next. */
   #at = 0;
   #size = MAX_GROUPS;
@@ -67,30 +70,36 @@ export class Writes {
     return { results: this.#results, index: this.#index };
   }
 
-  #send(statements: readonly Part[]): Promise<Written<'statement' | 'statements'>> {
-    const call = this.#call;
-    const sqlBytes = call.api.service.settings()['sqlBytes']!;
+  #send(statements: readonly Part[]): Promise<StatementResult[]> {
+    const sqlBytes = this.#call.api.service.settings()['sqlBytes']!;
     for (let i = 0; i < statements.length; i++)
       refuseLongStatement(statements[i]!.sql, 0, sqlBytes, i);
+    return this.#state.run(statements, (pragmas) =>
+      this.#write([...pragmas.map((sql) => ({ sql, params: [] })), ...statements]),
+    );
+  }
+
+  async #write(statements: readonly Omit<Part, 'item'>[]): Promise<StatementResult[]> {
+    const call = this.#call;
     const slow = this.#isSlow;
     const step = this.#commands++;
     const timeoutMs = waitOf(call, this.#options.timeoutMs ?? (slow ? Infinity : undefined));
-    if (statements.length !== 1)
-      return write(call, { op: 'txn', statements, slow }, timeoutMs, 'statements', step);
-    const { sql, params } = statements[0]!;
-    return write(call, { op: 'execute', sql, params, slow }, timeoutMs, 'statement', step);
+    const { index, result } = await (statements.length === 1
+      ? write(call, { op: 'execute', ...statements[0]!, slow }, timeoutMs, 'statement', step)
+      : write(call, { op: 'txn', statements, slow }, timeoutMs, 'statements', step));
+    this.#index = index;
+    // A transaction that took effect has no failures among its results.
+    return result.type === 'statement' ? [result.result] : (result.results as StatementResult[]);
   }
 
   #succeeded(
     groups: readonly Group[],
     parts: readonly Part[],
-    { index, result }: Written<'statement' | 'statements'>,
+    results: readonly StatementResult[],
   ): void {
-    this.#index = index;
     this.#fill(groups.at(-1)!.lastItem, NOTHING);
     for (let i = 0; i < parts.length; i++) {
-      // A transaction that took effect has no failures among its results.
-      const one = result.type === 'statement' ? result.result : (result.results[i] as Result);
+      const one = results[i]!;
       this.#results[parts[i]!.item] = one;
       this.#resultBytes += tableBytes(one);
     }

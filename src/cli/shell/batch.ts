@@ -2,8 +2,16 @@
  * How the shell sends the SQL of a script: single statements, and those that belong together as one batch; how much
  * longer it waits for a long one.
  */
-import type { AsArrays, BatchResult, Client, WriteOptions } from '../../client/contract.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import type {
+  AsArrays,
+  BatchResult,
+  Client,
+  ExecuteResult,
+  WriteOptions,
+} from '../../client/contract.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import { endOfStatement } from '../../wire/sql-statements.ts';
+import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { UsageError } from '../usage.ts';
 import { refuseTooLarge } from './entry-size.ts';
@@ -43,26 +51,57 @@ async function runBatch(
   await refuseTooLarge(shell, text, signal);
   const timeoutMs = Math.ceil(shell.timeoutMs * (1 + text.length / TEXT_PER_WAIT));
   const options = { signal, timeoutMs, slow: settings.slow, format: 'arrays' } as const;
-  const answer = await client.batch(text, options).catch((error: unknown) => {
-    if (hasSavepoint(error)) return runInteractively(client, text, options);
+  let index = 0;
+  async function send(pragmas: readonly string[]): Promise<ExecuteResult<SqlValue[]>[]> {
+    const prefix = pragmas.map((pragma) => `${pragma};`).join('');
+    const answer = await sendBatch(client, prefix + text, options).catch((error: unknown) => {
+      if (!(error instanceof QuorliteError) || error.offset === undefined) throw error;
+      throw amendError(error, { offset: error.offset - prefix.length });
+    });
+    index = answer.index;
+    // An atomic batch that succeeds has no failures among its results.
+    return answer.results as ExecuteResult<SqlValue[]>[];
+  }
+  const results = await shell.state.run(statementsOf(text), send).catch((error: unknown) => {
     // Programs need the results, people want to know that it is done.
     if (!isForPeople(settings) || !isDone(error)) throw error;
     return null;
   });
-  if (answer === null) {
+  if (results === null) {
     output.note('applied, but the connection was lost before the results arrived');
     return;
   }
-  const { results, index } = answer;
   const tally = shell.tally ?? new Tally();
   for (const [position, result] of results.entries()) {
-    if ('error' in result) throw result.error;
     if (added?.has(position)) continue;
     await printWrite({ ...shell, tally }, result);
     tally.statements++;
   }
   if (shell.tally !== null || !isForPeople(settings)) return;
   output.note(output.paintNote('dim', `${tally}, log index ${index}`));
+}
+
+function statementsOf(text: string): { readonly sql: string }[] {
+  const statements = [];
+  for (let from = skipBlank(text, 0, true); from < text.length; ) {
+    const end = endOfStatement(text, from);
+    statements.push({ sql: text.slice(from, end) });
+    from = skipBlank(text, end, true);
+  }
+  return statements;
+}
+
+async function sendBatch(
+  client: Client,
+  text: string,
+  options: AsArrays<WriteOptions>,
+): Promise<BatchResult<SqlValue[]>> {
+  try {
+    return await client.batch(text, options);
+  } catch (error) {
+    if (!hasSavepoint(error)) throw error;
+    return runInteractively(client, text, options);
+  }
 }
 
 function hasSavepoint(error: unknown): boolean {

@@ -1,6 +1,8 @@
 /** The SQL shell at a terminal: its prompt, statements over several lines, what Ctrl-C and Ctrl-D do. */
 import { createInterface, type Interface } from 'node:readline';
+import { isStepOfRebuild } from '../../api/lone-drop.ts';
 import { controlOf } from '../../state-machine/interactive/control.ts';
+import { tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { Fifo } from '../../wire/fifo.ts';
 import { ExitCode } from '../command.ts';
 import { notInTransaction, runSql } from './batch.ts';
@@ -9,7 +11,7 @@ import { runDotCommand } from './dot-commands.ts';
 import { HISTORY_LINES, historyFile, isWorthKeeping, loadHistory, saveHistory } from './history.ts';
 import { JoiningSplitter } from './joining-splitter.ts';
 import { reportStatementError } from './report.ts';
-import type { Shell } from './runner.ts';
+import { type Shell, schemaReader } from './runner.ts';
 import type { ScriptPart } from './script-splitter.ts';
 import { TypedTransaction } from './typed-transaction.ts';
 
@@ -139,12 +141,22 @@ class Dialogue {
     if (part.error !== undefined) throw part.error;
     if (transaction.isEntered) return transaction.run(part.text, signal);
     const control = part.kind === 'batch' ? null : controlOf(part.text);
-    if (control?.verb !== 'begin') return runSql(this.#shell, part, signal);
+    if (control?.verb !== 'begin')
+      return runSql(this.#shell, await this.#protectRebuild(part, signal), signal);
     if (!(await transaction.begin(control.mode, signal))) this.#splitter.gatherFrom(part);
     else
       this.#tell(
         'once this transaction holds the write lock, all other writes wait for its COMMIT or ROLLBACK',
       );
+  }
+
+  /** Turns foreign keys off for a DROP TABLE that is a step of a rebuild, since the rename has not been typed yet. */
+  async #protectRebuild(part: ScriptPart, signal: AbortSignal): Promise<ScriptPart> {
+    const change = part.kind === 'statement' ? tableChangeAt(part.text) : null;
+    if (change?.verb !== 'drop') return part;
+    if (!(await isStepOfRebuild(change.table, schemaReader(this.#shell, signal)))) return part;
+    const text = `PRAGMA foreign_keys = OFF; ${part.text}`;
+    return { ...part, kind: 'batch', text, added: new Set([0]) };
   }
 
   #tell(text: string): void {

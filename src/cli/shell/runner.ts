@@ -1,5 +1,7 @@
 /** Whether the shell sends a statement as a read or as a write, and how it shows the result. */
 import { jsonOf } from '../../api/json/values.ts';
+import type { Read } from '../../api/lone-drop.ts';
+import type { ConnectionState } from '../../client/connection-state.ts';
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import type { Consistency } from '../../node/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -22,6 +24,7 @@ export interface Shell {
   readonly client: Client;
   readonly output: Output;
   readonly settings: ShellSettings;
+  readonly state: ConnectionState;
   /** Longest wait for one answer, milliseconds. */
   readonly timeoutMs: number;
   /** In a script: writes are counted, not reported one by one. */
@@ -38,9 +41,14 @@ export async function runStatement(
 ): Promise<void> {
   const begin = performance.now();
   const { settings, output } = shell;
-  const read = mayRead(sql) ? await tryRead(shell, sql, signal) : null;
+  const isPlainRead = mayRead(sql) && !shell.state.readsCounters(sql);
+  const read = isPlainRead ? await tryRead(shell, sql, signal) : null;
   if (read !== null) await printRows(shell, read);
-  else await printWrite(shell, await write(shell, sql, signal));
+  else {
+    const result = await write(shell, sql, signal);
+    const onlyRead = mayRead(sql) && result.columns.length > 0 && result.rowsAffected === 0;
+    await (onlyRead ? printRows : printWrite)(shell, result);
+  }
   if (shell.tally !== null) shell.tally.statements++;
   if (settings.timer) {
     output.note(output.paintNote('dim', `${(performance.now() - begin).toFixed(1)} ms`));
@@ -58,6 +66,11 @@ export function readRows(
   return shell.client.queryRaw(sql, params, { consistency, signal, timeoutMs: shell.timeoutMs });
 }
 
+/** Runs the shell's own queries about the schema, which must see every earlier write. */
+export function schemaReader({ client, timeoutMs }: Shell, signal: AbortSignal | undefined): Read {
+  return async (sql) => (await client.queryRaw(sql, [], { signal, timeoutMs })).rows;
+}
+
 async function tryRead(
   shell: Shell,
   sql: string,
@@ -71,17 +84,20 @@ async function tryRead(
   }
 }
 
-function write(
-  shell: Shell,
+async function write(
+  { client, state, settings, timeoutMs }: Shell,
   sql: string,
   signal: AbortSignal | undefined,
 ): Promise<ExecuteResult<SqlValue[]>> {
-  return shell.client.execute(sql, [], {
-    format: 'arrays',
-    signal,
-    timeoutMs: shell.timeoutMs,
-    slow: shell.settings.slow,
-  });
+  const options = { format: 'arrays', signal, timeoutMs, slow: settings.slow } as const;
+  if (!state.readsCounters(sql)) return state.track(sql, client.execute(sql, [], options));
+  const [result] = await state.run([{ sql }], (pragmas) =>
+    client.txn(
+      [...pragmas, sql].map((one) => ({ sql: one })),
+      options,
+    ),
+  );
+  return result!;
 }
 
 async function printRows({ settings, output }: Shell, result: ResultRows): Promise<void> {

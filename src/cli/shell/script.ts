@@ -3,15 +3,17 @@
  * decides the exit code.
  */
 import { resolve } from 'node:path';
+import { childrenOf } from '../../api/lone-drop.ts';
 import { ExitCode } from '../command.ts';
 import { exitCodeOf } from '../failure.ts';
 import { UsageError } from '../usage.ts';
 import { notInTransaction, runSql } from './batch.ts';
 import type { AfterDot } from './dot-command.ts';
 import { runDotCommand } from './dot-commands.ts';
+import { HeldRebuild } from './held-rebuild.ts';
 import { JoiningSplitter } from './joining-splitter.ts';
 import { errorInScript, reportStatementError, ScriptError } from './report.ts';
-import type { Shell } from './runner.ts';
+import { type Shell, schemaReader } from './runner.ts';
 import { openScript, type Script, scriptOfText } from './script-file.ts';
 import type { ScriptPart } from './script-splitter.ts';
 import { Tally } from './tally.ts';
@@ -80,28 +82,8 @@ async function runScript(
   signal?: AbortSignal | undefined,
 ): Promise<AfterDot> {
   const splitter = new JoiningSplitter();
-  for await (const text of script.text) {
-    splitter.push(text);
-    if ((await runParts(shell, script, splitter, false, signal)) === 'quit') return 'quit';
-  }
-  // The last statement needs no semicolon.
-  const after = await runParts(shell, script, splitter, true, signal);
-  if (splitter.parts === 0 && script.isFile && !shell.output.json) {
-    shell.output.note(`${script.name} contains no statements`);
-  }
-  return after;
-}
-
-async function runParts(
-  shell: Shell,
-  script: Script,
-  splitter: JoiningSplitter,
-  last: boolean,
-  signal: AbortSignal | undefined,
-): Promise<AfterDot> {
-  for (let part = splitter.next(last); part !== null; part = splitter.next(last)) {
+  for await (const part of partsOf(shell, script, splitter, signal)) {
     try {
-      if (part.kind === 'dot' && splitter.inTransaction) throw notInTransaction();
       if ((await runPart(shell, part, signal)) === 'quit') return 'quit';
     } catch (error) {
       // What a script within this one met has its place already.
@@ -109,7 +91,35 @@ async function runParts(
       throw errorInScript(error, script.name, part);
     }
   }
+  if (splitter.parts === 0 && script.isFile && !shell.output.json) {
+    shell.output.note(`${script.name} contains no statements`);
+  }
   return 'go-on';
+}
+
+/** Yields the parts to run. The caller runs each one before it asks for the next. */
+async function* partsOf(
+  shell: Shell,
+  script: Script,
+  splitter: JoiningSplitter,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<ScriptPart> {
+  const read = schemaReader(shell, signal);
+  const rebuild = new HeldRebuild(async (table) => (await childrenOf(table, read))?.length !== 0);
+  async function* complete(last: boolean): AsyncGenerator<ScriptPart> {
+    for (let part = splitter.next(last); part !== null; part = splitter.next(last)) {
+      if (part.kind === 'dot' && splitter.inTransaction)
+        throw errorInScript(notInTransaction(), script.name, part);
+      yield* await rebuild.push(part);
+    }
+  }
+  for await (const text of script.text) {
+    splitter.push(text);
+    yield* complete(false);
+  }
+  // The last statement needs no semicolon.
+  yield* complete(true);
+  yield* rebuild.flush();
 }
 
 async function runPart(

@@ -29,9 +29,13 @@ export class TypedTransaction {
   /** The shell, whose statements run in the transaction while one is entered. */
   get shell(): Shell {
     if (!this.isEntered) return this.#shell;
+    const { state } = this.#shell;
     const execute: Client['queryRaw'] = async (sql, params, options) => {
       const asked = { format: 'arrays', signal: options?.signal } as const;
-      return { ...(await this.#begun().execute(sql, params, asked)), lagMs: null };
+      const transaction = this.#begun();
+      const text = sql as string;
+      await state.prepare(text, false, (pragma) => transaction.execute(pragma, [], asked));
+      return { ...(await state.track(text, transaction.execute(sql, params, asked))), lagMs: null };
     };
     const client = { ...this.#shell.client, execute, queryRaw: execute };
     return { ...this.#shell, client: client as unknown as Client };
@@ -41,11 +45,12 @@ export class TypedTransaction {
   async begin(mode: TransactionMode, signal: AbortSignal): Promise<boolean> {
     const { client, settings, timeoutMs } = this.#shell;
     this.isEntered = true;
+    this.#shell.state.enterTransaction();
     try {
       this.#transaction = await client.begin({ mode, slow: settings.slow, timeoutMs, signal });
     } catch (error) {
       if ((error as QuorliteError).code !== 'NOT_SUPPORTED') throw withWayOut(error);
-      this.isEntered = false;
+      await this.#leave();
       return false;
     }
     const keepAlive = (): void => void this.#transaction?.batch('').catch(() => {});
@@ -78,6 +83,7 @@ export class TypedTransaction {
     clearInterval(this.#timer);
     await this.#transaction?.rollback();
     this.#transaction = null;
+    this.#shell.state.leaveTransaction();
     this.isEntered = false;
   }
 }

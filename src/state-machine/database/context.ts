@@ -41,8 +41,8 @@ export interface CommandModules {
   runTranscript(context: CommandContext): Sliced<OperationResult>;
 }
 
-/** The value of `PRAGMA quorlite_counters`: the last inserted rowid and the number of changed rows. */
-const COUNTERS = /^(-?\d{1,19}),(\d{1,10})$/;
+/** The value of `PRAGMA quorlite_counters`: the number of changed rows and the last inserted rowid. */
+const COUNTERS = /^(\d{1,10}),(-?\d{1,19})$/;
 
 const NO_ANSWERS: readonly never[] = [];
 
@@ -122,7 +122,7 @@ export class CommandContext {
     const setsCounters = this.level > 2 && pragma.name === 'quorlite_counters';
     const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
     if (counters === null) return this.keys.obey(pragma);
-    this.writer.setCounters(BigInt(counters[1]!), Number(counters[2]));
+    this.writer.setCounters(BigInt(counters[2]!), Number(counters[1]));
     return noAnswer();
   }
 

@@ -2,8 +2,8 @@
 import type { Writer } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { QuorliteError } from '../../wire/error.ts';
-import { quotedName } from '../../wire/sql-names.ts';
-import { quotedText, referencesQuery, replacementNames } from '../rebuilds.ts';
+import { quotedName, quotedText } from '../../wire/sql-names.ts';
+import { referencesQuery, replacementNames } from '../rebuilds.ts';
 import { isCrash, isLimit } from './errors.ts';
 import type { Undoable } from './savepoint.ts';
 

@@ -137,8 +137,11 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     await db.batch([OFF, ...REBUILD, ON]);
     await db.executeMultiple([OFF, ...REBUILD, ON].join(';'));
     await db.executeMultiple([OFF, 'BEGIN', ...REBUILD, 'COMMIT', ON].join(';'));
-    await expect(db.execute(OFF)).rejects.toThrow('migrate()');
-    await expect(db.executeMultiple(OFF)).rejects.toThrow('together');
+    await db.batch(REBUILD);
+    await db.executeMultiple(REBUILD.join(';'));
+    for (const sql of [OFF, ...REBUILD.slice(0, 2)]) await db.execute(sql);
+    await expect(db.execute(REBUILD[2]!)).rejects.toThrow('migrate()');
+    await db.execute('DROP TABLE next');
     await expect(db.migrate(['DELETE FROM parent'])).rejects.toThrow('FOREIGN KEY');
     expect(await rowsOf(db, 'SELECT * FROM child')).toEqual([[1]]);
   });

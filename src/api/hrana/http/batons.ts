@@ -12,6 +12,8 @@ import { Stream } from '../stream.ts';
 
 /** Ends the baton of a stream that a new one can stand in for. */
 const PLAIN = 'plain';
+/** Such a baton carries the values of `last_insert_rowid()` and `changes()`, unless both are 0. */
+const COUNTERS = /~(-?\d{1,19})~(\d{1,10})plain$/;
 
 /** A stream over HTTP. */
 export interface HttpStream {
@@ -54,7 +56,11 @@ export class Batons {
       if (!baton.endsWith(PLAIN)) throw expired(baton, call.api.service.id);
     }
     if (stays) this.#requireRoom(call.api);
-    return { stream: new Stream(version), stored: new StoredSql(), cursor: null };
+    const stream = new Stream(version);
+    const [, rowid = '0', changes = '0'] = COUNTERS.exec(baton?.slice(-64) ?? '') ?? [];
+    stream.state.lastInsertRowid = BigInt(rowid);
+    stream.state.changes = Number(changes);
+    return { stream, stored: new StoredSql(), cursor: null };
   }
 
   /** Throws `OVERLOADED` while the texts that streams have stored take all their room. */
@@ -69,8 +75,8 @@ export class Batons {
   /** The baton for the next request. `isPlain`: the stream will then hold nothing but texts. */
   give({ api, caller }: Call<unknown>, open: HttpStream, isPlain: boolean): string {
     const { stream, stored } = open;
-    if (isPlain && stored.chars === 0) return PLAIN;
-    const baton = `${api.service.id}.${crypto.randomUUID()}${isPlain ? PLAIN : ''}`;
+    if (isPlain && stored.chars === 0) return plainBaton(stream);
+    const baton = `${api.service.id}.${crypto.randomUUID()}${isPlain ? plainBaton(stream) : ''}`;
     const look = (): void => {
       if (open.cursor === null) void kept.leave();
       else kept.timer = setTimeout(look, STREAM_IDLE_MS);
@@ -106,6 +112,11 @@ export class Batons {
     if (this.#kept.size >= limits.maxConnections)
       throw full(`too many open streams (${this.#kept.size})`, 'maxConnections');
   }
+}
+
+function plainBaton({ state: { lastInsertRowid, changes } }: Stream): string {
+  const isNew = Number(lastInsertRowid) === 0 && changes === 0;
+  return isNew ? PLAIN : `~${lastInsertRowid}~${changes}${PLAIN}`;
 }
 
 function full(what: string, limit: string): QuorliteError {

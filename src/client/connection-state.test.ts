@@ -1,0 +1,44 @@
+/** Counters restored by `ConnectionState`, at each feature level. */
+import { expect, onTestFinished, test } from 'vitest';
+import { applyNext, openTestMachine, raiseLevel } from '../../test/kit/entries.ts';
+import type { StatementResult } from '../wire/result.ts';
+import { ConnectionState } from './connection-state.ts';
+
+function connectionAt(level: number): (...texts: string[]) => Promise<StatementResult[]> {
+  const machine = openTestMachine();
+  onTestFinished(() => machine.close());
+  if (level > 1) raiseLevel(machine, level);
+  const state = new ConnectionState();
+  const statementsOf = (texts: readonly string[]) => texts.map((sql) => ({ sql }));
+  return (...texts) =>
+    state.run(statementsOf(texts), async (pragmas) => {
+      const [outcome] = applyNext(machine, {
+        op: 'txn',
+        statements: statementsOf([...pragmas, ...texts]),
+      });
+      if (!outcome!.ok) throw outcome!.error;
+      return (outcome!.result as { results: unknown }).results as StatementResult[];
+    });
+}
+
+test.each([
+  [1, [0, 0]],
+  [2, [0, 0]],
+  [3, [41, 2]],
+])('at feature level %i the next command sees %j', async (level, row) => {
+  const run = connectionAt(level);
+  await run('CREATE TABLE t (id INTEGER PRIMARY KEY)', 'INSERT INTO t VALUES (40), (41)');
+  expect(await run('SELECT last_insert_rowid(), changes()')).toMatchObject([{ rows: [row] }]);
+});
+
+test('an error has the position of its statement, and a violation resets changes()', async () => {
+  const run = connectionAt(3);
+  await run('CREATE TABLE t (id INTEGER PRIMARY KEY)', 'INSERT INTO t VALUES (40)');
+  await expect(run('SELECT 1', 'INSERT INTO t VALUES (last_insert_rowid())')).rejects.toMatchObject(
+    {
+      code: 'SQL_CONSTRAINT',
+      statement: 1,
+    },
+  );
+  expect(await run('SELECT last_insert_rowid(), changes()')).toMatchObject([{ rows: [[40, 0]] }]);
+});

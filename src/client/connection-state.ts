@@ -1,0 +1,149 @@
+/**
+ * The state of a SQLite connection, for a script or session that reaches the cluster as several commands. The cluster keeps
+ * nothing between commands, so each command that needs this state starts with PRAGMAs that restore it.
+ */
+import { amendError, QuorliteError } from '../wire/error.ts';
+import { firstTokens } from '../wire/sql-tokenizer.ts';
+
+/** Matches every call of the two functions. A false match only costs a PRAGMA. */
+const CALLS_COUNTER = /\b(?:last_insert_rowid|changes)["'`\]]?\s*(?:\(\s*(?:\)|\/\*|--)|\/\*|--)/i;
+const WRITES_ROWS = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/;
+const SET_COUNTERS = 'PRAGMA quorlite_counters';
+
+/** The part of a statement's result that changes the state. */
+interface Counted {
+  readonly lastInsertRowid: number | bigint;
+  readonly rowsAffected: number;
+  readonly columns?: readonly unknown[] | undefined;
+}
+
+interface Statement {
+  readonly sql: string;
+}
+
+/** The state of one connection. Its owner runs one statement at a time. */
+export class ConnectionState {
+  /** `PRAGMA foreign_keys = OFF` is in effect. */
+  keysOff = false;
+  /** `PRAGMA defer_foreign_keys = ON` is in effect, until the end of the next transaction. */
+  defersKeys = false;
+  /** The value of `last_insert_rowid()`. */
+  lastInsertRowid: number | bigint = 0;
+  /** The value of `changes()`. */
+  changes = 0;
+  /** What the open interactive transaction has not received yet. Null outside a transaction. */
+  #pending: { keys: boolean; counters: boolean } | null = null;
+
+  /** Whether `sql`, sent outside a transaction, must go through `run` to see the right counters. */
+  readsCounters(sql: string): boolean {
+    return this.#pending === null && this.#hasCounters && CALLS_COUNTER.test(sql);
+  }
+
+  /** Whether writes outside a transaction must go through `run` for the sake of foreign keys. */
+  get loosensKeys(): boolean {
+    return this.keysOff || this.defersKeys;
+  }
+
+  get #hasCounters(): boolean {
+    return Number(this.lastInsertRowid) !== 0 || this.changes !== 0;
+  }
+
+  get #keyPragmas(): string[] {
+    if (this.keysOff) return ['PRAGMA foreign_keys = OFF'];
+    return this.defersKeys ? ['PRAGMA defer_foreign_keys = ON'] : [];
+  }
+
+  get #counterPragma(): string {
+    return `${SET_COUNTERS} = '${this.changes},${this.lastInsertRowid}'`;
+  }
+
+  /**
+   * Runs statements as one atomic command. `send` must put the given PRAGMAs before them and return all results. The results
+   * and error positions that the caller gets do not count the PRAGMAs.
+   */
+  async run<R extends Counted>(
+    statements: readonly Statement[],
+    send: (pragmas: readonly string[]) => Promise<readonly R[]>,
+  ): Promise<R[]> {
+    const keys = this.#keyPragmas;
+    this.defersKeys = false;
+    const attempt = (pragmas: readonly string[]): Promise<R[]> =>
+      send(pragmas).then(
+        (results) => results.slice(pragmas.length),
+        (error) => Promise.reject(withoutPragmas(error, pragmas.length)),
+      );
+    const running = statements.some(({ sql }) => this.readsCounters(sql))
+      ? attempt([this.#counterPragma, ...keys]).catch((error) =>
+          lacksCounters(error) ? attempt(keys) : Promise.reject(error),
+        )
+      : attempt(keys);
+    const results = await running.catch((error) => this.#failed(error));
+    for (const [i, result] of results.entries()) this.#note(statements[i]?.sql ?? '', result);
+    return results;
+  }
+
+  /** Records the outcome of a statement that was sent without `run`. */
+  async track<R extends Counted>(sql: string, running: Promise<R>): Promise<R> {
+    const result = await running.catch((error) => this.#failed(error));
+    this.#note(sql, result);
+    return result;
+  }
+
+  /** An interactive transaction has begun. */
+  enterTransaction(): void {
+    this.#pending = { keys: true, counters: this.#hasCounters };
+  }
+
+  /** The interactive transaction has ended. */
+  leaveTransaction(): void {
+    this.#pending = null;
+    this.defersKeys = false;
+  }
+
+  /** Sends the open transaction the PRAGMAs that `sql` needs, through `execute`. `needsKeys`: foreign keys affect `sql`. */
+  async prepare(
+    sql: string,
+    needsKeys: boolean,
+    execute: (pragma: string) => Promise<unknown>,
+  ): Promise<void> {
+    const pending = this.#pending;
+    if (pending?.keys && needsKeys) {
+      for (const pragma of this.#keyPragmas) await execute(pragma);
+      pending.keys = false;
+    }
+    if (pending?.counters && CALLS_COUNTER.test(sql)) {
+      pending.counters = false;
+      await execute(this.#counterPragma).catch((error) => {
+        if (!lacksCounters(error)) throw error;
+      });
+    }
+  }
+
+  #note(sql: string, { lastInsertRowid, rowsAffected, columns = [] }: Counted): void {
+    if (Number(lastInsertRowid) !== 0) this.lastInsertRowid = lastInsertRowid;
+    if (rowsAffected > 0 || (this.changes > 0 && writesRows(sql, columns.length > 0)))
+      this.changes = rowsAffected;
+  }
+
+  /** As in SQLite, a statement that violates a constraint has changed no rows. */
+  #failed(error: unknown): never {
+    if (error instanceof QuorliteError && error.code === 'SQL_CONSTRAINT') this.changes = 0;
+    throw error;
+  }
+}
+
+function writesRows(sql: string, hasColumns: boolean): boolean {
+  const [verb = ''] = firstTokens(sql, 0, 1);
+  return verb === 'WITH' ? !hasColumns || /\breturning\b/i.test(sql) : WRITES_ROWS.test(verb);
+}
+
+/** Below feature level 3 the cluster rejects the PRAGMA, and the counters start at 0 in every command. */
+function lacksCounters(error: unknown): boolean {
+  const { code, message } = error as QuorliteError;
+  return code === 'SQL_NOT_ALLOWED' && message.includes(SET_COUNTERS);
+}
+
+function withoutPragmas(error: unknown, count: number): unknown {
+  if (count === 0 || !(error instanceof QuorliteError) || !error.statement) return error;
+  return amendError(error, { statement: Math.max(0, error.statement - count) });
+}
