@@ -20,6 +20,8 @@ const SCHEMA = `
 const VIRTUAL = `
   CREATE VIRTUAL TABLE docs USING fts5 (v); CREATE VIRTUAL TABLE their_docs USING fts5 (v);
   CREATE VIRTUAL TABLE my_index USING fts5 (v, content='other');
+  CREATE VIRTUAL TABLE my_noted USING fts5 (v, /* content=mine before */ content=other);
+  CREATE VIRTUAL TABLE my_own USING fts5 (v, content='mine' /* comment */);
   CREATE VIRTUAL TABLE my_words USING fts5vocab ('their_docs', 'row');
   CREATE VIRTUAL TABLE my_terms USING fts5vocab (docs, row); CREATE VIRTUAL TABLE boxes USING rtree (id, a, b);`;
 const GRANT = {
@@ -81,6 +83,11 @@ const WITH_VIRTUAL = `
   - SELECT * FROM their_docs_content
   - INSERT INTO their_docs VALUES ('word')
   - SELECT * FROM my_index
+  - SELECT * FROM my_index_data
+  - SELECT 1 FROM mine NATURAL JOIN my_index_docsize
+  - SELECT * FROM my_noted
+  + SELECT * FROM my_own
+  + SELECT id FROM my_own_data
   - INSERT INTO my_index (my_index) VALUES ('rebuild')
   - SELECT * FROM my_words
   - SELECT rtreecheck('boxes')`;

@@ -36,7 +36,13 @@ export interface CommandModules {
   prepare(ordinal: number, body: Uint8Array): void;
   answersOf(ordinal: number): readonly (StatementResult | undefined)[];
   settle(ok: boolean): void;
-  enforceScope(writer: Writer, statement: Statement, tables: string, moment: number): void;
+  enforceScope(
+    writer: Writer,
+    statement: Statement,
+    tables: string,
+    moment: number,
+    level: number,
+  ): void;
   runImport(context: CommandContext): Sliced<OperationResult>;
   runTranscript(context: CommandContext): Sliced<OperationResult>;
 }
@@ -129,8 +135,8 @@ export class CommandContext {
   /** What guards have to watch under the schema of now. */
   get sources(): TableSources {
     const { schema, writer } = this;
-    if (this.#sources?.schema !== schema)
-      this.#sources = { schema, known: new TableSources(writer) };
+    if (this.#sources?.schema !== schema || this.#sources.known.level !== this.level)
+      this.#sources = { schema, known: new TableSources(writer, this.level) };
     return this.#sources.known;
   }
 
@@ -213,7 +219,8 @@ export class CommandContext {
     effect: Effect = text?.effect ?? 'none',
   ): StatementResult {
     const { writer, schema } = this;
-    if (this.scope) this.modules().enforceScope(writer, statement, this.scope, this.index);
+    if (this.scope)
+      this.modules().enforceScope(writer, statement, this.scope, this.index, this.level);
     if (this.level > 1) writer.beginStatement();
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
     if (this.level > 2 && !statement.readonly && !statement.explain)

@@ -23,7 +23,7 @@ export class TableSources {
   /** The feature level whose rules apply. */
   readonly level: number;
 
-  constructor(connection: Connection, level: number = 2) {
+  constructor(connection: Connection, level: number) {
     this.level = level;
     this.#inspector = new Inspector(connection);
     this.#inspector.each(SCHEMA, (at) => {

@@ -1,5 +1,6 @@
 /** Which tables a read of a transaction is guarded by. */
 import type { Reader } from '../../../wasm/engine.ts';
+import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { selectAllOf } from '../database/names.ts';
 import { isRefusal, TableSources } from '../database/table-sources.ts';
 
@@ -7,7 +8,9 @@ import { isRefusal, TableSources } from '../database/table-sources.ts';
 export function readTables(reader: Reader, sql: string, named: readonly string[]): string[] {
   reader.setDeadline(Infinity);
   // SQLite names common table expressions, too, when a statement reads no column of them.
-  return new TableSources(reader).of(sql, named).filter((name) => exists(reader, name));
+  return new TableSources(reader, FEATURE_LEVELS[1])
+    .of(sql, named)
+    .filter((name) => exists(reader, name));
 }
 
 function exists(reader: Reader, name: string): boolean {

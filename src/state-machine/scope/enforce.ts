@@ -63,7 +63,7 @@ export function enforceScope(
   statement: Statement,
   tables: string,
   moment: number,
-  level: number = 2,
+  level: number,
 ): void {
   let checks = known.get(connection);
   if (checks === undefined) known.set(connection, (checks = new Checks(connection)));
