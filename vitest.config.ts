@@ -32,6 +32,7 @@ const TIERS = {
     test/!(docs|faults|scenarios|sim|tidy|unit)/
     test/docs/{clustering,production,snippets}
     test/faults/!(kill)
+    src/runtime/node/{mounted,pages}
     test/sim/!(simulator)
     ${SLOW_UNIT_TESTS}
   `),

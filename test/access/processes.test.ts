@@ -104,12 +104,12 @@ test('connections of all protocols count together, and a flood of wrong tokens k
   }
   const [answer, socket] = await hello();
   expect(answer).toContain('hello_ok');
-  expect((await hello())[0]).toContain('its limit connections');
+  expect((await hello())[0]).toContain('its connections limit');
   socket.close();
   const db = patientClient([url], { token, followLeader: false });
   onTestFinished(() => db.close());
   await db.query('SELECT 1');
-  expect((await hello())[0]).toContain('its limit connections');
+  expect((await hello())[0]).toContain('its connections limit');
 
   const wrong = Array.from({ length: 400 }, () => ask(url, `qlt_${'0'.repeat(44)}`, '/v1/whoami'));
   expect((await ask(url, token, '/v1/whoami')).status).toBe(200);

@@ -108,7 +108,7 @@ test.skipIf(missing !== '')(
 
     skip(
       !works('prometheus', ['--version']),
-      'all but the dashboard holds, which needs prometheus',
+      'everything passed except the dashboard check, which needs prometheus',
     );
     await new Script(desk, prometheus, place).says(/Server is ready/);
     await eventually(async () => (await ask(desk, 'sum(quorlite_ready)')).includes('"3"'));

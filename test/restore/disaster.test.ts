@@ -133,7 +133,7 @@ describe.skipIf(NO_PYTHON)('disaster recovery', { timeout: 90_000 }, () => {
     await paste('48211');
     expect(await numbers(db)).toEqual([]);
     const key = readFileSync(keyFile, 'utf8');
-    await new Function('db', 'key', `return (async () => {${block('db.backups')}})()`)(db, key);
+    await new Function('db', 'key', `return (async () => {${block('db.backups')}\n})()`)(db, key);
     expect(await numbers(db)).toEqual([]);
     // Clients go to the leader; a request over HTTP stays where it came in.
     const response = await fetch(`${(await cluster.followers())[0]!.url}/v1/restore`, {

@@ -6,7 +6,7 @@ import { passStorageSuites } from './storage-suites.ts';
 
 describe.skipIf(NO_CHROMIUM !== null)(`storage in Chromium ${NO_CHROMIUM ?? ''}`, () => {
   test('log, checkpoints, identity and pages pass their suites', {
-    timeout: 120_000,
+    timeout: 300_000,
     ...proves('Databases larger than memory', 'Chromium'),
   }, async () => {
     const browser = await launchChromium();

@@ -215,7 +215,7 @@ describe('a disk that fails under pages', () => {
       expect(wrong).toEqual([]);
       const [reason] = service.live().reasons;
       expect(reason).toMatch(/stopped/);
-      expect(reason).toMatch(fault.type === 'flip' ? /damaged/ : /pages\.scratch|\.data/);
+      expect(reason).toMatch(fault.type === 'flip' ? /corrupt/ : /pages\.scratch|\.data/);
       process.disk.plan = null;
       process.kill();
       process.restart();

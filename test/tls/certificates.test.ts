@@ -205,7 +205,7 @@ test('a pin is never quietly left out', async () => {
   const url = 'https://127.0.0.1:1';
   expect(() => connect('http://127.0.0.1:1', { tls })).toThrow('is not encrypted');
   expect(() => connect(url, { tls: { fingerprint: undefined } })).toThrow('is empty');
-  expect(() => connect(url, { tls, webSocket: class {} })).toThrow('your own webSocket');
+  expect(() => connect(url, { tls, webSocket: class {} })).toThrow('custom webSocket');
   expect(() => connectInPage(url, { tls })).toThrow("unknown option 'tls'");
   expect((await openTls(resolveTls(tls))).secureUrl('ws://db/v1')).toBe('wss://db:80/v1');
 });

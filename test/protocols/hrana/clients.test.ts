@@ -190,7 +190,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
       rowsOf(clientOf(`${node.url}/databases/${name}/`, scheme), 'SELECT 1');
     expect(await ask('main')).toEqual([[1]]);
     await expect(ask('shop')).rejects.toThrow(
-      'no database "shop"; this cluster has one, named "main"',
+      /NOT_FOUND.*"shop".*"main"/,
     );
   });
 });
