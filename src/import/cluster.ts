@@ -15,7 +15,7 @@ import { writeOperation } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { ImportOptions, ImportPreview } from './contract.ts';
-import type { LiveSchema } from './plan/plan.ts';
+import type { LiveSchema } from './plan/survey.ts';
 import type { Target } from './source.ts';
 import { meaningOf } from './sql/statements.ts';
 

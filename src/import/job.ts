@@ -10,7 +10,7 @@ import { cannotGoOn, sendSlices, slicesOf } from './load/slices.ts';
 import { stepsOf } from './load/steps.ts';
 import { doesNotFit, limitsOf, type Room } from './plan/fit.ts';
 import { Plan } from './plan/plan.ts';
-import { Survey } from './plan/survey.ts';
+import { type LiveSchema, Survey } from './plan/survey.ts';
 import type { Reading } from './reading.ts';
 
 /** From so many appended rows on people are told that others will wait. */
@@ -43,9 +43,10 @@ export class Job {
   /** Reads all of the input, and writes nothing. */
   static async plan(parts: JobParts): Promise<Job> {
     const { cluster, options, earlier } = parts;
-    let survey = await surveyOf(parts);
-    if (survey.looksBackTo !== null) survey = await surveyOf(parts, survey.looksBackTo);
-    const plan = new Plan(survey, await cluster.schema(), options);
+    const live = await cluster.schema();
+    let survey = await surveyOf(parts, live);
+    if (survey.looksBackTo !== null) survey = await surveyOf(parts, live, survey.looksBackTo);
+    const plan = new Plan(survey, live, options);
     // Most of the pages in use may be those of the earlier attempt.
     const usedPages = earlier ? 0 : await cluster.usedPages();
     return new Job(parts, plan, await pragmasOf(parts, plan), {
@@ -121,7 +122,7 @@ export class Job {
     this.#tell('checking');
     this.#staged = await countStaged(cluster, plan);
     if (options.allowDangling) return;
-    this.#checksKeysLater = plan.survey.script !== null || (await refersToDeferred(cluster, plan));
+    this.#checksKeysLater = plan.followsKeysPragma || (await refersToDeferred(cluster, plan));
     if (!this.#checksKeysLater) await checkForeignKeys(cluster, plan);
   }
 
@@ -139,7 +140,7 @@ export class Job {
       untouched: [...plan.live.values()].flatMap((one) =>
         one.type === 'table' && !plan.takes(one) ? [one.name] : [],
       ),
-      isScript: plan.survey.script !== null || options.allowDangling === true,
+      isScript: plan.followsKeysPragma || options.allowDangling === true,
       checksKeys: this.#checksKeysLater,
     });
     const tables = this.told.tables.map((table) => {
@@ -198,8 +199,12 @@ export class Job {
   }
 }
 
-async function surveyOf({ reading, options }: JobParts, plainParts?: number): Promise<Survey> {
-  const survey = new Survey(reading.name, plainParts);
+async function surveyOf(
+  { reading, options }: JobParts,
+  live: LiveSchema,
+  plainParts?: number,
+): Promise<Survey> {
+  const survey = new Survey(reading.name, live, plainParts);
   for await (const part of reading.parts()) {
     survey.take(part);
     options.onProgress?.({ phase: 'reading', rows: survey.rows, totalRows: null });
@@ -222,7 +227,5 @@ async function pragmasOf(
       pragmas.push(`PRAGMA ${name} = ${value}`);
     else notes.push(`${name} stays ${own}; the input has ${value}`);
   }
-  if (survey.script !== null && /^(1|ON|YES|TRUE)$/.test(survey.pragmas.get('foreign_keys') ?? ''))
-    pragmas.push('PRAGMA foreign_keys = ON');
   return pragmas;
 }

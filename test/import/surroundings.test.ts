@@ -96,3 +96,13 @@ describe.skipIf(NO_SQLITE)('a file that is appended', () => {
     expect(await values(db, "SELECT name FROM search('ada OR bob')")).toEqual(['ada', 'bob']);
   });
 });
+
+test("a note names the definitions and statements that use 'localtime'", async () => {
+  const { db } = await nodeWith();
+  const { notes } = await db.import(
+    bytes(`CREATE TABLE log (at DEFAULT (datetime('now', 'LocalTime')));
+      CREATE TABLE words (a, b); INSERT INTO words VALUES (1, 'localtime');
+      INSERT INTO log VALUES (datetime('2020-01-01', 'utc'));`),
+  );
+  expect(notes[0]).toMatch(/UTC.*'localtime'.* table log, line 3;/);
+});

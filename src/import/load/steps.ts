@@ -5,13 +5,14 @@ import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-s
 import { folded, quotedName } from '../../wire/sql-names.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { Cluster } from '../cluster.ts';
+import { ForeignKeysPragma } from '../plan/foreign-keys.ts';
 import type { Plan } from '../plan/plan.ts';
 import { isSystem } from '../plan/survey.ts';
-import { meaningOf } from '../sql/statements.ts';
+import { type Meaning, meaningOf } from '../sql/statements.ts';
 import { layoutOf, type TableLayout } from './layout.ts';
 
 /** PRAGMAs of a script that matter beyond the connection that it was written for. */
-const OBEYED = /^(foreign_keys|user_version|application_id)$/;
+const OBEYED = /^(user_version|application_id)$/;
 
 /** A step on its way. */
 export interface RoutedStep {
@@ -49,10 +50,16 @@ export async function* stepsOf(
 
   for (const sql of pragmas) yield deferred(sql, 0);
   let plainLeft = plan.survey.script?.part ?? Infinity;
+  const keys = new ForeignKeysPragma();
   for await (const part of parts) {
     const isInScript = --plainLeft < 0;
     if (part.kind === 'statement') {
-      if (isInScript && runs(plan, part.sql)) yield deferred(part.sql, part.line);
+      const meaning = meaningOf(part.sql);
+      const wasOn = keys.value === true;
+      keys.take(meaning);
+      if (plan.followsKeysPragma && (keys.value === true) !== wasOn)
+        yield deferred(`PRAGMA foreign_keys = ${wasOn ? 'OFF' : 'ON'}`, part.line);
+      if (isInScript && runs(plan, meaning)) yield deferred(part.sql, part.line);
       continue;
     }
     const { table, conflict, width, bytes, count } = part;
@@ -93,8 +100,7 @@ function deferred(sql: string, line: number): RoutedStep {
   return { route: 'deferred', step: { type: 'statement', sql, line }, rows: 0 };
 }
 
-function runs(plan: Plan, sql: string): boolean {
-  const meaning = meaningOf(sql);
+function runs(plan: Plan, meaning: Meaning): boolean {
   if (meaning.verb === 'pragma') return OBEYED.test(meaning.name) && meaning.value !== null;
   if (!('table' in meaning)) return false;
   if (meaning.table === null) return true;

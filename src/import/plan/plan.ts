@@ -6,15 +6,19 @@ import { didYouMean } from '../../wire/nearest.ts';
 import { folded } from '../../wire/sql-names.ts';
 import type { ImportOptions, ImportTable } from '../contract.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
-import { type Definition, isSystem, type Survey } from './survey.ts';
+import { hasKeyAction } from './foreign-keys.ts';
+import {
+  type Definition,
+  dependsOnTimeZone,
+  isSystem,
+  type LiveSchema,
+  type Survey,
+} from './survey.ts';
 import { isOfExtension, shadowOwners } from './virtual-tables.ts';
 
 const MIGRATIONS = 'quorlite_migrations';
 /** Messages name so many objects. */
 const NAMED_MAX = 8;
-
-/** The schema of the database, by `objectKey`. */
-export type LiveSchema = ReadonlyMap<string, Definition>;
 
 /** See the file's comment. */
 export class Plan {
@@ -29,6 +33,11 @@ export class Plan {
   /** By `objectKey`. */
   readonly replaced: Set<string> = new Set();
   readonly withheld: Set<string> = new Set();
+  /**
+   * Whether the final transaction follows the input's `PRAGMA foreign_keys` and then checks all keys. Otherwise it
+   * enforces them, which has the same effect and does not read other tables.
+   */
+  readonly followsKeysPragma: boolean;
   readonly #options: ImportOptions;
   readonly #owners: ReadonlyMap<string, string>;
   /** Folded names. */
@@ -51,6 +60,8 @@ export class Plan {
     this.#settleTakenNames();
     this.#refuseHomelessRows();
     this.#chooseRebuilt();
+    this.#noteTimeZone();
+    this.followsKeysPragma = survey.script !== null || this.#mustNotCascade();
     if (survey.script === null) return;
     this.notes.push(
       `from line ${survey.script.line} on, the input is a script, not a dump: that part runs as one transaction at the end, and other writes wait for it`,
@@ -109,6 +120,27 @@ export class Plan {
     if (!this.#copied.has(name)) return name;
     const shadows = ['docsize', 'content', 'rowid'].map((suffix) => `${name}_${suffix}`);
     return shadows.find((shadow) => this.survey.tallies.has(shadow)) ?? shadows[0]!;
+  }
+
+  /** Whether appended rows would trigger foreign key actions that they do not trigger in `sqlite3`. */
+  #mustNotCascade(): boolean {
+    const deletes = [...this.survey.tallies.values()].some(
+      ({ name, deletesWithKeysOff }) => deletesWithKeysOff && this.routeOf(name) === 'deferred',
+    );
+    return deletes && [...this.live.values(), ...this.schema].some(({ sql }) => hasKeyAction(sql));
+  }
+
+  #noteTimeZone(): void {
+    const { timeZoneLine } = this.survey;
+    const places = this.schema
+      .filter(({ sql }) => dependsOnTimeZone(sql))
+      .slice(0, NAMED_MAX)
+      .map(({ type, name }) => `${type} ${name}`);
+    if (timeZoneLine !== null) places.push(`line ${timeZoneLine}`);
+    if (places.length === 0) return;
+    this.notes.push(
+      `the time zone of every node is UTC, so the modifiers 'localtime' and 'utc' have no effect in ${places.join(', ')}; use a fixed offset such as '+9 hours', or convert times in the application`,
+    );
   }
 
   #actionOn(table: string): ImportTable['action'] {

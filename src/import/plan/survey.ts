@@ -4,12 +4,13 @@
  */
 
 import { QuorliteError } from '../../wire/error.ts';
-import { JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
+import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { lookalikeIn } from '../../wire/lookalikes.ts';
 import { folded } from '../../wire/sql-names.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { SourceStatement } from '../source.ts';
 import { type Meaning, meaningOf, patternBytes, type SchemaName } from '../sql/statements.ts';
+import { ForeignKeysPragma, hasKeyAction, replacesOnConflict } from './foreign-keys.ts';
 
 /** An object that the input creates. */
 export interface Definition extends SchemaName {
@@ -17,6 +18,9 @@ export interface Definition extends SchemaName {
   readonly sql: string;
   readonly line: number;
 }
+
+/** The schema of the database, by `objectKey`. */
+export type LiveSchema = ReadonlyMap<string, Definition>;
 
 /** The largest of its kind. */
 export interface Largest {
@@ -34,14 +38,23 @@ export interface Tally {
   plainRows: number;
   /** Some say OR IGNORE or OR REPLACE. */
   mayMerge: boolean;
+  /** Some rows can delete others while the input has foreign keys off. */
+  deletesWithKeysOff: boolean;
 }
 
 const NOTHING: Largest = { bytes: 0, line: 0 };
+/** The modifiers of SQLite's date functions that depend on the time zone. */
+const TIME_ZONE = /,\s*['"](?:localtime|utc)['"]/i;
 
 /** Whether a table belongs to SQLite, to migrations, or to an import that was unfinished when the input was made. */
 export function isSystem(table: string): boolean {
   const name = folded(table);
   return name.startsWith('sqlite_') || name.startsWith(JOURNAL) || SYSTEM_TABLES.has(name);
+}
+
+/** Whether a statement uses 'localtime' or 'utc'. */
+export function dependsOnTimeZone(sql: string): boolean {
+  return TIME_ZONE.test(sql);
 }
 
 /** See the file's comment. Objects are known by `objectKey`, tables by their folded names. */
@@ -64,8 +77,16 @@ export class Survey {
   /** It has queries, whose rows nobody will see. */
   asks = false;
   rows = 0;
+  /** The line of the first statement of the script that depends on the time zone. */
+  timeZoneLine: number | null = null;
   readonly #name: string;
+  readonly #live: LiveSchema;
+  readonly #keys = new ForeignKeysPragma();
+  /** Whether the input has defined a foreign key with an action, and has replaced rows with foreign keys on. */
+  #hasKeyActions = false;
+  #hasReplacedWithKeysOn = false;
   readonly #triggered = new Set<string>();
+  readonly #liveTriggered = new Set<string>();
   readonly #plainParts: number;
   #parts = 0;
   #lastPlainRows: number | null = null;
@@ -74,9 +95,12 @@ export class Survey {
   #open: number | null = null;
 
   /** What stands behind `plainParts` is a script in any case. */
-  constructor(name: string, plainParts: number = Infinity) {
+  constructor(name: string, live: LiveSchema = new Map(), plainParts: number = Infinity) {
+    this.#live = live;
     this.#plainParts = plainParts;
     this.#name = name;
+    for (const { type, table } of live.values())
+      if (type === 'trigger') this.#liveTriggered.add(folded(table));
   }
 
   /** Throws `BAD_REQUEST`. */
@@ -101,6 +125,12 @@ export class Survey {
   #count({ table, columns, conflict, count, bytes, largest }: RowBlock): void {
     const name = folded(table);
     if (columns !== 'stored' && this.#dependsOnOrder(name)) this.#beginScript(largest.line);
+    const replaces = CONFLICTS[conflict] === 'OR REPLACE' || this.#replacesOnConflict(name);
+    if (replaces && this.#keys.value) {
+      // Staged tables have no foreign keys, so REPLACE would not cascade in them.
+      if (this.#hasKeyActions) this.#beginScript(largest.line);
+      this.#hasReplacedWithKeysOn = true;
+    }
     if (this.script === null && !isSystem(name)) this.#lastPlainRows = this.#parts;
     const tally = this.tallies.get(name) ?? {
       name: table,
@@ -109,14 +139,23 @@ export class Survey {
       largest,
       plainRows: 0,
       mayMerge: false,
+      deletesWithKeysOff: false,
     };
     this.tallies.set(name, tally);
     tally.rows += count;
     tally.bytes += bytes.length;
     tally.mayMerge ||= conflict > 0;
+    tally.deletesWithKeysOff ||=
+      (replaces && !this.#keys.value) ||
+      (this.#keys.value === false && this.#liveTriggered.has(name));
     if (this.script === null || isSystem(name)) tally.plainRows += count;
     if (largest.bytes > tally.largest.bytes) tally.largest = largest;
     this.rows += count;
+  }
+
+  #replacesOnConflict(table: string): boolean {
+    const key = objectKey('table', table);
+    return [this.objects, this.#live].some((schema) => replacesOnConflict(schema.get(key)?.sql));
   }
 
   /** Who writes rows behind a trigger wants it to fire, and behind a counter wants ids from there. No dump does. */
@@ -129,6 +168,7 @@ export class Survey {
 
   #statement({ sql, line }: SourceStatement): void {
     const meaning = meaningOf(sql);
+    this.#keys.take(meaning);
     if (this.#isFrame(meaning, sql, line)) return;
     this.#clearsCounters ||= meaning.verb === 'clear' && meaning.table === 'sqlite_sequence';
     if ('table' in meaning && meaning.verb !== 'write' && isSystem(meaning.table)) return;
@@ -141,6 +181,7 @@ export class Survey {
     if (this.script === null && this.#takePlain(meaning, sql, line)) return;
     if (line === 0) throw this.#refusal(line, `the schema is inconsistent at ${sql.slice(0, 60)}`);
     this.#beginScript(line);
+    if (dependsOnTimeZone(sql)) this.timeZoneLine ??= line;
     if (/\blast_insert_rowid\b/i.test(sql)) this.looksBackTo = this.#lastPlainRows;
     if (meaning.verb === 'create')
       this.createdLater.set(objectKey(meaning.type, meaning.name), { ...meaning, sql, line });
@@ -205,6 +246,11 @@ export class Survey {
       ? this.objects.has(objectKey('table', table))
       : !this.tallies.has(folded(name));
     if (!isPlain || this.objects.has(key)) return false;
+    if (type === 'table' && hasKeyAction(definition.sql)) {
+      // Staged rows are published first, so an earlier REPLACE of a parent would delete them.
+      if (this.#hasReplacedWithKeysOn) return false;
+      this.#hasKeyActions = true;
+    }
     this.objects.set(key, definition);
     if (type === 'trigger') this.#triggered.add(folded(table));
     return true;
