@@ -16,6 +16,8 @@ export interface RowsHead {
   readonly columns: readonly string[] | 'stored';
   /** Position in `CONFLICTS`. */
   readonly conflict: number;
+  /** See `SourceRows`. */
+  readonly hasGenerated?: boolean;
 }
 
 /** Encoded rows of equal width. */
@@ -101,9 +103,15 @@ export class Blocks {
 }
 
 /** Rows of values as blocks. */
-export function blocksOf({ table, columns, rows, lines }: SourceRows): RowBlock[] {
+export function blocksOf({
+  table,
+  columns,
+  hasGenerated = false,
+  rows,
+  lines,
+}: SourceRows): RowBlock[] {
   const blocks = new Blocks();
-  const head = { table, columns: columns ?? [], conflict: 0 };
+  const head = { table, columns: columns ?? [], conflict: 0, hasGenerated };
   for (const [at, row] of rows.entries()) {
     blocks.beginRow(lines[at] ?? 0);
     for (const value of row) writeValue(blocks.out, value);

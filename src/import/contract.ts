@@ -23,9 +23,12 @@ export type ImportInput =
   | ImportFile;
 
 /** The format of an import. `sqlite` is a database file; `sql` is a dump or any other script. */
-export type ImportFormat = 'sqlite' | 'sql' | 'csv' | 'tsv';
+export type ImportFormat = 'sqlite' | 'sql' | 'csv' | 'tsv' | 'json' | 'jsonl' | 'xlsx';
 
-/** Import options for CSV and TSV. */
+/**
+ * Import options for CSV and TSV. `table`, `types` and `encoding` also apply to JSON. `table`, `types`, `header`,
+ * `skipLines` and `null` also apply to Excel workbooks.
+ */
 export interface CsvOptions {
   /** The target table. Default: the file name without its extension. */
   readonly table?: string | undefined;
@@ -40,14 +43,27 @@ export interface CsvOptions {
   readonly null?: string | undefined;
   /** Overrides the inferred column types of a new table: `{ zip: 'TEXT' }` or `'zip=TEXT,age=INTEGER'`. */
   readonly types?: string | { readonly [column: string]: string } | undefined;
-  /** The decimal separator. If it is set, thousands separators are accepted too. */
+  /**
+   * The decimal separator. If it is set, thousands separators are accepted too. Default: a point, or a comma in
+   * columns of numbers such as `12,50`.
+   */
   readonly decimal?: '.' | ',' | undefined;
-  /** The encoding of a file without a byte-order mark, such as `windows-1252`. Default: UTF-8. */
+  /** The encoding of a file without a byte-order mark, such as `shift_jis`. Default: UTF-8 or Windows-1252, detected. */
   readonly encoding?: string | undefined;
   /** The number of lines to skip before the header, such as a title. Default: 0. */
   readonly skipLines?: number | undefined;
-  /** Set to false to treat quotes as ordinary characters. Default: true. */
+  /**
+   * Whether quotes enclose fields. By default they do, unless `escapes` is set, and the import fails if a quoted field
+   * of a TSV file spans lines that are also complete rows.
+   */
   readonly quotes?: boolean | undefined;
+  /**
+   * Whether to decode the backslash escapes of PostgreSQL's `COPY` and MySQL's `INTO OUTFILE`, with `\N` as NULL. By
+   * default backslashes are kept, and the import fails if a TSV file has both `\N` and other escapes.
+   */
+  readonly escapes?: boolean | undefined;
+  /** Fills the missing fields of short rows with NULL, and ignores empty fields after the last column. */
+  readonly ragged?: boolean | undefined;
 }
 
 /** Options of `Client.import`. */
@@ -56,9 +72,11 @@ export interface ImportOptions extends CsvOptions {
   readonly name?: string | undefined;
   /** The input format. Default: detected from the first bytes and the name. */
   readonly format?: ImportFormat | undefined;
+  /** The name of the sheet to import from an Excel workbook. Default: the first visible sheet that has data. */
+  readonly sheet?: string | undefined;
   /** The `-wal` file of a SQLite file. The commits in it are imported too. */
   readonly wal?: ImportInput | undefined;
-  /** The CSV or TSV files of an exported directory. Pass its `schema.sql` as the input. */
+  /** The CSV, TSV or JSON Lines files of an exported directory. Pass its `schema.sql` as the input. */
   readonly tableFiles?: readonly ImportFile[] | undefined;
   /** What to do when the input creates a table that already exists. Default: `refuse`. */
   readonly existing?: 'refuse' | 'replace' | 'append' | undefined;
@@ -108,7 +126,7 @@ export interface ImportLimit {
   readonly why: string;
 }
 
-/** The first rows of a CSV or TSV file, as the import parsed them. */
+/** The first rows of a CSV, TSV, JSON or Excel file, as the import parsed them. */
 export interface ImportPreview {
   /** The name and type of each column. */
   readonly columns: readonly { readonly name: string; readonly type: string }[];
@@ -126,7 +144,7 @@ export interface ImportPlan {
   readonly limits: readonly ImportLimit[];
   /** Human-readable warnings, such as skipped objects and suspicious CSV values. */
   readonly notes: readonly string[];
-  /** The first rows. Present only for a CSV or TSV file. */
+  /** The first rows. Present only for a CSV, TSV, JSON or Excel file. */
   readonly preview?: ImportPreview | undefined;
 }
 

@@ -1,5 +1,5 @@
 /** The options of an import that can be written as text, as flags and behind the `?` of a URL: their kinds and what they mean. */
-import type { ImportOptions } from './contract.ts';
+import type { ImportFormat, ImportOptions } from './contract.ts';
 
 /** One option. `names` are separated by commas. */
 export interface OptionText {
@@ -9,20 +9,51 @@ export interface OptionText {
 
 type OptionTexts = { readonly [name: string]: OptionText };
 
-/** Those for CSV and TSV. */
-export const CSV_OPTIONS: OptionTexts = {
-  table: { kind: 'text', help: 'CSV: target table (default: the file name)' },
-  header: { kind: 'switch', help: 'CSV: the first row holds the column names' },
-  delimiter: { kind: 'text', help: 'CSV: field delimiter (default: detected)' },
-  null: { kind: 'text', help: 'CSV: string that means NULL (default: an empty field)' },
-  types: { kind: 'text', help: 'CSV: override inferred column types, as in zip=TEXT,age=INTEGER' },
-  decimal: { kind: ['.', ','], help: 'CSV: decimal separator' },
+/** How messages name each format. */
+export const FORMAT_NAMES: { readonly [F in ImportFormat]: string } = {
+  sqlite: 'a SQLite file',
+  sql: 'SQL',
+  csv: 'CSV',
+  tsv: 'TSV',
+  json: 'JSON',
+  jsonl: 'JSON Lines',
+  xlsx: 'an Excel workbook',
+};
+
+/** The options for files that hold the rows of one table. */
+export const ROW_OPTIONS: OptionTexts = {
+  table: { kind: 'text', help: 'CSV, JSON, Excel: target table (default: the file name)' },
+  types: {
+    kind: 'text',
+    help: 'CSV, JSON, Excel: override inferred column types, as in zip=TEXT,age=INTEGER',
+  },
+  sheet: { kind: 'text', help: 'Excel: name of the sheet (default: the first one with data)' },
+  header: { kind: 'switch', help: 'CSV, Excel: the first row holds the column names' },
+  skipLines: { kind: 'count', help: 'CSV, Excel: number of lines to skip before the header' },
+  null: { kind: 'text', help: 'CSV, Excel: string that means NULL (default: an empty field)' },
   encoding: {
     kind: 'text',
-    help: 'CSV: character encoding, such as windows-1252 (default: UTF-8)',
+    help: 'CSV, JSON: character encoding (default: UTF-8 or Windows-1252, detected)',
   },
-  skipLines: { kind: 'count', help: 'CSV: number of lines to skip before the header' },
+  delimiter: { kind: 'text', help: 'CSV: field delimiter (default: detected)' },
+  decimal: { kind: ['.', ','], help: 'CSV: decimal separator (default: detected)' },
   quotes: { kind: 'switch', help: 'CSV: quotes enclose fields' },
+  escapes: { kind: 'switch', help: 'CSV: decode backslash escapes of PostgreSQL and MySQL' },
+  ragged: { kind: 'switch', help: 'CSV: fill short rows with NULL, and ignore empty extra fields' },
+};
+
+const CSV = Object.keys(ROW_OPTIONS).filter((name) => name !== 'sheet');
+const JSON_ROWS = ['table', 'types', 'encoding'];
+
+/** Which of them apply to each format. */
+export const FORMAT_OPTIONS: { readonly [F in ImportFormat]: readonly string[] } = {
+  sqlite: [],
+  sql: [],
+  csv: CSV,
+  tsv: CSV,
+  json: JSON_ROWS,
+  jsonl: JSON_ROWS,
+  xlsx: ['table', 'types', 'sheet', 'header', 'skipLines', 'null'],
 };
 
 /** All of them. */
@@ -38,10 +69,10 @@ export const TEXT_OPTIONS: OptionTexts = {
   allowDangling: { kind: 'switch', help: 'Accept rows that violate foreign keys' },
   restart: { kind: 'switch', help: 'Discard an unfinished import first' },
   format: {
-    kind: ['sqlite', 'sql', 'csv', 'tsv'],
+    kind: Object.keys(FORMAT_NAMES),
     help: 'Input format (default: detected from content and name)',
   },
-  ...CSV_OPTIONS,
+  ...ROW_OPTIONS,
 };
 
 const SWITCHES = new Map([

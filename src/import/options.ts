@@ -1,8 +1,8 @@
 /** Which options of an import are refused: one that did nothing would be found out when the rows are wrong. */
 import { badRequest } from '../wire/error.ts';
 import { didYouMean } from '../wire/nearest.ts';
-import type { ImportOptions } from './contract.ts';
-import { CSV_OPTIONS, type OptionText, TEXT_OPTIONS } from './option-texts.ts';
+import type { ImportFormat, ImportOptions } from './contract.ts';
+import { FORMAT_OPTIONS, type OptionText, ROW_OPTIONS, TEXT_OPTIONS } from './option-texts.ts';
 
 /** The other options, with what `typeof` says of them. */
 const OTHERS: { readonly [name: string]: string } = {
@@ -34,10 +34,11 @@ export function checkOptions(options: ImportOptions): void {
   }
 }
 
-/** The first option that is for CSV and TSV alone. */
-export function csvOptionIn(options: ImportOptions): string | undefined {
-  return Object.keys(CSV_OPTIONS).find(
-    (name) => options[name as keyof ImportOptions] !== undefined,
+/** The first given option that does not apply to this format. */
+export function misplacedOption(options: ImportOptions, format: ImportFormat): string | undefined {
+  return Object.keys(ROW_OPTIONS).find(
+    (name) =>
+      options[name as keyof ImportOptions] !== undefined && !FORMAT_OPTIONS[format].includes(name),
   );
 }
 

@@ -5,20 +5,16 @@ import { badRequest, QuorliteError } from '../wire/error.ts';
 import { blocksOf, type Part } from './blocks.ts';
 import type { Cluster } from './cluster.ts';
 import type { ImportFile, ImportFormat, ImportOptions } from './contract.ts';
-import { openFolder } from './csv/folder.ts';
 import { openCsv } from './csv/source.ts';
-import { csvOptionIn } from './options.ts';
+import { openFolder } from './folder.ts';
+import { formatOf } from './format.ts';
+import { openJson } from './json/source.ts';
+import { FORMAT_NAMES } from './option-texts.ts';
+import { misplacedOption } from './options.ts';
 import { piecesOf, type Source, type SourceRows } from './source.ts';
 import { openSql } from './sql/source.ts';
-import { MAGIC } from './sqlite/pages.ts';
 import { openSqlite } from './sqlite/source.ts';
-
-const ENDINGS: readonly (readonly [RegExp, ImportFormat])[] = [
-  [/\.csv$/i, 'csv'],
-  [/\.(tsv|tab)$/i, 'tsv'],
-  [/\.sql$/i, 'sql'],
-  [/\.(db|sqlite)3?$/i, 'sqlite'],
-];
+import { openXlsx } from './xlsx/source.ts';
 
 /** An input that is open. */
 export interface Reading extends Source<Part> {
@@ -40,7 +36,11 @@ export async function identify(
   files: readonly ImportFile[],
   options: ImportOptions,
 ): Promise<string> {
-  const { only, skip, table = /[^\\/]*\.(csv|tsv|tab)$/i.exec(files[0]!.name)?.[0] } = options;
+  const {
+    only,
+    skip,
+    table = /[^\\/]*\.(csv|tsv|tab|txt|jsonl?|ndjson|xlsx)$/i.exec(files[0]!.name)?.[0],
+  } = options;
   let checksum = crc32c(new TextEncoder().encode(JSON.stringify([only, skip, table])));
   let size = 0;
   for (const file of files) {
@@ -60,38 +60,54 @@ export async function openReading(
   options: ImportOptions,
 ): Promise<Reading> {
   const { name } = file;
-  const format = options.format ?? (await formatOf(file, options));
-  const isCsv = format === 'csv' || format === 'tsv';
-  const misplaced = isCsv ? undefined : csvOptionIn(options);
+  const { tableFiles } = options;
+  const format = await formatOf(file, options);
+  const misplaced = misplacedOption(options, format);
   if (misplaced !== undefined) {
+    const what = format === 'xlsx' ? 'a zip archive or Excel workbook' : FORMAT_NAMES[format];
     throw new QuorliteError(
       'BAD_REQUEST',
-      `\`${misplaced}\` applies only to CSV and TSV, and ${name} is neither`,
-      { hint: 'to select tables, use `only`' },
+      `\`${misplaced}\` does not apply to ${name}, which is ${what}`,
+      {
+        hint: misplaced === 'table' ? 'to select tables, use `only`' : undefined,
+      },
     );
   }
   if (wal?.size && format !== 'sqlite')
     throw badRequest(`${name} is not a SQLite file, so it cannot have a write-ahead log`);
-  if (options.tableFiles)
-    return readingOf(cluster, name, 'csv', openFolder(file, options.tableFiles));
-  if (isCsv)
-    return readingOf(cluster, name, format, await openCsv(file, { ...options, format }, cluster));
+  if (tableFiles) {
+    const kind = tableFiles[0]?.name.endsWith('.jsonl') ? 'jsonl' : 'csv';
+    return readingOf(cluster, name, kind, openFolder(file, tableFiles));
+  }
   return readingOf(
     cluster,
     name,
     format,
-    format === 'sql'
-      ? openSql(file, () => cluster.giveWay())
-      : await openSqlite(file, wal, options.skip),
+    await openSource(cluster, file, wal, { ...options, format }),
   );
 }
 
-async function formatOf(file: ImportFile, options: ImportOptions): Promise<ImportFormat> {
-  if (String.fromCharCode(...(await file.read(0, MAGIC.length))) === MAGIC) return 'sqlite';
-  return (
-    ENDINGS.find(([ending]) => ending.test(file.name))?.[1] ??
-    (csvOptionIn(options) ? 'csv' : 'sql')
-  );
+async function openSource(
+  cluster: Cluster,
+  file: ImportFile,
+  wal: ImportFile | undefined,
+  options: ImportOptions & { readonly format: ImportFormat },
+): Promise<Source<Part | SourceRows>> {
+  const giveWay = (): Promise<void> => cluster.giveWay();
+  switch (options.format) {
+    case 'sqlite':
+      return openSqlite(file, wal, options.skip);
+    case 'sql':
+      return openSql(file, giveWay);
+    case 'csv':
+    case 'tsv':
+      return openCsv(file, options, cluster);
+    case 'json':
+    case 'jsonl':
+      return openJson(file, options, cluster);
+    case 'xlsx':
+      return openXlsx(file, options, cluster, giveWay);
+  }
 }
 
 function readingOf(

@@ -18,6 +18,8 @@ export interface SourceRows {
   readonly table: string;
   /** Null: all of the table, in its order. */
   readonly columns: readonly string[] | null;
+  /** Whether `columns` may include generated columns of a table that the input creates. Their values are ignored. */
+  readonly hasGenerated?: boolean;
   readonly rows: readonly (readonly BoundValue[])[];
   /** The line of each. */
   readonly lines: readonly number[];

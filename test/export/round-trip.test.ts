@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
 import { AWKWARD, contentOf, NO_SQLITE, nodeWith, scratch, sqlite3 } from './kit.ts';
 
@@ -46,20 +47,23 @@ describe.skipIf(NO_SQLITE)('in and out (needs sqlite3)', { timeout: 120_000 }, (
   });
 });
 
-test('single CSV files come back equal into their tables', async () => {
-  const { ok, db } = await nodeWith(
-    `${AWKWARD} DROP TRIGGER stamp; UPDATE parent SET favourite = NULL`,
-  );
-  const file = scratch()('rows.csv');
-  const before = await ok('export', '-');
-  for (const table of ['../odd "name", 1', 'single', 'child', 'empty']) {
-    const quoted = `"${table.replaceAll('"', '""')}"`;
-    await ok('export', file, '--table', quoted, '--force');
-    await db.execute(`DELETE FROM ${quoted}`);
-    await ok('import', file, '--table', table);
-  }
-  expect(await ok('export', '-')).toBe(before);
-});
+test.each(['csv', 'tsv', 'jsonl'])(
+  'single %s files come back equal into their tables',
+  async (format) => {
+    const { ok, db } = await nodeWith(
+      `${AWKWARD} DROP TRIGGER stamp; UPDATE parent SET favourite = NULL`,
+    );
+    const file = scratch()(`rows.${format}`);
+    const before = await ok('export', '-');
+    for (const table of ['../odd "name", 1', 'single', 'child', 'empty']) {
+      const quoted = `"${table.replaceAll('"', '""')}"`;
+      await ok('export', file, '--table', quoted, '--force');
+      await db.execute(`DELETE FROM ${quoted}`);
+      await ok('import', file, '--table', table);
+    }
+    expect(await ok('export', '-')).toBe(before);
+  },
+);
 
 test.each(['out.sql', 'csv/'])(
   '%s keeps rowids that a trigger has handed on, and a table without a name',
@@ -78,6 +82,15 @@ test.each(['out.sql', 'csv/'])(
     ).toEqual([{ id: 'a' }]);
   },
 );
+
+test('a folder of JSON Lines comes back equal, with its generated columns', async () => {
+  const [from, to] = [await nodeWith(AWKWARD), await nodeWith()];
+  const path = scratch()('tables/');
+  await from.ok('export', path, '--format', 'jsonl');
+  await to.ok('import', path);
+  const dump = ({ db }: typeof from) => text(db.export({ format: 'sql' }));
+  expect(await dump(to)).toBe(await dump(from));
+});
 
 test('a folder that lacks a table is refused; a whole one brings the migrations along', async () => {
   const [from, to] = [

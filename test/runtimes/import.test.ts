@@ -12,6 +12,8 @@ import { NO_CHROMIUM, serveFiles } from './chromium.ts';
 import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
 
 const SQL = `PRAGMA encoding = 'UTF-16be'; ${AWKWARD}`;
+const WORKBOOK = readFileSync(new URL('../import/workbooks/xlsxwriter.xlsx', import.meta.url));
+const WINDOWS_1252 = Buffer.from('name\nM\xfcller \x80\n', 'latin1');
 
 async function importsOverHttp(url: string): Promise<void> {
   const file = fileWith(SQL);
@@ -25,6 +27,10 @@ async function importsOverHttp(url: string): Promise<void> {
   });
   expect(await response.text()).toMatch(/\n\{"result":.*\n$/);
   await expectEqual(db, file);
+  for (const [table, body] of Object.entries({ WORKBOOK, WINDOWS_1252 })) {
+    await fetch(`${url}/v1/import?table=${table}`, { method: 'POST', body: new Uint8Array(body) });
+    expect(await db.queryValue(`SELECT name FROM ${table}`)).toMatch(/^Müller [&€]/);
+  }
 }
 
 describe.skipIf(NO_SQLITE)('import', { timeout: 120_000 }, () => {
@@ -59,5 +65,9 @@ describe.skipIf(NO_SQLITE)('import', { timeout: 120_000 }, () => {
         `node.client.import(new Blob([Uint8Array.of(${[...gzipSync(readFileSync(file))]})]).stream())`,
       );
     await expectEqual(node.connect(), file);
+    await node
+      .page()
+      .evaluate(`node.client.import(new File([Uint8Array.of(${[...WORKBOOK]})], 'book.xlsx'))`);
+    expect(await node.connect().queryValue('SELECT count(*) FROM book')).toBe(3);
   });
 });

@@ -99,7 +99,7 @@ export const importRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',
     path: '/v1/import',
-    summary: `Import a SQLite file, SQL, CSV or TSV atomically; send Accept: ${LINES} for progress reports`,
+    summary: `Import a SQLite file, SQL, CSV, TSV, JSON or an Excel workbook atomically; send Accept: ${LINES} for progress reports`,
     access: 'admin',
     takes: ['application/octet-stream'],
     query: {

@@ -11,9 +11,9 @@ export const IMPORT_FLAGS: FlagSpecs = {
   ...Object.fromEntries(
     Object.entries(TEXT_OPTIONS).map(([name, option]) => [flagOf(name), specOf(option)]),
   ),
-  quotes: { type: 'boolean', help: '', hidden: true },
   'no-header': { type: 'boolean', help: 'CSV: treat the first row as data' },
   'no-quotes': { type: 'boolean', help: 'CSV: treat quotes as ordinary characters' },
+  'no-escapes': { type: 'boolean', help: 'CSV: treat backslashes as ordinary characters' },
 };
 
 /** The options that were given. */

@@ -8,7 +8,7 @@ import { importPath } from './run.ts';
 /** `quorlite import`. */
 export const importCommand: Command = {
   name: 'import',
-  summary: 'Import a SQLite file, a SQL dump or script, CSV or TSV',
+  summary: 'Import a SQLite file, a SQL dump or script, CSV, TSV, JSON or an Excel workbook',
   words: 'FILE [URL…]',
   maxWords: 101,
   flags: {
@@ -29,6 +29,7 @@ ${URL_DETAILS}`,
     'quorlite import dump.sql --dry-run',
     'quorlite import app.db --only users,orders --existing replace',
     'quorlite import people.csv --table users',
+    'quorlite import sales.xlsx --sheet March --table march',
   ],
   run,
 };

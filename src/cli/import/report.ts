@@ -7,6 +7,7 @@ import type {
   ImportProgress,
   ImportResult,
 } from '../../import/contract.ts';
+import { FORMAT_NAMES } from '../../import/option-texts.ts';
 import { doesNotFit } from '../../import/plan/fit.ts';
 import type { Output } from '../output.ts';
 import { visible } from '../shell/format.ts';
@@ -16,7 +17,6 @@ import { withFlags } from './flags.ts';
 /** Between two lines of progress: on a terminal, where each takes the place of the last, and elsewhere. */
 const PROGRESS_MS = { terminal: 200, log: 5000 } as const;
 const ERASE_LINE = '\r\u001b[K';
-const FORMATS = { sqlite: 'a SQLite file', sql: 'SQL', csv: 'CSV', tsv: 'TSV' } as const;
 const COLUMNS: readonly TableColumn[] = [
   { title: 'table' },
   { title: 'action' },
@@ -51,7 +51,7 @@ export class Report {
     const { format, tables, limits, preview } = plan;
     this.clear();
     this.#note(
-      `${this.#name} is ${FORMATS[format]}: ${counted(tables.length, 'table')}, ${counted(rowsOf(plan), 'row')}`,
+      `${this.#name} is ${FORMAT_NAMES[format]}: ${counted(tables.length, 'table')}, ${counted(rowsOf(plan), 'row')}`,
     );
     for (const line of preview ? previewLines(preview) : []) this.#note(line);
     this.#notes(plan);
@@ -113,7 +113,7 @@ export class Report {
 
 function previewLines({ columns, rows }: ImportPreview): string[] {
   return renderTable(
-    columns.map(({ name, type }) => ({ title: visible(`${name} ${type}`) })),
+    columns.map(({ name, type }) => ({ title: visible(`${name} ${type}`.trim()) })),
     rows.map((row) => row.map((value) => visible(value ?? 'NULL'))),
   );
 }

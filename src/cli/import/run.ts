@@ -76,7 +76,7 @@ async function importFolder(
   path: string,
   options: ImportOptions,
 ): Promise<void> {
-  const tables = readdirSync(path).filter((name) => /^(?:[^.].*)?\.[ct]sv$/s.test(name));
+  const tables = readdirSync(path).filter((name) => /^(?:[^.].*)?\.(?:[ct]sv|jsonl)$/s.test(name));
   const files: OpenFile[] = [];
   try {
     for (const name of [SCHEMA_FILE, ...tables.sort()])

@@ -18,7 +18,7 @@ export interface LineFormat {
 }
 
 /** Without quotes such a text would be cut, trimmed, or taken for NULL, a number or a blob. */
-const NEEDS_QUOTES = /[",;|\t\r\n]|^\s|\s$|^[-+.\deE]*$|^(?:[xX]'|\\x|sep=)/;
+const NEEDS_QUOTES = /[",;|\t\r\n]|^\s|\s$|^[-+.\deE]*$|^(?:[xX]'|\\[xN]|sep=)/;
 
 /** The lines of a file with these columns of `table`. */
 export function* tableLines(

@@ -25,7 +25,12 @@ async function read(
 }
 
 function records(text: string, size: number): CsvRecord[] | string {
-  const reader = new RecordReader('t', { delimiter: ',', quotes: true, skipLines: 0 });
+  const reader = new RecordReader('t', {
+    delimiter: ',',
+    quotes: true,
+    escapes: false,
+    skipLines: 0,
+  });
   const pieces = text.match(new RegExp(`.{1,${size}}`, 'gs')) ?? [];
   try {
     return [...pieces, ''].flatMap((piece) => [...reader.push(piece, piece === '')]);
@@ -105,7 +110,7 @@ test.each<[string, string, ImportOptions?]>([
   ['a,b\nx,1\nTotal,1', 'line 3 looks like a total'],
   ['a,b\n,\nx,1', 'the first is in line 2'],
   ['a,b\nx,y\na,b', 'line 3 repeats the header'],
-  ['a;b\nx;1 234,5', 'decimal separator'],
+  ['a,b\nx,"1 234,5"', 'decimal separator'],
   ['a\n007', 'converts "007" in line 2 to a number', { types: 'INTEGER' }],
 ])('%j is read with a note', async (input, note, options) => {
   expect((await read(input, options)).notes).toEqual([expect.stringContaining(note)]);
@@ -134,11 +139,9 @@ test.each<[Input, RegExp, ImportOptions?]>([
   ['a\tb\n1\t"Al" Y', /:2: .*`quotes: false`/],
   ['1,ada\n2,bob', /:1: .*`header: false`/],
   [`Prices,,\n,,\n${PLAIN}`, /:1: .*skipLines: 2/],
-  ['a,A\nx,y', /two columns/],
   ['a;b\nx;1.234', /:2: .*`decimal/],
-  [Buffer.from('a\nb\nZoë\n', 'latin1'), /:3: .*`encoding`/],
+  [Buffer.from('a\nb\nZoë\n', 'latin1'), /:3: .*`encoding`/, { encoding: 'utf-8' }],
   [Buffer.from('a,b\n', 'utf16le'), /not a text file/],
-  ['PK\x03\x04', /workbook/],
   [PLAIN, /:2: .*not a valid INTEGER/, { types: { price: 'INTEGER' } }],
   [PLAIN, /not one of/, { types: { id: 'TEXT); DROP' } }],
   [PLAIN, /no column "prize"/, { types: 'prize=REAL' }],

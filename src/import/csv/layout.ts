@@ -1,129 +1,191 @@
 /**
- * How the delimiter and the header of a CSV file are found, by how many of its first rows, and what becomes of empty
- * lines and of rows with another width. What can be read in two ways is refused with the option that decides it.
+ * Finds the delimiter and the header of a CSV file from its first rows, and handles empty lines and rows of another
+ * width. An ambiguous file is refused with the option that decides it.
  */
+import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { ImportFile, ImportOptions } from '../contract.ts';
-import {
-  type CsvRecord,
-  type Dialect,
-  type Field,
-  RecordReader,
-  textOf,
-  wrongAt,
-} from './records.ts';
+import { checkHeader } from './header.ts';
+import { type CsvRecord, type Dialect, isBlank, RecordReader, textOf, wrongAt } from './records.ts';
+import { TabDialects } from './tab-dialects.ts';
 import { textPieces } from './text.ts';
+import { hasDecimalComma } from './values.ts';
 
 const DELIMITERS = ['\t', ';', ',', '|'];
 const SAMPLE_ROWS = 100;
 
-/** A file whose layout is known. */
+/** The rows of a CSV file or worksheet. */
 export interface Layout {
   readonly file: ImportFile;
-  readonly delimiter: string;
+  /** Null for a worksheet. */
+  readonly delimiter: string | null;
+  /** The number of fields in the first row. */
   readonly width: number;
   readonly header: CsvRecord | null;
-  /** The records behind the header, some at a time, all of that width. */
+  /** Complete after `records` has been read once. */
+  readonly notes: readonly string[];
+  /** The records after the header, in batches. Fields that a record lacks are NULL. */
   records(): AsyncGenerator<CsvRecord[]>;
 }
 
 /** Throws `BAD_REQUEST`. */
 export async function readLayout(file: ImportFile, options: ImportOptions): Promise<Layout> {
   const dialect = await dialectOf(file, options);
+  const { delimiter } = dialect;
   async function* batches(): AsyncGenerator<CsvRecord[]> {
     const reader = new RecordReader(file.name, dialect);
     for await (const [text, last] of textPieces(file, options.encoding)) {
       yield [...reader.push(text, last)];
     }
   }
-  let sample: CsvRecord[] = [];
-  for await (const batch of batches()) {
-    sample = batch.filter(({ fields }) => !fields.every(isBlank)).slice(0, SAMPLE_ROWS);
-    if (sample.length > 0) break;
-  }
+  const sample = await sampleOf(batches());
   const [first] = sample;
   if (first === undefined) throw badRequest(`${file.name} has no rows`);
-  if (options.header === undefined) checkHeader(file.name, sample);
+  const notes = options.header === undefined ? checkHeader(file.name, sample, true) : [];
   const header = options.header === false ? null : first;
   const width = first.fields.length;
   // `a, b, c`: the spaces belong to the delimiter.
   const isPadded =
     width > 1 &&
     first.fields.slice(1).every((field) => typeof field === 'string' && field[0] === ' ');
-  const isRow = (record: CsvRecord): boolean =>
-    record.line > (header?.line ?? 0) && hasWidth(file.name, record, first);
+  const fitted = fitter(file.name, sample, options, notes);
+  const tabs = delimiter === '\t' ? new TabDialects(file.name, width, options) : null;
   async function* records(): AsyncGenerator<CsvRecord[]> {
-    for await (const batch of batches())
-      yield (isPadded ? batch.map(trimmed) : batch).filter(isRow);
+    for await (const batch of batches()) {
+      const rows: CsvRecord[] = [];
+      for (const record of batch) {
+        if (record.line <= (header?.line ?? 0)) continue;
+        tabs?.take(record);
+        const row = fitted(isPadded ? trimmed(record) : record);
+        if (row !== null) rows.push(row);
+      }
+      yield rows;
+    }
   }
-  return { file, delimiter: dialect.delimiter, width, header, records };
+  return {
+    file,
+    delimiter,
+    width,
+    header,
+    records,
+    get notes() {
+      return [...notes, ...(tabs?.notes ?? [])];
+    },
+  };
+}
+
+/** The first rows that are not empty. */
+export async function sampleOf(batches: AsyncIterable<CsvRecord[]>): Promise<CsvRecord[]> {
+  const sample: CsvRecord[] = [];
+  let count = 0;
+  for await (const batch of batches) {
+    const filled = batch.filter(({ fields }) => !fields.every(isBlank));
+    sample.push(...filled.slice(0, SAMPLE_ROWS - sample.length));
+    // Long rows must not fill the memory.
+    if (sample.length > 0) count++;
+    if (sample.length === SAMPLE_ROWS || count > 4) break;
+  }
+  return sample;
 }
 
 async function dialectOf(file: ImportFile, options: ImportOptions): Promise<Dialect> {
   const { value: [text, last] = ['', true] } = await textPieces(file, options.encoding).next();
   // Excel's way to name it.
   const named = /^sep=(.)[\r\n]/i.exec(text)?.[1];
-  const { quotes = true, skipLines = named === undefined ? 0 : 1, delimiter = named } = options;
+  const { escapes = false, quotes = !escapes } = options;
+  const { skipLines = named === undefined ? 0 : 1, delimiter = named } = options;
+  const using = (one: string): Dialect => ({ delimiter: one, quotes, escapes, skipLines });
   if (delimiter !== undefined) {
     const one = delimiter === '\\t' || delimiter === 'tab' ? '\t' : delimiter;
-    if (/^[^"\r\n]$/.test(one)) return { delimiter: one, quotes, skipLines };
+    if (/^[^"\r\n]$/.test(one)) return using(one);
     throw badRequest('delimiter must be one character other than a quote or a line break');
   }
-  let best: Dialect = { delimiter: options.format === 'tsv' ? '\t' : ',', quotes, skipLines };
+  const samples = new Map(
+    DELIMITERS.map((one) => [
+      one,
+      firstRecords(new RecordReader(file.name, using(one)).push(text, last)),
+    ]),
+  );
+  const commasAreDecimal =
+    options.decimal !== '.' && hasOnlyDecimalCommas(samples.get(';')!, options);
+  let best = options.format === 'tsv' ? '\t' : commasAreDecimal ? ';' : ',';
   let most = 0;
-  for (const candidate of DELIMITERS) {
-    const dialect = { ...best, delimiter: candidate };
-    const score = evenness(new RecordReader(file.name, dialect).push(text, last));
-    if (score > most) [best, most] = [dialect, score];
+  for (const [candidate, sample] of samples) {
+    const score = candidate === ',' && commasAreDecimal ? 0 : evenness(sample);
+    if (score > most) [best, most] = [candidate, score];
   }
-  return best;
+  return using(best);
 }
 
-/** How many rows have the usual width, and then how wide that is; 0 where the delimiter cuts too few. */
-function evenness(records: Iterable<CsvRecord>): number {
-  const widths: number[] = [];
+function firstRecords(records: Iterable<CsvRecord>): CsvRecord[] {
+  const sample: CsvRecord[] = [];
   try {
-    for (const { fields } of records) {
-      if (!fields.every(isBlank) && widths.push(fields.length) === SAMPLE_ROWS) break;
+    for (const record of records) {
+      if (!record.fields.every(isBlank) && sample.push(record) === SAMPLE_ROWS) break;
     }
   } catch (error) {
-    // The rows before count; it is told if this delimiter wins.
+    // The error is reported later if this delimiter wins.
     if (!(error instanceof QuorliteError)) throw error;
   }
+  return sample;
+}
+
+/** Whether every comma is inside a number, when the rows are split at semicolons. */
+function hasOnlyDecimalCommas(sample: readonly CsvRecord[], { decimal }: ImportOptions): boolean {
+  const withComma = sample.flatMap(({ fields }) =>
+    fields.filter((field) => typeof field === 'string' && field.includes(',')).map(textOf),
+  );
+  if (withComma.length === 0 || !withComma.every(hasDecimalComma)) return false;
+  // Without a header, `1,2` is two fields.
+  const { fields } = sample[0]!;
+  return decimal === ',' || fields.length > 1 || !textOf(fields[0]!).includes(',');
+}
+
+/** Scores a delimiter by how many rows have the usual width, and then by that width; 0 if it splits too few rows. */
+function evenness(sample: readonly CsvRecord[]): number {
+  const widths = sample.map(({ fields }) => fields.length);
   const count = (width: number): number => widths.filter((other) => other === width).length;
   const likely = widths.filter((width) => width === widths[0] || count(width) >= count(1));
   return Math.max(0, ...likely.map((width) => (width > 1 ? count(width) + 1 - 1 / width : 0)));
 }
 
-function checkHeader(name: string, sample: readonly CsvRecord[]): void {
-  const filled = sample.map(({ fields }) => fields.filter((field) => !isBlank(field)).length);
-  const { fields, line } = sample[0]!;
-  const widest = Math.max(...filled);
-  if (2 * filled[0]! <= widest && !(fields.length === 2 && fields[0] === '')) {
-    const next = sample[filled.findIndex((count) => 2 * count > widest)]!.line;
-    const hint = `set \`skipLines: ${next - 1}\` to start at line ${next}, or \`header: true\` to use this line as the header`;
-    throw wrongAt(name, line, 'this line looks like a title, not like column names', hint);
+/**
+ * Returns a function that fits a record to the width of the first row. It returns null for an empty line, which is a
+ * NULL only in a single column. It throws if the fields may have shifted, or if a value would be lost.
+ */
+function fitter(
+  name: string,
+  [first, ...rest]: readonly CsvRecord[],
+  { ragged, header }: ImportOptions,
+  notes: string[],
+): (record: CsvRecord) => CsvRecord | null {
+  const width = first!.fields.length;
+  const accepted = new Set([width]);
+  // Some programs end only the header, or only the data rows, with a delimiter.
+  const usual = rest[0]?.fields.length ?? width;
+  const isRegular = rest.every(({ fields }) => fields.length === usual);
+  const longer = usual < width ? [first!] : rest;
+  const surplus = longer.flatMap(({ fields }) => fields.slice(Math.min(usual, width)));
+  if (header !== false && isRegular && surplus.every(isBlank)) {
+    accepted.add(usual);
+    if (usual > width) notes.push('the rows end with a delimiter, which is ignored');
   }
-  const number = fields.find(
-    (field) => typeof field === 'string' && /^ *-?\d[\d.,/: -]*$/.test(field),
-  );
-  if (number !== undefined) {
-    const hint =
-      'set `header: false` if this line is data, or `header: true` if it holds the column names';
-    throw wrongAt(name, line, `${number} does not look like a column name`, hint);
-  }
-}
-
-/** False for an empty line, which is a NULL only where there is one column. Throws for a row that would lose or lack a value. */
-function hasWidth(name: string, { fields, line }: CsvRecord, first: CsvRecord): boolean {
-  const width = first.fields.length;
-  if (fields.length === width) return true;
-  if (fields.every(isBlank)) return false;
-  const begin = JSON.stringify(textOf(fields[0]!).slice(0, 30));
-  const what = `the row that begins with ${begin} has ${fields.length} fields, but line ${first.line} has ${width}`;
-  const hint =
-    'correct or remove the line (a field that contains the delimiter must be quoted), or set `delimiter`';
-  throw wrongAt(name, line, what, hint);
+  return (record) => {
+    const { fields, line } = record;
+    if (fields.length === width) return record;
+    if (fields.every(isBlank)) return null;
+    // Without a header, the longest row decides.
+    if (ragged && header === false && fields.length <= COLUMNS_MAX) return record;
+    const losesValue = !fields.slice(width).every(isBlank);
+    if (!losesValue && (ragged || accepted.has(fields.length)))
+      return { fields: fields.slice(0, width), line };
+    const begin = JSON.stringify(textOf(fields[0]!).slice(0, 30));
+    const what = `the row that begins with ${begin} has ${fields.length} fields, but line ${first!.line} has ${width}`;
+    const hint = losesValue
+      ? 'correct or remove the line (a field that contains the delimiter must be quoted), or set `delimiter`'
+      : 'set `ragged` to fill missing fields with NULL and ignore empty extra fields, or correct the line';
+    throw wrongAt(name, line, what, hint);
+  };
 }
 
 function trimmed({ fields, line }: CsvRecord): CsvRecord {
@@ -131,8 +193,4 @@ function trimmed({ fields, line }: CsvRecord): CsvRecord {
     fields: fields.map((field) => (typeof field === 'string' ? field.trim() : field)),
     line,
   };
-}
-
-function isBlank(field: Field): boolean {
-  return typeof field === 'string' && field.trim() === '';
 }

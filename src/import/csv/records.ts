@@ -3,7 +3,18 @@ import { QuorliteError } from '../../wire/error.ts';
 
 /** Characters. A quote that is never closed would take the whole file into memory. */
 const MAX_RECORD = 64 * 1024 * 1024;
-const [LF, CR, SPACE, QUOTE] = [10, 13, 32, 34];
+const [LF, CR, SPACE, QUOTE, EQUALS, BACKSLASH] = [10, 13, 32, 34, 61, 92];
+/** Any other character after a backslash stands for itself. */
+const ESCAPES: { readonly [letter: string]: string } = {
+  0: '\0',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+  Z: '\x1a',
+};
 const QUOTE_HINT =
   'double each quote inside a quoted field, or set `quotes: false` if the file does not use quoting';
 
@@ -11,6 +22,8 @@ const QUOTE_HINT =
 export interface Dialect {
   readonly delimiter: string;
   readonly quotes: boolean;
+  /** Whether a backslash escapes the next character, as in the text formats of PostgreSQL and MySQL. */
+  readonly escapes: boolean;
   /** Lines above the first record. */
   readonly skipLines: number;
 }
@@ -28,6 +41,11 @@ export interface CsvRecord {
 /** The characters of a field. */
 export function textOf(field: Field): string {
   return typeof field === 'string' ? field : field.quoted;
+}
+
+/** Whether a field has no quotes and only whitespace. */
+export function isBlank(field: Field): boolean {
+  return typeof field === 'string' && field.trim() === '';
 }
 
 /** What is wrong at a line of a file. */
@@ -80,8 +98,16 @@ export class RecordReader {
       const start = end + 1;
       const open = behindSpaces(text, start, delimiter);
       if (!quotes || text.charCodeAt(open) !== QUOTE) {
-        end = fieldEnd(text, open, delimiter);
-        fields.push(text.slice(start, end));
+        const { escapes } = this.#dialect;
+        end = fieldEnd(text, open, delimiter, escapes);
+        const bare = text.slice(start, end);
+        if (escapes && bare.includes('\\') && bare !== '\\N') {
+          line += bare.match(/\n/g)?.length ?? 0;
+          fields.push({ quoted: bare.replace(/\\(.)/gs, (_, one) => ESCAPES[one] ?? one) });
+        } else if (quotes && bare.charCodeAt(0) === EQUALS && /^="[^"]*"$/.test(bare)) {
+          // Programs write ="007" so that Excel keeps the zeros.
+          fields.push({ quoted: bare.slice(2, -1) });
+        } else fields.push(bare);
         continue;
       }
       const next = text.indexOf('"', open + 1);
@@ -113,10 +139,11 @@ function behindSpaces(text: string, from: number, delimiter: number): number {
   return at;
 }
 
-function fieldEnd(text: string, from: number, delimiter: number): number {
+function fieldEnd(text: string, from: number, delimiter: number, escapes: boolean = false): number {
   for (let at = from; at < text.length; at++) {
     const code = text.charCodeAt(at);
     if (code === delimiter || code === LF || code === CR) return at;
+    if (escapes && code === BACKSLASH) at++;
   }
   return text.length;
 }

@@ -1,15 +1,60 @@
-/** Which encoding a CSV file has: that of its byte-order mark, else the one that is given, else UTF-8. None is guessed. */
+/** Decodes CSV and JSON files: by their byte-order mark, else in the given encoding, else as UTF-8 or Windows-1252. */
 import { countLineEnds } from '../../wire/decode-text.ts';
-import { badRequest } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
 import type { ImportFile } from '../contract.ts';
 import { piecesOf } from '../source.ts';
 import { wrongAt } from './records.ts';
 
 const MARKS = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' } as const;
-/** How .xlsx and .ods, .xls, and .gz begin. */
-const PACKED = /^(?:504b0304|d0cf11e0|1f8b)/;
 const HINT = 'save it as UTF-8, or set `encoding`, for example to windows-1252 or utf-16le';
+/** What other encodings look like when they are decoded as Windows-1252. */
+const NOT_WESTERN = new RegExp(
+  [
+    // Unassigned bytes
+    /[\x80-\x9f]/,
+    // UTF-8
+    /[ÂÃ][\xa0-\xbf\u0100-\uffff]|â€|â‚¬/,
+    // Cyrillic, Greek and East Asian scripts
+    /[\xa1-\uffff]{4}/,
+    // Letters of Mac, DOS and Central European code pages
+    /[a-z][ŠŒŽŸ]|[A-Z][ŠŒŽŸ][a-z]|[A-Za-z][‚ƒ„†‡ˆ‰¹³¿¡¯¸¶±][a-z]/,
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+);
+
+/** The encoding that a byte-order mark declares. */
+export function markedEncodingOf(bytes: Uint8Array): string | undefined {
+  const first = hexOf(bytes.subarray(0, 3));
+  return Object.entries(MARKS).find(([mark]) => first.startsWith(mark))?.[1];
+}
+
+/**
+ * Reads a file that declares no encoding. Returns Windows-1252, and adds a note, if the file is not UTF-8 and looks like
+ * Western European text. Throws `BAD_REQUEST` if it is neither.
+ */
+export async function detectEncoding(
+  file: ImportFile,
+  notes: string[],
+): Promise<string | undefined> {
+  if (markedEncodingOf(await file.read(0, 3)) !== undefined) return undefined;
+  try {
+    for await (const _ of textPieces(file, 'utf-8'));
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof QuorliteError) || error.code !== 'BAD_REQUEST') throw error;
+    let example: string | undefined;
+    for await (const [text] of textPieces(file, 'windows-1252')) {
+      if (NOT_WESTERN.test(text)) throw error;
+      example ??= /[A-Za-z]{0,20}[\xa0-\uffff]\p{L}{0,20}/u.exec(text)?.[0];
+    }
+    notes.push(
+      `the file is not UTF-8, and is read as Windows-1252; if ${JSON.stringify(example)} is wrong, set \`encoding\``,
+    );
+    return 'windows-1252';
+  }
+}
 
 /** The text of a file in pieces, each with whether it is the last. Unlike SQL it may hold a NUL. Throws `BAD_REQUEST`. */
 export async function* textPieces(
@@ -44,11 +89,7 @@ export async function* textPieces(
 }
 
 async function decoderOf(file: ImportFile, given: string = 'utf-8'): Promise<TextDecoder> {
-  const first = hexOf(await file.read(0, 4));
-  if (PACKED.test(first)) {
-    throw wrongAt(file.name, 1, 'this is a workbook or an archive', 'save it as CSV, or unpack it');
-  }
-  const marked = Object.entries(MARKS).find(([mark]) => first.startsWith(mark))?.[1];
+  const marked = markedEncodingOf(await file.read(0, 3));
   try {
     return new TextDecoder(marked ?? given, { fatal: true });
   } catch {

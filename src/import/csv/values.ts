@@ -49,6 +49,11 @@ export function fieldValue(field: Field, affinity: Affinity, notation: Notation)
   return (INTEGER.test(bare) ? integerOf(bare) : realOf(bare)) ?? text;
 }
 
+/** Whether a field is a number with a decimal comma, such as 12,50 or 1.200,5. */
+export function hasDecimalComma(text: string): boolean {
+  return text.includes(',') && realOf(plain(text.trim(), ',')) !== null;
+}
+
 /** Most numbers are up to nine plain digits, which need no pattern; 0 for all else. */
 function countOf(text: string): number {
   if (text.length > 9) return 0;

@@ -29,12 +29,22 @@ export async function* stepsOf(
   parts: AsyncIterable<Part>,
 ): AsyncGenerator<RoutedStep> {
   const layouts = new Map<string, TableLayout>();
+  const generated = new Map<string, string[]>();
   const compared = new Set<string>();
   async function columnsOf({
     table,
     columns,
     width,
+    hasGenerated,
   }: RowBlock): Promise<Pick<RowsStep, 'columns' | 'unused'>> {
+    if (hasGenerated && columns !== 'stored') {
+      const names = generated.get(table) ?? (await cluster.generatedOf(STAGED + table));
+      generated.set(table, names);
+      return {
+        columns: columns.filter((name) => !names.includes(name)),
+        unused: columns.flatMap((name, at) => (names.includes(name) ? [at] : [])),
+      };
+    }
     const isAppended = plan.withheld.has(objectKey('table', table));
     if (columns !== 'stored' && (columns.length > 0 || !isAppended)) return { columns, unused: [] };
     const layout = layouts.get(folded(table)) ?? (await layoutOf(cluster, STAGED + table));

@@ -195,7 +195,7 @@ export class Survey {
         sql[0] === '.'
           ? 'dot commands run only in the shell: use quorlite sql -f'
           : (lookalikeIn(sql.slice(0, 20)) ??
-            "the input must be SQL in SQLite's dialect; for CSV and TSV, set `format`");
+            "the input must be SQL in SQLite's dialect; for CSV, TSV or JSON, set `format`");
       throw this.#refusal(
         line,
         `an import cannot run ${JSON.stringify(/^.{0,40}/.exec(sql)![0])}`,

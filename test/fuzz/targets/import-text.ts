@@ -148,7 +148,12 @@ const csvRecords: Target = {
       ['"', '""', ','],
     );
     const read = (chunks: readonly string[]): CsvRecord[] => {
-      const reader = new RecordReader('t.csv', { delimiter: ',', quotes: true, skipLines: 0 });
+      const reader = new RecordReader('t.csv', {
+        delimiter: ',',
+        quotes: true,
+        escapes: false,
+        skipLines: 0,
+      });
       return [
         ...chunks.flatMap((chunk) => [...reader.push(chunk, false)]),
         ...reader.push('', true),

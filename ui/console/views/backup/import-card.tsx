@@ -1,7 +1,8 @@
 /** The console's import button: which options it offers, and how plan, preview and counted rows are shown. */
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { ImportResult, ImportTable } from '../../../../src/import/contract.ts';
+import type { ImportFormat, ImportResult, ImportTable } from '../../../../src/import/contract.ts';
+import { FORMAT_OPTIONS } from '../../../../src/import/option-texts.ts';
 import { Icon } from '../../../icons.tsx';
 import { bytes, count, plural } from '../../../kit/format.ts';
 import { RowsTable } from '../../../kit/rows-table.tsx';
@@ -13,9 +14,10 @@ import { Choice, UnderWay } from './parts.tsx';
 /** A parameter of the route: what can be chosen, or what an empty field means. */
 type Option = readonly [name: string, label: string, values: string | { [value: string]: string }];
 
-const CSV_OPTIONS: readonly Option[] = [
+const ROW_OPTIONS: readonly Option[] = [
   ['table', 'Target table', 'the file name'],
   ['existing', 'If the table exists', { '': 'Append', replace: 'Replace' }],
+  ['sheet', 'Sheet', 'the first with data'],
   ['header', 'Header', { '': 'Detect', true: 'First line', false: 'No header' }],
   ['skipLines', 'Skip lines', '0'],
   ['types', 'Types', 'inferred, or zip=TEXT,…'],
@@ -25,13 +27,20 @@ const CSV_OPTIONS: readonly Option[] = [
     'Delimiter',
     { '': 'Detect', ',': 'Comma', ';': 'Semicolon', '\t': 'Tab', '|': 'Pipe' },
   ],
-  ['decimal', 'Decimal mark', { '': '1234.5', '.': '1,234.5', ',': '1.234,5' }],
-  ['encoding', 'Encoding', 'utf-8'],
-  ['quotes', 'Quotes', { '': 'Enclose fields', false: 'Are literal' }],
+  ['decimal', 'Decimal mark', { '': 'Detect', '.': '1,234.5', ',': '1.234,5' }],
+  ['encoding', 'Encoding', 'detected'],
+  ['quotes', 'Quotes', { '': 'Detect', true: 'Enclose fields', false: 'Are literal' }],
+  ['escapes', 'Backslashes', { '': 'Detect', true: 'Are escapes', false: 'Are literal' }],
+  ['ragged', 'Short rows', { '': 'Reject', true: 'Fill with NULL' }],
 ];
 const SQL_OPTIONS: readonly Option[] = [
   ['existing', 'Existing tables', { '': 'Reject', append: 'Append', replace: 'Replace' }],
   ['allowDangling', 'Dangling foreign keys', { '': 'Reject', true: 'Allow' }],
+];
+const EXTENSIONS: readonly (readonly [RegExp, ImportFormat])[] = [
+  [/\.(csv|tsv|tab|txt)(\.gz)?$/i, 'csv'],
+  [/\.(jsonl?|ndjson)(\.gz)?$/i, 'json'],
+  [/\.xls[xm]$/i, 'xlsx'],
 ];
 const RESTART: Option = ['restart', 'Unfinished import', { '': 'Resume', true: 'Restart' }];
 
@@ -45,8 +54,8 @@ export function ImportCard(): JSX.Element {
     <article class="card broad">
       <h2>Import</h2>
       <p>
-        Import a SQLite file, a SQL dump or script, CSV or TSV. You see a preview before anything is
-        written.
+        Import a SQLite file, a SQL dump or script, CSV, TSV, JSON or an Excel workbook. You see a
+        preview before anything is written.
       </p>
       <div class="row">
         <input
@@ -80,15 +89,22 @@ export function ImportCard(): JSX.Element {
   );
 }
 
+/** The options for a format. Before the node has read the file, its name decides. */
+function optionsFor(name: string, detected: ImportFormat | undefined): readonly Option[] {
+  const byName = EXTENSIONS.find(([extension]) => extension.test(name))?.[1];
+  const names = FORMAT_OPTIONS[detected ?? byName ?? 'sql'];
+  if (names.length === 0) return SQL_OPTIONS;
+  return ROW_OPTIONS.filter(([option]) => option === 'existing' || names.includes(option));
+}
+
 function Options({ file, choices, result, error }: ImportState): JSX.Element {
-  const isCsv = result?.preview !== undefined || /\.(csv|tsv|tab|txt)$/i.test(file.name);
   const set = (name: string, value: string): void =>
     void sendImport(file, { ...choices, [name]: value }, true);
   return (
     <details open={error !== undefined || Object.keys(choices).length > 0}>
       <summary>Options</summary>
       <div class="fields">
-        {[...(isCsv ? CSV_OPTIONS : SQL_OPTIONS), RESTART].map(([name, label, values]) =>
+        {[...optionsFor(file.name, result?.format), RESTART].map(([name, label, values]) =>
           typeof values === 'string' ? (
             <label class="labelled" key={`${name} ${file.name} ${choices[name]}`}>
               <span>{label}</span>

@@ -1,15 +1,16 @@
 /** How an exported folder is imported: its `schema.sql`, and behind each CREATE TABLE the rows of that table's file. */
-import { QuorliteError } from '../../wire/error.ts';
-import { fileNameOf } from '../../wire/export-form.ts';
-import type { Part } from '../blocks.ts';
-import type { ImportFile } from '../contract.ts';
-import type { Source, SourceRows } from '../source.ts';
-import { openSql } from '../sql/source.ts';
-import { meaningOf } from '../sql/statements.ts';
-import { readLayout } from './layout.ts';
-import { textOf } from './records.ts';
-import { rowsOf } from './source.ts';
-import type { Notation } from './values.ts';
+import { QuorliteError } from '../wire/error.ts';
+import { fileNameOf } from '../wire/export-form.ts';
+import type { Part } from './blocks.ts';
+import type { ImportFile } from './contract.ts';
+import { readLayout } from './csv/layout.ts';
+import { textOf } from './csv/records.ts';
+import { rowsOf } from './csv/source.ts';
+import type { Notation } from './csv/values.ts';
+import { objectsOf, rowsByKeys } from './json/source.ts';
+import type { Source, SourceRows } from './source.ts';
+import { openSql } from './sql/source.ts';
+import { meaningOf } from './sql/statements.ts';
 
 const EXPORTED: Notation = { null: '', decimal: undefined, quotesAll: false, exact: true };
 /** Ends the names of the tables that FTS5 and R-Tree keep. */
@@ -32,7 +33,7 @@ export function openFolder(
       const meaning = part.kind === 'statement' ? meaningOf(part.sql) : null;
       if (meaning?.verb !== 'create' || meaning.type !== 'table') continue;
       const { name, module } = meaning;
-      const key = ['.csv', '.tsv']
+      const key = ['.csv', '.tsv', '.jsonl']
         .map((end) => fileNameOf(name) + end)
         .find((one) => left.has(one));
       if (module !== null) virtual.add(name);
@@ -48,7 +49,9 @@ export function openFolder(
       (name) => !/^quorlite_/.test(name) && !virtual.has(name.replace(SHADOW, '')),
     );
     if (lost !== undefined)
-      throw mismatch(`${fileNameOf(lost)}.csv is missing from the directory of ${schema.name}`);
+      throw mismatch(
+        `${fileNameOf(lost)}.csv (or .tsv or .jsonl) is missing from the directory of ${schema.name}`,
+      );
     const [surplus] = left.values();
     if (surplus !== undefined) throw mismatch(`${surplus.name} has no table in ${schema.name}`);
   }
@@ -65,23 +68,36 @@ async function* tableRows(
   file: ImportFile,
   start: number,
 ): AsyncGenerator<SourceRows, number> {
-  const delimiter = file.name.endsWith('.tsv') ? '\t' : ',';
-  const layout = await readLayout(file, { header: true, delimiter });
-  const columns = layout.header!.fields.map((title, field) => ({
-    name: textOf(title),
-    type: '',
-    field,
-  }));
   let lines = [start];
-  for await (const rows of rowsOf(layout, table, columns, EXPORTED)) {
+  for await (const rows of file.name.endsWith('.jsonl')
+    ? jsonRows(table, file)
+    : csvRows(table, file)) {
     lines = rows.lines.map((line) => start + line);
     yield { ...rows, lines };
   }
   return lines.at(-1)!;
 }
 
+async function* csvRows(table: string, file: ImportFile): AsyncGenerator<SourceRows> {
+  const delimiter = file.name.endsWith('.tsv') ? '\t' : ',';
+  const layout = await readLayout(file, { header: true, delimiter, quotes: true, escapes: false });
+  const columns = layout.header!.fields.map((title, field) => ({
+    name: textOf(title),
+    type: '',
+    field,
+  }));
+  yield* rowsOf(layout, table, columns, () => EXPORTED);
+}
+
+async function* jsonRows(table: string, file: ImportFile): AsyncGenerator<SourceRows> {
+  for await (const objects of objectsOf(file)) {
+    for (const rows of rowsByKeys(file, table, objects, (key) => key))
+      yield { ...rows, hasGenerated: true };
+  }
+}
+
 function mismatch(message: string): QuorliteError {
   const hint =
-    'the directory must have one CSV or TSV file per table; import other files separately';
+    'the directory must have one CSV, TSV or JSON Lines file per table; import other files separately';
   return new QuorliteError('BAD_REQUEST', message, { hint });
 }

@@ -1,0 +1,188 @@
+/** Streams the XML files of a zip archive, within limits that stop zip bombs. */
+import { type FileEntry, Reader, ZipReader } from '@zip.js/zip.js/lib/zip-core-custom.js';
+import { SaxesParser } from 'saxes';
+import { QuorliteError } from '../../wire/error.ts';
+import type { ImportFile } from '../contract.ts';
+
+const MIB = 1024 * 1024;
+const ENTRIES_MAX = 10_000;
+/** The central directory is read in one piece. */
+const READ_BYTES_MAX = 16 * MIB;
+/** Worksheets compress by a factor of 5 to 30. Small entries are exempt. */
+const EXPANSION = { factor: 200, exemptBytes: 16 * MIB } as const;
+/** The XML parser holds one tag or text in memory, and the names of the open elements. */
+const TOKEN_CHARACTERS_MAX = 4 * MIB;
+const DEPTH_MAX = 64;
+const SLICE_BYTES = 65_536;
+
+/** The attributes of an element. */
+export type Attributes = { readonly [name: string]: string | undefined };
+
+/** Receives the events of an XML file. Element names have no namespace prefix. */
+export interface XmlHandler {
+  open(name: string, attributes: Attributes): void;
+  text?(text: string): void;
+  close?(name: string): void;
+}
+
+class FileReader extends Reader<ImportFile> {
+  readonly #file: ImportFile;
+
+  constructor(file: ImportFile) {
+    super(file);
+    this.#file = file;
+    this.size = file.size;
+  }
+
+  override async readUint8Array(offset: number, length: number): Promise<Uint8Array> {
+    if (length > READ_BYTES_MAX) throw tooLarge(this.#file, 'its zip directory is too large');
+    // A copy, because the library reads the whole underlying buffer in places.
+    return new Uint8Array(await this.#file.read(offset, length));
+  }
+}
+
+/** An open zip archive. Its methods throw `BAD_REQUEST`. */
+export class Archive {
+  readonly file: ImportFile;
+  readonly #giveWay: () => Promise<void>;
+  /** By lowercase path. */
+  readonly #entries = new Map<string, FileEntry>();
+
+  /** `giveWay` is awaited between slices of XML. */
+  static async open(file: ImportFile, giveWay: () => Promise<void>): Promise<Archive> {
+    const archive = new Archive(file, giveWay);
+    const reader = new ZipReader(new FileReader(file), { useWebWorkers: false });
+    let count = 0;
+    try {
+      for await (const entry of reader.getEntriesGenerator()) {
+        if (++count > ENTRIES_MAX)
+          throw tooLarge(file, `it is a zip archive with more than ${ENTRIES_MAX} files`);
+        if (!entry.directory) archive.#entries.set(entry.filename.toLowerCase(), entry);
+      }
+    } catch (error) {
+      throw damaged(file, error);
+    }
+    return archive;
+  }
+
+  private constructor(file: ImportFile, giveWay: () => Promise<void>) {
+    this.file = file;
+    this.#giveWay = giveWay;
+  }
+
+  /** The paths of all files. */
+  get paths(): string[] {
+    return [...this.#entries.values()].map(({ filename }) => filename);
+  }
+
+  has(path: string): boolean {
+    return this.#entries.has(path.toLowerCase());
+  }
+
+  /** Parses a file whose content the handler keeps, and which therefore has a size limit. */
+  async parse(path: string, bytesMax: number, handler: XmlHandler): Promise<void> {
+    if (this.#entry(path).uncompressedSize > bytesMax)
+      throw tooLarge(this.file, `${path} has more than ${bytesMax / MIB} MiB`);
+    for await (const _ of this.stream(path, handler));
+  }
+
+  /** Parses a file, and yields after each slice of it. */
+  async *stream(path: string, handler: XmlHandler): AsyncGenerator<void> {
+    const parser = new SaxesParser({ position: false });
+    let depth = 0;
+    let pending = 0;
+    parser.on('opentag', ({ name, attributes }) => {
+      if (++depth > DEPTH_MAX) throw tooLarge(this.file, `${path} is nested too deeply`);
+      pending = 0;
+      handler.open(localName(name), attributes as Attributes);
+    });
+    parser.on('closetag', ({ name }) => {
+      depth--;
+      handler.close?.(localName(name));
+    });
+    parser.on('text', (text) => handler.text?.(text));
+    parser.on('cdata', (text) => handler.text?.(text));
+    const decoder = new TextDecoder('utf-8', { fatal: true });
+    try {
+      for await (const chunk of this.#inflate(path)) {
+        for (let at = 0; at < chunk.length; at += SLICE_BYTES) {
+          const text = decoder.decode(chunk.subarray(at, at + SLICE_BYTES), { stream: true });
+          pending += text.length;
+          if (pending > TOKEN_CHARACTERS_MAX)
+            throw tooLarge(
+              this.file,
+              `${path} has an element of more than ${TOKEN_CHARACTERS_MAX} characters`,
+            );
+          parser.write(text);
+          yield;
+          await this.#giveWay();
+        }
+      }
+      parser.close();
+    } catch (error) {
+      throw damaged(this.file, error);
+    }
+  }
+
+  #entry(path: string): FileEntry {
+    const entry = this.#entries.get(path.toLowerCase());
+    if (entry === undefined) throw damaged(this.file, new Error(`${path} is missing`));
+    return entry;
+  }
+
+  async *#inflate(path: string): AsyncGenerator<Uint8Array> {
+    const entry = this.#entry(path);
+    const compressed = Math.min(entry.compressedSize, this.file.size);
+    if (entry.uncompressedSize > Math.max(EXPANSION.exemptBytes, EXPANSION.factor * compressed))
+      throw tooLarge(
+        this.file,
+        `${path} expands to more than ${EXPANSION.factor} times its compressed size`,
+      );
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+    const reader = readable.getReader();
+    let failure: unknown;
+    const finished = entry.getData(writable, { checkCrc32: true }).catch((error: unknown) => {
+      failure = error;
+      // The stream is still open if the error came before the first byte.
+      return reader.cancel().catch(() => {});
+    });
+    try {
+      let size = 0;
+      for (let next = await reader.read(); !next.done; next = await reader.read()) {
+        size += next.value.length;
+        if (size > entry.uncompressedSize) throw new Error(`${path} exceeds its declared size`);
+        yield next.value;
+      }
+      await finished;
+      if (failure !== undefined) throw failure;
+    } finally {
+      await reader.cancel().catch(() => {});
+    }
+  }
+}
+
+/** The error for a workbook that exceeds a limit. */
+export function tooLarge(file: ImportFile, why: string): QuorliteError {
+  return new QuorliteError(
+    'BAD_REQUEST',
+    `${file.name} exceeds the limits for a workbook: ${why}`,
+    {
+      hint: 'save the sheet as CSV, which may have any size',
+    },
+  );
+}
+
+/** The error for a malformed archive or workbook. A `QuorliteError` is returned unchanged. */
+export function damaged(file: ImportFile, cause: unknown): QuorliteError {
+  if (cause instanceof QuorliteError) return cause;
+  const why = (cause as Error | undefined)?.message?.slice(0, 120) || 'invalid data';
+  return new QuorliteError(
+    'BAD_REQUEST',
+    `${file.name} is not a readable Excel workbook or zip archive: ${why}`,
+    { hint: 'the file may be truncated; save it again as .xlsx or CSV', cause },
+  );
+}
+
+function localName(name: string): string {
+  return name.slice(name.indexOf(':') + 1);
+}

@@ -1,0 +1,147 @@
+/** Streams the rows of a worksheet as records. Numbers are unquoted fields, and everything else is quoted. */
+import { COLUMNS_MAX } from '../../state-machine/staging/limits.ts';
+import { type CsvRecord, type Field, wrongAt } from '../csv/records.ts';
+import { type Attributes, damaged, tooLarge, type XmlHandler } from './archive.ts';
+import { CellText, numberField } from './cells.ts';
+import type { Sheet, Workbook } from './workbook.ts';
+
+const MIB = 1024 * 1024;
+const BATCH_CHARACTERS = MIB / 4;
+const ROW_CHARACTERS_MAX = 64 * MIB;
+/** Many cells can refer to one long shared string, which multiplies the size a second time. */
+const EXPANSION = { factor: 1000, exemptCharacters: 64 * MIB } as const;
+
+/** A row whose shared strings are still numbers. A hole is an empty cell. */
+interface Row {
+  readonly line: number;
+  readonly cells: (Field | number | undefined)[];
+}
+
+/** The first row of a sheet with a formula, and the first with a formula that has no stored result. */
+export interface Formulas {
+  first?: number;
+  withoutResult?: number;
+}
+
+/** The rows that have a value, in batches. `line` is the row number. Throws `BAD_REQUEST`. */
+export async function* recordsOf(
+  workbook: Workbook,
+  sheet: Sheet,
+  nullText: string | undefined,
+  formulas: Formulas = {},
+): AsyncGenerator<CsvRecord[]> {
+  const { file } = workbook.archive;
+  const handler = new RowHandler(workbook, formulas);
+  const totalMax = EXPANSION.exemptCharacters + EXPANSION.factor * file.size;
+  let total = 0;
+  function fieldOf(cell: Row['cells'][number], rowStart: number): Field {
+    if (cell === undefined) return nullText ?? '';
+    if (typeof cell === 'string') return cell;
+    const text = typeof cell === 'number' ? workbook.stringAt(cell) : cell.quoted;
+    total += text.length;
+    if (total > totalMax || total - rowStart > ROW_CHARACTERS_MAX)
+      throw tooLarge(file, 'its cells repeat too much text');
+    return text === (nullText ?? '') ? text : { quoted: text };
+  }
+  for await (const _ of workbook.archive.stream(sheet.path, handler)) {
+    let batch: CsvRecord[] = [];
+    let batchStart = total;
+    for (const { cells, line } of handler.rows.splice(0)) {
+      const rowStart = total;
+      const fields = Array.from(cells, (cell) => fieldOf(cell, rowStart));
+      if (fields.some((field) => field !== '')) batch.push({ fields, line });
+      if (total - batchStart < BATCH_CHARACTERS) continue;
+      yield batch;
+      [batch, batchStart] = [[], total];
+    }
+    if (batch.length > 0) yield batch;
+  }
+}
+
+class RowHandler implements XmlHandler {
+  /** The complete rows that the caller has not removed yet. */
+  readonly rows: Row[] = [];
+  readonly #workbook: Workbook;
+  readonly #formulas: Formulas;
+  readonly #text: CellText;
+  #row: Row = { line: 0, cells: [] };
+  #characters = 0;
+  #column = -1;
+  #cell: Attributes = {};
+  #hasFormula = false;
+  #isInData = false;
+
+  constructor(workbook: Workbook, formulas: Formulas) {
+    this.#workbook = workbook;
+    this.#formulas = formulas;
+    this.#text = new CellText(workbook.archive.file);
+  }
+
+  open(element: string, attributes: Attributes): void {
+    if (element === 'sheetData') this.#isInData = true;
+    if (!this.#isInData) return;
+    this.#text.open(element);
+    const { r: reference } = attributes;
+    if (element === 'row') {
+      const line = reference === undefined ? this.#row.line + 1 : Number(reference);
+      if (!Number.isSafeInteger(line) || line <= this.#row.line) throw this.#outOfOrder();
+      this.#row = { line, cells: [] };
+      this.#characters = 0;
+      this.#column = -1;
+    } else if (element === 'c') {
+      const column = reference === undefined ? this.#column + 1 : columnOf(reference);
+      if (column <= this.#column) throw this.#outOfOrder();
+      this.#column = column;
+      this.#cell = attributes;
+      this.#hasFormula = false;
+    } else if (element === 'f') this.#hasFormula = true;
+  }
+
+  text(text: string): void {
+    this.#text.add(text);
+  }
+
+  close(element: string): void {
+    if (element === 'sheetData') this.#isInData = false;
+    if (!this.#isInData) return;
+    this.#text.close(element);
+    if (element === 'c') this.#endCell(this.#text.take());
+    if (element === 'row' && this.#row.cells.length > 0) this.rows.push(this.#row);
+  }
+
+  #endCell(text: string): void {
+    const { archive, formats, uses1904 } = this.#workbook;
+    const { cells, line } = this.#row;
+    const { t: type = 'n', s: style = '0' } = this.#cell;
+    if (this.#hasFormula) {
+      this.#formulas.first ??= line;
+      if (text === '' && type !== 'str') this.#formulas.withoutResult ??= line;
+    }
+    if (text === '') return;
+    if (this.#column >= COLUMNS_MAX) {
+      const what = `this row has a value beyond column ${COLUMNS_MAX}, the limit for a table`;
+      throw wrongAt(archive.file.name, line, what, 'remove columns from the sheet');
+    }
+    this.#characters += text.length;
+    if (this.#characters > ROW_CHARACTERS_MAX)
+      throw tooLarge(archive.file, `row ${line} has more than ${ROW_CHARACTERS_MAX} characters`);
+    if (type === 's') cells[this.#column] = Number(text);
+    else if (type === 'b') cells[this.#column] = /^(?:1|true)$/.test(text) ? '1' : '0';
+    else if (type === 'd') cells[this.#column] = { quoted: text.replace(/(?<=\d)T/, ' ') };
+    else if (type !== 'n') cells[this.#column] = { quoted: text };
+    else cells[this.#column] = numberField(text, formats[Number(style)] ?? 'number', uses1904);
+  }
+
+  #outOfOrder(): Error {
+    const cause = new Error(`rows or cells are out of order near row ${this.#row.line}`);
+    return damaged(this.#workbook.archive.file, cause);
+  }
+}
+
+/** The zero-based column of a reference such as `AB12`. */
+function columnOf(reference: string): number {
+  let column = 0;
+  for (let at = 0; at < 3 && reference.charCodeAt(at) >= 65; at++)
+    column = 26 * column + (reference.charCodeAt(at) & 31);
+  return column - 1;
+}

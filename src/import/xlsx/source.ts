@@ -1,0 +1,96 @@
+/** One sheet of an Excel workbook (.xlsx) as the source of an import. */
+import { badRequest } from '../../wire/error.ts';
+import type { ImportFile, ImportOptions } from '../contract.ts';
+import { checkHeader } from '../csv/header.ts';
+import { type Layout, sampleOf } from '../csv/layout.ts';
+import type { CsvRecord } from '../csv/records.ts';
+import { openLayout } from '../csv/source.ts';
+import type { Source, Target } from '../source.ts';
+import { destinationOf } from '../table.ts';
+import { Archive } from './archive.ts';
+import { type Formulas, recordsOf } from './sheet.ts';
+import { openWorkbook, type Sheet, type Workbook } from './workbook.ts';
+
+/** Reads the whole sheet, and maps its cells to columns. Throws `BAD_REQUEST`. */
+export async function openXlsx(
+  file: ImportFile,
+  options: ImportOptions,
+  target: Target,
+  giveWay: () => Promise<void>,
+): Promise<Source> {
+  const workbook = await openWorkbook(await Archive.open(file, giveWay));
+  const destination = await destinationOf(file, options, target);
+  const notes: string[] = [];
+  const sheet = await chooseSheet(workbook, options.sheet, notes);
+  const formulas: Formulas = {};
+  async function* rowsAfter(line: number, nullText?: string): AsyncGenerator<CsvRecord[]> {
+    for await (const batch of recordsOf(workbook, sheet, nullText, formulas))
+      yield batch.filter((record) => record.line > line);
+  }
+  const { skipLines = 0 } = options;
+  const sample = await sampleOf(rowsAfter(skipLines));
+  const [first] = sample;
+  if (first === undefined)
+    throw badRequest(`the sheet ${JSON.stringify(sheet.name)} of ${file.name} has no rows`);
+  const headerNotes = options.header === undefined ? checkHeader(file.name, sample, false) : [];
+  const header = options.header === false ? null : first;
+  const layout: Layout = {
+    file,
+    delimiter: null,
+    width: first.fields.length,
+    header,
+    records: () => rowsAfter(header?.line ?? skipLines, options.null),
+    get notes() {
+      return [...headerNotes, ...formulaNotes(workbook, formulas)];
+    },
+  };
+  const notation = { null: options.null, decimal: undefined, quotesAll: false };
+  return openLayout(layout, notation, destination, options, notes);
+}
+
+/** The named sheet, or else the first visible one that has a value. */
+async function chooseSheet(
+  workbook: Workbook,
+  wanted: string | undefined,
+  notes: string[],
+): Promise<Sheet> {
+  const { sheets, archive } = workbook;
+  const listed = (some: readonly Sheet[]): string =>
+    some
+      .slice(0, 20)
+      .map(({ name }) => JSON.stringify(name))
+      .join(', ');
+  if (wanted !== undefined) {
+    const sheet = sheets.find(({ name }) => name.toLowerCase() === wanted.toLowerCase());
+    if (sheet !== undefined) return sheet;
+    throw badRequest(
+      `${archive.file.name} has no sheet ${JSON.stringify(wanted)}; it has ${listed(sheets)}`,
+    );
+  }
+  const visited = new Set<string>();
+  for (const sheet of sheets) {
+    if (sheet.isHidden || visited.has(sheet.path)) continue;
+    visited.add(sheet.path);
+    for await (const _ of recordsOf(workbook, sheet, undefined)) {
+      const others = sheets.filter(({ path }) => !visited.has(path));
+      if (others.length > 0) {
+        notes.push(
+          `only the sheet ${JSON.stringify(sheet.name)} is imported; for ${listed(others)}, import the file again with \`sheet\` and \`table\``,
+        );
+      }
+      return sheet;
+    }
+  }
+  throw badRequest(`${archive.file.name} has no visible sheet with a value`);
+}
+
+function formulaNotes(
+  { needsCalculation }: Workbook,
+  { first, withoutResult }: Formulas,
+): string[] {
+  const advice = 'to calculate the formulas, open the file in a spreadsheet program and save it';
+  if (withoutResult !== undefined)
+    return [`a formula in line ${withoutResult} has no stored result, and becomes NULL; ${advice}`];
+  if (first === undefined || !needsCalculation) return [];
+  return [`the stored results of formulas, as in line ${first}, may be out of date; ${advice}`];
+}
