@@ -40,7 +40,7 @@ export const quorliteCommand: Command = {
     },
     {
       name: 'import',
-      summary: 'Import a SQLite file, a SQL dump or script, CSV or TSV',
+      summary: 'Import a SQLite file, a SQL dump or script, CSV, TSV, JSON or an Excel workbook',
       load: async () => (await import('./import/import.ts')).importCommand,
     },
     {
