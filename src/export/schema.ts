@@ -1,7 +1,7 @@
 /** What belongs to an export of some tables: their indexes, triggers, shadow tables and counters. */
 
 import { QuorliteError } from '../wire/error.ts';
-import { contentTableOf } from '../wire/full-text.ts';
+import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
 import { didYouMean } from '../wire/nearest.ts';
 import { folded, quotedName } from '../wire/sql-names.ts';
 import type { Snapshot } from './snapshot.ts';
@@ -90,9 +90,9 @@ export function columnsOf(
 function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
   if (kind === 'trigger')
     return folded(owner) === folded(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!);
-  if (kind !== 'virtual' || /\bcontent_rowid\s*=(?!\W*(?:rowid|_rowid_|oid)\b)/i.test(sql!))
-    return false;
-  return contentTableOf(sql!) === folded(table);
+  if (kind !== 'virtual') return false;
+  const key = fullTextOption(sql!, 'content_rowid') ?? 'rowid';
+  return /^(?:rowid|_rowid_|oid)$/i.test(key) && contentTableOf(sql!) === folded(table);
 }
 
 /** Statements that set what is neither schema nor rows: counters of AUTOINCREMENT, and the numbers in the file's header. */

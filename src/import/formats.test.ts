@@ -498,7 +498,7 @@ describe('Excel workbooks', () => {
   test('cells without references, a phonetic guide and a value without a header', async () => {
     const book = await workbookOf(
       '<row><c t="s"><v>0</v></c></row><row><c t="e"><v>#N/A</v></c><c/><c><v>5</v></c></row>',
-      '<si><t>名</t><rPh><t>な</t></rPh></si>',
+      '<si><t>名 </t><rPh><t>な</t></rPh></si>',
     );
     expect(await read('t.xlsx', book, { header: true })).toMatchObject({
       columns: '名 TEXT,c3 INTEGER',

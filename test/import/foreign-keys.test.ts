@@ -80,6 +80,15 @@ test('with foreign keys off, a trigger does not cascade, and the keys must still
   });
 });
 
+test('with foreign keys on, a rebuild keeps the children and a later DELETE cascades', async () => {
+  const { db } = await nodeWith(schema());
+  const script = `${ON} CREATE TABLE next (id INTEGER PRIMARY KEY, name NOT NULL);
+    INSERT INTO next SELECT * FROM teams; DROP TABLE teams; ALTER TABLE next RENAME TO teams;
+    DELETE FROM teams WHERE id = 2;`;
+  await db.import(bytes(script), { existing: 'replace' });
+  expect(await db.queryValue(STATE)).toBe('1 1,NULL old');
+});
+
 test('an old orphan row does not block plain appended rows', async () => {
   const { db } = await nodeWith(schema());
   await db.import(bytes('INSERT INTO fans VALUES (9)'), { allowDangling: true });

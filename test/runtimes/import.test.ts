@@ -29,7 +29,7 @@ async function importsOverHttp(url: string): Promise<void> {
   await expectEqual(db, file);
   for (const [table, body] of Object.entries({ WORKBOOK, WINDOWS_1252 })) {
     await fetch(`${url}/v1/import?table=${table}`, { method: 'POST', body: new Uint8Array(body) });
-    expect(await db.queryValue(`SELECT name FROM ${table}`)).toMatch(/^Müller [&€]/);
+    expect(await db.queryValue(`SELECT name FROM ${table} LIMIT 1`)).toMatch(/^Müller [&€]/);
   }
 }
 

@@ -4,7 +4,7 @@ import { folded } from '../../wire/sql-names.ts';
 import type { CsvOptions } from '../contract.ts';
 import { type Destination, existingColumn, givenTypes, uniqueNames } from '../table.ts';
 import type { Layout } from './layout.ts';
-import { wrongAt } from './records.ts';
+import { textOf, wrongAt } from './records.ts';
 import { guessType, type Kind, type Seen, type Survey } from './survey.ts';
 import { affinityOf } from './values.ts';
 
@@ -73,13 +73,15 @@ export function matchedColumns(
 
 /** Omits columns that have neither a name nor a value, which spreadsheets often save. */
 function namedFields(
-  { header }: Layout,
+  { header, delimiter }: Layout,
   seen: readonly Seen[],
   notes: string[],
 ): Omit<CsvColumn, 'type'>[] {
   const columns = seen.flatMap((kinds, field) => {
     const title = header?.fields[field] ?? '';
-    const written = typeof title === 'string' ? title.trim() : title.quoted;
+    // Quotes in a text file protect spaces. A worksheet has no such distinction.
+    const written =
+      typeof title === 'string' || delimiter === null ? textOf(title).trim() : title.quoted;
     if (header !== null && written === '' && Object.keys(kinds).length === 0) return [];
     return { name: written || `c${field + 1}`, field };
   });

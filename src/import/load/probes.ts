@@ -1,7 +1,8 @@
 /** Which imported views and triggers do not work here. SQLite looks into them only when it compiles a statement that uses them. */
-import { Tokens } from '../../state-machine/staging/tokens.ts';
+
 import type { QuorliteError } from '../../wire/error.ts';
 import { quotedName } from '../../wire/sql-names.ts';
+import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Definition } from '../plan/survey.ts';
 

@@ -59,16 +59,21 @@ export async function* stepsOf(
   }
 
   for (const sql of pragmas) yield deferred(sql, 0);
-  let plainLeft = plan.survey.script?.part ?? Infinity;
+  const { script, rebuilds } = plan.survey;
   const keys = new ForeignKeysPragma();
+  let isEnforcing = false;
+  let position = -1;
   for await (const part of parts) {
-    const isInScript = --plainLeft < 0;
+    const isInScript = ++position >= (script?.part ?? Infinity);
+    // As in any other script, the DROP TABLE of a rebuild keeps the child rows.
+    const enforces = keys.value === true && !rebuilds.renames.has(position);
+    if (plan.followsKeysPragma && enforces !== isEnforcing) {
+      isEnforcing = enforces;
+      yield deferred(`PRAGMA foreign_keys = ${enforces ? 'ON' : 'OFF'}`, 0);
+    }
     if (part.kind === 'statement') {
       const meaning = meaningOf(part.sql);
-      const wasOn = keys.value === true;
       keys.take(meaning);
-      if (plan.followsKeysPragma && (keys.value === true) !== wasOn)
-        yield deferred(`PRAGMA foreign_keys = ${wasOn ? 'OFF' : 'ON'}`, part.line);
       if (isInScript && runs(plan, meaning)) yield deferred(part.sql, part.line);
       continue;
     }

@@ -3,6 +3,7 @@
  * creates objects and gives them rows, so their order does not matter. From the first statement that depends on rows it is a script.
  */
 
+import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { lookalikeIn } from '../../wire/lookalikes.ts';
@@ -66,6 +67,8 @@ export class Survey {
   /** What the script creates and drops. */
   readonly createdLater: Map<string, Definition> = new Map();
   readonly droppedLater: Set<string> = new Set();
+  /** The DROP TABLE statements of the script that rebuild a table, by part number. */
+  readonly rebuilds: RebuildFinder = new RebuildFinder();
   /** The last value of each before the script. */
   readonly pragmas: Map<string, string> = new Map();
   /** Where the script begins: the number of its first part, from 0. */
@@ -181,6 +184,7 @@ export class Survey {
     if (this.script === null && this.#takePlain(meaning, sql, line)) return;
     if (line === 0) throw this.#refusal(line, `the schema is inconsistent at ${sql.slice(0, 60)}`);
     this.#beginScript(line);
+    this.rebuilds.add(this.#parts, tableChangeAt(sql));
     if (dependsOnTimeZone(sql)) this.timeZoneLine ??= line;
     if (/\blast_insert_rowid\b/i.test(sql)) this.looksBackTo = this.#lastPlainRows;
     if (meaning.verb === 'create')

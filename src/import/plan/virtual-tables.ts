@@ -1,4 +1,5 @@
 /** Which modules of virtual tables can be imported, and which tables each keeps for itself. Those are copied as they are. */
+import { fullTextOption } from '../../wire/full-text.ts';
 import { folded } from '../../wire/sql-names.ts';
 import type { Definition } from './survey.ts';
 
@@ -19,7 +20,11 @@ export function shadowOwners(objects: Iterable<Definition>): Map<string, string>
   for (const { name, module, sql } of objects) {
     for (const suffix of SHADOWS.get(module ?? '') ?? []) {
       // With content elsewhere, a table of this name is the user's.
-      if (suffix === 'content' && /\bcontent\s*=/i.test(sql) && !/contentless_unindexed/i.test(sql))
+      if (
+        suffix === 'content' &&
+        fullTextOption(sql, 'content') !== null &&
+        !/contentless_unindexed/i.test(sql)
+      )
         continue;
       owners.set(`${folded(name)}_${suffix}`, folded(name));
     }

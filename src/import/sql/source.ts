@@ -1,8 +1,10 @@
 /** A dump or script as a source, and how long one of its statements may be. INSERTs of plain values become rows, which nobody compiles. */
-import { findEndOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
+
 import { TextDecoding } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { LineEnds } from '../../wire/line-ends.ts';
+import { findEndOfStatement } from '../../wire/sql-statements.ts';
+import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { Blocks, type Part, type RowBlock, type RowsHead } from '../blocks.ts';
 import type { ImportFile } from '../contract.ts';
 import { piecesOf, type Source } from '../source.ts';
