@@ -42,6 +42,15 @@ export type Deed =
   | Pick<QueryRequest, 'sql' | 'params' | 'call'>
   | { readonly op: string; readonly on?: string | undefined };
 
+/** What is logged about a write beyond its error. */
+export interface WriteDetails {
+  readonly index: number;
+  /** The write ran, and the error is that of one of its statements. Other statements may have taken effect. */
+  readonly ran?: boolean | undefined;
+  /** The results of a non-atomic batch that had failures: each statement's error, or null. */
+  readonly errors?: readonly (QuorliteError | null)[] | undefined;
+}
+
 /** What an audit is made of. */
 export interface AuditOptions {
   readonly level: AuditLevel;
@@ -71,17 +80,20 @@ export class Audit {
     level: AuditLevel | null,
     deed: Deed,
     error: QuorliteError | null,
-    index?: number,
+    { index, ran, errors }: WriteDetails = { index: 0 },
   ): void {
     const { level: wanted, values, write, monotonicMs } = this.#options;
-    const isRefusal = error !== null && REFUSALS.includes(error.code);
-    if (!isRefusal && (level === null || LEVELS.indexOf(level) > LEVELS.indexOf(wanted))) return;
+    const isWanted = level !== null && LEVELS.indexOf(level) <= LEVELS.indexOf(wanted);
+    // The rate limit must not drop a write that ran, or one forbidden statement could hide the others.
+    const isRefusal = error !== null && REFUSALS.includes(error.code) && !(ran && isWanted);
+    if (!isRefusal && !isWanted) return;
     const missed = this.#missed++ || undefined;
     if (isRefusal && !this.#refusals.take(monotonicMs())) return;
     try {
       const result = {
         code: error?.code ?? 'OK',
-        outcome: error?.outcome,
+        outcome: errors?.includes(null) ? 'partial' : error?.outcome,
+        failed: errors && failedStatements(errors),
         index: index || undefined,
       };
       write({
@@ -97,6 +109,11 @@ export class Audit {
       // The next line tells.
     }
   }
+}
+
+/** Positions from 0 and codes, such as `1:SQL_CONSTRAINT,4:FORBIDDEN`. */
+function failedStatements(errors: readonly (QuorliteError | null)[]): string {
+  return shorten(errors.flatMap((error, at) => (error ? `${at}:${error.code}` : [])).join());
 }
 
 function fieldsOf(deed: Deed, values: boolean): LogFields {

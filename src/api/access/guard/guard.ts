@@ -8,7 +8,7 @@ import { type Grant, isNarrowed, type Right, type TokenLimits } from '../../../w
 import type { Rows } from '../../../wire/live.ts';
 import { type TableScope, tableScopeOf } from '../../../wire/scope.ts';
 import type { Holder, Lifetime } from '../contract.ts';
-import type { Audit, AuditLevel, Deed } from './audit.ts';
+import type { Audit, AuditLevel, Deed, WriteDetails } from './audit.ts';
 import type { Job, Queue } from './queue.ts';
 import type { SharedNode } from './quotas.ts';
 import { checkRight } from './rights.ts';
@@ -54,8 +54,13 @@ export class Guard {
     checkRight(this.grant, right);
   }
 
-  note(level: AuditLevel | null, deed: Deed, error: QuorliteError | null, index?: number): void {
-    this.host.audit?.note(this.holder, level, deed, error, index);
+  note(
+    level: AuditLevel | null,
+    deed: Deed,
+    error: QuorliteError | null,
+    details?: WriteDetails,
+  ): void {
+    this.host.audit?.note(this.holder, level, deed, error, details);
   }
 
   /** Does what needs a right and answers at once. */

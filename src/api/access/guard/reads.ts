@@ -45,7 +45,8 @@ export function guardedStream(guard: Guard): NodeService['stream'] {
   const run: Run<QueryStream> = (request, done) =>
     guard.host.service.stream(request, (error, stream) => {
       let guarded: QueryStream | null = null;
-      const refusal = error ?? thrownBy(() => void (guarded = whileInForce(guard, stream!)));
+      const refusal =
+        error ?? thrownBy(() => void (guarded = whileInForce(guard, request, stream!)));
       if (refusal) stream?.close();
       done(refusal, guarded);
     });
@@ -185,7 +186,7 @@ function ended({ lifetime }: Guard): QuorliteError | null {
   return lifetime.hasEnded() ? tokenEnded() : null;
 }
 
-function whileInForce(guard: Guard, stream: QueryStream): QueryStream {
+function whileInForce(guard: Guard, request: QueryRequest, stream: QueryStream): QueryStream {
   const release = guard.holdStream();
   function close(): void {
     release();
@@ -198,6 +199,8 @@ function whileInForce(guard: Guard, stream: QueryStream): QueryStream {
       stream.next(maxRows, (error, rows, done) => {
         const refusal = error ? null : ended(guard);
         if (error || done) release();
+        // The audit entry for opening the stream said OK.
+        if (error) guard.note('all', request, error);
         if (refusal === null) return callback(error, rows, done);
         close();
         callback(refusal, [], true);

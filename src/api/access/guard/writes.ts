@@ -13,7 +13,7 @@ import {
   isStep,
   operationIsSlow,
 } from '../../../wire/operation.ts';
-import type { CommandOutcome, OperationResult } from '../../../wire/result.ts';
+import { type CommandOutcome, failureOf, type OperationResult } from '../../../wire/result.ts';
 import { decodeStep, ownedStep } from '../../../wire/transaction-steps.ts';
 import type { AuditLevel } from './audit.ts';
 import { type Guard, inTurn, thrownBy } from './guard.ts';
@@ -153,14 +153,21 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
   }
 }
 
-/** Audits a write; a batch that goes on behind a refused statement gets a second line. */
+/** Audits a write. Transaction steps and non-atomic batches succeed as a whole, and carry the errors of their statements. */
 function noteWrite(guard: Guard, operation: Uint8Array, outcome: CommandOutcome): void {
   if (!guard.host.audit) return;
-  guard.note(levelOf(operation), operation, outcome.ok ? null : outcome.error, outcome.index);
-  if (!outcome.ok || outcome.result.type !== 'statements') return;
-  const errors = outcome.result.results.flatMap((one) => ('error' in one ? one.error : []));
-  const refusal = errors.find(({ code }) => code === 'FORBIDDEN');
-  if (refusal) guard.note(null, operation, refusal, outcome.index);
+  const [level, { index }, first] = [levelOf(operation), outcome, failureOf(outcome)];
+  if (first === null || !outcome.ok || outcome.result.type !== 'statements') {
+    guard.note(level, operation, first, { index });
+    return;
+  }
+  const errors = outcome.result.results.map((one) => ('error' in one ? one.error : null));
+  const error = errors.find((one) => one?.code === 'FORBIDDEN') ?? first;
+  guard.note(level, operation, error, {
+    index,
+    ran: true,
+    errors: isStep(operation[0]!) ? undefined : errors,
+  });
 }
 
 function levelOf(operation: Uint8Array): AuditLevel | null {
