@@ -22,6 +22,22 @@ export function describeLocks(api: () => HttpCaller): void {
     await api().send('DELETE', `${path}?token=${next.token}`, '');
   });
 
+  test.each([1, 2])('a waiter gets its whole lease, with %i permits', async (permits) => {
+    const key = `waited${permits}-${Date.now()}`;
+    const path = `/v1/locks/${key}`;
+    const holders = async () => (await api().get(`/v1/locks?prefix=${key}`)).body.locks;
+    let token = 0;
+    for (let i = 0; i < permits; i++) ({ token } = (await api().post(path, { permits })).body);
+    const waiting = api().post(path, { permits, ttlMs: 60_000 });
+    while ((await holders())[0].waiting === 0);
+    // The cluster clock must advance while the waiter is in the queue.
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    await api().send('DELETE', `${path}?token=${token}`, '');
+    const granted = (await waiting).body;
+    const { heldMs, leftMs } = (await holders()).at(-1);
+    expect(heldMs + leftMs).toBeGreaterThanOrEqual(granted.ttlMs);
+  });
+
   test('held by as many as it has permits', async () => {
     const path = `/v1/locks/few${Date.now()}`;
     const tries = await Promise.all(

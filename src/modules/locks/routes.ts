@@ -103,7 +103,7 @@ async function acquire(call: Call<AcquireBody>): Promise<Answer> {
   const asked = { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner, permits] };
   const { rows, index } = await change(call, asked);
   const token = rows[0]![0] as number;
-  const place = { key, token, ttlMs, holds: isHeld(rows), index, askedAt };
+  const place = { key, token, ttlMs, holds: isHeld(rows), index, askedAt, needsFullLease: true };
   await takeTurn(turnCalls(call), place, waitMs);
   return answerLock(call, rows, index);
 }

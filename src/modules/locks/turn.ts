@@ -34,6 +34,8 @@ export interface Place {
   readonly index: number;
   /** When it was asked for, by the clock of `TurnCalls`. */
   readonly askedAt: number;
+  /** Renew the lease when the wait ends, for a holder that cannot know when it was last renewed. */
+  readonly needsFullLease?: boolean;
 }
 
 /** Whether a row of token and `holds` says so; the integers of a client may be bigints. */
@@ -47,7 +49,7 @@ export function isHeld(rows: Rows): boolean {
  */
 export async function takeTurn(
   { write, read, now }: TurnCalls,
-  { key, token, ttlMs, holds, index, askedAt }: Place,
+  { key, token, ttlMs, holds, index, askedAt, needsFullLease }: Place,
   waitMs: number,
   signal?: AbortSignal | undefined,
 ): Promise<number> {
@@ -59,7 +61,7 @@ export async function takeTurn(
       const fresh = { consistency: 'session', minIndex: index } as const;
       const look = { operation: TURN, params: [key, token, lookMs] };
       let rows = await read(look, { ...fresh, signal, timeoutMs: lookMs + PATIENCE_MS });
-      if (!isHeld(rows)) {
+      if (needsFullLease || !isHeld(rows)) {
         const renewedAt = now();
         ({ rows } = await write({ operation: RENEW, params: [key, token] }, { signal }));
         leasedAt = renewedAt;
