@@ -10,7 +10,8 @@ import type { CallLimits, DriverQuery, DriverResult, Freshness } from '../driver
 import type { FollowOptions, LiveRows } from './contract.ts';
 import { type Difference, Differences } from './differences.ts';
 import { ownRow } from './own-row.ts';
-import { following, WAIT_MS } from './pace.ts';
+import { following } from './pace.ts';
+import { Staleness } from './staleness.ts';
 import type { Tools } from './tools.ts';
 
 /** The first pause after a failure, and the longest, milliseconds. */
@@ -63,8 +64,11 @@ export async function* follow<T>(
   try {
     const differences = new Differences([key].flat(), refuse);
     let shown: readonly T[] = [];
+    const isSession = following(followed.query.consistency) === 'session';
+    const staleness = new Staleness(tools, followed.onStale, isSession);
     let answer = await ask(tools, followed, '', followed.query);
-    for (; ; answer = await news(tools, followed, differences.version, answer.index)) {
+    for (; ; answer = await news(tools, followed, staleness, differences.version, answer.index)) {
+      await staleness.responded(answer.lagMs, stop.signal);
       const difference = await inSlices(tools, differences.take(answer), stop.signal);
       if (difference === null) continue;
       const rows: LiveRows<T> = present(tools, followed, difference, shown, answer.index);
@@ -86,26 +90,25 @@ export async function* follow<T>(
 async function news(
   tools: Tools,
   followed: Followed,
+  staleness: Staleness,
   version: string,
   minIndex: number,
 ): Promise<DriverResult> {
   const { driver } = tools;
-  const { query, stop, onStale } = followed;
+  const { query, stop } = followed;
   const consistency = following(query.consistency);
   const isSession = consistency === 'session';
   let freshness: Freshness = { consistency, minIndex: isSession ? undefined : minIndex };
   for (let failures = 0; ; failures++) {
     const askedAt = driver.monotonicMs();
     try {
-      const answer = await ask(tools, followed, version, freshness, failures ? 0 : WAIT_MS);
-      if (failures) onStale?.(null);
-      return answer;
+      return await ask(tools, followed, version, freshness, failures ? 0 : staleness.waitMs);
     } catch (thrown) {
       const error = thrown as QuorliteError;
       // A client inside the node that stops is told at once, a remote one after it has tried the others.
       const isOver = error.code === 'SHUTTING_DOWN' && driver.monotonicMs() - askedAt < AGAIN_MS;
       if (!error.retryable || isOver) throw error;
-      if (!failures) onStale?.(error);
+      staleness.report(error);
     }
     // As new without an index, which an observer that has started over may never reach.
     if (!isSession) freshness = { consistency: 'linearizable', minIndex: undefined };
