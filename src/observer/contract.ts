@@ -34,6 +34,8 @@ export interface ObserverOptions extends Required<Pick<ModuleReadHost, 'live'>> 
   readonly logger: Logger;
   /** Bytes of entries, and milliseconds, after which a checkpoint is due. */
   readonly checkpoint: { readonly bytes: number; readonly ms: number };
+  /** Whether each write through this observer is stored in a checkpoint before it is acknowledged. */
+  readonly storesWrites: boolean;
   /**
    * An observer that sleeps: entries are gathered for so long before they wake it, it says nothing by itself, and
    * a local read that must not be old catches up first. 0: entries come at once.

@@ -95,6 +95,13 @@ export class Feeders implements ConnectionEvents {
     return this.#connection?.isOpen === true ? this.#connection.url : null;
   }
 
+  /** Whether the latest attempt to connect has failed for every known node. */
+  get isOffline(): boolean {
+    return (
+      this.current === null && [...this.#feeders.values()].every(({ failures }) => failures > 0)
+    );
+  }
+
   /** Nodes that may be tried beside the current one. */
   get others(): number {
     return this.#feeders.size - 1;

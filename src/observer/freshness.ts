@@ -1,13 +1,13 @@
 /**
- * What a read at an observer waits for, as long as `limits.ts` says: first data, a bound of lag, or that an observer
- * that slept has caught up.
+ * What a read at an observer waits for, as long as `limits.ts` says: a bound of lag, or that an observer
+ * that has just started or has slept has caught up.
  */
 import type { FreshRequest } from '../node/contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { FeedPosition } from '../wire/observe.ts';
-import { POSITION_MS } from './limits.ts';
+import { ASK_AGAIN_MS, POSITION_MS } from './limits.ts';
 import type { Observer } from './observer.ts';
 
 /** What it needs of the observer around it. */
@@ -19,16 +19,13 @@ export interface FreshnessOptions {
   now(): number;
 }
 
-/** Pause before a feeder that could not tell is asked again, milliseconds. */
-const ASK_AGAIN_MS = 50;
-
 type Passed<R> = (error: QuorliteError | null, request: R | null) => void;
 
 /** See the file's comment. */
 export class Freshness {
   readonly #options: FreshnessOptions;
-  /** Wait for the first data. */
-  readonly #first = new Set<() => void>();
+  /** Reads that wait for the observer to catch up after its start, by the function that releases them. */
+  readonly #held = new Map<() => void, FreshRequest>();
   /** Wait for the cluster's position. */
   readonly #asked = new Set<(position: FeedPosition | null) => void>();
 
@@ -41,24 +38,37 @@ export class Freshness {
    * to check. `seen`: what a `session` read must not be older than. Returns how to give up.
    */
   reach<R extends FreshRequest>(request: R, seen: LogIndex, pass: Passed<R>): () => void {
-    const { machine } = this.#options.observer;
-    if (machine.applied.index > 0) return this.#catchUp(request, seen, pass);
+    const { observer, timers } = this.#options;
+    const heldMs = this.#heldMs(request);
+    if (heldMs <= 0) return this.#catchUp(request, seen, pass);
     let stop: () => void = () => {};
-    const timer = this.#after(request.timeoutMs, () => {
-      this.#first.delete(go);
-      const what = `this observer has no data yet: ${this.#options.observer.waiting()}`;
+    // A read of stored data keeps half of its time for running.
+    const waitMs =
+      heldMs === Infinity ? request.timeoutMs : Math.min(heldMs, request.timeoutMs / 2);
+    const timer = this.#after(waitMs, () => {
+      if (observer.catchUp.isUsable) return go();
+      this.#held.delete(go);
+      const what = `this observer has no data yet: ${observer.waiting()}`;
       pass(new QuorliteError('NOT_READY', what), null);
     });
     const go = (): void => {
-      this.#options.timers.cancel(timer);
+      this.#held.delete(go);
+      timers.cancel(timer);
       stop = this.#catchUp(request, seen, pass);
     };
-    this.#first.add(go);
+    this.#held.set(go, request);
     return () => {
-      this.#first.delete(go);
-      this.#options.timers.cancel(timer);
+      this.#held.delete(go);
+      timers.cancel(timer);
       stop();
     };
+  }
+
+  /** How much longer a read waits for the observer to catch up after its start, in milliseconds. */
+  #heldMs({ consistency }: FreshRequest): number {
+    const { catchUp, feeders } = this.#options.observer;
+    const ms = catchUp.holdsBack(consistency);
+    return ms > 0 && catchUp.isUsable && feeders.isOffline ? 0 : ms;
   }
 
   #catchUp<R extends FreshRequest>(request: R, seen: LogIndex, pass: Passed<R>): () => void {
@@ -148,18 +158,15 @@ export class Freshness {
     for (const answered of [...this.#asked]) answered(position);
   }
 
-  /** More is applied. */
-  applied(): void {
-    if (this.#first.size === 0 || this.#options.observer.machine.applied.index === 0) return;
-    const waiting = [...this.#first];
-    this.#first.clear();
-    for (const go of waiting) go();
+  /** Releases the reads that need not wait any longer. */
+  changed(): void {
+    if (!this.#options.observer.catchUp.isUsable) return;
+    for (const [go, request] of this.#held) if (this.#heldMs(request) <= 0) go();
   }
 
   /** Nothing comes any more: who waits goes on to the gate, which says why. */
   close(): void {
-    for (const go of [...this.#first]) go();
-    this.#first.clear();
+    for (const go of [...this.#held.keys()]) go();
     for (const answered of [...this.#asked]) answered(null);
   }
 }

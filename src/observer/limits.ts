@@ -10,6 +10,8 @@ import { DEFAULT_REMOTE_LIMITS, type RemoteLimits } from '../client/remote/limit
 export const FEED_CREDIT_BYTES: number = 2 * 1024 * 1024;
 /** Milliseconds between two questions how far the cluster is, while awake. */
 export const ASK_MS: number = 1_000;
+/** Milliseconds before a source node whose position did not suffice is asked again. */
+export const ASK_AGAIN_MS: number = 50;
 /** Applying yields to sockets and timers after so many milliseconds. */
 export const APPLY_SLICE_MS: number = 10;
 /** Milliseconds without knowing of a leader after which a feeder is left for another one. */
@@ -22,6 +24,8 @@ export const SNAPSHOT_PAGES_AHEAD: number = 2_112;
 export const POSITION_MS: number = 3_000;
 /** Milliseconds that the answer to a write waits for the write to be here, too: reads behind it then see it. */
 export const ARRIVAL_MS: number = 500;
+/** Milliseconds that the response then waits for the write to be stored in a checkpoint. */
+export const STORE_MS: number = 2_000;
 /** Milliseconds of the end: answers on their way, the last checkpoint. */
 export const SHUTDOWN_MS: number = 2_000;
 

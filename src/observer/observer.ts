@@ -26,6 +26,7 @@ import {
 } from '../wire/observe.ts';
 import type { LeaderHint } from '../wire/stream-handshake.ts';
 import { Applier, type ApplierHost } from './applier.ts';
+import { CatchUp } from './catch-up.ts';
 import { CheckpointPace } from './checkpoint-pace.ts';
 import type { ObserverCounters, ObserverOptions } from './contract.ts';
 import { Feeders, type FeedersEvents, type FeedersOptions } from './feeders.ts';
@@ -37,8 +38,8 @@ import { Renewal } from './renewal.ts';
 export interface ObserverHost {
   readonly credentials: FeedersOptions['credentials'];
   readonly limits: FeedersOptions['limits'];
-  /** More is applied. */
-  applied(): void;
+  /** More is applied, or the connection to the source node was lost. */
+  changed(): void;
   /** The state machine is about to be closed, since another one takes its place. */
   replacing(): void;
   /** The cluster that is followed is another one from now on. */
@@ -51,7 +52,10 @@ export interface ObserverHost {
 /** See the file's comment. */
 export class Observer implements FeedersEvents, ApplierHost {
   machine: StateMachine;
+  catchUp: CatchUp;
   readonly waiters: ApplyWaiters;
+  /** Those who wait for an index to be in a checkpoint. */
+  readonly stored: ApplyWaiters;
   readonly lag: LagMeter = new LagMeter();
   readonly keeper: Keeper;
   readonly feeders: Feeders;
@@ -79,6 +83,8 @@ export class Observer implements FeedersEvents, ApplierHost {
   #cutOffSince: number | null = null;
   /** Why the last feeder was lost, told once; '' since one feeds. */
   #lostFor = '';
+  /** The index of the newest write through this observer. */
+  #written: LogIndex = 0;
   #stopped = false;
 
   constructor(options: ObserverOptions, host: ObserverHost) {
@@ -92,6 +98,8 @@ export class Observer implements FeedersEvents, ApplierHost {
     this.machine = this.keeper.open();
     this.#cluster = this.machine.applied.index > 0 ? this.keeper.identity.cluster : 0;
     this.waiters = new ApplyWaiters(this.machine.applied.index);
+    this.stored = new ApplyWaiters(this.keeper.index);
+    this.catchUp = new CatchUp(options.platform, this.machine.applied.index > 0);
     this.#pace = new CheckpointPace(options);
     this.#applier = new Applier(this);
     const { urls, runtime } = options;
@@ -128,7 +136,8 @@ export class Observer implements FeedersEvents, ApplierHost {
     }
     const { coming } = this.#renewal;
     if (coming !== null) return `receiving a snapshot at index ${coming.index}`;
-    return this.machine.applied.index === 0 ? 'no data received yet' : '';
+    if (this.machine.applied.index === 0) return 'no data received yet';
+    return this.catchUp.isDone ? '' : 'catching up with the cluster';
   }
 
   request(): ObserveRequest {
@@ -162,6 +171,7 @@ export class Observer implements FeedersEvents, ApplierHost {
     this.#applier.clear();
     this.#expected = null;
     this.#renewal.lost(error);
+    this.#host.changed();
   }
 
   hint(hint: LeaderHint): void {
@@ -179,6 +189,11 @@ export class Observer implements FeedersEvents, ApplierHost {
     this.#cluster = 0;
     this.keeper.belongsTo(0);
     this.#renewal.askForAll();
+    this.#written = 0;
+    this.stored.advance(0);
+    this.lag.reset();
+    this.catchUp.stop();
+    this.catchUp = new CatchUp(this.platform, false);
     this.#host.startedOver();
     this.keeper.whenIdle(() => {
       if (this.#renewal.isWhole && !this.#stopped) this.#replaceMachine();
@@ -259,8 +274,39 @@ export class Observer implements FeedersEvents, ApplierHost {
   #advanced(): void {
     const { index } = this.machine.applied;
     this.lag.applied(index);
+    this.#updateCatchUp();
     this.waiters.advance(index);
-    this.#host.applied();
+    this.#host.changed();
+  }
+
+  #updateCatchUp(): void {
+    if (this.catchUp.isDone || this.#renewal.isWhole) return;
+    this.catchUp.update(this.lag.lagMs(this.#now));
+    // A write made since the start follows everything that was acknowledged before it.
+    this.catchUp.isDone ||= this.#written > 0 && this.machine.applied.index >= this.#written;
+  }
+
+  /** A write through this observer was committed at `index`. */
+  wrote(index: LogIndex): void {
+    if (index <= this.#written || this.#stopped) return;
+    this.#written = index;
+    if (index <= this.machine.applied.index) this.#progressed();
+  }
+
+  /** Whether a write through this observer, at `index` or later, still has to be stored. */
+  mustStore(index: LogIndex): boolean {
+    const isPossible = this.#options.storesWrites && this.keeper.problem === '' && !this.#stopped;
+    return isPossible && index <= this.#written && index > this.stored.applied;
+  }
+
+  /** It may have caught up, or a checkpoint may be due, although no entry was applied. */
+  #progressed(): void {
+    if (this.#stopped) return;
+    if (!this.catchUp.isDone) {
+      this.#updateCatchUp();
+      this.#host.changed();
+    }
+    this.#considerCheckpoint();
   }
 
   #grant(): void {
@@ -282,6 +328,8 @@ export class Observer implements FeedersEvents, ApplierHost {
       if (applied.index >= index) this.lag.applied(applied.index);
     }
     if (index >= applied.index && !this.#renewal.isAsking) this.#expected = { index, hash };
+    if (!this.catchUp.isDone) this.#progressed();
+    this.catchUp.askAgain(() => this.feeders.ask());
     this.#host.position(position);
     if (this.#renewal.coming === null && this.#applier.isIdle) this.#isAsExpected();
     if (lagMs === null) this.#isCutOff();
@@ -318,6 +366,9 @@ export class Observer implements FeedersEvents, ApplierHost {
     this.keeper.belongsTo(this.#cluster);
     if (!this.#replaceMachine()) return;
     this.#pace.restart();
+    this.stored.advance(this.keeper.index);
+    // Installing the snapshot has reset the lag.
+    this.feeders.ask();
     this.logger.info('snapshot installed', { index: snapshot.index });
     this.#isAsExpected();
     this.#grant();
@@ -340,24 +391,38 @@ export class Observer implements FeedersEvents, ApplierHost {
   }
 
   #considerCheckpoint(): void {
+    if (!this.catchUp.isUsable) return;
     const { index, running } = this.keeper;
     const take = (): void => this.checkpoint(() => {});
     // Whoever is ended before its first one would begin again, or have nothing while the cluster is away.
-    const isFirst = index === 0 && !running && this.#applier.isIdle;
-    if (isFirst || this.#pace.isDue(take)) take();
+    const isFirst = index === 0 && this.keeper.problem === '';
+    const hasWrite = this.mustStore(this.#written) && this.machine.applied.index > index;
+    if ((!running && (isFirst || hasWrite)) || this.#pace.isDue(take)) take();
   }
 
-  /** Keeps what is applied by now. Not while a snapshot comes in, which does that itself. */
+  /**
+   * Stores what is applied by now. Not while a snapshot comes in, which does that itself, and not before a new observer has
+   * caught up: after a restart it would serve the beginning of the log.
+   */
   checkpoint(done: (error: QuorliteError | null) => void): void {
     if (this.#renewal.coming !== null) {
       done(new QuorliteError('NOT_READY', 'this observer is receiving a snapshot'));
       return;
     }
+    if (!this.catchUp.isUsable) {
+      done(new QuorliteError('NOT_READY', 'this observer has not caught up with the cluster yet'));
+      return;
+    }
     this.#pace.restart();
     const cluster = this.#cluster;
     this.keeper.take(this.machine, (error) => {
-      if (error === null && cluster === this.#cluster && cluster !== 0)
+      if (error === null && cluster === this.#cluster && cluster !== 0) {
         this.keeper.belongsTo(cluster);
+        this.stored.advance(this.keeper.index);
+        // In a later turn: the other callbacks of this checkpoint expect that none is running.
+        if (this.mustStore(this.#written) && this.machine.applied.index > this.keeper.index)
+          this.platform.timers.soon(() => this.#progressed());
+      }
       done(error);
     });
   }
@@ -375,6 +440,7 @@ export class Observer implements FeedersEvents, ApplierHost {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#pace.stop();
+    this.catchUp.stop();
     this.feeders.close();
     this.#renewal.fail(new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down'));
   }

@@ -150,8 +150,8 @@ class Service implements ObserverService, ObserverHost {
 
   // What the core tells.
 
-  applied(): void {
-    this.#freshness.applied();
+  changed(): void {
+    this.#freshness.changed();
     this.#watchers.changed();
   }
 
@@ -186,9 +186,9 @@ class Service implements ObserverService, ObserverHost {
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     return this.#cluster.write(request, (outcome) => {
       this.#saw(outcome.index);
-      const { platform, wakeMs } = this.#options;
-      if (wakeMs > 0) done(outcome);
-      else whenHere(this.#observer, platform.timers, outcome.index, () => done(outcome));
+      if (outcome.ok) this.#observer.wrote(outcome.index);
+      if (this.#options.wakeMs > 0) done(outcome);
+      else whenHere(this.#observer, outcome.index, request.timeoutMs, () => done(outcome));
     });
   }
 

@@ -9,7 +9,13 @@ export function observerSettings({
   token,
   limits,
   checkpoint,
-}: ResolvedConfig): Pick<ObserverOptions, 'urls' | 'wakeMs' | 'token' | 'limits' | 'checkpoint'> {
+  storage,
+  sync,
+}: ResolvedConfig): Pick<
+  ObserverOptions,
+  'urls' | 'wakeMs' | 'token' | 'limits' | 'checkpoint' | 'storesWrites'
+> {
   const { urls, wakeMs } = must(observe, 'an observer has URLs to follow');
-  return { urls, wakeMs, token, limits, checkpoint };
+  const storesWrites = storage !== 'memory' && sync.mode === 'durable';
+  return { urls, wakeMs, token, limits, checkpoint, storesWrites };
 }

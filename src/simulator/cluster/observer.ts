@@ -48,6 +48,7 @@ export function openVirtualObserver(
     limits: DEFAULT_LIMITS,
     logger: silentLogger,
     checkpoint: { bytes: 8 * 1024 * 1024, ms: 60_000 },
+    storesWrites: true,
     wakeMs: 0,
     ...given,
   });
