@@ -13,6 +13,7 @@ import { lastWins } from '../../client/rows.ts';
 import { withBuffers } from '../../runtime/buffers.ts';
 import type { ArrayResult, Runner } from '../connection.ts';
 import { isClientError, SqliteError, throwAsSqlite } from '../sqlite-error.ts';
+import { type CachedResult, fromCached, toCached, toCachedValue } from './cached-values.ts';
 
 /** What drizzle tells a driver of a query. */
 export type QueryParts = Parameters<SQLiteSession<'async', unknown, never, never>['prepareQuery']>;
@@ -105,15 +106,25 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
     const params = fillPlaceholders(this.query.params, values ?? {});
     logger?.logQuery(sql, params);
     if (written) for (const table of this.written ?? []) written.add(table);
-    const ask = (): Promise<ArrayResult> => this.#runner.run(sql, params);
     try {
-      const asked = cache
-        ? this.queryWithCache(sql, params, () => ask().catch(throwAsSqlite))
-        : ask();
+      const asked = cache ? this.#runCached(sql, params) : this.#runner.run(sql, params);
       return map.call(this, withBuffers(await asked));
     } catch (error) {
       throw isClientError(error)
         ? new DrizzleQueryError(sql, params, new SqliteError(error))
+        : error;
+    }
+  }
+
+  async #runCached(sql: string, params: unknown[]): Promise<ArrayResult> {
+    const run = (): Promise<CachedResult> =>
+      this.#runner.run(sql, params).then(toCached, throwAsSqlite);
+    try {
+      return fromCached(await this.queryWithCache(sql, params.map(toCachedValue), run));
+    } catch (error) {
+      // The error must show the caller's parameters, not those of the cache key.
+      throw error instanceof DrizzleQueryError
+        ? new DrizzleQueryError(sql, params, error.cause)
         : error;
     }
   }
