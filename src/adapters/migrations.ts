@@ -6,6 +6,7 @@ import { checkOptions } from '../client/call-options.ts';
 import type { CallOptions } from '../client/contract.ts';
 import { amendError, badRequest } from '../wire/error.ts';
 import { hexOf } from '../wire/hex.ts';
+import { sectionError, upSectionOf } from '../wire/migration-sections.ts';
 import { quotedName } from '../wire/sql-names.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { type AnyClient, having } from './connection.ts';
@@ -41,8 +42,8 @@ export interface Ledger<F extends MigrationFile> {
   next(rows: readonly SqlValue[][]): F | undefined;
   /** Columns and values of a file's row, as in INSERT; the same text on every server. */
   rowOf(file: F, sha256: string): string;
-  /** The file as a script, where it is none as it stands. */
-  statementsOf?(file: F): string;
+  /** Converts the tool's SQL to a script, if it is not one already. */
+  statementsOf?(sql: string): string;
 }
 
 /** Applies what is pending, each file under the next free id of `db.migrate`. */
@@ -84,11 +85,19 @@ export async function applyPending<F extends MigrationFile>(
  */
 async function scriptOf<F extends MigrationFile>(ledger: Ledger<F>, file: F): Promise<string> {
   const table = quotedName(ledger.table);
-  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(file.sql));
+  const { from, to, problem } = upSectionOf(file.sql);
+  if (problem !== null) throw sectionError(`"${file.name}"`, problem);
+  const up = file.sql.slice(from, to);
   return `PRAGMA defer_foreign_keys = ON;
 CREATE TABLE IF NOT EXISTS ${table} (${ledger.definition});
-INSERT INTO ${table} ${ledger.rowOf(file, hexOf(new Uint8Array(digest)))};
-${ledger.statementsOf?.(file) ?? file.sql}`;
+INSERT INTO ${table} ${ledger.rowOf(file, await sha256Of(file.sql))};
+${ledger.statementsOf?.(up) ?? up}`;
+}
+
+/** The hash by which Drizzle and Prisma record a file, in hexadecimal. */
+export async function sha256Of(sql: string): Promise<string> {
+  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(sql));
+  return hexOf(new Uint8Array(digest));
 }
 
 /** None while the table is not there. */

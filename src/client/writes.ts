@@ -21,6 +21,7 @@ import type {
 } from './contract.ts';
 import { type Dates, holdsDate } from './dates.ts';
 import type { Driver } from './driver.ts';
+import { driverTarget, needsLevel, requireMigrationLevel } from './migration-level.ts';
 import {
   migratedOf,
   settingsOf,
@@ -146,6 +147,8 @@ export function createWrites(
     },
     async migrate(migrations, options) {
       const checked = checkMigrations(migrations);
+      if (checked.some(needsLevel))
+        await requireMigrationLevel(checked, driverTarget(driver, callLimits(options)));
       return operate({ op: 'migrate', migrations: checked }, options, (result) => {
         const { applied, current } = migratedOf(result);
         return { applied, current };

@@ -4,7 +4,8 @@ import type { CallOptions } from '../../client/contract.ts';
 import { readText } from '../../runtime/local-files.ts';
 import { badRequest } from '../../wire/error.ts';
 import type { AnyClient } from '../connection.ts';
-import { applyPending, type Ledger, type Migrated, type MigrationFile } from '../migrations.ts';
+import { applyPending, type Ledger, type Migrated, sha256Of } from '../migrations.ts';
+import { type JournalFile, nextFile } from './pending.ts';
 
 /** The contents of drizzle-kit's `meta/_journal.json`. */
 interface Journal {
@@ -25,10 +26,6 @@ export type DrizzleMigrations = CallOptions & { readonly migrationsTable?: strin
     | { readonly journal: Journal; readonly migrations: { readonly [key: string]: string } }
   );
 
-interface DatedFile extends MigrationFile {
-  readonly when: number;
-}
-
 const OPTIONS = [
   'migrationsFolder',
   'migrationsTable',
@@ -42,7 +39,8 @@ const BREAKPOINT = '--> statement-breakpoint';
 
 /**
  * Applies the pending drizzle-kit migrations and records them in `migrationsTable` (default
- * `__drizzle_migrations`). Rebuilding a table keeps the rows that reference it.
+ * `__drizzle_migrations`). Rebuilding a table keeps the rows that reference it. Rejects with
+ * `MIGRATION_MISMATCH` if a merge has put a pending file before a newer one that is applied.
  *
  * @example
  * await migrate(db, { migrationsFolder: './drizzle' });
@@ -54,32 +52,25 @@ export async function migrate(
   if (db?.$client === undefined)
     throw badRequest('migrate expects a database returned by drizzle(client)');
   checkOptions('migrate', source, OPTIONS);
-  const files = filesOf(source);
+  const files = await Promise.all(
+    filesOf(source).map(async (file) => ({ ...file, hash: await sha256Of(file.sql) })),
+  );
   const table = source.migrationsTable ?? '__drizzle_migrations';
-  const ledger: Ledger<DatedFile> = {
+  const ledger: Ledger<JournalFile> = {
     table,
     definition: 'id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric',
-    selected: 'created_at',
-    next: (rows) =>
-      nextOf(
-        files,
-        rows.map(([when]) => Number(when)),
-      ),
-    rowOf: ({ when }, sha256) => `(hash, created_at) VALUES ('${sha256}', ${when})`,
-    statementsOf: ({ sql }) => sql.replaceAll(BREAKPOINT, '\n;'),
+    selected: 'created_at, hash',
+    next(rows) {
+      const recorded = rows.map(([when, hash]) => ({ when: Number(when), hash: String(hash) }));
+      return nextFile(files, recorded, table);
+    },
+    rowOf: ({ when, hash }) => `(hash, created_at) VALUES ('${hash}', ${when})`,
+    statementsOf: (sql) => sql.replaceAll(BREAKPOINT, '\n;'),
   };
   return applyPending(db.$client, ledger, source);
 }
 
-/** The file behind the last applied one, since a merge leaves times out of order. By time alone where the journal was squashed. */
-function nextOf(files: readonly DatedFile[], applied: readonly number[]): DatedFile | undefined {
-  const newest = Math.max(...applied);
-  if (!files.some(({ when }) => when === newest)) return files.find(({ when }) => when > newest);
-  const last = files.findLastIndex(({ when }) => applied.includes(when));
-  return files.find(({ when }, i) => i > last || when > newest);
-}
-
-function filesOf(source: DrizzleMigrations): DatedFile[] {
+function filesOf(source: DrizzleMigrations): Omit<JournalFile, 'hash'>[] {
   const isFolder = source && 'migrationsFolder' in source;
   const journal = isFolder
     ? readJournal(`${source.migrationsFolder}/meta/_journal.json`)

@@ -1,6 +1,7 @@
 /** `POST /v1/migrate`: its body, and how long it waits. */
+import { requireMigrationLevel } from '../../client/migration-level.ts';
 import type { Migration } from '../../wire/operation.ts';
-import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutShape } from '../answer.ts';
+import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutShape, untilDone } from '../answer.ts';
 import type { Call } from '../context.ts';
 import type { Answer } from '../messages.ts';
 import { type AnyRoute, route } from '../route.ts';
@@ -14,7 +15,7 @@ interface MigrateBody {
 
 const migrationShape: Shape<Migration> = object<Migration>(
   {
-    id: integer('Migration ID, which also determines the order', 1),
+    id: integer('Migration ID, which also determines the order', 0),
     name: text('Descriptive name', 1, 256),
     sql: text('SQL statements. Their hash is recorded, so do not edit an applied migration'),
   },
@@ -57,6 +58,16 @@ const TIMEOUT_FACTOR = 6;
 async function migrate(call: Call<MigrateBody>): Promise<Answer> {
   const { migrations } = call.body;
   const timeoutMs = timeoutOf(call, call.body.timeoutMs, TIMEOUT_FACTOR);
+  const { service } = call.api;
+  await requireMigrationLevel(migrations, {
+    status: async () => service.status(),
+    query: (sql) =>
+      untilDone(call, (resolve, reject) =>
+        service.query({ sql, consistency: 'linearizable', timeoutMs }, (error, read) =>
+          error ? reject(error) : resolve(read!),
+        ),
+      ),
+  });
   const { index, result } = await write(call, { op: 'migrate', migrations }, timeoutMs, 'migrated');
   const { applied, current } = result;
   return answerAt(call, `"applied":${JSON.stringify(applied)},"current":${current}`, index);

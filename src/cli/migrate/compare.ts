@@ -3,9 +3,10 @@ import type { CallOptions, Client } from '../../client/contract.ts';
 import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
 import { hashOfSame, isEmptyMigration } from '../../state-machine/database/migration-text.ts';
 import { atOnce, Pace } from '../../state-machine/pace.ts';
+import { upSectionOf } from '../../wire/migration-sections.ts';
 
 /** What keeps a file from being applied, and what to do. */
-export const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
+const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
   changed:
     'was changed after it was applied: restore the original, and put the change in a new migration',
   late: 'is numbered before an applied migration: give it a higher number',
@@ -16,7 +17,7 @@ export const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
 export interface Compared {
   readonly id: number;
   readonly name: string;
-  readonly state: 'applied' | 'pending' | 'changed' | 'late' | 'empty' | 'no file';
+  readonly state: 'applied' | 'pending' | 'changed' | 'late' | 'empty' | 'invalid' | 'no file';
   /** ISO 8601. */
   readonly appliedAt: string | null;
   readonly path: string | null;
@@ -47,7 +48,7 @@ export async function readApplied(client: Client, options: CallOptions): Promise
 
 /** All that either side has, ascending. */
 export function compare(files: readonly MigrationFile[], applied: readonly Applied[]): Compared[] {
-  const current = applied.at(-1)?.id ?? 0;
+  const current = applied.at(-1)?.id ?? -1;
   const unmatched = new Map(files.map((file) => [file.id, file]));
   const known = applied.map(({ id, name, hash, at }): Compared => {
     const file = unmatched.get(id);
@@ -56,10 +57,27 @@ export function compare(files: readonly MigrationFile[], applied: readonly Appli
     return { id, name, state, appliedAt: new Date(at).toISOString(), path: file?.path ?? null };
   });
   const others = Array.from(unmatched.values(), ({ id, name, sql, path }): Compared => {
-    const place = id > current ? 'pending' : 'late';
-    return { id, name, state: isEmptyMigration(sql) ? 'empty' : place, appliedAt: null, path };
+    return { id, name, state: stateOfNew(sql, id > current), appliedAt: null, path };
   });
   return [...known, ...others].sort((a, b) => a.id - b.id);
+}
+
+/** For each file that keeps the migrations from being applied: what is wrong, and what to do. */
+export function problemsOf(
+  files: readonly MigrationFile[],
+  compared: readonly Compared[],
+): string[] {
+  return compared.flatMap(({ id, path, state }) => {
+    if (state !== 'invalid') return PROBLEMS[state] ? `${path} ${PROBLEMS[state]}` : [];
+    const { what, hint } = upSectionOf(files.find((file) => file.id === id)!.sql).problem!;
+    return `${path} ${what}: ${hint}`;
+  });
+}
+
+function stateOfNew(sql: string, isInOrder: boolean): Compared['state'] {
+  if (isEmptyMigration(sql)) return 'empty';
+  if (!isInOrder) return 'late';
+  return upSectionOf(sql).problem === null ? 'pending' : 'invalid';
 }
 
 function stateOfApplied({ sql }: MigrationFile, hash: string): 'applied' | 'changed' {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
 import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
+import { SETTINGS } from '../../state-machine/settings.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
 import { loadStartNode } from '../runtime.ts';
 
@@ -43,9 +44,11 @@ function temporaryFolder(): string {
 }
 
 async function copy(from: Client, to: Client, options: CallOptions): Promise<void> {
-  // That one cannot be set, and concerns only what clients send.
-  const { dateForm: _, ...settings } = await from.settings.get(options);
-  await to.settings.set(settings, options);
+  // dateForm cannot be set, and a newer cluster has settings that this release does not know.
+  const settings = Object.entries(await from.settings.get(options)).filter(
+    ([name]) => name !== 'dateForm' && Object.hasOwn(SETTINGS, name),
+  );
+  await to.settings.set(Object.fromEntries(settings), options);
   const schema = await from.query('SELECT 1 FROM sqlite_schema LIMIT 1', [], options);
   if (schema.length === 0) return;
   await to.import(from.export(options));

@@ -1,15 +1,16 @@
 /** `quorlite migrate new|status|check|up|baseline`: the files of a folder and a cluster, and how long migrations may take. */
 import type { CallOptions, Client } from '../../client/contract.ts';
+import { requireMigrationLevel } from '../../client/migration-level.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
 import { type MigrationFile, readMigrations } from '../../runtime/servers/read-migrations.ts';
-import { BASELINE } from '../../state-machine/database/migration-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
+import { BASELINE } from '../../wire/migration-sections.ts';
 import { type Command, ExitCode, entryOf, type FlagSpecs, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
 import { visible } from '../shell/format.ts';
 import { renderTable } from '../table.ts';
 import { UsageError } from '../usage.ts';
-import { type Compared, compare, PROBLEMS, readApplied } from './compare.ts';
+import { type Compared, compare, problemsOf, readApplied } from './compare.ts';
 import { dryRun } from './dry-run.ts';
 import { newMigration } from './new-file.ts';
 
@@ -55,7 +56,7 @@ const COMMANDS: readonly Command[] = [
     name: 'status',
     summary: 'Show which migrations are applied, pending or changed',
     flags: FLAGS,
-    details: `${URL_DETAILS}\nExits with code 1 if a migration is changed, late (out of order) or empty.`,
+    details: `${URL_DETAILS}\nExits with code 1 if a migration is changed, late (out of order), empty or invalid.`,
     examples: ['quorlite migrate status --dir db/migrations'],
     run: (invocation) => atCluster(invocation, status, null),
   },
@@ -143,15 +144,9 @@ function patience({ flags }: Job): CallOptions {
   return { timeoutMs: flags.integer('timeout') ?? MIGRATION_MS };
 }
 
-function problemsOf({ compared }: Job): string[] {
-  return compared
-    .filter(({ state }) => PROBLEMS[state])
-    .map(({ path, state }) => `${path} ${PROBLEMS[state]}`);
-}
-
 /** Throws `MIGRATION_MISMATCH` when any file has a problem. */
 function pendingOf(job: Job): MigrationFile[] {
-  const [problem] = problemsOf(job);
+  const [problem] = problemsOf(job.files, job.compared);
   if (problem)
     throw new QuorliteError('MIGRATION_MISMATCH', problem, { hint: 'nothing was applied' });
   const pending = new Set(
@@ -162,7 +157,7 @@ function pendingOf(job: Job): MigrationFile[] {
 
 async function status(job: Job): Promise<number> {
   const { compared, output } = job;
-  const problems = problemsOf(job);
+  const problems = problemsOf(job.files, compared);
   output.result({ migrations: compared, problems }, () => {
     const columns = ['id', 'name', 'state', 'applied at'].map((title) => ({ title }));
     const rows = compared.map(({ id, name, state, appliedAt }) => [
@@ -180,6 +175,13 @@ async function status(job: Job): Promise<number> {
 
 async function check(job: Job, client: Client | null): Promise<number> {
   const pending = pendingOf(job);
+  if (client !== null) {
+    // The dry run itself always has the newest feature level.
+    await requireMigrationLevel(pending, {
+      status: () => client.status(),
+      query: (sql) => client.queryRaw(sql),
+    });
+  }
   const ms = pending.length > 0 ? await dryRun(pending, client, patience(job)) : 0;
   const text =
     pending.length > 0
@@ -199,7 +201,11 @@ async function baseline(job: Job, client: Client): Promise<number> {
     });
   }
   const files = job.files.map((file) => ({ ...file, sql: BASELINE + file.sql }));
-  return send({ ...job, files }, client, 'recorded');
+  // Directives do not matter in a file that does not run.
+  const compared = job.compared.map(
+    (one): Compared => (one.state === 'invalid' ? { ...one, state: 'pending' } : one),
+  );
+  return send({ ...job, files, compared }, client, 'recorded');
 }
 
 async function send(job: Job, client: Client, verb: string): Promise<number> {

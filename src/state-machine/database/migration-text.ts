@@ -13,9 +13,6 @@ const PIECE = 256 * 1024;
 /** Tokens that are worked through between two looks at the clock. */
 const PIECE_TOKENS = 4096;
 
-/** Before the text of a migration: it is recorded and does not run. Below feature level 2 this is an error of syntax. */
-export const BASELINE = 'BASELINE;';
-
 /** White space beside them means nothing. */
 const SEPARATORS = '(),;';
 

@@ -5,6 +5,7 @@
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
+import { BASELINE, findUpSection, sectionError } from '../../wire/migration-sections.ts';
 import { MIGRATIONS, type Migration as SentMigration } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import type { Sliced } from '../pace.ts';
@@ -12,13 +13,7 @@ import { foreignKeysPragma } from '../sql-text.ts';
 import type { CommandContext } from './context.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import { checkForeignKeys } from './foreign-keys.ts';
-import {
-  BASELINE,
-  hashOf,
-  hashOfSame,
-  isEmptyMigration,
-  statementsText,
-} from './migration-text.ts';
+import { hashOf, hashOfSame, isEmptyMigration, statementsText } from './migration-text.ts';
 import { beginOfNext, endOfNext } from './next-statement.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runScript, runScriptStep } from './script.ts';
@@ -33,6 +28,8 @@ const READ_TABLE = 'SELECT id, hash FROM quorlite_migrations';
 interface Migration extends SentMigration {
   /** The database has what it would do. */
   readonly isBaseline?: true;
+  /** Where its Up section ends. The hash covers the whole text, as it does at every feature level. */
+  readonly end?: number;
 }
 
 /** Runs a `migrate` operation; `input` stands behind its op code. */
@@ -110,8 +107,9 @@ function* pendingOf(
   for (const migration of migrations) {
     const hash = applied.get(migration.id);
     if (hash === undefined) {
-      refuseNew(context, migration, current);
-      pending.push(migration);
+      const isFirst = context.level >= 3 && applied.size === 0;
+      refuseNew(context, migration, isFirst ? -1 : current);
+      pending.push(yield* withUpSection(context, migration));
       continue;
     }
     const same = yield* sameHash(context, hash, migration);
@@ -152,6 +150,14 @@ function refuseNew({ level }: CommandContext, { id, name, sql }: Migration, curr
   );
 }
 
+/** Throws for a file with directives that are not supported. Below feature level 3 they are only comments. */
+function* withUpSection({ level, pace }: CommandContext, migration: Migration): Sliced<Migration> {
+  if (level < 3 || migration.isBaseline) return migration;
+  const { to, problem } = yield* findUpSection(migration.sql, () => pace.due());
+  if (problem !== null) throw sectionError(`${migration.id} "${migration.name}"`, problem);
+  return { ...migration, end: to };
+}
+
 /** Applies one file, or fails as it did before when it is known to end the transaction. */
 function* applyFile(context: CommandContext, migration: Migration, position: number): Sliced<void> {
   const known = context.skip?.get(position);
@@ -162,7 +168,7 @@ function* applyFile(context: CommandContext, migration: Migration, position: num
   }
   try {
     yield* slicedSavepoint(context, 'migration', function* () {
-      if (!migration.isBaseline) yield* runFile(context, migration.sql);
+      if (!migration.isBaseline) yield* runFile(context, migration.sql.slice(0, migration.end));
       context.writer.exec(CREATE_MIGRATIONS);
       context.writer.exec(yield* rowOf(context, migration));
     });
