@@ -15,7 +15,10 @@ import { withoutLimit } from './limited-writes.ts';
  * Any Quorlite client. A client from `connectSql` has no interactive transactions, streams or
  * migrations.
  */
-export type AnyClient = Pick<SqlClient, 'execute' | 'queryRaw' | 'txn' | 'batch' | 'close'> &
+export type AnyClient = Pick<
+  SqlClient,
+  'execute' | 'queryRaw' | 'txn' | 'batch' | 'status' | 'close'
+> &
   Partial<Pick<Client, 'begin' | 'stream' | 'lock' | 'migrate' | 'export'>>;
 
 /** Options of every adapter. */

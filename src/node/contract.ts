@@ -11,6 +11,7 @@ import type { DateForm } from '../wire/date-text.ts';
 import type { LogIndex, ReplicaId, Term } from '../wire/entry.ts';
 import type { QuorliteError } from '../wire/error.ts';
 import type { MembershipEntry } from '../wire/membership.ts';
+import type { NumberBinding } from '../wire/number-binding.ts';
 import type { DecodedOperation } from '../wire/operation.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
@@ -175,6 +176,11 @@ export interface ClusterStatus {
    * `iso`.
    */
   readonly dates?: DateForm | null | undefined;
+  /**
+   * How the D1 and Prisma adapters bind whole numbers, or null until the node knows it. Nodes before release 0.3 omit it
+   * and use `integer`.
+   */
+  readonly numbers?: NumberBinding | null | undefined;
   /** The feature level. Nodes of release 0.1 omit it. */
   readonly features?: FeatureStatus | undefined;
   /** The state of the backups. Absent if the node has no `backup` option. */

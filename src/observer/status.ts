@@ -2,6 +2,8 @@
 import type { ClusterStatus, MemberStatus } from '../node/contract.ts';
 import { idText } from '../node/reports/id-text.ts';
 import { knownDateForm } from '../wire/date-text.ts';
+import { FEATURE_LEVELS } from '../wire/feature-level.ts';
+import { knownNumberBinding } from '../wire/number-binding.ts';
 import type { Observer } from './observer.ts';
 
 /** See the file's comment. */
@@ -32,5 +34,7 @@ export function observerStatus(observer: Observer): ClusterStatus {
     ),
     waiting: observer.waiting(),
     dates: knownDateForm(machine.applied.index, machine.settings()),
+    numbers: knownNumberBinding(machine.applied.index, machine.settings()),
+    features: { level: machine.level, newest: FEATURE_LEVELS[1], waiting: '' },
   };
 }

@@ -27,8 +27,8 @@ export class Settings implements StateModule {
   /** Continuous backups ask for it behind every entry. */
   #digest = '';
 
-  /** Checks and records a change. Throws `BAD_REQUEST`, naming the setting and its range. */
-  patch(patch: { readonly [name: string]: number }): ClusterSettings {
+  /** Checks and records a change, and returns the settings of this level. Throws `BAD_REQUEST`, naming the setting and its range. */
+  patch(patch: { readonly [name: string]: number }): { readonly [name: string]: number } {
     const changed: { [name: string]: number } = { ...this.#next };
     for (const [name, value] of Object.entries(patch)) {
       checkSetting(name, value, this.level);
@@ -37,7 +37,7 @@ export class Settings implements StateModule {
     const next = changed as ClusterSettings;
     checkTogether(next);
     this.#next = next;
-    return next;
+    return Object.fromEntries(namesAt(this.level).map((name) => [name, next[name]]));
   }
 
   /** Raises the feature level; it never falls. Throws `NOT_SUPPORTED` when this release cannot apply it. */
@@ -47,7 +47,7 @@ export class Settings implements StateModule {
     this.level = level;
     this.#version++;
     this.#digest = '';
-    if (founding) this.#next = { ...this.#next, ...foundingSettings() };
+    if (founding) this.#next = { ...this.#next, ...foundingSettings(level) };
   }
 
   /** Puts what the applied entry changed in force; true when something did. */
@@ -96,7 +96,7 @@ export class Settings implements StateModule {
       *changes(since: ModuleMark | null) {
         if (since === version) return;
         if (level > FIRST_LEVELS[1]) yield [encodeName(LEVEL_KEY), encodeValue(level)];
-        for (const name of Object.keys(SETTINGS) as SettingName[]) {
+        for (const name of namesAt(level)) {
           if (current[name] !== DEFAULT_SETTINGS[name]) {
             yield [encodeName(name), encodeValue(current[name])];
           } else if (since !== null) yield [encodeName(name), null];
@@ -133,10 +133,17 @@ function unknown(name: string): QuorliteError {
   });
 }
 
-/** What new clusters begin with where it is not the default. */
-function foundingSettings(): { readonly [name: string]: number } {
+/** The settings that results and checkpoints contain at a level. Release 0.2 includes those of level 2 at level 1. */
+function namesAt(level: number): SettingName[] {
+  const names = Object.keys(SETTINGS) as SettingName[];
+  return names.filter((name) => (SETTINGS[name].since ?? 1) <= Math.max(level, 2));
+}
+
+/** What a cluster that is bootstrapped at `level` begins with, where it is not the default. */
+function foundingSettings(level: number): { readonly [name: string]: number } {
   const settings: { [name: string]: number } = {};
-  for (const [name, { founding }] of Object.entries(SETTINGS)) {
+  for (const name of namesAt(level)) {
+    const { founding } = SETTINGS[name];
     if (founding !== undefined) settings[name] = founding;
   }
   return settings;

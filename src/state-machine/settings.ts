@@ -34,6 +34,7 @@ export type SettingName =
   | 'keysPerToken'
   | 'keyMs'
   | 'dateForm'
+  | 'numberBinding'
   | ModuleSetting;
 
 /** All settings by name. */
@@ -147,6 +148,14 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
     since: 2,
     fixed: true,
     help: 'Format in which clients store a Date: 0 for ISO 8601, 1 for the format of CURRENT_TIMESTAMP; fixed at bootstrap',
+  },
+  numberBinding: {
+    default: 0,
+    min: 0,
+    max: 1,
+    founding: 1,
+    since: 3,
+    help: 'How the D1 and Prisma adapters bind whole numbers: 0 as INTEGER, 1 as REAL like their originals; clients read it once',
   },
   ...MODULE_SETTINGS,
 };

@@ -85,11 +85,80 @@ async function tour(db: D1Database): Promise<string[]> {
   return seen;
 }
 
-test.skipIf(!existsSync(MINIFLARE))("answers as workerd's binding does", async () => {
+/** How each kind of value is bound, stored under each affinity, and returned. It runs in workerd too. */
+async function valueRules(db: D1Database): Promise<{ [rule: string]: string }> {
+  const values = {
+    zero: 0,
+    negativeZero: -0,
+    whole: 42,
+    negative: -7,
+    largestSafe: 2 ** 53 - 1,
+    unsafe: 2 ** 62,
+    beyond64Bits: 1e21,
+    fraction: 1.5,
+    nan: Number.NaN,
+    infinity: Infinity,
+    yes: true,
+    no: false,
+    nothing: null,
+    missing: undefined,
+    empty: '',
+    digits: '42',
+    unicode: 'é\0😀',
+    loneSurrogate: '\ud83d',
+    bigint: 1n,
+    date: Object.assign(new Date(0), { toString: () => 'date' }),
+    object: {},
+    emptyArray: [],
+    array: [1, 2.5, 255],
+    strings: ['a'],
+    buffer: new Uint8Array([1, 2]).buffer,
+    bytes: new Uint8Array([1, 2, 3]).subarray(1),
+    signedBytes: new Int8Array([-1]),
+    wideArray: new Uint16Array([1, 256]),
+    dataView: new DataView(new Uint8Array([1, 2]).buffer),
+  };
+  const seen: { [rule: string]: string } = {};
+  async function observe(rule: string, sql: string, ...params: unknown[]): Promise<void> {
+    try {
+      const rows = await db
+        .prepare(sql)
+        .bind(...params)
+        .raw();
+      seen[rule] = JSON.stringify(rows, (_, value) =>
+        Object.is(value, -0) ? '-0' : value === Infinity ? 'Infinity' : value,
+      );
+    } catch (error) {
+      seen[rule] = (error as Error).message.split(':')[0]!;
+    }
+  }
+  await db.exec('CREATE TABLE kinds (i INTEGER, r REAL, n NUMERIC, t TEXT, b BLOB)');
+  const store = `INSERT INTO kinds VALUES (?1, ?1, ?1, ?1, ?1)
+    RETURNING typeof(?1), 1999 / ?1, json_valid(?1), *, typeof(i), typeof(n), typeof(b)`;
+  for (const [name, value] of Object.entries(values)) await observe(name, store, value);
+  await observe('lookup', 'SELECT count(*) FROM kinds WHERE t = ?', 42);
+  await observe('limit', 'SELECT rowid FROM kinds LIMIT ? OFFSET ?', 2, 1);
+  await observe('rowid', 'INSERT INTO t VALUES (?, json_array(?1, ?)) RETURNING *', 7, true);
+  await observe('functions', "SELECT substr('abc', ?1), ?1 || '', 7 % ?1, 1 << ?1", 2);
+  await observe('numbered', 'SELECT ?2, ?1, ?', 1, 2, 3);
+  await observe('named', 'SELECT :a, @b, $c, :a', 1, 2, 3);
+  await observe('mixed', "SELECT ?, ':a', :a, ?3, ?, :a /* ? */", 1, 2, 3, 4);
+  await observe('dollars', 'SELECT $2, $1', 1, 2);
+  await observe('tooFew', 'SELECT ?, ?', 1);
+  await observe('tooMany', 'SELECT ?', 1, 2);
+  await observe('results', "SELECT 2.0, 9223372036854775807, -9007199254740993, x'', x'00ff', ''");
+  await observe('invalidText', "SELECT CAST(x'61ff' AS TEXT)");
+  await observe('negativeZeroResult', 'SELECT -0.0');
+  await observe('infiniteResult', 'SELECT 9e999');
+  return seen;
+}
+
+/** Runs `program` on workerd's own binding. */
+async function inWorkerd<T>(program: (db: D1Database) => Promise<T>): Promise<T> {
   const { Miniflare } = createRequire(import.meta.url)(MINIFLARE);
   const script = `export default { async fetch(request, { DB }) {
     await DB.exec(${JSON.stringify(TABLES)});
-    return Response.json(await (${tour})(DB));
+    return Response.json(await (${program})(DB));
   } }`;
   const theirs = new Miniflare({
     script,
@@ -99,9 +168,34 @@ test.skipIf(!existsSync(MINIFLARE))("answers as workerd's binding does", async (
     cf: false,
   });
   onTestFinished(() => theirs.dispose());
-  const expected = await (await fetch(await theirs.ready)).json();
+  return (await fetch(await theirs.ready)).json() as Promise<T>;
+}
+
+test.skipIf(!existsSync(MINIFLARE))("answers as workerd's binding does", async () => {
+  const expected = await inWorkerd(tour);
   expect(await tour(d1(project.client, { doubleQuotedStrings: true }))).toEqual(expected);
 });
+
+test.skipIf(!existsSync(MINIFLARE))(
+  "binds and returns values as workerd's binding does",
+  async () => {
+    const expected = await inWorkerd(valueRules);
+    // The guide lists these differences.
+    const differences = {
+      wideArray: expect.stringContaining('[1,0,0,1]'),
+      dataView: expect.stringContaining('[1,2]'),
+      loneSurrogate: 'D1_ERROR',
+      dollars: '[[2,1]]',
+      infiniteResult: '[["Infinity"]]',
+      negativeZeroResult: '[["-0"]]',
+    };
+    expect(expected).toMatchObject({ dollars: '[[1,2]]', infiniteResult: '[[null]]' });
+    for (const client of [project.client, connectSql(project.cluster.urls)]) {
+      await DB.exec(`${TABLES}; DROP TABLE IF EXISTS kinds`);
+      expect(await valueRules(d1(client))).toEqual({ ...expected, ...differences });
+    }
+  },
+);
 
 test('a misspelt column is no string unless that is asked for', async () => {
   await expect(DB.prepare('SELECT "w" FROM t').all()).rejects.toThrow('no such column');

@@ -1,11 +1,12 @@
 /** Prisma on three nodes: a client that its command generates, and migrations that its schema engine writes. */
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { PrismaLibSql } from '@prisma/adapter-libsql';
 import { bindSqlAdapterFactory } from '@prisma/driver-adapter-utils';
 import type { DiffTarget, SchemaEngine } from '@prisma/schema-engine-wasm';
 import * as glue from '@prisma/schema-engine-wasm/schema_engine_bg';
 import { build } from 'esbuild';
-import { beforeAll, beforeEach, expect, test } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { migrate, type PrismaOptions, PrismaQuorlite } from '../../src/exports/prisma.ts';
 import { fencedBlocks } from '../docs/blocks.ts';
 import { MODULES, together, useProject } from './cluster.ts';
@@ -29,6 +30,7 @@ model Sample {
 
 const project = useProject();
 let PrismaClient: Generated;
+let Prisma: Generated;
 let prisma: Generated;
 let engine: SchemaEngine;
 
@@ -75,7 +77,7 @@ async function migrateTo(name: string, from: string | null, to: string) {
 beforeAll(async () => {
   project.write('prisma/schema.prisma', SCHEMA);
   await project.tool('prisma', 'generate', '--no-hints');
-  ({ PrismaClient } = await import(join(project.folder, 'generated', 'client.ts')));
+  ({ PrismaClient, Prisma } = await import(join(project.folder, 'generated', 'client.ts')));
   prisma = open();
   engine = await loadEngine();
   await migrateTo('1_init', null, SCHEMA);
@@ -130,6 +132,163 @@ test.each([
   const data = { at: new Date(1234) };
   expect(await open({ timestampFormat }).sample.create({ data })).toMatchObject(data);
   expect(await project.client.queryValue('SELECT at FROM Sample')).toBe(stored);
+});
+
+describe("compared with Prisma's libSQL adapter", () => {
+  const KINDS = `CREATE TABLE kinds (i INTEGER, big BIGINT, r REAL, f FLOAT, n NUMERIC, d DECIMAL,
+    t TEXT, v VARCHAR(9), b BLOB, ok BOOLEAN, at DATETIME, day DATE, j JSONB, other)`;
+
+  /** Both adapters, over empty databases with the same tables. */
+  async function clients(config: { intMode?: 'bigint' }, options: object = {}) {
+    const url = `file:${join(mkdtempSync(join(project.folder, 'libsql-')), 'test.db')}`;
+    const theirs = new PrismaClient({ adapter: new PrismaLibSql({ url, ...config }, options) });
+    onTestFinished(() => theirs.$disconnect());
+    await project.client.batch(`DROP TABLE IF EXISTS kinds; ${KINDS}`);
+    const tables = "SELECT sql FROM sqlite_schema WHERE name IN ('Sample', 'kinds')";
+    for (const sql of await project.client.queryColumn(tables)) await theirs.$executeRawUnsafe(sql);
+    return [open(options), theirs];
+  }
+
+  /** The result of each call, or that it failed. */
+  async function outcomes(db: Generated, calls: { [rule: string]: (db: Generated) => unknown }) {
+    const seen: { [rule: string]: unknown } = {};
+    for (const [rule, call] of Object.entries(calls))
+      seen[rule] = await Promise.resolve(call(db)).catch(() => 'fails');
+    return seen;
+  }
+
+  test.each(['iso8601', 'unixepoch-ms'] as const)(
+    'parameters bind alike, with dates as %s',
+    async (timestampFormat) => {
+      const [ours, theirs] = await clients({}, { timestampFormat });
+      const values = {
+        zero: 0,
+        whole: 42,
+        negative: -7,
+        largestSafe: 2 ** 53 - 1,
+        beyond64Bits: 1e21,
+        fraction: 1.5,
+        nan: Number.NaN,
+        infinity: Infinity,
+        yes: true,
+        no: false,
+        nothing: null,
+        missing: undefined,
+        empty: '',
+        digits: '42',
+        unicode: 'é😀',
+        smallBigint: 100n,
+        largestBigint: 2n ** 63n - 1n,
+        hugeBigint: 2n ** 63n,
+        decimal: new Prisma.Decimal('100'),
+        date: new Date(1234),
+        bytes: new Uint8Array([0, 255]),
+        noBytes: new Uint8Array(0),
+        object: { a: 1 },
+      };
+      // Everything comes back as text, so that only the binding is compared. SQLite versions print reals differently.
+      const shown = (sql: string) =>
+        `typeof(${sql}) || ' ' || iif(typeof(${sql}) = 'real', printf('%.12g', ${sql}), hex(${sql}))`;
+      const store = `INSERT INTO kinds (i, other) VALUES (?1, ?1)
+      RETURNING ${shown('i')} AS i, ${shown('other')} AS bound, ${shown('1999 / other')} AS quotient`;
+      const data = { id: 5, on: true, at: new Date(1234), big: 7n, real: 2, price: '3', json: [1] };
+      const calls = {
+        ...Object.fromEntries(
+          Object.entries(values).map(([rule, value]) => [
+            rule,
+            (db: Generated) => db.$queryRawUnsafe(store, value),
+          ]),
+        ),
+        text: (db: Generated) => db.$queryRaw`INSERT INTO kinds (t) VALUES (${42}) RETURNING t`,
+        named: (db: Generated) =>
+          db.$queryRawUnsafe('SELECT :a || ? || ?3 || :a || $b AS v', 'a', 'b', 'c', 'd'),
+        create: (db: Generated) => db.sample.create({ data }),
+        divide: (db: Generated) =>
+          db.sample.update({
+            where: { id: 5 },
+            data: {
+              id: { divide: 1 },
+              big: { divide: 2 },
+              real: { divide: 4 },
+              price: { divide: 2 },
+            },
+          }),
+        find: (db: Generated) =>
+          db.sample.findMany({
+            where: { on: true, at: data.at, id: { in: [5] } },
+            take: 1,
+            skip: 0,
+          }),
+        aggregate: (db: Generated) =>
+          db.sample.aggregate({
+            _count: true,
+            _avg: { id: true },
+            _sum: { real: true, big: true },
+          }),
+        stored: (db: Generated) =>
+          db.$queryRaw`SELECT quote(id) a, quote("on") b, quote(at) c, quote(big) d, quote(real) e, quote(price) f, quote(json) g FROM Sample`,
+      };
+      const expected = await outcomes(theirs, calls);
+      expect(expected['named']).toEqual([{ v: 'abcad' }]);
+      expect(expected['whole']).toMatchObject([{ bound: 'real 42' }]);
+      expect(await outcomes(ours, calls)).toEqual(expected);
+      const swapped = ['SELECT $2 || $1 AS v', 'a', 'b'];
+      expect(await theirs.$queryRawUnsafe(...swapped)).toEqual([{ v: 'ab' }]);
+      expect(await ours.$queryRawUnsafe(...swapped)).toEqual([{ v: 'ba' }]);
+    },
+  );
+
+  // With its default intMode the libSQL adapter cannot read integers beyond 2^53.
+  test("results are alike with intMode 'bigint'", async () => {
+    const [ours, theirs] = await clients({ intMode: 'bigint' });
+    const columns = [
+      'i',
+      'big',
+      'r',
+      'f',
+      'n',
+      'd',
+      't',
+      'v',
+      'b',
+      'ok',
+      'at',
+      'day',
+      'j',
+      'other',
+    ];
+    const literals = [
+      'NULL',
+      '1',
+      '2.0',
+      '-2.5',
+      '9223372036854775807',
+      "'text'",
+      "'2024-03-05T08:30:00+00:00'",
+      "x'00ff'",
+    ];
+    const calls: Parameters<typeof outcomes>[1] = {};
+    for (const literal of literals) {
+      const row = columns.map(() => literal).join();
+      calls[`store ${literal}`] = (db) =>
+        db.$executeRawUnsafe(`REPLACE INTO kinds (rowid, ${columns}) VALUES (1, ${row})`);
+      for (const column of [...columns, literal])
+        calls[`${literal} as ${column}`] = (db) =>
+          db.$queryRawUnsafe(`SELECT ${column} AS value FROM kinds`);
+    }
+    const expected = await outcomes(theirs, calls);
+    expect(expected['1 as ok']).toEqual([{ value: true }]);
+    // The libSQL adapter passes these numbers on in a form that Prisma misreads. The guide lists them.
+    const differences = {
+      '1 as n': [{ value: 1 }],
+      '2.0 as n': [{ value: 2 }],
+      '1 as day': [{ value: new Date(1) }],
+      '2.0 as day': [{ value: new Date(2) }],
+      '-2.5 as j': [{ value: -2.5 }],
+      '1 as b': 'fails',
+    };
+    expect(await outcomes(ours, calls)).toEqual({ ...expected, ...differences });
+  });
 });
 
 test("errors have Prisma's codes", async () => {

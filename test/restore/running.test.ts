@@ -97,6 +97,31 @@ test('a new, empty cluster takes the backups of another one over HTTP, and goes 
   expect(await db.query('SELECT * FROM sqlite_schema')).toEqual([]);
 });
 
+test('a backup with another numberBinding is restored only once the setting matches', async () => {
+  const { client: db } = await new Site().begin();
+  const index = await insert(db, 1);
+  await db.settings.set({ numberBinding: 0 });
+  await insert(db, 2);
+  await expect(db.backups.restore({ index })).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
+  await db.settings.set({ numberBinding: 1 });
+  await db.backups.restore({ index });
+  expect(await numbers(db)).toEqual([1]);
+});
+
+test('a backup of a higher feature level is refused', async () => {
+  const site = new Site();
+  const { client: newer } = await site.begin();
+  await newer.settings.set({ numberBinding: 0 });
+  await insert(newer, 1);
+  const { clusterId: cluster } = await newer.status();
+  const { client: db } = await site.start('new', {}, { featureLevel: 2 });
+  await db.ready();
+  await expect(db.backups.restore({ cluster })).rejects.toMatchObject({
+    code: 'NOT_SUPPORTED',
+    message: expect.stringContaining('feature level 3'),
+  });
+});
+
 test('what is refused: a second restore, a mistyped option, no --yes, a cluster of 0.1', async () => {
   const { client: db, url } = await new Site().begin({}, { listen: '127.0.0.1:0' });
   const index = await insert(db, 1);

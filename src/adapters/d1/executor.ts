@@ -6,6 +6,7 @@ import {
   firstTokens,
   skipBlank,
 } from '../../state-machine/sql-text.ts';
+import { bindingOf, bindNumbers, hasWholeNumber } from '../cluster-binding.ts';
 import {
   type ArrayResult,
   Connection,
@@ -13,6 +14,7 @@ import {
   type StatementDefaults,
 } from '../connection.ts';
 import { withoutLimit } from '../limited-writes.ts';
+import { withPositions } from '../positional.ts';
 import { isClientError } from '../sqlite-error.ts';
 import { throwAsD1 } from './errors.ts';
 
@@ -91,6 +93,14 @@ export class Executor {
 
   async #run(statements: OrmStatement[]): Promise<ArrayResult[]> {
     const connection = this.#isSession ? this.#ofSession() : this.connection;
+    if (statements.some(({ params }) => hasWholeNumber(params))) {
+      const known = bindingOf(connection);
+      const binding = typeof known === 'string' ? known : await known;
+      statements = statements.map(({ sql, params }) => ({
+        sql,
+        params: bindNumbers(params, binding),
+      }));
+    }
     for (let left = this.#options.doubleQuotedStrings ? DOUBLE_QUOTED_MAX : 0; ; left--) {
       try {
         if (statements.length !== 1) return await connection.atomically(statements);
@@ -145,7 +155,7 @@ export function statementsOf({ statement: sql, params }: Bound): OrmStatement[] 
   for (let from = 0; ; ) {
     const end = endOfStatement(sql, from);
     if (skipBlank(sql, end, true) === sql.length)
-      return [...statements, { sql: sql.slice(from), params }];
+      return [...statements, { sql: withPositions(sql.slice(from)), params }];
     statements.push({ sql: sql.slice(from, end), params: [] });
     from = end;
   }

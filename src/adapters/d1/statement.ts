@@ -96,8 +96,8 @@ function toD1Row(row: readonly SqlValue[]): unknown[] {
 
 function toParameter(value: unknown): unknown {
   if (value === null || typeof value === 'string') return value;
-  // D1 sends JSON, which has no NaN and no infinity.
-  if (typeof value === 'number') return Number.isFinite(value) ? value : null;
+  // D1 sends JSON, which has no NaN, no infinity and no negative zero.
+  if (typeof value === 'number') return Number.isFinite(value) ? value || 0 : null;
   if (typeof value === 'boolean') return Number(value);
   if (value instanceof ArrayBuffer) return new Uint8Array(value).slice();
   if (ArrayBuffer.isView(value))

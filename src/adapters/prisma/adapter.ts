@@ -1,14 +1,17 @@
 /** `PrismaQuorlite`: Prisma's driver adapter, its options and its transactions. */
 import { badRequest } from '../../wire/error.ts';
+import { bindingOf, bindNumbers, hasWholeNumber } from '../cluster-binding.ts';
 import {
   type AdapterOptions,
   type ArrayResult,
   type ClientSource,
+  type Connection,
   checkAdapterOptions,
   type OpenTransaction,
   openSource,
   type Runner,
 } from '../connection.ts';
+import { withPositions } from '../positional.ts';
 import type {
   PrismaConnection,
   PrismaQuery,
@@ -61,24 +64,33 @@ export class PrismaQuorlite {
     const { connection, close } = await openSource(this.#source, this.#options);
     const format = this.#format;
     return {
-      ...queryable(connection, format),
+      ...queryable(connection, connection, format),
       async executeScript(script) {
         await connection.script(script).catch(throwAsPrisma);
       },
       async startTransaction(level) {
         if (level && level !== 'SERIALIZABLE')
           throw adapterError({ kind: 'InvalidIsolationLevel', level });
-        return transaction(await connection.begin().catch(throwWithCode), format);
+        return transaction(connection, await connection.begin().catch(throwWithCode), format);
       },
       dispose: close,
     };
   }
 }
 
-function queryable(runner: Runner, format: TimestampFormat): PrismaQueryable {
+function queryable(
+  connection: Connection,
+  runner: Runner,
+  format: TimestampFormat,
+): PrismaQueryable {
+  async function send(sql: string, params: readonly unknown[]): Promise<ArrayResult> {
+    if (!hasWholeNumber(params)) return runner.run(sql, params);
+    const known = bindingOf(connection);
+    return runner.run(sql, bindNumbers(params, typeof known === 'string' ? known : await known));
+  }
   function run({ sql, args, argTypes }: PrismaQuery): Promise<ArrayResult> {
     const params = args.map((value, i) => toParameter(value, argTypes[i]?.scalarType, format));
-    return runner.run(sql, params).catch(throwAsPrisma);
+    return send(withPositions(sql), params).catch(throwAsPrisma);
   }
   return {
     provider: 'sqlite',
@@ -88,10 +100,14 @@ function queryable(runner: Runner, format: TimestampFormat): PrismaQueryable {
   };
 }
 
-function transaction(open: OpenTransaction, format: TimestampFormat): PrismaTransaction {
+function transaction(
+  connection: Connection,
+  open: OpenTransaction,
+  format: TimestampFormat,
+): PrismaTransaction {
   const { tx } = open;
   return {
-    ...queryable(open, format),
+    ...queryable(connection, open, format),
     options: { usePhantomQuery: true },
     async commit() {
       await tx.commit().catch(throwWithCode);

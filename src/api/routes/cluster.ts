@@ -83,6 +83,12 @@ const clusterAnswer = described('ClusterStatus', {
       description:
         'Format in which clients store dates: ISO 8601, or that of CURRENT_TIMESTAMP; null if not yet known',
     },
+    numbers: {
+      type: ['string', 'null'],
+      enum: ['integer', 'real', null],
+      description:
+        'SQL type as which the D1 and Prisma adapters bind whole numbers; null if not yet known',
+    },
     backup: { type: 'object', description: 'Backup status, if backups are configured' },
     features: {
       type: 'object',

@@ -71,10 +71,21 @@ function refuseMisfit(restored: StateMachine, current: StateMachine): void {
     const what = 'a restore into a running cluster needs Quorlite 0.2 or newer on all nodes';
     throw new QuorliteError('NOT_SUPPORTED', what, { hint });
   }
-  const { dateForm, maxPageCount } = current.settings();
+  if (restored.level > current.level) {
+    const what = `the backup has feature level ${restored.level}, but this cluster has ${current.level}`;
+    throw new QuorliteError('NOT_SUPPORTED', what, { hint: `upgrade all nodes first, or ${hint}` });
+  }
+  const { dateForm, numberBinding, maxPageCount } = current.settings();
   if (restored.settings()['dateForm'] !== dateForm) {
     const what = 'the backup and this cluster have different dateForm settings';
     throw new QuorliteError('NOT_SUPPORTED', what, { hint });
+  }
+  const binding = restored.settings()['numberBinding'];
+  if (binding !== numberBinding) {
+    const what = 'the backup and this cluster have different numberBinding settings';
+    throw new QuorliteError('NOT_SUPPORTED', what, {
+      hint: `run quorlite settings numberBinding=${binding} first, or ${hint}`,
+    });
   }
   const pages = restored.stats()['pages']!;
   if (pages > maxPageCount!) throw noRoom(pages, 'the cluster setting maxPageCount');

@@ -47,6 +47,7 @@ export type SqlClient = Pick<
   | 'queryRaw'
   | 'txn'
   | 'batch'
+  | 'status'
   | 'close'
 >;
 
@@ -191,6 +192,7 @@ export function connectSql(
         ),
       }));
     },
+    status: async (options) => driver.status(callLimits(options)),
     async close() {
       exchange.closed = true;
     },

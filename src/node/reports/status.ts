@@ -2,6 +2,7 @@
 import { knownDateForm } from '../../wire/date-text.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
+import { knownNumberBinding } from '../../wire/number-binding.ts';
 import type { ClusterStatus, Health, MemberStatus } from '../contract.ts';
 import { memoryRefusal } from '../members/engine-memory.ts';
 import type { NodeParts } from '../parts.ts';
@@ -31,6 +32,7 @@ export function clusterStatus(node: NodeParts): ClusterStatus {
       .map((member) => memberStatus(node, member)),
     waiting: node.waiting(),
     dates: knownDateForm(stateMachine.applied.index, stateMachine.settings()),
+    numbers: knownNumberBinding(stateMachine.applied.index, stateMachine.settings()),
     features: node.features.status(),
     ...(node.backups && { backup: node.backups.status() }),
   };
