@@ -51,7 +51,7 @@ describe('bodies', () => {
     ['/v1/txn', { statements: [{ sql: 'x', expect: { row: 1 } }] }, 'did you mean rows?'],
     ['/v1/txn', { statements: [{ sql: 'x' }], guard: { index: 1 } }, 'guard.tables is missing'],
     ['/v1/batch', { sql: 'x', atomic: 1 }, 'atomic must be true or false'],
-    ['/v1/migrate', { migrations: [{ id: 0, name: 'a', sql: '' }] }, 'migrations[0].id must be'],
+    ['/v1/migrate', { migrations: [{ id: -1, name: 'a', sql: '' }] }, 'migrations[0].id must be'],
     ['/v1/migrate', { migrations: [{ id: 1, name: 'a' }] }, 'migrations[0].sql is missing'],
     ['/v1/cluster/members', { id: 4, url: 'ftp://x' }, 'url is not a valid node URL'],
     ['/v1/cluster/members', { id: 4, url: 'http://u:p@x' }, 'must not contain a user'],
