@@ -29,7 +29,10 @@ function argument(flag) {
 /** What the package of a checkout leads to: its library and its command. */
 function entriesOf(folder) {
   const { bin, exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
-  return { library: join(folder, exports['.'].node), command: join(folder, bin.quorlite) };
+  return {
+    library: join(folder, exports['.'].node ?? exports['.'].default.default),
+    command: join(folder, bin.quorlite),
+  };
 }
 
 /** A program with a node in it; it says a line when the write was accepted. */
