@@ -21,6 +21,11 @@ interface Statement {
   readonly sql: string;
 }
 
+/** Whether `sql` may call `last_insert_rowid()` or `changes()`. */
+export function callsCounter(sql: string): boolean {
+  return CALLS_COUNTER.test(sql);
+}
+
 /** The state of one connection. Its owner runs one statement at a time. */
 export class ConnectionState {
   /** `PRAGMA foreign_keys = OFF` is in effect. */
@@ -36,7 +41,7 @@ export class ConnectionState {
 
   /** Whether `sql`, sent outside a transaction, must go through `run` to see the right counters. */
   readsCounters(sql: string): boolean {
-    return this.#pending === null && this.#hasCounters && CALLS_COUNTER.test(sql);
+    return this.#pending === null && this.#hasCounters && callsCounter(sql);
   }
 
   /** Whether writes outside a transaction must go through `run` for the sake of foreign keys. */
@@ -111,7 +116,7 @@ export class ConnectionState {
       for (const pragma of this.#keyPragmas) await execute(pragma);
       pending.keys = false;
     }
-    if (pending?.counters && CALLS_COUNTER.test(sql)) {
+    if (pending?.counters && callsCounter(sql)) {
       pending.counters = false;
       await execute(this.#counterPragma).catch((error) => {
         if (!lacksCounters(error)) throw error;

@@ -2,7 +2,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { engineUnderTest } from '../../test/kit/engine.ts';
 import { applyNext, openTestMachine, raiseLevel, run } from '../../test/kit/entries.ts';
-import { expectAlive, select, send, start, trio } from '../../test/kit/poison.ts';
+import { eventsBehind } from '../../test/kit/feed-reader.ts';
+import { expectAlive, select, send, setting, start, trio } from '../../test/kit/poison.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import { encodeStatement } from '../wire/transaction-steps.ts';
@@ -43,14 +44,14 @@ const ACTIONS = [
 ];
 
 /** Runs steps in the leader's view. With `moves`, a new view takes the transaction up at each step, as a thread would. */
-function interactive(machine: StateMachine, steps: readonly string[], moves: boolean = false) {
+function interactive(machine: StateMachine, steps: readonly string[], moves = false, scope = '') {
   const seed = new Uint8Array(32);
   const view = new View(engineUnderTest(), new Pace(null));
   const pages = machine.scratch();
   const past: Recorded[] = [];
   const results: ViewResult[] = [];
   const opening = {
-    ...{ level: machine.level, scope: '', mayWrite: true, mayLeave: false, slow: false },
+    ...{ level: machine.level, scope, mayWrite: true, mayLeave: false, slow: false },
     ...{ steps: 1000, seed, past, schemaAt: machine.schema!.changedAt() },
     settings: machine.settings() as ClusterSettings,
   };
@@ -148,6 +149,17 @@ describe.each(COMMANDS)('%s', (_, encode) => {
     expectAlive();
   });
 
+  it('the change feed reports the children of an ordinary drop, and none of a rebuild', () => {
+    start(...schema(), ...OTHER);
+    setting({ changeMs: 60_000 });
+    const { index } = trio.live.applied;
+    expect(apply(...COPY, DROP, 'DROP TABLE q', 'SELECT 1', RENAME)).toBe('ok');
+    expect(eventsBehind(trio.live, index, ['c', 'd'])).toMatchObject([
+      { changes: [{ table: 'd' }] },
+    ]);
+    expectAlive();
+  });
+
   it('a table that refers to itself keeps its rows', () => {
     const columns = '(id INTEGER PRIMARY KEY, up REFERENCES p ON DELETE CASCADE)';
     start(`CREATE TABLE p ${columns}`, 'INSERT INTO p VALUES (1, NULL), (2, 1)');
@@ -196,6 +208,18 @@ describe('interactive transactions', () => {
     expect(send(interactive(trio.live, [...COPY, ...steps]))).toEqual([code]);
     expect(select('SELECT count(*) FROM c, p')).toEqual([[4]]);
     expectAlive();
+  });
+
+  it('a token that is restricted to tables cannot drop, and its later writes are enforced', () => {
+    start(...schema());
+    const counters = "PRAGMA quorlite_counters = '0,9'";
+    const steps = [DROP, counters, 'INSERT INTO c VALUES (last_insert_rowid())'];
+    const { results } = interactive(trio.live, steps, false, '[["p","c"],[]]');
+    expect(results.map(({ answer }) => ('code' in answer! ? answer.code : 'ok'))).toEqual([
+      'FORBIDDEN',
+      'ok',
+      'SQL_CONSTRAINT',
+    ]);
   });
 
   it('a rebuild does not pay for the cascade', () => {

@@ -12,6 +12,7 @@ import type {
   StatementAnswer,
   TxnAnswer,
 } from '../logic/api-types.ts';
+import { needsOneCall } from '../logic/one-call.ts';
 import { type PlanStep, planTree } from '../logic/plan.ts';
 import { refreshSchema } from './schema.ts';
 import { ApiError, problemIn, refusal, send, signedIn } from './session.ts';
@@ -100,7 +101,7 @@ export function statementsIn(text: string): string[] {
 export async function run(text: string): Promise<void> {
   const statements = statementsIn(text);
   if (statements.length === 0 || running.peek() !== null) return;
-  const asTransaction = together.peek() && statements.length > 1;
+  const asTransaction = statements.length > 1 && (together.peek() || needsOneCall(statements));
   await follow(text, async (signal) => {
     if (asTransaction) {
       await transaction(statements, signal);

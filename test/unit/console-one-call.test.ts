@@ -1,0 +1,13 @@
+/** Which scripts the console runs as one transaction. */
+import { expect, test } from 'vitest';
+import { needsOneCall } from '../../ui/console/logic/one-call.ts';
+
+test.each([
+  [true, ['DROP TABLE a', 'SELECT 1', 'ALTER TABLE b RENAME TO a']],
+  [false, ['DROP TABLE a', 'ALTER TABLE b RENAME TO c']],
+  [true, ['INSERT INTO a VALUES (1)', 'INSERT INTO b VALUES (last_insert_rowid())']],
+  [false, ['SELECT 1', 'SELECT changes()']],
+  [false, ['DELETE FROM a', 'INSERT INTO changes (a) SELECT * FROM changes']],
+])('%s for %j', (expected, statements) => {
+  expect(needsOneCall(statements)).toBe(expected);
+});

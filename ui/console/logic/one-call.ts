@@ -1,0 +1,16 @@
+/** Decides when the console runs a script as one transaction without being asked to. */
+import { callsCounter } from '../../../src/client/connection-state.ts';
+import { RebuildFinder, tableChangeAt } from '../../../src/state-machine/rebuilds.ts';
+import { mayRead } from '../../../src/wire/may-read.ts';
+
+/** Whether a script rebuilds a table or reads the counters of an earlier write. Separate calls would lose rows or store 0. */
+export function needsOneCall(statements: readonly string[]): boolean {
+  const rebuilds = new RebuildFinder();
+  let hasWritten = false;
+  for (const [position, sql] of statements.entries()) {
+    if (rebuilds.add(position, tableChangeAt(sql)).length > 0) return true;
+    if (hasWritten && callsCounter(sql)) return true;
+    hasWritten ||= !mayRead(sql);
+  }
+  return false;
+}
