@@ -4,32 +4,35 @@ import { pathToFileURL } from 'node:url';
 import { buildSync } from 'esbuild';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { DATA_FOLDER, SECRET } from '../../src/simulator/cluster/virtual-node.ts';
+import type { StateMachine } from '../../src/state-machine/contract.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
-import { releasedBuild } from './released.ts';
+import { RELEASES, releasedBuild } from './released.ts';
+
+const SHARED_CLASSES = `
+  import { FileError } from './src/platform/files.ts';
+  export { QuorliteError } from './src/wire/error.ts';
+
+  // The virtual disk throws the class of this tree.
+  Object.defineProperty(FileError, Symbol.hasInstance, { value: (error) => error?.name === 'FileError' });`;
 
 /** What `openVirtualNode` and `serveClients` do, in the words of the first release. */
-const ENTRY = `
+const FIRST_ENTRY = `
   import { createStreamServer } from './src/api/stream/server.ts';
   import { DEFAULT_LIMITS } from './src/config/limits.ts';
   import { openInspectedNode } from './src/node/service.ts';
-  import { FileError } from './src/platform/files.ts';
   import { createSnapshotStore } from './src/storage/checkpoint/snapshot-store.ts';
   import { createFileLogStore } from './src/storage/file-log/file-log.ts';
   import { createIdentityStore } from './src/storage/identity.ts';
   import { createLinkTransport } from './src/transport/link-transport.ts';
   import { loadSqliteEngine } from './wasm/load/node.ts';
-
-  export { QuorliteError } from './src/wire/error.ts';
-
-  // The virtual disk throws the class of this tree.
-  Object.defineProperty(FileError, Symbol.hasInstance, { value: (error) => error?.name === 'FileError' });
+  ${SHARED_CLASSES}
 
   export function release(runtime, { node, configured, sync, segmentBytes, options }) {
     const { platform, dialer } = runtime;
     const { logger } = options;
-    const folder = runtime.folder(FOLDER);
+    const folder = runtime.folder('${DATA_FOLDER}');
     folder.lock();
-    const transport = createLinkTransport({ dialer, platform, secret: SECRET, logger });
+    const transport = createLinkTransport({ dialer, platform, secret: '${SECRET}', logger });
     const urlOf = (id) => 'http://n' + id + ':4001';
     runtime.listen(urlOf(node), (link, remote) => transport.accept(link, remote));
     const opened = openInspectedNode({
@@ -55,20 +58,60 @@ const ENTRY = `
     return opened;
   }`;
 
-/** Bundles it from the sources of `commit`, beside the loader of its engine, whose files are found from there. */
-export async function releasedNode(commit: string): Promise<Release> {
+/** Later releases have a virtual node of their own. */
+const ENTRY = `
+  import { DEFAULT_LIMITS } from './src/config/limits.ts';
+  import { thisRelease } from './src/simulator/cluster/machine.ts';
+  import { provideLateCode } from './src/simulator/late-code.ts';
+  import { loadSqliteEngine } from './wasm/load/node.ts';
+  ${SHARED_CLASSES}
+
+  provideLateCode();
+
+  export function release(runtime, given) {
+    const options = { ...given.options, limits: { ...DEFAULT_LIMITS, ...given.options.limits } };
+    return thisRelease(runtime, { ...given, options, engine: loadSqliteEngine() });
+  }`;
+
+const MACHINE_ENTRY = `
+  import * as modules from './src/state-machine/modules.ts';
+  import { openStateMachine } from './src/state-machine/state-machine.ts';
+  import { loadSqliteEngine } from './wasm/load/node.ts';
+
+  export function open() {
+    return openStateMachine({
+      engine: loadSqliteEngine(),
+      checkpoint: null,
+      maxPageBytes: 512 * 1024 * 1024,
+      readHost: { wallMs: () => 0, random: (out) => out.fill(7), monotonicMs: () => 0 },
+      modules: () => modules,
+    });
+  }`;
+
+/** Bundles `contents` with the sources of `commit`, beside the loader of its engine, whose files are found from there. */
+function importBundle(commit: string, name: string, contents: string) {
   const folder = releasedBuild(commit);
-  const outfile = join(folder, 'wasm', 'load', 'virtual-node.mjs');
+  const outfile = join(folder, 'wasm', 'load', `${name}.mjs`);
   buildSync({
-    stdin: { contents: ENTRY, resolveDir: folder },
-    define: { FOLDER: JSON.stringify(DATA_FOLDER), SECRET: JSON.stringify(SECRET) },
+    stdin: { contents, resolveDir: folder },
     bundle: true,
     format: 'esm',
     platform: 'node',
     outfile,
   });
-  const bundle = await import(/* @vite-ignore */ pathToFileURL(outfile).href);
+  return import(/* @vite-ignore */ pathToFileURL(outfile).href);
+}
+
+/** The node of `commit`, for the simulator. */
+export async function releasedNode(commit: string): Promise<Release> {
+  const entry = commit === RELEASES[0] ? FIRST_ENTRY : ENTRY;
+  const bundle = await importBundle(commit, 'virtual-node', entry);
   // Workloads that post to a node get its errors as they are.
   Object.setPrototypeOf(bundle.QuorliteError.prototype, QuorliteError.prototype);
   return bundle.release;
+}
+
+/** Returns a function that opens an empty state machine of `commit`, which must be release 0.2 or later. */
+export async function releasedMachines(commit: string): Promise<() => StateMachine> {
+  return (await importBundle(commit, 'state-machine', MACHINE_ENTRY)).open;
 }

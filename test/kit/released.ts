@@ -8,8 +8,14 @@ import type { ConnectOptions } from '../../src/client/remote/connect.ts';
 import { acquire } from '../support/lock.ts';
 import { ROOT } from '../tidy/source.ts';
 
+/** The commits that were released, oldest first, with the newest feature level of each. */
+export const RELEASED_LEVELS: { readonly [commit: string]: number } = {
+  '2b30a75': 1,
+  '55af0e44': 2,
+};
+
 /** The commits that were released, oldest first. */
-export const RELEASES: readonly string[] = ['2b30a75'];
+export const RELEASES: readonly string[] = Object.keys(RELEASED_LEVELS);
 
 /** Builds last until `node_modules` is made anew. */
 const KEPT = join(ROOT, 'node_modules', '.released');
@@ -62,9 +68,13 @@ export async function releasedClient(
   urls: readonly string[],
   options: ConnectOptions = {},
 ): Promise<Client> {
+  return (await releasedPackage(commit)).connect(urls, options);
+}
+
+/** What `import 'quorlite'` gives in that release. */
+export function releasedPackage(
+  commit: string,
+): Promise<typeof import('../../src/exports/index.ts')> {
   const entry = join(releasedBuild(commit), 'dist', 'node', 'index.js');
-  const { connect } = (await import(/* @vite-ignore */ pathToFileURL(entry).href)) as {
-    connect(urls: readonly string[], options: ConnectOptions): Client;
-  };
-  return connect(urls, options);
+  return import(/* @vite-ignore */ pathToFileURL(entry).href);
 }

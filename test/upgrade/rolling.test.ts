@@ -3,7 +3,8 @@
  * both. One goes back before the feature level rises, as an operator would who has second thoughts.
  */
 import { createHash } from 'node:crypto';
-import { afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { type Client, startNode } from '../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
 import {
   eventually,
@@ -12,7 +13,14 @@ import {
   ProcessCluster,
   patientClient,
 } from '../kit/process-cluster.ts';
-import { RELEASES, releasedBuild, releasedClient, releasedCommand } from '../kit/released.ts';
+import {
+  RELEASED_LEVELS,
+  RELEASES,
+  releasedBuild,
+  releasedClient,
+  releasedCommand,
+  releasedPackage,
+} from '../kit/released.ts';
 import { ensureBuilt } from '../support/build.ts';
 import { prepareLoad, startLoad } from './load.ts';
 
@@ -43,7 +51,38 @@ async function exportHash(url: string, minIndex: number): Promise<string> {
   return hash.digest('hex');
 }
 
+/** At level 1, nodes of both releases refuse what level 2 introduced. */
+async function expectNoModules(client: Client, nodes: readonly NodeProcess[]): Promise<void> {
+  const counter = client.counter('n');
+  for (const ask of [() => counter.add(), () => counter.get()]) {
+    await expect(ask()).rejects.toMatchObject({ code: 'NOT_SUPPORTED', outcome: 'not-applied' });
+  }
+  for (const { url } of nodes) {
+    const pinned = patientClient(url, { followLeader: false });
+    await expect(pinned.live('SELECT 1').next()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
+    expect(await pinned.query('SELECT 1 AS n', [], { cache: true })).toEqual([{ n: 1 }]);
+    await pinned.close();
+  }
+}
+
+/** From level 2 on, `reader` sees what `writer` does with each module and in an interactive transaction. */
+async function expectModules(name: string, writer: Client, reader: Client): Promise<void> {
+  await writer.counter(name).add(2);
+  await writer.cache('c').set(name, { n: 1 });
+  const lock = await writer.lock(name);
+  await expect(reader.lock(name, { waitMs: 0 })).rejects.toMatchObject({ code: 'LOCK_HELD' });
+  await lock.release();
+  const transaction = await writer.begin({ mode: 'immediate' });
+  await transaction.execute(`CREATE TABLE "${name}" AS SELECT 1 AS n`);
+  await transaction.commit();
+  const live = reader.live(`SELECT n FROM "${name}"`);
+  const seen = [reader.counter(name).get(), reader.cache('c').get(name), live.next()];
+  expect(await Promise.all(seen)).toMatchObject([2, { n: 1 }, { value: [{ n: 1 }] }]);
+  await live.return();
+}
+
 describe.each(RELEASES)('from %s', (release) => {
+  const level = RELEASED_LEVELS[release]!;
   beforeAll(() => {
     ensureBuilt();
     releasedBuild(release);
@@ -64,35 +103,39 @@ describe.each(RELEASES)('from %s', (release) => {
       'new, one node': patientClient(urls.slice(2)),
     };
     await prepareLoad(clients.new);
+    const observing = { observe: urls, storage: 'memory', log: 'silent' } as const;
+    const oldObserver = await (await releasedPackage(release)).startNode(observing);
+    const newObserver = await startNode(observing);
+    for (const observer of [oldObserver, newObserver]) {
+      onTestFinished(() => observer.shutdown());
+      await observer.client.ready(PATIENT);
+    }
     const load = startLoad({ old: clients.old, new: clients.new });
     const [first, second, third] = nodes as readonly [NodeProcess, NodeProcess, NodeProcess];
 
     await exchange(first, OWN);
     await exchange(second, OWN);
     expect((await first.status())?.features).toMatchObject({
-      level: 1,
+      level,
       waiting: expect.stringContaining('node 3'),
     });
     for (const name of ['old, one node', 'new, one node'] as const) {
       const rows = await clients[name].query('SELECT count(*) AS n FROM written');
       expect(rows).toHaveLength(1);
     }
-    // Whichever node answers, of either release.
-    const counter = clients['new, one node'].counter('early');
-    for (const ask of [() => counter.add(), () => counter.get()]) {
-      await expect(ask()).rejects.toMatchObject({ code: 'NOT_SUPPORTED', outcome: 'not-applied' });
-    }
-    for (const { url } of [first, third]) {
-      const client = patientClient(url, { followLeader: false });
-      await expect(client.live('SELECT 1').next()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
-      expect(await client.query('SELECT 1 AS n', [], { cache: true })).toEqual([{ n: 1 }]);
-      await client.close();
+    if (level === 1) await expectNoModules(clients['new, one node'], [first, third]);
+    else {
+      await expectModules('old to new', clients.old, clients['new, one node']);
+      await expectModules('new to old', clients.new, clients['old, one node']);
     }
     await exchange(first, old);
     await exchange(first, OWN);
     await exchange(third, OWN);
     await eventually(async () => (await third.status())?.features?.level === FEATURE_LEVELS[1]);
-    expect(await counter.add()).toMatchObject({ value: 1 });
+    // Clients of 0.1 have no modules.
+    const oldest = level === 1 ? clients.new : clients.old;
+    await expectModules('upgraded', oldest, clients.new);
+    await expectModules('upgraded, reversed', clients.new, oldest);
     await load.stop();
 
     expect(load.writers.map(({ error }) => error)).toEqual([null, null]);
@@ -102,6 +145,21 @@ describe.each(RELEASES)('from %s', (release) => {
     expect(rows).toEqual(load.writers.map(({ name, written }) => [name, written, written]));
     const hashes = await Promise.all(urls.map((url) => exportHash(url, index)));
     expect(new Set(hashes).size).toBe(1);
+
+    // The current observer follows throughout. The old one stops before the new level, and reports why.
+    const fresh = { ...PATIENT, consistency: 'session', minIndex: index } as const;
+    const total = 'SELECT count(*) FROM written';
+    expect(await newObserver.client.query(total, [], fresh)).toEqual(
+      await clients.new.query(total),
+    );
+    expect(newObserver.observing!.state().counters.repairs).toBe(0);
+    const stopped = await eventually(() => {
+      const state = oldObserver.observing!.state();
+      return state.waiting.includes(`feature level ${FEATURE_LEVELS[1]}`) ? state : null;
+    });
+    expect(stopped.counters.repairs).toBe(0);
+    const upgraded = "SELECT name FROM sqlite_schema WHERE name = 'upgraded'";
+    expect(await oldObserver.client.query(upgraded, [], { consistency: 'stale' })).toEqual([]);
 
     // The way back is closed now: the older release stops where it would have come to another state.
     await first.stop();

@@ -7,13 +7,16 @@ import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
 import { WORKLOADS } from '../../src/simulator/workloads/list.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
-import { RELEASES } from '../kit/released.ts';
+import { RELEASED_LEVELS, RELEASES } from '../kit/released.ts';
 import { releasedNode } from '../kit/released-node.ts';
 
 const FROM = Number(process.env['UPGRADE_FROM'] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env['UPGRADE_SEEDS'] ?? 6) }, (_, i) => FROM + i);
 
 describe.each(RELEASES)('from %s', (commit) => {
+  const upgradeFrom = RELEASED_LEVELS[commit]!;
+  // Release 0.1 has no tokens.
+  const hasTokens = upgradeFrom > 1;
   let earlierRelease: Release;
   beforeAll(async () => {
     earlierRelease = await releasedNode(commit);
@@ -24,9 +27,8 @@ describe.each(RELEASES)('from %s', (commit) => {
     const { failure, counts } = await simulate(seed, {
       engine: loadSqliteEngine(),
       kind: 'node',
-      // The node of the release asks for no token here.
-      workloads: WORKLOADS.filter(({ needsSecret }) => !needsSecret),
-      swarm: { upgrade: true, upgradeFrom: 1, access: 'open' },
+      workloads: WORKLOADS.filter(({ needsSecret }) => hasTokens || !needsSecret),
+      swarm: { upgrade: true, upgradeFrom, ...(!hasTokens && { access: 'open' }) },
       earlierRelease(...given) {
         starts++;
         return earlierRelease(...given);
