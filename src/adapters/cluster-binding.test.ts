@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { connectSql } from '../client/remote/sql-client.ts';
 import type { ClusterStatus } from '../node/contract.ts';
 import { startNode } from '../runtime/node/start-node.ts';
+import { connect } from '../runtime/servers/connect.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';
 import type { AnyClient } from './connection.ts';
 import { d1 } from './d1/database.ts';
@@ -46,6 +47,9 @@ test('a new cluster binds REAL, and each client asks once', async () => {
   const status = vi.spyOn(client, 'status');
   expect(await quotients(client)).toEqual([19.99]);
   expect(status).toHaveBeenCalledOnce();
+  const remote = connect(node.url);
+  onTestFinished(() => remote.close());
+  expect(await remote.settings.get()).toMatchObject({ numberBinding: 1 });
 });
 
 test('an upgraded cluster binds INTEGER until the setting is changed', async () => {

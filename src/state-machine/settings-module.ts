@@ -5,7 +5,13 @@ import { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { crc32c } from '../wire/crc32c.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { FIRST_LEVELS, type LevelChange, requireLevel } from '../wire/feature-level.ts';
-import { type ClusterSettings, DEFAULT_SETTINGS, SETTINGS, type SettingName } from './settings.ts';
+import {
+  type ClusterSettings,
+  DEFAULT_SETTINGS,
+  SETTINGS,
+  type SettingName,
+  settingsAtLevel,
+} from './settings.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from './state-module.ts';
 import { STORED_SETTING_TEXTS } from './stored-setting-texts.ts';
 
@@ -37,7 +43,7 @@ export class Settings implements StateModule {
     const next = changed as ClusterSettings;
     checkTogether(next);
     this.#next = next;
-    return Object.fromEntries(namesAt(this.level).map((name) => [name, next[name]]));
+    return settingsAtLevel(next, this.level);
   }
 
   /** Raises the feature level; it never falls. Throws `NOT_SUPPORTED` when this release cannot apply it. */
@@ -133,10 +139,8 @@ function unknown(name: string): QuorliteError {
   });
 }
 
-/** The settings that results and checkpoints contain at a level. Release 0.2 includes those of level 2 at level 1. */
 function namesAt(level: number): SettingName[] {
-  const names = Object.keys(SETTINGS) as SettingName[];
-  return names.filter((name) => (SETTINGS[name].since ?? 1) <= Math.max(level, 2));
+  return Object.keys(settingsAtLevel(DEFAULT_SETTINGS, level)) as SettingName[];
 }
 
 /** What a cluster that is bootstrapped at `level` begins with, where it is not the default. */

@@ -160,6 +160,17 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
   ...MODULE_SETTINGS,
 };
 
+/** Omits the settings that need a feature level above `level`. Release 0.2 has those of level 2 at level 1 too. */
+export function settingsAtLevel(
+  settings: { readonly [name: string]: number },
+  level: number,
+): { readonly [name: string]: number } {
+  const known = Object.entries(settings).filter(
+    ([name]) => (SETTINGS[name as SettingName]?.since ?? 1) <= Math.max(level, 2),
+  );
+  return Object.fromEntries(known);
+}
+
 /** `maxPageCount` of a new cluster none of whose founders keeps all pages in memory: 256 GiB. */
 export const LARGE_PAGE_COUNT = 67_108_864;
 

@@ -2,6 +2,7 @@
  * Calls of connected clients that are neither writes nor reads: `ready`, `status`, `settings`. Those that few clients
  * make are in `rare-calls.ts`.
  */
+import { settingsAtLevel } from '../../state-machine/settings.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { DecodedCall } from '../../wire/stream-service.ts';
@@ -25,9 +26,14 @@ export function answerCall(requests: OpenRequests, request: number, call: Decode
   const answer = answerOf(requests, request);
   if (call.method === 'ready') service.ready(call.timeoutMs, (error) => answer(error, {}));
   else if (call.method === 'status') answer(null, service.status());
-  else if (call.method === 'settings') answer(null, service.settings());
+  else if (call.method === 'settings') answer(null, settingsFor(call, service.settings()));
   else return false;
   return true;
+}
+
+/** Clients up to release 0.2 send `{}`. Their `migrate check` fails on a setting that it does not know. */
+function settingsFor(call: DecodedCall, settings: { readonly [name: string]: number }): object {
+  return call.argument === '{}' ? settingsAtLevel(settings, 2) : settings;
 }
 
 function reply(requests: OpenRequests, request: number, value: unknown): void {

@@ -206,6 +206,22 @@ describe('stream server', () => {
     expect(peer.closedWith).toBe('UNAUTHENTICATED');
   });
 
+  test.each([
+    ['{}', ['sessionWindow', 'dateForm']],
+    ['{"all":true}', ['sessionWindow', 'dateForm', 'numberBinding']],
+  ])('settings with the argument %s are those that its sender knows', (argument, names) => {
+    service.settings = () => ({ sessionWindow: 64, dateForm: 1, numberBinding: 1 });
+    const peer = greeted(serve());
+    peer.say((frames) => {
+      frames.begin(StreamFrame.call, 1);
+      writeCall(frames.out, 'settings', 1000, 0, argument);
+      frames.end();
+    });
+    world.run(1);
+    const reply = new ByteReader(peer.received.at(-1)!.body).text();
+    expect(Object.keys(JSON.parse(reply))).toEqual(names);
+  });
+
   test('who may only read neither writes nor changes the cluster', () => {
     role = 'read';
     const peer = greeted(serve());

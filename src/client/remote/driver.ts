@@ -119,7 +119,7 @@ export function createRemoteDriver(
     export: exportChunks,
     ready: (limits) => json<void>('ready', {}, true, limits).then(() => undefined),
     status: (limits) => json<ClusterStatus>('status', {}, true, limits),
-    settings: (limits) => json<{ [name: string]: number }>('settings', {}, true, limits),
+    settings: (limits) => json<{ [name: string]: number }>('settings', { all: true }, true, limits),
     metrics: (limits) => json<Metric[]>('metrics', {}, true, limits),
     admin: (request, limits) => json<ClusterStatus>('admin', request, false, limits),
     backup: (request, limits) =>
