@@ -41,7 +41,7 @@ const TIERS = {
   },
   runtimes: { packages: ['test/runtimes'] },
   compat: {
-    packages: ['test/runtimes', 'test/orms', 'test/protocols', 'scripts/api-docs'],
+    packages: ['test/runtimes', 'test/orms', 'test/protocols', 'test/tools', 'scripts/api-docs'],
     checks: {
       'types of test/orms': [TSC, '-p', 'test/orms'],
       'types of test/protocols': [TSC, '-p', 'test/protocols'],

@@ -460,7 +460,7 @@ export interface Client extends ChangeFeed, Topics {
    */
   export(options?: ExportOptions): AsyncIterable<Uint8Array>;
   /**
-   * Imports a SQLite file, a SQL dump or script, CSV or TSV, all or nothing. If the import is
+   * Imports a SQLite file, a SQL dump or script, CSV, TSV, JSON or an Excel workbook, all or nothing. If the import is
    * interrupted, repeating the call resumes it.
    *
    * @example

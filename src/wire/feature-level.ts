@@ -8,7 +8,7 @@
  * | --- | --- | --- |
  * | 1 | 0.1 | |
  * | 2 | 0.2 | a statement's own ids and counts, foreign keys off in every script, barred numbers, guards that see through every join, operations of modules, this level itself |
- * | 3 | 0.3 | table rebuilds that keep child rows, LRU cache eviction |
+ * | 3 | 0.3 | table rebuilds that keep child rows, foreign key checks of affected tables only, `PRAGMA quorlite_counters`, Up sections and the number 0 in migrations, `numberBinding`, LRU cache eviction, cache reservations |
  */
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { QuorliteError } from './error.ts';

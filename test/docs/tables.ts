@@ -62,9 +62,10 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   settings: () => [
     ['Setting', 'Default', 'Minimum', 'Maximum', 'Description'],
     ...(Object.keys(SETTINGS) as SettingName[]).map((name) => {
-      const { default: value, min, max, help } = SETTINGS[name];
-      const unit = unitOf(name);
-      return [code(name), ...[value, min, max].map((one) => amount(one, unit)), help];
+      const { default: value, founding, min, max, help } = SETTINGS[name];
+      const [old, ...range] = [value, min, max].map((one) => amount(one, unitOf(name)));
+      const initial = founding === undefined ? old! : `${amount(founding, unitOf(name))} (${old} if upgraded)`;
+      return [code(name), initial, ...range, help];
     }),
   ],
   sql: () => [

@@ -10,7 +10,7 @@ test('options that mean nothing here are named', async ({ onTestFinished }) => {
     await expect(db.cache('c').set('a', 1, options as never)).rejects.toThrow('ttlMs');
   }
   expect(await db.cache('c').get('a')).toBeUndefined();
-  expect(() => db.cache('c', { volatil: true } as never)).toThrow('{ volatile }');
+  expect(() => db.cache('c', { volatil: true } as never)).toThrow('{ volatile, encoding }');
   for (const options of ['t', ['t'], { table: 't' }]) {
     expect(() => db.changes(options as never)).toThrow('tables');
   }

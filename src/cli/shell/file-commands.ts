@@ -19,7 +19,7 @@ export const FILE_COMMANDS: { readonly [name: string]: DotCommand } = {
   },
   '.import': {
     usage: '.import FILE [TABLE]',
-    help: 'Import CSV, SQL or a SQLite file; accepts the flags of quorlite import',
+    help: 'Import CSV, JSON, Excel, SQL or a SQLite file; accepts the flags of quorlite import',
     run: bringIn,
   },
 };
