@@ -70,6 +70,15 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
   }
   const statement = writer.prepare(text.sql);
   if (statement === null) throw new QuorliteError('BAD_REQUEST', 'the text holds no statement');
+  if (context.level > 2 && text.hasDelimiterInParameter(statement)) {
+    throw new QuorliteError(
+      'SQL_NOT_ALLOWED',
+      'a parameter name must not contain a semicolon, quote or comment',
+      {
+        hint: 'rename the parameter',
+      },
+    );
+  }
   return statement;
 }
 

@@ -15,6 +15,8 @@ import { type ParamShape, shapeOf } from './params.ts';
 const SLOTS = 1024;
 /** Longer texts are not kept. */
 const TEXT_BYTES = 4096;
+/** What the engine host takes for the end of a statement, or for the start of a quote or comment. */
+const DELIMITER = /[;'"`[]|--|\/\*/;
 const NONE: readonly string[] = [];
 
 /** One text, and what is known of it. */
@@ -26,6 +28,7 @@ export class SqlText {
   readonly effect: Effect;
   readonly tableChange: TableChange | null;
   #shape: ParamShape | null = null;
+  #hasDelimiterInParameter: boolean | undefined;
   #columns: readonly Column[] | undefined;
   #written: readonly string[] = NONE;
   #columnsAt = -1;
@@ -43,6 +46,14 @@ export class SqlText {
   /** How its parameters are bound; the text alone decides. */
   shape(statement: Statement): ParamShape {
     return (this.#shape ??= shapeOf(statement, this.sql));
+  }
+
+  /** Whether a parameter such as `$a(;)` can hide the rest of the statement from the checks of the engine host. */
+  hasDelimiterInParameter(statement: Statement): boolean {
+    this.#hasDelimiterInParameter ??= [...this.shape(statement).names.keys()].some((name) =>
+      DELIMITER.test(name),
+    );
+    return this.#hasDelimiterInParameter;
   }
 
   /**
