@@ -20,7 +20,7 @@ const SCHEMA = `
   CREATE VIEW entry AS SELECT 1 AS n;
   CREATE TRIGGER entered INSTEAD OF INSERT ON entry BEGIN INSERT INTO words VALUES ('w' || new.n); END;
   CREATE VIRTUAL TABLE words USING fts5(body);
-  CREATE VIRTUAL TABLE outside USING fts5(body, content = 'docs', content_rowid = 'id');
+  CREATE VIRTUAL TABLE outside USING fts5(body, /* content = words, */ cont = 'docs', content_rowid = 'id');
   CREATE VIRTUAL TABLE terms USING fts5vocab(words, row);
   CREATE VIRTUAL TABLE boxes USING rtree(id, a, b)`;
 

@@ -2,9 +2,11 @@
  * What must hold of staged tables before they are published: they have as many rows as the input, and foreign keys refer to something.
  * These are reads, of so many rows each, so that no write waits for them.
  */
+
 import { QuorliteError } from '../../wire/error.ts';
 import { objectKey, STAGED, STAGED_SCHEMA } from '../../wire/import-steps.ts';
 import { folded, quotedName } from '../../wire/sql-names.ts';
+import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Plan } from '../plan/plan.ts';
@@ -26,7 +28,7 @@ export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<str
     }
     counts.set(table, count);
     const definition = plan.survey.objects.get(objectKey('table', table))?.sql ?? '';
-    if (count === plainRows || mayMerge || /\bON\s+CONFLICT\b/i.test(definition)) continue;
+    if (count === plainRows || mayMerge || new Tokens(definition).pass('ON', 'CONFLICT')) continue;
     throw new QuorliteError(
       'CORRUPT',
       `table ${name} has ${plainRows} rows in the input, but ${count} were loaded`,

@@ -8,6 +8,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { lookalikeIn } from '../../wire/lookalikes.ts';
 import { folded } from '../../wire/sql-names.ts';
+import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { SourceStatement } from '../source.ts';
 import { type Meaning, meaningOf, patternBytes, type SchemaName } from '../sql/statements.ts';
@@ -166,7 +167,7 @@ export class Survey {
     if (this.#parts >= this.#plainParts || this.#triggered.has(table)) return true;
     const isDump = this.#clearsCounters || this.pragmas.get('foreign_keys') === 'OFF';
     if (isDump || !this.tallies.has('sqlite_sequence')) return false;
-    return /\bAUTOINCREMENT\b/i.test(this.objects.get(objectKey('table', table))?.sql ?? '');
+    return new Tokens(this.objects.get(objectKey('table', table))?.sql ?? '').pass('AUTOINCREMENT');
   }
 
   #statement({ sql, line }: SourceStatement): void {

@@ -7,7 +7,7 @@ import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts'
 import { selectAllOf } from '../../state-machine/database/names.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import { ownerOfShadow } from '../../wire/full-text.ts';
+import { contentTableOf, ownerOfShadow } from '../../wire/full-text.ts';
 import type { Rows } from '../../wire/live.ts';
 import type { QueryRequest } from '../contract.ts';
 
@@ -31,8 +31,6 @@ const UNKNOWN: Sources = { tables: [null], isVolatile: true };
 /** Every function of dates counts: its 'now' may come from a parameter or from a row. */
 const VOLATILE =
   /^(random|current_|date|time|julianday|unixepoch|strftime|changes|total_changes|last_insert)/;
-/** The table that an FTS5 table takes its text from, where it is another one. */
-const CONTENT = /\bcontent\s*=\s*(?:['"`[]?(\w*)['"`\]]?\s*[,)])?/gi;
 const SCHEMA =
   "SELECT rootpage, tbl_name, iif(rootpage, '', sql) FROM sqlite_schema WHERE type IN ('table', 'index')";
 
@@ -124,12 +122,8 @@ export class Dependencies {
     tables.add(name);
     const sql = this.#virtual.get(name) ?? '';
     if (/fts5vocab/i.test(sql)) tables.add(null);
-    let isVolatile = false;
-    for (const [, content] of sql.matchAll(CONTENT)) {
-      if (content === undefined) tables.add(null);
-      else if (content && this.#collect({ sql: selectAllOf(content) }, tables)) isVolatile = true;
-    }
-    return isVolatile;
+    const content = contentTableOf(sql);
+    return content !== null && this.#collect({ sql: selectAllOf(content) }, tables);
   }
 
   #program({ sql, params }: Query): Rows {
