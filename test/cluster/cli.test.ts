@@ -369,6 +369,21 @@ describe('dev', () => {
     },
   );
 
+  test.skipIf(!python)('a rebuild typed at a terminal keeps the children', async () => {
+    const lines = [
+      'CREATE TABLE team (id INTEGER PRIMARY KEY); CREATE TABLE player (team REFERENCES team ON DELETE CASCADE);',
+      'INSERT INTO team VALUES (40);',
+      'BEGIN; INSERT INTO player VALUES (last_insert_rowid()); COMMIT;',
+      'CREATE TABLE new_team (id INTEGER PRIMARY KEY, name); INSERT INTO new_team (id) SELECT id FROM team;',
+      'DROP TABLE team;',
+      'ALTER TABLE new_team RENAME TO team;',
+      "SELECT 'kept ' || id, name FROM player JOIN team ON id = player.team;",
+      '.quit\r',
+    ];
+    const shown = await atTerminal(['sql', urls[0]!], lines.join('\r'), join(folder, 'rebuild'));
+    expect(shown).toContain('kept 40');
+  });
+
   test('cluster status and transfer', async () => {
     const before = await run(['cluster', 'status', urls[0]!, '--json']);
     const status = JSON.parse(before.stdout) as {
