@@ -6,9 +6,11 @@
 import type { Link, LinkEvents } from '../platform/links.ts';
 import type { DoorName } from '../telemetry/monitor.ts';
 import { QuorliteError } from '../wire/error.ts';
-import type { ApiContext } from './context.ts';
+import type { ApiContext, Call } from './context.ts';
 import type { HranaOffer } from './hrana/offer.ts';
+import type { Answer } from './messages.ts';
 import type { AnyRoute } from './route.ts';
+import type { Hrana1Type } from './route-description.ts';
 
 /** A protocol beside our own. */
 export interface Protocol {
@@ -29,9 +31,13 @@ export const RQLITE: Protocol = {
 /** libSQL's protocol. */
 export const HRANA: Protocol = {
   name: 'hrana',
-  paths: /^\/(v[23]|v\d+(-protobuf)?\/(pipeline|cursor)|health|version|dump)$/,
+  paths:
+    /^\/(v[23]|v\d+(-protobuf)?\/(pipeline|cursor)|health|version|dump|info|(export|sync)(\/\d+)+|(wal_log\.ReplicationLog|proxy\.Proxy)\/\w+)$/,
   enabledBy: "enableLibsql() of 'quorlite/libsql'",
 };
+
+/** The requests of Hrana 1 over HTTP, and the field that identifies the body of each. */
+export const HRANA_1_FIELDS = { execute: 'stmt', batch: 'batch' } as const;
 
 const PROTOCOLS: readonly Protocol[] = [RQLITE, HRANA];
 
@@ -39,6 +45,8 @@ type Load = () => Promise<{
   readonly routes: readonly AnyRoute[];
   /** Takes a WebSocket. */
   accept?(api: ApiContext, link: Link, offer: HranaOffer): LinkEvents;
+  /** Serves a request of Hrana 1, whose paths belong to the HTTP API. Never rejects. */
+  answerVersion1?(call: Call<unknown>, type: Hrana1Type): Promise<Answer>;
 }>;
 const loaders = new Map<Protocol, Load>();
 

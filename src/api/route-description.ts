@@ -7,6 +7,9 @@ import type { Shape } from './shape.ts';
 /** HTTP methods in use. */
 export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 
+/** A request of Hrana 1 over HTTP. */
+export type Hrana1Type = 'execute' | 'batch';
+
 /** One route, as OpenAPI tells of it. */
 export interface RouteDescription<B = unknown> {
   readonly method: Method;
@@ -20,6 +23,8 @@ export interface RouteDescription<B = unknown> {
   token?(request: ApiRequest): string | null;
   /** Of another protocol: how errors look there. Such a route checks media type and parameters itself, and gets no `query`. */
   foreign?(error: QuorliteError): Response;
+  /** The request that Hrana 1 has at the same path. A body in its form is served as Hrana, and needs only `read`. */
+  readonly hrana1?: Hrana1Type | undefined;
   readonly body?: Shape<B> | undefined;
   /** Media types of a body that the route reads itself. */
   readonly takes?: readonly string[] | undefined;

@@ -13,9 +13,10 @@ import type { ApiContext, Call, RequestEnvironment } from './context.ts';
 import { isLongBody, refuseForms } from './json/body.ts';
 import { type Answer, type ApiRequest, toResponse, WholeAnswer } from './messages.ts';
 import { problemResponse } from './problem.ts';
+import { HRANA, HRANA_1_FIELDS, loaderOf } from './protocols.ts';
 import type { AnyRoute } from './route.ts';
 import { roleFor, TICKET, takesTicket } from './route-description.ts';
-import { unknownField } from './shape.ts';
+import { isObject, unknownField } from './shape.ts';
 import { Slice, workInTurns } from './turns.ts';
 
 /** The API as each caller has it at each door. */
@@ -49,16 +50,23 @@ export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve 
       if (route.access !== 'open') origin = admitOrigin(api, request);
       const admitted = role && admit(api, route, served);
       const caller = admitted instanceof Promise ? await admitted : admitted;
-      caller?.needs(role!, name);
+      caller?.needs(route.hrana1 ? 'read' : role!, name);
       const parent = door.traces ? (request.headers.get('traceparent') ?? undefined) : null;
       call = openCall(caller ? apiOf(api, caller, door, parent) : api, route, served, caller);
-      if (route.body !== undefined) {
-        const body = api.bodies.jsonNow(request);
-        call.body =
-          body === undefined ? await readBody(api, route, request) : route.body.read(body, []);
+      const reading = route.body && readJson(api, request);
+      const json = reading instanceof Promise ? await reading : reading;
+      if (route.hrana1 && isObject(json) && HRANA_1_FIELDS[route.hrana1] in json) {
+        const hrana = await loaderOf(HRANA)();
+        call.api = apiOf(api, caller!, api.monitor.door(HRANA.name), parent);
+        call.body = json;
+        response = await hrana.answerVersion1!(call, route.hrana1);
+      } else {
+        if (route.hrana1) caller!.needs(role!, name);
+        const body = route.body && readBody(api, route, request, json);
+        call.body = body instanceof Promise ? await body : body;
+        isTaken = true;
+        response = await route.handle(call);
       }
-      isTaken = true;
-      response = await route.handle(call);
     } catch (thrown) {
       const error = explain(api, route, thrown, call);
       if (!isTaken) door.meter.refused(error);
@@ -182,15 +190,21 @@ function readQuery(route: AnyRoute, url: string): URLSearchParams {
   return query;
 }
 
-async function readBody(api: ApiContext, route: AnyRoute, request: ApiRequest): Promise<unknown> {
-  const body = await api.bodies.json(request);
-  if (body === undefined && !route.bodyOptional) {
+/** The parsed body; undefined if it is empty. A promise only if it has not arrived yet. */
+function readJson({ bodies }: ApiContext, request: ApiRequest): unknown {
+  const json = bodies.jsonNow(request);
+  return json === undefined ? bodies.json(request) : json;
+}
+
+/** Checks a parsed body against the route's shape. A promise only if the body is long. */
+function readBody(api: ApiContext, route: AnyRoute, request: ApiRequest, json: unknown): unknown {
+  if (json === undefined && !route.bodyOptional) {
     throw new QuorliteError('BAD_REQUEST', 'a JSON body is required');
   }
   const shape = route.body!;
-  if (body === undefined) return shape.read({}, []);
-  if (shape.steps === undefined || !isLongBody(request.headers)) return shape.read(body, []);
-  return workInTurns(shape.steps(body, []), new Slice(api));
+  if (json === undefined) return shape.read({}, []);
+  if (shape.steps === undefined || !isLongBody(request.headers)) return shape.read(json, []);
+  return workInTurns(shape.steps(json, []), new Slice(api));
 }
 
 /** Turns whatever was thrown into what the caller is told; what should not have happened is logged with its stack. */

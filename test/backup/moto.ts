@@ -44,15 +44,16 @@ export interface Moto {
   close(): void;
 }
 
-/** The environment in which `python3` finds the packages of a `requirements.txt`. */
+/** The environment in which `python3` finds the packages of a `requirements.txt`. `options` go to `pip install`. */
 export async function pythonEnvironment(
   requirements: string = REQUIREMENTS,
+  options: readonly string[] = [],
 ): Promise<NodeJS.ProcessEnv> {
   const hash = createHash('sha256').update(readFileSync(requirements)).digest('hex').slice(0, 8);
   const folder = join(import.meta.dirname, '../runtimes/node_modules', `.python-${hash}`);
   if (!existsSync(folder)) {
     const own = `${folder}-${process.pid}`;
-    const flags = ['--quiet', '--no-compile', '--target', own, '-r', requirements];
+    const flags = ['--quiet', '--no-compile', ...options, '--target', own, '-r', requirements];
     await promisify(execFile)('python3', ['-m', 'pip', 'install', ...flags]);
     // Another test file may have been faster.
     await rename(own, folder).catch(() => rm(own, { recursive: true }));

@@ -8,6 +8,7 @@ import type { Column, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { Batch } from './batch.ts';
 import { errorJson } from './errors.ts';
+import { decodable } from './infinity.ts';
 import type { Step, Stmt } from './requests.ts';
 import { changesJson, columnsJson, NO_RESULT, rowJson, type StepOutcome } from './results.ts';
 import { bind } from './sql/arguments.ts';
@@ -24,12 +25,14 @@ const CHARS = 64 * 1024;
 export class Cursor {
   /** All entries were taken. */
   isDone = false;
+  /** False once the last step has run or is streaming from its own snapshot. Only rows remain, and they need no stream. */
+  needsStream = true;
   readonly #work: Work;
   readonly #entries: AsyncGenerator<string, void>;
 
   constructor(work: Work, stream: Stream, steps: readonly Step[]) {
     this.#work = work;
-    this.#entries = entriesOf(work, stream, new Batch(work, stream, steps));
+    this.#entries = this.#run(stream, steps);
   }
 
   /** The next entries as JSON, at most `count`. Never rejects. */
@@ -39,8 +42,10 @@ export class Cursor {
     const taken: string[] = [];
     for (let chars = 0; !this.isDone && chars < CHARS && taken.length < count; ) {
       const { done, value } = await this.#entries.next();
-      if (done) this.isDone = true;
-      else {
+      if (done) {
+        this.isDone = true;
+        this.needsStream = false;
+      } else {
         taken.push(value);
         chars += value.length;
       }
@@ -52,33 +57,40 @@ export class Cursor {
   close(): void {
     void this.#entries.return();
   }
-}
 
-async function* entriesOf(work: Work, stream: Stream, batch: Batch): AsyncGenerator<string, void> {
-  const { outcomes } = batch;
-  try {
-    for (let stmt = batch.next(); stmt !== null; stmt = batch.next()) {
-      const first = outcomes.length;
-      if (stream.isAutocommit && stmt.wantRows && kindOf(stmt.sql).verb === 'read') {
-        outcomes.push(yield* streamed(work, stmt, first));
-        continue;
+  async *#run(stream: Stream, steps: readonly Step[]): AsyncGenerator<string, void> {
+    const work = this.#work;
+    const batch = new Batch(work, stream, steps);
+    const { outcomes } = batch;
+    try {
+      for (let stmt = batch.next(); stmt !== null; stmt = batch.next()) {
+        const first = outcomes.length;
+        const isRead = kindOf(stmt.sql).verb === 'read' && !stream.readsCounters(stmt.sql);
+        if (stream.isAutocommit && stmt.wantRows && isRead) {
+          this.needsStream = first + 1 < steps.length;
+          outcomes.push(yield* streamed(work, stmt, first));
+          continue;
+        }
+        await batch.run(stmt);
+        this.needsStream = outcomes.length < steps.length;
+        for (let step = first; step < outcomes.length; step++)
+          outcomes[step] = yield* entriesOf(work, outcomes[step]!, step);
+        work.bytes = 0;
       }
-      await batch.run(stmt);
-      for (let step = first; step < outcomes.length; step++)
-        outcomes[step] = yield* told(outcomes[step]!, step);
-      work.bytes = 0;
+    } catch (error) {
+      yield `{"type":"error","error":${errorJson(work.explain(error))}}`;
     }
-  } catch (error) {
-    yield `{"type":"error","error":${errorJson(work.explain(error))}}`;
   }
 }
 
 /** The entries of a step that has run; returns its outcome without rows. */
-function* told(outcome: StepOutcome, step: number): Generator<string, StepOutcome> {
+function* entriesOf(work: Work, ran: StepOutcome, step: number): Generator<string, StepOutcome> {
+  const outcome = decodable(work, ran);
   if (outcome === null) return null;
   if (outcome instanceof QuorliteError) {
     yield `{"type":"step_error","step":${step},"error":${errorJson(outcome)}}`;
-    return outcome;
+    // The conditions of later steps ask whether the statement succeeded, as they do in a pipeline.
+    return outcome === ran ? outcome : NO_RESULT;
   }
   yield stepBegin(step, outcome.columns);
   for (const row of outcome.rows ?? []) yield rowEntry(row);
@@ -98,13 +110,15 @@ async function* streamed(
     yield stepBegin(step, source.columns);
     for (let isEnd = false; !isEnd; ) {
       const [rows, done] = await nextRows(source);
+      const part = { ...NO_RESULT, columns: source.columns, rows };
+      if (decodable(work, part) !== part) return yield* entriesOf(work, part, step);
       for (const row of rows) yield rowEntry(row);
       isEnd = done;
     }
     yield stepEnd(NO_RESULT);
     return NO_RESULT;
   } catch (error) {
-    return yield* told(work.explain(error), step);
+    return yield* entriesOf(work, work.explain(error), step);
   } finally {
     source?.close();
   }

@@ -1,4 +1,5 @@
 /** What `describe` says of a statement without running it: parameters, columns, and whether it writes. */
+import { pragmaAt } from '../../state-machine/pragmas.ts';
 import { firstTokens } from '../../state-machine/sql-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Column } from '../../wire/result.ts';
@@ -36,16 +37,45 @@ async function columnsOfRead(
   if (verb === 'write' || verb === 'schema' || verb === 'alterColumn') return null;
   if (verb !== 'read' && verb !== 'other' && !(verb === 'foreignKeys' && kind.on === null))
     return [];
+  const pragma = verb === 'other' ? pragmaAt(sql) : null;
+  // The stream handles it, and the engine would refuse it on its own.
+  if (pragma?.name === 'defer_foreign_keys' && pragma.value !== null) return [];
+  if (!stream.isAutocommit && verb === 'read') return columnsInTransaction(work, stream, sql);
   try {
     const rows = await work.openRows(bind(unbound(sql)));
     rows.close();
     return rows.columns;
   } catch (error) {
     if ((error as QuorliteError).code === 'SQL_READ_ONLY') return null;
-    if (stream.isAutocommit || verb !== 'read') throw error;
-    // It may name what only the open transaction has.
+    if (stream.isAutocommit || !pragma?.name.endsWith('_check')) throw error;
+    // These PRAGMAs only read, and may name a table that the transaction has created.
     return (await stream.execute(work, unbound(sql))).columns ?? [];
   }
+}
+
+/** Only the transaction has its schema, and it cannot compile a statement without running it. */
+async function columnsInTransaction(
+  work: Work,
+  stream: Stream,
+  sql: string,
+): Promise<readonly Column[]> {
+  return (await stream.execute(work, unbound(withoutRows(sql)))).columns ?? [];
+}
+
+/** The query with `LIMIT 0` in place of its own limit. A subquery would rename duplicate columns. */
+function withoutRows(sql: string): string {
+  let isSelect = false;
+  let limit: number | undefined;
+  let end = 0;
+  for (const { word, depth, from, to } of tokensOf(sql)) {
+    end = to;
+    if (depth > 0) continue;
+    // A final VALUES takes no LIMIT.
+    if (word === 'SELECT' || word === 'VALUES') isSelect = word === 'SELECT';
+    if (word === 'LIMIT') limit ??= from;
+  }
+  if (!isSelect || firstTokens(sql, 0, 1)[0] === 'EXPLAIN') return sql;
+  return `${sql.slice(0, limit ?? end)} LIMIT 0${sql.slice(end)}`;
 }
 
 /** Those of RETURNING are the ones that a SELECT from the same table has. */

@@ -27,6 +27,10 @@ export function errorJson(error: QuorliteError): string {
 function messageOf(error: QuorliteError): string {
   // ORMs take the names of columns from the end of SQLite's own words.
   if (error.code === 'SQL_CONSTRAINT') return error.message;
+  // Retry loops match SQLite's text or the name of its code, and most clients show only the message.
+  if (error.code === 'CONFLICT') {
+    return `database is locked (SQLITE_BUSY): ${error.message}; the transaction was rolled back: run it again, or start it with BEGIN IMMEDIATE`;
+  }
   if (error.outcome === 'not-applied') return withHint(error);
   return `${withHint(error)}; the write ${error.outcome === 'applied' ? 'was' : 'may have been'} applied`;
 }

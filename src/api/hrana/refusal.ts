@@ -9,7 +9,9 @@ export function withHint({ message, hint }: QuorliteError): string {
 
 /** The error as a response. */
 export function hranaRefusal(error: QuorliteError): Response {
-  const body = { message: withHint(error), code: error.sqliteCode ?? error.code };
+  const message = withHint(error);
+  // The client for Go shows only the field `error`.
+  const body = { message, code: error.sqliteCode ?? error.code, error: message };
   const headers = { ...problemHeaders(error), 'content-type': 'application/json' };
   return new Response(JSON.stringify(body), { status: error.status, headers });
 }

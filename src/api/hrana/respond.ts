@@ -1,8 +1,10 @@
 /** What a request to a stream is answered with, over either transport. */
+import { QuorliteError } from '../../wire/error.ts';
 import { type JsonText, joined } from '../json/pieces.ts';
 import { Batch } from './batch.ts';
 import { describe } from './describe.ts';
 import { hranaError } from './errors.ts';
+import { decodable } from './infinity.ts';
 import type { StreamRequest } from './requests.ts';
 import { batchJson, resultJson } from './results.ts';
 import { runSequence } from './sequence.ts';
@@ -23,7 +25,8 @@ export async function respond(
   switch (request.type) {
     case 'execute': {
       if (mayBeLast && stream.isAutocommit) refuseVainSwitch(work, request.stmt.sql);
-      const result = await stream.execute(work, request.stmt);
+      const result = decodable(work, await stream.execute(work, request.stmt));
+      if (result instanceof QuorliteError) throw result;
       return joined(
         '{"type":"execute","result":',
         resultJson(result, api.monotonicMs() - started),
@@ -34,7 +37,10 @@ export async function respond(
       const outcomes = await new Batch(work, stream, request.steps).finish();
       return joined(
         '{"type":"batch","result":',
-        batchJson(outcomes, api.monotonicMs() - started),
+        batchJson(
+          outcomes.map((outcome) => decodable(work, outcome)),
+          api.monotonicMs() - started,
+        ),
         '}',
       );
     }

@@ -6,8 +6,10 @@ import { type AnyRoute, type Route, route } from '../route.ts';
 import type { Method } from '../route-description.ts';
 import { cursor } from './http/cursor.ts';
 import { pipeline } from './http/pipeline.ts';
+import { refuseGrpcSync, refuseSync, syncInfo } from './http/sync.ts';
 import { hranaRefusal } from './refusal.ts';
 
+export { answerVersion1 } from './http/version-1.ts';
 export { accept } from './socket/connection.ts';
 
 function hrana(
@@ -55,4 +57,10 @@ export const routes: readonly AnyRoute[] = [
   hrana('GET', '/health', 'open', health),
   hrana('GET', '/version', 'read', ({ api }) => new Response(`quorlite ${api.about.version}`)),
   hrana('GET', '/dump', 'page', dump),
+  hrana('GET', '/info', 'page', syncInfo),
+  hrana('GET', '/export/:generation', 'page', refuseSync),
+  hrana('GET', '/sync/:generation/:from/:to', 'page', refuseSync),
+  hrana('POST', '/sync/:generation/:from/:to', 'page', refuseSync),
+  hrana('POST', '/wal_log.ReplicationLog/:call', 'page', refuseGrpcSync),
+  hrana('POST', '/proxy.Proxy/:call', 'page', refuseGrpcSync),
 ];

@@ -192,9 +192,7 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     const ask = (name: string) =>
       rowsOf(clientOf(`${node.url}/databases/${name}/`, scheme), 'SELECT 1');
     expect(await ask('main')).toEqual([[1]]);
-    await expect(ask('shop')).rejects.toThrow(
-      /NOT_FOUND.*"shop".*"main"/,
-    );
+    await expect(ask('shop')).rejects.toThrow(/NOT_FOUND.*"shop".*"main"/);
   });
 });
 
@@ -311,6 +309,28 @@ describe('Hrana 3 over a WebSocket', () => {
     expect((await stream.query('SELECT * FROM u')).rows).toEqual([]);
     await stream.sequence('BEGIN; CREATE TABLE fresh (a TEXT)');
     expect(await stream.describe('SELECT * FROM fresh')).toMatchObject({ columns });
+  });
+
+  test("describe uses the open transaction's schema, and computes no rows", async () => {
+    const stream = await openStream();
+    await stream.sequence(`BEGIN; INSERT INTO u VALUES ('not JSON');
+      ALTER TABLE u ADD b; CREATE TABLE fresh (a)`);
+    for (const [sql, names] of [
+      ['SELECT * FROM u; -- comment', 'a b'],
+      ['SELECT *, a FROM u, (SELECT 1 AS c LIMIT 1) ORDER BY a LIMIT ?, 5', 'a b c a'],
+      ["SELECT a ->> ? AS x FROM u UNION ALL VALUES (1) UNION ALL SELECT json('{')", 'x'],
+      ['WITH v AS (SELECT b FROM u) VALUES ((SELECT b FROM v), 2)', 'column1 column2'],
+      ['EXPLAIN QUERY PLAN SELECT b FROM u', 'id parent notused detail'],
+      ['UPDATE u SET b = 1 RETURNING *', 'a b'],
+      ['PRAGMA foreign_key_check(fresh)', 'table rowid parent fkid'],
+    ] as const) {
+      const { columns } = await stream.describe(sql);
+      expect(columns.map(({ name }) => name).join(' '), sql).toBe(names);
+    }
+    await stream.run('ALTER TABLE u RENAME TO renamed');
+    await expect(stream.describe('SELECT * FROM u')).rejects.toThrow('no such table');
+    await stream.run('COMMIT');
+    expect((await stream.queryValue('SELECT b FROM renamed')).value).toBeNull();
   });
 });
 

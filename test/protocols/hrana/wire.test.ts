@@ -89,6 +89,83 @@ test('a cursor has more rows than an answer may, and goes on behind an error', a
   expect(results[0].response.is_autocommit).toBe(false);
 });
 
+test("a cursor reads the stream's last_insert_rowid()", async () => {
+  const insert = 'INSERT INTO counted (rowid) VALUES (41)';
+  const entries = await entriesOf([
+    'CREATE TABLE counted (a)',
+    insert,
+    'SELECT last_insert_rowid()',
+  ]);
+  expect(entries.at(-2)).toEqual({ type: 'row', row: [{ type: 'integer', value: '41' }] });
+});
+
+describe('a cursor whose last step has run', () => {
+  // Far more than the buffers of a socket hold.
+  const large = counting(20_000, 'hex(zeroblob(1000))');
+
+  test.each(['unread', 'cut'])('leaves its stream usable when it is %s', async (how) => {
+    const cut = new AbortController();
+    onTestFinished(() => cut.abort());
+    const stored = await pipeline(null, { type: 'store_sql', sql_id: 1, sql: 'SELECT 1' });
+    const body = JSON.stringify({
+      baton: stored.baton,
+      batch: { steps: [{ stmt: { sql: large } }] },
+    });
+    const init = { method: 'POST', headers: HEADERS, body, signal: cut.signal };
+    const { value } = await (await fetch(`${node.url}/v3/cursor`, init)).body!.getReader().read();
+    const { baton } = JSON.parse(new TextDecoder().decode(value).split('\n')[0]!);
+    if (how === 'cut') cut.abort();
+    const { results } = await pipeline(baton, { type: 'execute', stmt: { sql_id: 1 } }, CLOSE);
+    expect(results[0].type).toBe('ok');
+  });
+});
+
+describe('Hrana 1 over HTTP', () => {
+  const stmt = (sql: string) => ({ stmt: { sql } });
+
+  test('shares its paths with the HTTP API, and needs only the right to read', async () => {
+    const { token } = await post(`${node.url}/v1/tokens`, { name: 'reader', rights: ['read'] });
+    const send = (path: string, body: object) =>
+      post(`${node.url}/v1/${path}`, body, { authorization: `Bearer ${token}` });
+    const rows = [[{ type: 'integer', value: '7' }]];
+    expect(await send('execute', stmt('SELECT 7'))).toMatchObject({ result: { rows } });
+    const steps = [stmt('SELECT 7'), stmt('CREATE TABLE denied (a)')];
+    expect((await send('batch', { batch: { steps } })).result).toMatchObject({
+      step_results: [{ rows }, null],
+      step_errors: [null, { code: 'FORBIDDEN' }],
+    });
+    const forbidden = { status: 403, code: 'FORBIDDEN' };
+    expect(await send('execute', steps[1]!)).toMatchObject(forbidden);
+    for (const path of ['execute', 'batch'])
+      expect(await send(path, { sql: 'SELECT 7' })).toMatchObject(forbidden);
+  });
+
+  test('rolls back a transaction that a request leaves open', async () => {
+    const create = stmt('CREATE TABLE unfinished (a)');
+    await post(`${node.url}/v1/batch`, { batch: { steps: [stmt('BEGIN'), create] } });
+    expect(await post(`${node.url}/v1/execute`, create)).toMatchObject({ status: 200 });
+  });
+
+  test.each([
+    [{ stmt: 1 }, {}, 400],
+    [{ stmt: { sql_id: 1 } }, {}, 400],
+    [stmt('SELECT 1'), { 'idempotency-key': 'a' }, 400],
+    [stmt('SELECT 1'), { 'x-namespace': 'shop' }, 404],
+  ])('refuses %j with the headers %j', async (body, headers, status) => {
+    expect(await post(`${node.url}/v1/execute`, body, headers)).toMatchObject({
+      status,
+      message: expect.any(String),
+    });
+  });
+});
+
+test('the gRPC protocol of embedded replicas gets the status UNIMPLEMENTED', async () => {
+  for (const path of ['wal_log.ReplicationLog/Hello', 'proxy.Proxy/Execute']) {
+    const response = await fetch(`${node.url}/${path}`, { method: 'POST' });
+    expect([response.headers.get('grpc-status'), await response.text()]).toEqual(['12', '']);
+  }
+});
+
 describe('a connection that is cut in mid-answer leaves nothing, and frees the lock', () => {
   const long = Array.from({ length: 200 }, () => 'SELECT zeroblob(500000)');
 

@@ -6,12 +6,11 @@ import { buffer, text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { INSTALL_MS, NO_PYTHON, pythonEnvironment } from '../../backup/moto.ts';
+import { NO_GO } from '../../kit/go.ts';
 import type { ProcessCluster } from '../../kit/process-cluster.ts';
-import { works } from '../../kit/small-disk.ts';
 import { leaderFirst, newToken, SECRET, startCluster } from './kit.ts';
 
 const HERE = import.meta.dirname;
-const NO_GO = !process.env['CI'] && !works('go', ['version']);
 const run = promisify(execFile);
 
 let cluster: ProcessCluster;

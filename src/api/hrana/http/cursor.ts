@@ -1,4 +1,7 @@
-/** `POST /v3/cursor`: a line with the baton, then a line for each entry. A client that stops reading loses its stream. */
+/**
+ * `POST /v3/cursor`: a line with the baton, then a line for each entry. Once the last step has run, the stream accepts further
+ * requests, whether the client reads the remaining rows or not. A client that stops reading before that loses its stream.
+ */
 import { answerHeaders } from '../../answer.ts';
 import type { Call, Guest } from '../../context.ts';
 import { workInTurns } from '../../turns.ts';
@@ -27,8 +30,7 @@ export async function cursor(call: Call): Promise<Response> {
   try {
     const entries = new Cursor(work, stream, stored.steps(steps));
     const first = await entries.take(Infinity);
-    // A single step that has returned rows leaves the stream as it is.
-    const isPlain = stream.isPlain && (entries.isDone || steps.length === 1);
+    const isPlain = stream.isPlain && !entries.needsStream;
     const head = lines([
       `{"baton":"${batons.give(call, open, isPlain)}","base_url":null}`,
       ...first,
@@ -49,11 +51,18 @@ function rest(
   head: Uint8Array,
 ): ReadableStream<Uint8Array> {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let ended = (): void => {};
+  let release: (() => void) | null = null;
   let isOver = false;
   const guest: Guest = { isBusy: true, leave: end };
   api.guests.add(guest);
-  open.cursor = new Promise((resolve) => (ended = resolve));
+  if (entries.needsStream) open.cursor = new Promise((resolve) => (release = resolve));
+
+  function releaseStream(): void {
+    if (release === null) return;
+    open.cursor = null;
+    release();
+    release = null;
+  }
 
   function end(): void {
     if (isOver) return;
@@ -61,9 +70,8 @@ function rest(
     clearTimeout(timer);
     api.guests.delete(guest);
     entries.close();
-    if (!entries.isDone) open.stream.close();
-    open.cursor = null;
-    ended();
+    if (entries.needsStream) open.stream.close();
+    releaseStream();
   }
 
   function send(controller: ReadableStreamDefaultController<Uint8Array>, chunk: Uint8Array): void {
@@ -76,6 +84,7 @@ function rest(
     async pull(controller) {
       clearTimeout(timer);
       const taken = await entries.take(Infinity);
+      if (!entries.needsStream) releaseStream();
       // A cursor that was given up must not look complete.
       if (isOver) controller.enqueue(lines([GIVEN_UP]));
       else if (taken.length > 0) send(controller, lines(taken));
