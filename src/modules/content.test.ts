@@ -123,10 +123,16 @@ describe('the structured encoding', () => {
   });
 });
 
+test('JSON omits methods, as release 0.2 does', () => {
+  expect(roundTrip({ id: 1, save() {} })).toEqual({ id: 1 });
+  expect(() => roundTrip(() => 1)).toThrow(refusal());
+  expect(() => roundTrip({ save() {} }, 'structured')).toThrow(refusal());
+});
+
 test.each(['json', 'structured'] as const)('%s refuses what no encoding stores', (encoding) => {
   const circular: unknown[] = [];
   circular.push({ circular });
-  for (const value of [() => 1, Symbol('s'), /a/, new Error('e'), Promise.resolve(), circular])
+  for (const value of [[() => 1], Symbol('s'), /a/, new Error('e'), Promise.resolve(), circular])
     expect(() => roundTrip({ value }, encoding)).toThrow(refusal());
   expect(() => roundTrip(undefined, encoding)).toThrow(refusal());
 });

@@ -70,6 +70,8 @@ export function writeContent(
 function refuseLoss(this: { [key: string]: unknown }, key: string, value: unknown): unknown {
   if (typeof value === 'string' || typeof value === 'boolean' || value === undefined) return value;
   if (typeof value === 'number' && Number.isFinite(value)) return value;
+  // Methods are not data. They are omitted, like those of a class instance.
+  if (typeof value === 'function' && key !== '' && !Array.isArray(this)) return value;
   // The `toJSON` methods of a Buffer and of an invalid Date hide what they were.
   const original = this[key];
   const lost = ArrayBuffer.isView(original) || original instanceof Date ? original : value;

@@ -201,6 +201,8 @@ describe('interactive transactions', () => {
     ['ok', ['SAVEPOINT a', DROP, 'RELEASE a', 'SAVEPOINT b', RENAME, 'RELEASE b']],
     ['ok', ['SAVEPOINT a', DROP, 'ROLLBACK TO a', 'SELECT * FROM c']],
     ['ok', ['SAVEPOINT a', DROP, RENAME, 'ROLLBACK TO a', DROP, RENAME]],
+    ['ok', [DROP, 'SAVEPOINT a', 'CREATE TABLE p (x)', 'ROLLBACK TO a', RENAME]],
+    ['ok', [DROP, 'CREATE TABLE p (x, x)', RENAME]],
     ['SQL_CONSTRAINT', [DROP, 'SAVEPOINT a', RENAME, 'ROLLBACK TO a']],
     ['SQL_CONSTRAINT', [DROP, 'ALTER TABLE missing RENAME TO p']],
   ])('savepoints and failed renames lose no children: %s for %j', (code, steps) => {

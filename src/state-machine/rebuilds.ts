@@ -38,6 +38,8 @@ export class RebuildFinder {
   readonly renames: Map<number, number> = new Map();
   /** The positions of the unpaired DROP TABLE statements, by table. */
   readonly #drops = new Map<string, number[]>();
+  /** Drops that a CREATE TABLE followed. If a rename finds the name free, that CREATE has failed or was rolled back. */
+  readonly #recreated = new Map<string, number[]>();
 
   /** Whether a later statement could still complete a rebuild. */
   get isWaiting(): boolean {
@@ -46,15 +48,22 @@ export class RebuildFinder {
 
   /** Adds the next statement. Returns the positions of the DROP TABLE statements that it pairs with. */
   add(position: number, change: TableChange | null): readonly number[] {
-    if (change?.verb === 'drop') {
-      const drops = this.#drops.get(change.table);
-      if (drops === undefined) this.#drops.set(change.table, [position]);
-      else drops.push(position);
+    if (change === null || change.verb === 'addColumn') return [];
+    const waiting = this.#drops.get(change.table);
+    if (change.verb === 'create') {
+      if (waiting !== undefined) this.#recreated.set(change.table, waiting);
+      this.#drops.delete(change.table);
+      return [];
     }
-    if (change?.verb === 'create') this.#drops.delete(change.table);
-    if (change?.verb !== 'rename') return [];
-    const drops = this.#drops.get(change.to) ?? [];
+    this.#recreated.delete(change.table);
+    if (change.verb !== 'rename') {
+      if (waiting === undefined) this.#drops.set(change.table, [position]);
+      else waiting.push(position);
+      return [];
+    }
+    const drops = this.#drops.get(change.to) ?? this.#recreated.get(change.to) ?? [];
     this.#drops.delete(change.to);
+    this.#recreated.delete(change.to);
     for (const drop of drops) this.renames.set(drop, position);
     return drops;
   }

@@ -105,7 +105,7 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
     default: 262_144,
     min: 64,
     max: 4_294_967_294,
-    help: 'Maximum database size, in pages of 4096 bytes',
+    help: 'Maximum database size, in pages of 4096 bytes; new clusters on disk start with 67,108,864 (256 GiB)',
   },
   cachePages: {
     default: 1000,
