@@ -103,7 +103,10 @@ describe('names', () => {
   });
 
   test('error codes that documents name exist', () => {
-    const hrana = read('src/api/hrana/errors.ts') + read('src/api/hrana/http/batons.ts');
+    const hrana =
+      read('src/api/hrana/errors.ts') +
+      read('src/api/hrana/http/batons.ts') +
+      read('src/api/hrana/infinity.ts');
     const wrong = FOR_USERS.flatMap((file) => {
       const names = [...read(file).matchAll(/`([A-Z]{2,}(?:_[A-Z]+)+)`/g)];
       return names

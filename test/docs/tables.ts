@@ -64,7 +64,8 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
     ...(Object.keys(SETTINGS) as SettingName[]).map((name) => {
       const { default: value, founding, min, max, help } = SETTINGS[name];
       const [old, ...range] = [value, min, max].map((one) => amount(one, unitOf(name)));
-      const initial = founding === undefined ? old! : `${amount(founding, unitOf(name))} (${old} if upgraded)`;
+      const initial =
+        founding === undefined ? old! : `${amount(founding, unitOf(name))} (${old} if upgraded)`;
       return [code(name), initial, ...range, help];
     }),
   ],
