@@ -282,13 +282,14 @@ const IMPORT: readonly EntryPoint[] = [true, false].flatMap((foreignKeysOff): En
       ...shared,
       name: `import, keys ${keys}`,
       needsEmptyDatabase: true,
+      skips: foreignKeysOff ? ['failed query'] : ['failed query', 'plain drop'],
       run: ({ remote }, statements, setup) =>
         importScript(remote, pragma + setup + scriptOf(statements), 'refuse'),
     },
     {
       ...shared,
       name: `append, keys ${keys}`,
-      skips: ['drop'],
+      skips: ['drop', 'failed query'],
       run: ({ remote }, statements) =>
         importScript(remote, pragma + scriptOf(statements), 'append'),
     },

@@ -34,6 +34,8 @@ export interface Semantics {
  * - `failed insert` ("Connection state"): a statement inserted a row and then failed.
  * - `implicit delete` ("Connection state"): DROP TABLE changed the value of `changes()`.
  * - `failed drop` ("Rebuilding a table"): a foreign key forbade a DROP TABLE.
+ * - `failed query` (docs/guides/import.md): a query fails, and an import ignores queries.
+ * - `plain drop` ("Connection state"): a DROP TABLE that is not part of a rebuild.
  * - `drop` (docs/guides/import.md): the script drops a table of the setup.
  * - `rebuild`, `bare rebuild`, `unusual copy name` ("Rebuilding a table"): the statements must be sent together.
  */
@@ -41,6 +43,8 @@ export type Caveat =
   | 'failed insert'
   | 'implicit delete'
   | 'failed drop'
+  | 'failed query'
+  | 'plain drop'
   | 'drop'
   | 'rebuild'
   | 'bare rebuild'
@@ -112,6 +116,8 @@ export async function tryLastStep({
     'failed insert': fails && after[0] !== before[0],
     'implicit delete': isDrop && !isRebuild && after[1] !== before[1],
     'failed drop': isDrop && fails,
+    'failed query': fails && sql.includes('seen:'),
+    'plain drop': isDrop && !isRebuild,
     drop: isDrop,
     rebuild: isRebuild,
     'bare rebuild': step.isBareRebuild === true,

@@ -1,6 +1,6 @@
 /** `d1(client)`: a `D1Database` with its sessions, and how fresh the reads of each are. */
 
-import { skipBlank } from '../../state-machine/sql-text.ts';
+import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { type AnyClient, Connection, checkAdapterOptions, having } from '../connection.ts';
 import { isClientError } from '../sqlite-error.ts';
 import { d1Error, throwAsD1 } from './errors.ts';

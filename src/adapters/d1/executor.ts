@@ -1,11 +1,7 @@
 /** Sends D1's statements: texts that hold several, strings in double quotes, what a session has seen, and the numbers of `meta`. */
 import { quotedText } from '../../export/text/literals.ts';
-import {
-  endOfStatement,
-  endOfToken,
-  firstTokens,
-  skipBlank,
-} from '../../state-machine/sql-text.ts';
+import { endOfStatement } from '../../wire/sql-statements.ts';
+import { endOfToken, firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
 import { bindingOf, bindNumbers, hasWholeNumber } from '../cluster-binding.ts';
 import {
   type ArrayResult,

@@ -3,9 +3,10 @@
  * keys off and has no transaction of its own is all or nothing, since they have to hold again at every commit.
  */
 import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
-import { findEndOfStatement, skipBlank } from '../../state-machine/sql-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
+import { findEndOfStatement } from '../../wire/sql-statements.ts';
+import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { workInTurns } from '../turns.ts';
 import { Batch } from './batch.ts';
 import { MAX_STEPS } from './limits.ts';

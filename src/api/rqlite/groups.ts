@@ -1,8 +1,8 @@
 /** Which statements of a request to rqlite's API take effect together or not at all. */
 import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
 import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
-import { firstTokens } from '../../state-machine/sql-text.ts';
 import type { Steps } from '../../wire/long-result.ts';
+import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import type { Part } from './statements.ts';
 
 /** All or nothing. */

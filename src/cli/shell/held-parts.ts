@@ -1,8 +1,8 @@
 /** How an error in statements that the shell sends as one finds its line in the script. */
 import { pragmaAt } from '../../state-machine/pragmas.ts';
 import { SETTINGS } from '../../state-machine/settings.ts';
-import { firstTokens } from '../../state-machine/sql-text.ts';
 import { countLineEnds } from '../../wire/decode-text.ts';
+import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import { entryTooLarge } from './entry-size.ts';
 import type { ScriptPart } from './script-splitter.ts';
 
