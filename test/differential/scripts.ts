@@ -38,10 +38,10 @@ function anyStatement(random: Random, serial: number, kind: Kind): string {
   const event = random.pick(['INSERT', 'UPDATE', 'DELETE']);
   const row = event === 'DELETE' ? 'old' : 'new';
   const insert = `INTO ${table} (id, ref, note) VALUES (${id}, ${ref}, ${note})`;
-  // No INSERT has several literal rows, because an import then differs in changes() ("Connection state").
   const writes = [
     `INSERT INTO ${table} (ref, note) VALUES (${ref + serial * Number(table === 'parent')}, ${note})`,
     `INSERT INTO ${table} (ref, note) VALUES (${id}, 1), (${ref}, last_insert_rowid())`,
+    `INSERT INTO ${table} (ref, note) VALUES (${id}, 1), (${ref}, 2)`,
     `INSERT ${insert}`,
     `INSERT OR IGNORE ${insert}`,
     `INSERT OR REPLACE ${insert}`,

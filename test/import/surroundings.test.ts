@@ -53,6 +53,20 @@ test.each([
   expect(await values(db, 'SELECT id FROM b')).toEqual([41]);
 });
 
+test.each([
+  ['INSERT INTO a VALUES (1), (2), (3); CREATE TABLE c (x)', 3, 3],
+  ['INSERT INTO a VALUES (1), (2); INSERT INTO a VALUES (3)', 1, 3],
+  ['INSERT INTO a VALUES (1), (2); DELETE FROM a WHERE id = 1', 1, 1],
+  ['INSERT INTO a VALUES (1); INSERT OR IGNORE INTO a VALUES (1), (2), (3)', 2, 3],
+  ['INSERT INTO a VALUES (1); INSERT OR IGNORE INTO a VALUES (1)', 0, 1],
+])('a script gets the changes() that SQLite gives: %s', async (script, changes, rows) => {
+  const { db } = await nodeWith();
+  const tables = 'CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (n)';
+  await db.import(bytes(`${tables}; ${script}; INSERT INTO b VALUES (changes())`));
+  expect(await values(db, 'SELECT n FROM b')).toEqual([changes]);
+  expect(await values(db, 'SELECT count(*) FROM a')).toEqual([rows]);
+});
+
 test('triggers that fail here are named', async () => {
   const { db } = await nodeWith();
   const { notes } = await db.import(

@@ -74,7 +74,7 @@ export class Survey {
   readonly pragmas: Map<string, string> = new Map();
   /** Where the script begins: the number of its first part, from 0. */
   script: { readonly part: number; readonly line: number } | null = null;
-  /** The last plain rows, when the script asks for `last_insert_rowid()`: it has to begin with that part. */
+  /** The last plain rows, when the script asks for `last_insert_rowid()` or `changes()`: it has to begin with that part. */
   looksBackTo: number | null = null;
   longestStatement: Largest = NOTHING;
   longestPattern: Largest = NOTHING;
@@ -187,7 +187,7 @@ export class Survey {
     this.#beginScript(line);
     this.rebuilds.add(this.#parts, tableChangeAt(sql));
     if (dependsOnTimeZone(sql)) this.timeZoneLine ??= line;
-    if (/\blast_insert_rowid\b/i.test(sql)) this.looksBackTo = this.#lastPlainRows;
+    if (/\blast_insert_rowid\b|\bchanges\s*\(/i.test(sql)) this.looksBackTo = this.#lastPlainRows;
     if (meaning.verb === 'create')
       this.createdLater.set(objectKey(meaning.type, meaning.name), { ...meaning, sql, line });
     if (meaning.verb === 'drop') this.droppedLater.add(objectKey(meaning.type, meaning.name));

@@ -4,7 +4,7 @@ import { TextDecoding } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { LineEnds } from '../../wire/line-ends.ts';
 import { findEndOfStatement } from '../../wire/sql-statements.ts';
-import { skipBlank } from '../../wire/sql-tokenizer.ts';
+import { firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
 import { Blocks, type Part, type RowBlock, type RowsHead } from '../blocks.ts';
 import type { ImportFile } from '../contract.ts';
 import { piecesOf, type Source } from '../source.ts';
@@ -16,6 +16,19 @@ const STATEMENT_MAX = 2 ** 27;
 
 /** The end of a statement is looked for in so many characters at a time. */
 const SEARCH_SLICE = 2 ** 18;
+
+const READS_CHANGES = /\bchanges\s*\(/i;
+const SETS_CHANGES = /^(?:INSERT|REPLACE|UPDATE|DELETE)$/;
+
+/**
+ * An INSERT of several plain rows, and the statements after it that leave `changes()` alone. Rows are inserted one at a
+ * time, so the INSERT must stay a statement if a later one reads its count.
+ */
+interface HeldInsert {
+  readonly rows: readonly RowBlock[];
+  readonly statement: Part;
+  readonly following: Part[];
+}
 
 /** Parts, and undefined where others may have their turn. */
 type Reading<T = void> = Generator<Part | undefined, T>;
@@ -56,6 +69,7 @@ class Script {
   /** Of the last INSERT, with its text: the next one tends to begin alike. */
   #head: RowsHead | null = null;
   #headText = '';
+  #held: HeldInsert | null = null;
 
   constructor(name: string) {
     this.#name = name;
@@ -77,6 +91,7 @@ class Script {
     const rest = `${this.#rest}?`;
     const from = skipBlank(rest, 0, true);
     if (from !== this.#rest.length) throw this.#unended('before the end of the file');
+    yield* this.#release();
     yield* this.#blocks.finish();
   }
 
@@ -93,6 +108,7 @@ class Script {
       done = from;
       if (this.#singleRow(from)) {
         done = this.#input.at;
+        if (this.#held !== null) yield* this.#release();
         if (this.#blocks.hasReady) yield* this.#blocks.take();
         continue;
       }
@@ -101,9 +117,7 @@ class Script {
       const line = this.#lineAt(from);
       yield* this.#blocks.finish();
       const rows = yield* this.#severalRows(from);
-      yield* rows ?? [
-        { kind: 'statement', sql: withoutSchemaRow(text.slice(from, end)), line } as const,
-      ];
+      yield* this.#take(text.slice(from, end), line, rows);
       done = end;
     }
     // Of comments behind the last statement only the last one may go on.
@@ -114,6 +128,29 @@ class Script {
     }
     this.#lineAt(done);
     this.#rest = text.slice(done);
+  }
+
+  /** Takes any other statement. `rows` are its rows, if it inserts plain ones. */
+  *#take(sql: string, line: number, rows: RowBlock[] | null): Reading {
+    if (rows !== null) {
+      yield* this.#release();
+      this.#held = { rows, statement: { kind: 'statement', sql, line }, following: [] };
+      return;
+    }
+    const statement = { kind: 'statement', sql: withoutSchemaRow(sql), line } as const;
+    if (this.#held === null) return yield statement;
+    this.#held.following.push(statement);
+    if (READS_CHANGES.test(sql)) yield* this.#release([this.#held.statement]);
+    else if (SETS_CHANGES.test(firstTokens(sql, 0, 1)[0] ?? '')) yield* this.#release();
+  }
+
+  /** Yields the held INSERT, as rows unless `parts` says otherwise, and the statements after it. */
+  *#release(parts?: readonly Part[]): Reading {
+    const held = this.#held;
+    if (held === null) return;
+    this.#held = null;
+    yield* parts ?? held.rows;
+    yield* held.following;
   }
 
   /** Takes the statement at `from` if it inserts one plain row. */
