@@ -9,13 +9,17 @@ const MIGRATIONS = {
       .createTable('parents', (table) => {
         table.increments('id');
         table.string('name');
+        table.string('obsolete');
       })
       .createTable('children', (table) => {
         table.increments('id');
         table.integer('parent_id').references('parents.id').onDelete('CASCADE');
       }),
-  alter: (db) =>
-    db.schema.alterTable('parents', (table) => table.string('name').notNullable().alter()),
+  async alter(db) {
+    // Both rebuild the table. Only the second sends PRAGMA foreign_keys = OFF.
+    await db.schema.alterTable('parents', (table) => table.dropColumn('obsolete'));
+    await db.schema.alterTable('parents', (table) => table.string('name').notNullable().alter());
+  },
 };
 
 const db = knex({
