@@ -66,7 +66,8 @@ const HTTP: readonly Row[] = [
   ...rows(
     'nothing',
     `GET /livez, GET /readyz, GET /, GET /console/x, GET /openapi.json, GET /v1/stream,
-    GET /v2, GET /v3, GET /health, POST /v9/pipeline, POST /v9/cursor`,
+    GET /v2, GET /v3, GET /health, POST /v9/pipeline, POST /v9/cursor,
+    GET /info, GET /export/1, GET /sync/1/0/1, POST /sync/1/0/1, POST /wal_log.ReplicationLog/Hello, POST /proxy.Proxy/Execute`,
   ),
   ...rows(
     'read',

@@ -75,7 +75,7 @@ test('wrong options, and streams that break, are refused', async () => {
     'did you mean dryRun',
   );
   expect(await refusal(db.import(bigDump(1), { name: 'a.sql', table: 't' }))).toContain(
-    'only to CSV',
+    '`table` does not apply',
   );
   expect(await cli('import', 'nowhere.db')).toMatchObject({ code: 2 });
   expect(await names(db)).toEqual([]);
