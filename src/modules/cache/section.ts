@@ -1,5 +1,5 @@
 /**
- * How durable caches stand in checkpoints. A segment is two pairs: its entries, written when it has grown, and the stamps of those
+ * The checkpoint format of durable caches. A segment is two pairs: its entries, written when it has grown, and the stamps of those
  * that are still there. So an entry that goes costs the next checkpoint a short list, not a segment.
  */
 import type { ModuleMark, SectionChange, SectionPair } from '../../state-machine/state-module.ts';
