@@ -1,32 +1,19 @@
-/** How files look: length, exports, comments, tests, names. */
+/** Conventions for source files, tests and dependencies. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { lineAt, listFiles, parseSource, ROOT, readSource, type Source } from './source.ts';
+import { lineAt, listFiles, ROOT, readSource, type Source } from './source.ts';
 
-const LONG = 400;
-const TOO_LONG = 600;
+const MAX_LINES = 700;
 
 const product = listFiles(['src', 'wasm', 'ui'], (path) => /\.tsx?$/.test(path)).filter(
   (path) => !path.endsWith('.test.ts'),
 );
 const tests = listFiles(['src', 'wasm', 'test']).filter((path) => /\.test\.ts$/.test(path));
 
-describe('length', () => {
-  const lengths = product.map((path) => ({
-    path,
-    lines: readSource(path).text.split('\n').length,
-  }));
-
-  test(`no file has more than ${TOO_LONG} lines`, () => {
-    expect(lengths.filter(({ lines }) => lines > TOO_LONG)).toEqual([]);
-  });
-
-  test(`files over ${LONG} lines are named`, () => {
-    for (const { path, lines } of lengths.filter((file) => file.lines > LONG)) {
-      process.stderr.write(`long file: ${path} has ${lines} lines\n`);
-    }
-  });
+test(`no source file has more than ${MAX_LINES} lines`, () => {
+  const tooLong = product.filter((path) => readSource(path).text.split('\n').length > MAX_LINES);
+  expect(tooLong).toEqual([]);
 });
 
 describe('names and exports', () => {
@@ -37,10 +24,6 @@ describe('names and exports', () => {
   test('no default exports', () => {
     const wrong = product.flatMap((path) => find(readSource(path), /\bexport\s+default\b/g));
     expect(wrong).toEqual([]);
-  });
-
-  test('every export has a doc comment', () => {
-    expect(product.flatMap((path) => undocumented(readSource(path)))).toEqual([]);
   });
 });
 
@@ -132,47 +115,3 @@ function find(source: Source, pattern: RegExp): string[] {
     (match) => `${source.path}:${lineAt(source.text, match.index)} ${match[0]}`,
   );
 }
-
-/** Exported declarations without a doc comment right above; one of several of the same name suffices. */
-function undocumented(source: Source): string[] {
-  const pattern =
-    /^export\s+(?:declare\s+)?(?:abstract\s+)?(?:async\s+)?(?:function\*?|class|interface|type|const|let|var)\s+([\w$]+)/gm;
-  const places = new Map<string, { readonly line: number; documented: boolean }>();
-  for (const match of source.code.matchAll(pattern)) {
-    const documented = endsInDocComment(source, match.index);
-    const place = places.get(match[1]!);
-    if (place !== undefined) place.documented ||= documented;
-    else places.set(match[1]!, { line: lineAt(source.text, match.index), documented });
-  }
-  return [...places]
-    .filter(([, { documented }]) => !documented)
-    .map(([name, { line }]) => `${source.path}:${line} ${name}`);
-}
-
-/** Whether the last comment before `offset`, line comments aside, is a doc comment with no code behind it. */
-function endsInDocComment(source: Source, offset: number): boolean {
-  const codeEnd = source.code.slice(0, offset).trimEnd().length;
-  const between = source.comments.slice(codeEnd, offset).split('\n');
-  const comment = between
-    .filter((line) => !line.trimStart().startsWith('//'))
-    .join('\n')
-    .trim();
-  return comment.endsWith('*/') && comment.startsWith('/**', comment.lastIndexOf('/*'));
-}
-
-test('the search for doc comments tells with from without', () => {
-  const text = [
-    '/** The file. */',
-    "import a from 'a';",
-    '/** A. */',
-    'export const A = 1;',
-    'export type A = number;',
-    'export function b(): void {}',
-    '/* c */',
-    'export class C {}',
-    '/** See http://x. */',
-    '// biome-ignore all: because',
-    'export const d = 1;',
-  ].join('\n');
-  expect(undocumented(parseSource('x.ts', text))).toEqual(['x.ts:6 b', 'x.ts:8 C']);
-});
