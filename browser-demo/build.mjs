@@ -10,8 +10,6 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { buildInFewParts } from '../scripts/fewer-parts.mjs';
-import { writeHalves } from '../scripts/split-sqlite/sqlite.mjs';
-import { late } from './late.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
 const root = join(here, '..');
@@ -24,7 +22,7 @@ const MEASURED = [
     name: 'demo tab worker',
     files: ['tabs-worker.js'],
     // What a node in it asks for next.
-    next: /^(open-member|link-transport|storage-opfs)-/,
+    next: /^(open-member|storage-opfs)-/,
   },
   { name: 'demo worker', files: ['worker.js'] },
 ];
@@ -39,7 +37,6 @@ const FILES = [
   'tabs.js',
   'tabs-worker.js',
   'sqlite3-hot.wasm',
-  'sqlite3-cold.wasm',
   'trampolines.wasm',
 ];
 const TYPES = {
@@ -73,7 +70,8 @@ function argument(flag) {
 async function buildDemo() {
   rmSync(out, { recursive: true, force: true });
   mkdirSync(out, { recursive: true });
-  writeHalves(out);
+  const sqlite = fileURLToPath(import.meta.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm'));
+  copyFileSync(sqlite, join(out, 'sqlite3-hot.wasm'));
   copyFileSync(join(root, 'wasm', 'sqlite', 'trampolines.wasm'), join(out, 'trampolines.wasm'));
   copyFileSync(join(here, 'src', 'index.html'), join(out, 'index.html'));
   copyFileSync(join(here, 'src', 'tabs', 'tabs.html'), join(out, 'tabs.html'));
@@ -99,7 +97,6 @@ async function buildDemo() {
       ...shared,
       ...split,
       entryPoints: { worker: join(here, 'src', 'sim', 'worker.ts') },
-      plugins: [late(root)],
     }),
     build({
       ...shared,
@@ -113,8 +110,8 @@ async function buildDemo() {
       ...split,
       absWorkingDir: root,
       entryPoints: { 'tabs-worker': join(here, 'src', 'tabs', 'worker.ts') },
-      // Its nodes are members without a secret: these are never loaded.
-      external: ['*/open-observer.ts', '*/token-proofs.ts'],
+      // The demo has no observers.
+      external: ['*/open-observer.ts'],
     }),
   ]);
   for (const { metafile } of builds) {

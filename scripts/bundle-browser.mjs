@@ -3,7 +3,7 @@
  * plain script, the script of the node's worker, the second engine, and the engines' files. Everything refers to its
  * neighbours.
  */
-import { copyFileSync, mkdirSync } from 'node:fs';
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
@@ -11,12 +11,10 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { buildInFewParts } from './fewer-parts.mjs';
 import { flattenImports } from './flat-imports.mjs';
-import { writeHalves } from './split-sqlite/sqlite.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const require = createRequire(import.meta.url);
 
-/** Beside the halves of SQLite. */
 const ENGINE_FILES = [
   join(root, 'wasm/sqlite/trampolines.wasm'),
   require.resolve('sql.js/dist/sql-wasm.wasm'),
@@ -112,6 +110,16 @@ export async function bundleForBrowsers(folder) {
     ),
   );
   for (const { metafile } of builds) flattenImports(metafile, root);
-  writeHalves(folder);
+  writeSqlite(folder);
   for (const path of ENGINE_FILES) copyFileSync(path, join(folder, basename(path)));
+}
+
+/**
+ * Writes SQLite under the two file names of Quorlite 0.1 and 0.2, which applications copy and precache (decision 0020).
+ * The first file is the complete module. The second is an empty module that nothing loads.
+ */
+export function writeSqlite(folder) {
+  const sqlite = require.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm');
+  copyFileSync(sqlite, join(folder, 'sqlite3-hot.wasm'));
+  writeFileSync(join(folder, 'sqlite3-cold.wasm'), '\0asm\x01\0\0\0');
 }

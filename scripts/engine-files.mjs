@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 
 /** How sources name the files, whose place in the sources is beside the engine's code. */
-const SHARED = /'[./a-z]+\/((sqlite3-hot|sqlite3-cold|sql-wasm)\.wasm)'/g;
+const SHARED = /'[./a-z]+\/((sqlite3-hot|sql-wasm)\.wasm)'/g;
 
 /** Modules that name them, beside those that `dist/node` is made of. */
 const MODULES = [

@@ -97,20 +97,6 @@ export interface EngineParts {
   readonly hash: string;
   /** Each a `WebAssembly.Module`, a name that programs with Node's types alone do not have. */
   readonly modules: { readonly [name: string]: object };
-  /** Where the module is that is linked when it is needed, for engines in two halves. */
-  readonly cold?: string | undefined;
-}
-
-/** A file of an engine that comes after it. What needs the file meanwhile ends its instance with a `NOT_READY` as cause. */
-export interface LateFile {
-  /** Whether it is here. */
-  readonly isHere: boolean;
-  /** Whether `sql` may need it: a quick look, which takes some for needing it that does not. */
-  mayServe(sql: string): boolean;
-  /** Calls `run` once, as soon as the file is here; `run` is not called any more after the function that this gives. */
-  whenHere(run: () => void): () => void;
-  /** Asks for it now, where it would be asked for later. Never rejects. */
-  load(): Promise<void>;
 }
 
 /**
@@ -124,8 +110,6 @@ export interface Engine {
   readonly capabilities: EngineCapabilities;
   /** The data that a reader thread needs to load the engine. If absent, all reads run on the node's thread. */
   readonly parts?: EngineParts | undefined;
-  /** The lazily loaded part of the engine. Absent if the engine is loaded in full. */
-  readonly late?: LateFile | undefined;
   /** Computes the engine's page hash, used to verify pages read from disk or received from a peer. */
   readonly pageHash?: PageHasher | undefined;
   /** Opens a new instance with the single writer connection of `store`. Aborts an open transaction of the previous writer. */

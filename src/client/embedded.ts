@@ -169,11 +169,7 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
       ).then(() => undefined),
     status: (limits) => now(limits, () => service.status()),
     settings: (limits) => now(limits, () => service.settings()),
-    async metrics(limits) {
-      // The numbers count more than what is said of them.
-      await service.loadRest?.().catch(() => {});
-      return now(limits, () => service.metrics());
-    },
+    metrics: (limits) => now(limits, () => service.metrics()),
     admin: (request, limits) =>
       call(limits, 'unknown', (finish) => {
         service.admin(request, limits.timeoutMs, finish);

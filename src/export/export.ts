@@ -29,31 +29,20 @@ export function openExport(
   form: ExportForm,
   done: Callback<Export>,
 ): () => void {
-  let wanted = true;
-  const leave = openFreshExport(service, { ...request, tables: form.tables }, (error, pages) => {
-    if (pages === null || (isFile(form) && form.tables === undefined)) return done(error, pages);
-    const { late } = pages.engine;
-    if (late === undefined || late.isHere) return convert(() => pages, form, done);
-    // In a page, half of SQLite may be on its way still.
-    pages.close();
-    void late
-      .load()
-      .then(() => wanted && convert(() => service.openExport(form.tables), form, done));
+  return openFreshExport(service, { ...request, tables: form.tables }, (error, pages) => {
+    if (pages === null || (isFile(form) && form.tables === undefined)) done(error, pages);
+    else convert(pages, form, done);
   });
-  return () => {
-    wanted = false;
-    leave();
-  };
 }
 
 function isFile({ format = 'sqlite' }: ExportForm): boolean {
   return format === 'sqlite';
 }
 
-function convert(open: () => DatabaseExport, form: ExportForm, done: Callback<Export>): void {
+function convert(pages: DatabaseExport, form: ExportForm, done: Callback<Export>): void {
   let conversion: Export;
   try {
-    conversion = new Conversion(open(), form);
+    conversion = new Conversion(pages, form);
   } catch (error) {
     done(asQuorliteError(error, 'not-applied'), null);
     return;

@@ -348,11 +348,6 @@ export interface NodeService {
   /** All metrics by name: numbers, in the units that the names say. */
   metrics(): readonly Metric[];
   /**
-   * Loads what answers `log`, `feed` and `metrics`, which throw `NOT_READY` before, where it is not here yet. Absent: it is
-   * here.
-   */
-  loadRest?(): Promise<void>;
-  /**
    * Calls back once when the node has stopped by itself (a failed disk, a broken invariant), at once when it has
    * already. Returns a function that withdraws it. Absent: `live()` says so.
    */

@@ -14,12 +14,12 @@ import { FeatureLevels } from './members/feature-levels.ts';
 import { Invitations } from './members/invitations.ts';
 import { Joining } from './members/joining.ts';
 import { LostMajority } from './members/lost-majority.ts';
-import type { MembershipManager } from './members/membership-manager.ts';
+import { MembershipManager } from './members/membership-manager.ts';
 import { Sleepers } from './members/sleepers.ts';
 import type { NodeOptions } from './node-options.ts';
 import { Operators } from './operators.ts';
 import type { NodeParts } from './parts.ts';
-import type { Company } from './peers/company.ts';
+import { Company } from './peers/company.ts';
 import { dialledPeers } from './peers/dialled-peers.ts';
 import { ownHello, refusalOf } from './peers/hello.ts';
 import { LagMeter } from './peers/lag.ts';
@@ -28,7 +28,7 @@ import { PeerDirectory } from './peers/peer-directory.ts';
 import { PeerRequests } from './peers/requests.ts';
 import { threadsOf } from './reads/threads-of.ts';
 import { NodeMemory } from './recovery/node-memory.ts';
-import { type RecoverOptions, recover, removedBefore, wholeBoot } from './recovery/recover.ts';
+import { recover, removedBefore, wholeBoot } from './recovery/recover.ts';
 import { Arrival } from './replica/caught-up.ts';
 import { expireWhenDue, stampForPeer } from './replica/expiry.ts';
 import { Replica } from './replica/replica.ts';
@@ -40,6 +40,7 @@ import { logRole } from './reports/role-log.ts';
 import { clusterStatus } from './reports/status.ts';
 import { waitsFor } from './reports/waits-for.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
+import { TransactionGate } from './transactions/gate.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import { Watchers } from './watchers.ts';
 import { NodeSession } from './writes/node-session.ts';
@@ -93,12 +94,7 @@ export class Node implements NodeParts {
     this.options = options;
     this.timing = timing(options);
     const { platform, storage, limits, logger } = options;
-    const recovery: RecoverOptions = {
-      ...options,
-      modules: options.company,
-      timing: this.timing,
-    };
-    const recovered = recover(recovery);
+    const recovered = recover({ ...options, timing: this.timing });
     const { identity } = recovered;
     this.pristine = recovered.pristine;
     this.recovering = recovered.start.recovering;
@@ -114,7 +110,6 @@ export class Node implements NodeParts {
       stateMachine: recovered.stateMachine,
       start: recovered.start,
       threads: threadsOf(options),
-      company: options.company,
       hooks: this.#hooks(),
     });
     this.memory = new NodeMemory(identity, storage.identity, this.peers, this.replica);
@@ -151,7 +146,7 @@ export class Node implements NodeParts {
   }
 
   get membership(): MembershipManager {
-    this.#membership ??= new (this.options.company().MembershipManager)(this);
+    this.#membership ??= new MembershipManager(this);
     return this.#membership;
   }
 
@@ -204,7 +199,7 @@ export class Node implements NodeParts {
   }
 
   #up(peer: Peer): void {
-    this.company ??= new (this.options.company().Company)(this);
+    this.company ??= new Company(this);
     const { replica, node, recovering } = peer.hello;
     const known = this.peers.connected(replica) !== undefined;
     if (this.peers.up(peer)) {
@@ -257,7 +252,7 @@ export class Node implements NodeParts {
       },
       forward: (leader, writes) => this.company?.traffic.forward(leader, writes) === true,
       needsOwnEntry,
-      openGate: (write) => this.operators.openGate(write),
+      openGate: () => new TransactionGate(this),
       lagMs: () => nodeLag(this),
       history: () => idText(this.identity.cluster),
       isAlone: () => this.options.nodes.size <= 1 && this.options.role === 'voter',

@@ -3,7 +3,6 @@
 import type { Engine } from '../../wasm/engine.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { Platform } from '../platform/contract.ts';
-import type { ModuleCode } from '../state-machine/contract.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Probes } from '../telemetry/monitor.ts';
 import type { Transport } from '../transport/contract.ts';
@@ -11,7 +10,7 @@ import type { OpenThreads } from './reads/thread-pool.ts';
 import type { NodeStorage } from './recovery/recover.ts';
 import type { OpenApplyThread } from './replica/apply-thread.ts';
 
-/** What a node is opened with, but for the code that may come later. */
+/** What a node is opened with. */
 export interface PartOptions {
   readonly node: number;
   /** The URL under which others reach this node. */
@@ -41,8 +40,6 @@ export interface PartOptions {
   readonly mostlyReads?: boolean | undefined;
   readonly storage: NodeStorage;
   readonly transport: Transport;
-  /** Throws `NOT_READY` before it is here, as in `NodeOptions`. */
-  readonly company: () => ModuleCode;
   /** Threads for long reads; absent where the runtime has none. */
   readonly openThreads?: OpenThreads | undefined;
   /** Threads for what takes long to apply; absent where the runtime has none. */

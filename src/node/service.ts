@@ -30,8 +30,10 @@ import type { NodeOptions } from './node-options.ts';
 import { AppliedListeners } from './observers/applied-listeners.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 import { CacheTouches } from './reads/cache-touches.ts';
-import type { ModuleReads } from './reads/module-reads.ts';
+import { ModuleReads } from './reads/module-reads.ts';
 import { idText } from './reports/id-text.ts';
+import { readLogPage } from './reports/log-page.ts';
+import { nodeMetrics } from './reports/metrics.ts';
 import { clusterStatus, liveness, readiness } from './reports/status.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
 import { isCrowdedOut, withOwnKey } from './transactions/crowded-commit.ts';
@@ -116,8 +118,6 @@ class Service implements NodeService {
       if (codeOf(request) >= VOLATILE_CODES)
         return this.#node.operators.volatile.write(request, done);
       this.#touches.flush();
-      // What is encoded here is looked at only when the engine is not whole.
-      if (this.#machine().mayLackFile) this.#machine().validate(operationBytes(request.operation));
       return this.#submit(request, done);
     } catch (thrown) {
       const error = this.#node.features.explain(asQuorliteError(thrown, 'not-applied'));
@@ -207,14 +207,12 @@ class Service implements NodeService {
     return value;
   }
 
-  /** Throws `NOT_READY` where that code has not come yet. */
   #readsOfModules(): ModuleReads {
     const { replica, watchers, options } = this.#node;
-    this.#moduleReads ??= new (options.company().ModuleReads)({
+    this.#moduleReads ??= new ModuleReads({
       gate: replica.reads,
       watchers,
       platform: options.platform,
-      live: options.live,
       whenAwake: (run) => replica.proposals.whenAwake(this.#machine(), run),
       stateMachine: () => this.#machine(),
     });
@@ -281,7 +279,7 @@ class Service implements NodeService {
   }
 
   log(request: LogRequest): LogPage {
-    return this.#node.operators.log(request);
+    return readLogPage(this.#node.replica, request);
   }
 
   feed(): FeedSource {
@@ -325,11 +323,7 @@ class Service implements NodeService {
   }
 
   metrics(): readonly Metric[] {
-    return this.#node.operators.metrics();
-  }
-
-  loadRest(): Promise<void> {
-    return this.#node.operators.load();
+    return nodeMetrics(this.#node);
   }
 
   /** Why the node stopped by itself. */

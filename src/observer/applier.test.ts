@@ -3,7 +3,6 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { entryOf, execute, openTestMachine, rowsOf } from '../../test/kit/entries.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import { silentLogger } from '../telemetry/logger.ts';
 import type { Entry } from '../wire/entry.ts';
 import { Applier, type ApplierHost } from './applier.ts';
 
@@ -22,7 +21,6 @@ beforeEach(() => {
   machine = openTestMachine({ turns: { now: monotonicMs, soon } });
   const host: ApplierHost = {
     platform: { clock: { monotonicMs }, timers: { soon } } as unknown as Platform,
-    logger: silentLogger,
     machine,
     isHeld: false,
     get comingIndex() {

@@ -4,7 +4,6 @@
  */
 import type { Platform } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import type { Logger } from '../telemetry/logger.ts';
 import { malformed } from '../wire/bytes.ts';
 import type { Entry, LogIndex } from '../wire/entry.ts';
 import { Fifo } from '../wire/fifo.ts';
@@ -13,7 +12,6 @@ import { APPLY_SLICE_MS } from './limits.ts';
 /** What the applier needs of the observer. */
 export interface ApplierHost {
   readonly platform: Platform;
-  readonly logger: Logger;
   readonly machine: StateMachine;
   /** Whether nothing may be applied now: the observer has stopped, or a snapshot comes in. */
   readonly isHeld: boolean;
@@ -116,7 +114,6 @@ export class Applier {
       if (!isFirstTurn && mayGoOn) this.#endSlice();
     });
     isFirstTurn = false;
-    if (this.#current !== null) this.#tellWaiting(machine);
     return mayGoOn;
   }
 
@@ -124,18 +121,5 @@ export class Applier {
     if (error === null) return this.#host.entryApplied(entry);
     this.#host.failed(error);
     return false;
-  }
-
-  /** Says so when the entry cannot go on without a file of the engine. */
-  #tellWaiting(machine: StateMachine): void {
-    machine.whenStill(() => {
-      if (!machine.awaited) return;
-      const reason = machine.awaited.message;
-      const index = machine.applied.index + 1;
-      this.#host.logger.warn('waiting for a file to load before applying the log entry', {
-        index,
-        reason,
-      });
-    });
   }
 }

@@ -7,7 +7,6 @@ import type { Engine } from '../../wasm/engine.ts';
 import type { ClientRuntime } from '../client/remote/runtime.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import type { NodeService } from '../node/contract.ts';
-import type { ModuleReadHost } from '../node/reads/module-reads.ts';
 import type { OpenThreads } from '../node/reads/thread-pool.ts';
 import type { NodeStorage } from '../node/recovery/recover.ts';
 import type { OpenApplyThread } from '../node/replica/apply-thread.ts';
@@ -19,7 +18,7 @@ import type { LogIndex } from '../wire/entry.ts';
 export type ObserverStorage = Pick<NodeStorage, 'identity' | 'snapshots' | 'openPages'>;
 
 /** What an observer is opened with. */
-export interface ObserverOptions extends Required<Pick<ModuleReadHost, 'live'>> {
+export interface ObserverOptions {
   /** Nodes of the cluster; others are learned from them. */
   readonly urls: readonly string[];
   /** Null where the nodes ask for none. */

@@ -3,7 +3,6 @@ import { engineOf } from '../node/members/engine-name.ts';
 import { openMachine } from '../node/replica/open-machine.ts';
 import { randomId } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import * as modules from '../state-machine/modules.ts';
 import type { CheckpointContent, Identity } from '../storage/contract.ts';
 import { OBSERVER_NOTE } from '../storage/observer-note.ts';
 import type { LogIndex } from '../wire/entry.ts';
@@ -63,7 +62,7 @@ export class Keeper {
   open(): StateMachine {
     const content = this.identity.cluster === 0 ? null : this.#content();
     try {
-      return openMachine({ ...this.#options, modules: () => modules }, content, true);
+      return openMachine(this.#options, content, true);
     } finally {
       content?.close();
     }
@@ -127,10 +126,6 @@ export class Keeper {
     const { index } = machine.applied;
     if (index === this.index || index === 0 || this.#stopped) {
       done(null);
-      return;
-    }
-    if (machine.awaited) {
-      done(machine.awaited);
       return;
     }
     const waiting = [done];

@@ -126,8 +126,6 @@ export class Observer implements FeedersEvents, ApplierHost {
 
   /** What it waits for, '' when it follows. */
   waiting(): string {
-    const { awaited } = this.machine;
-    if (awaited) return `a log entry cannot be applied yet: ${awaited.message}`;
     if (this.feeders.current === null) {
       const reason = this.feeders.lastError?.message;
       return reason === undefined

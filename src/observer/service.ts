@@ -49,7 +49,7 @@ const TICK_MS = 100;
  * Opens what is kept and starts to follow the cluster. Throws `CONFIG_INVALID`, `STORAGE_FAILED`.
  *
  * @example
- * const observer = openObserver({ urls, token, platform, runtime, engine, storage, limits, logger, checkpoint, live, wakeMs: 0 });
+ * const observer = openObserver({ urls, token, platform, runtime, engine, storage, limits, logger, checkpoint, wakeMs: 0 });
  */
 export function openObserver(options: ObserverOptions): ObserverService {
   return new Service(options);
@@ -101,7 +101,6 @@ class Service implements ObserverService, ObserverHost {
       gate: this.#gate,
       watchers: this.#watchers,
       platform,
-      live: options.live,
       stateMachine: () => observer.machine,
     });
     this.#freshness = new Freshness({

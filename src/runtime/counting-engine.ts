@@ -12,7 +12,6 @@ export function countingEngine(engine: Engine): Engine {
   return {
     id: engine.id,
     capabilities: engine.capabilities,
-    late: engine.late,
     // Made when it is asked for.
     get pageHash() {
       return engine.pageHash;

@@ -4,7 +4,6 @@
  */
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
-import { Explaining, type ForPeople } from '../node/reports/late-explanations.ts';
 import { type StatementHooks, withStatementLog } from '../node/reports/statement-log.ts';
 import type { Platform } from '../platform/contract.ts';
 import { createLogger, type LogFields, type Logger } from '../telemetry/logger.ts';
@@ -35,7 +34,7 @@ export function openLog(
   return logger;
 }
 
-/** The service as callers get it: its statements are logged, its errors and numbers explained by `people`. */
+/** The service as callers get it: its statements are logged, its errors and numbers explained. */
 export function toldService(
   core: NodeService,
   {
@@ -43,7 +42,6 @@ export function toldService(
     platform,
     logger,
   }: { readonly resolved: ResolvedConfig; readonly platform: Platform; readonly logger: Logger },
-  people: ForPeople | (() => Promise<ForPeople>),
   hooks?: StatementHooks,
 ): NodeService {
   return withStatementLog(core, {
@@ -51,6 +49,5 @@ export function toldService(
     settings: resolved,
     ...hooks,
     monotonicMs: () => platform.clock.monotonicMs(),
-    explaining: new Explaining(() => core.schema?.(), people),
   });
 }

@@ -10,7 +10,6 @@ import {
 } from '../../test/kit/entries.ts';
 import { EntryKind, makeEntry } from '../wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
-import * as modules from './modules.ts';
 import { openStateMachine } from './state-machine.ts';
 
 describe('checkpoints', () => {
@@ -105,7 +104,6 @@ describe('a node whose pages do not fit', () => {
       engine: engineUnderTest(),
       checkpoint: null,
       maxPageBytes: 2 * 1024 * 1024,
-      modules: () => modules,
       readHost: { wallMs: () => 0, random: () => {}, monotonicMs: () => 0 },
     });
     run(machine, 'CREATE TABLE t (x)');

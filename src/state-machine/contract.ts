@@ -14,19 +14,15 @@ import type {
   SectionDelta,
 } from '../storage/contract.ts';
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';
-import type { QuorliteError } from '../wire/error.ts';
 import type { Steps } from '../wire/long-result.ts';
 import type { Membership } from '../wire/membership.ts';
 import type { Column, CommandOutcome, StatementResult } from '../wire/result.ts';
 import type { BoundValue, Params, SqlValue } from '../wire/value.ts';
 import type { EntryThread } from './database/entry-work.ts';
 import type { DatabaseExport } from './export.ts';
-import type * as modules from './modules.ts';
 import type { ApplyTurns } from './pace.ts';
+import type { Modules } from './modules.ts';
 import type { PendingRead } from './pending-read.ts';
-
-/** The code that runs the operations of modules. */
-export type ModuleCode = Pick<typeof modules, 'Modules' | 'refuseCalls' | 'enforceReadScope'>;
 
 /** What a state machine is opened with. */
 export interface StateMachineOptions {
@@ -45,8 +41,6 @@ export interface StateMachineOptions {
   readonly turns?: ApplyTurns | undefined;
   /** Applies what would take longer than a turn; needs `turns`. The state machine closes it. */
   readonly thread?: EntryThread | undefined;
-  /** What runs the operations of modules. Throws `NOT_READY` before it is here, which is before anybody has used one. */
-  readonly modules: () => ModuleCode;
 }
 
 /** What a database larger than its page memory needs. */
@@ -168,23 +162,11 @@ export interface StateMachine {
    */
   apply(entry: Entry, listener: OutcomeListener | null, done: (error: Error | null) => void): void;
   /**
-   * Calls `run` as soon as no turn of applying is to come: between two entries, while one waits for a file (`awaited`), or with
+   * Calls `run` as soon as no turn of applying is to come: between two entries, or with
    * false when the state machine was closed instead.
    */
   whenStill(run: (open: boolean) => void): void;
-  /**
-   * Names the file of the engine that the entry being applied waits for (`NOT_READY`); null while none does. Neither a
-   * checkpoint nor a frozen state can be had meanwhile.
-   */
-  readonly awaited?: QuorliteError | null;
-  /** Asks for that file at once: somebody cannot be served without it. */
-  askForFile?(): void;
-  /** Whether a command may need a file of the engine that has not come: `validate` tells. */
-  readonly mayLackFile?: boolean;
-  /**
-   * Checks a command before it is proposed, cheaply: size, shape, op known, nothing that waits for a file of the engine;
-   * throws `QuorliteError`. Never needed for safety.
-   */
+  /** Checks size, shape and operation code before a command is proposed. Throws `QuorliteError`. Not needed for safety. */
   validate(body: Uint8Array): void;
   /** The next time (in `elapsed`) at which something expires, or Infinity: the leader proposes a tick then. */
   nextExpiry(): number;
@@ -197,7 +179,7 @@ export interface StateMachine {
   ): { columns: readonly Column[]; rows: SqlValue[][]; index: LogIndex } | null;
   /** The records of modules, for the node's own use; null while there are none. */
   readonly acting?: Pick<
-    modules.Modules,
+    Modules,
     'recordsIfAny' | 'admitScope' | 'peek' | 'section' | 'nextExpiry'
   > | null;
   /** Runs the operation of a module that reads, on what applied entries have left. Throws `BAD_REQUEST`, `NOT_SUPPORTED`. */

@@ -4,7 +4,7 @@ import type { Engine } from '../../wasm/engine.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import type { PageStore, Pin } from '../../wasm/page-store.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { isCrash, missingFile } from './database/errors.ts';
+import { isCrash } from './database/errors.ts';
 import type { ReaderPool } from './reads/pool.ts';
 import { lost, readError } from './reads/read-errors.ts';
 
@@ -44,7 +44,7 @@ export function exportDatabase(
     readers,
     engine,
     createStore: createMemoryPageStore,
-    explain: (error) => (isCrash(error) ? (missingFile(error) ?? lost(error)) : readError(error)),
+    explain: (error) => (isCrash(error) ? lost(error) : readError(error)),
     bytes: pageCount * pageSize,
     read(maxBytes: number): Uint8Array | null {
       const pages = Math.min(Math.max(1, Math.floor(maxBytes / pageSize)), pageCount + 1 - next);

@@ -12,7 +12,6 @@ import { type Entry, EntryKind, entryPayload, type LogIndex, type Term } from '.
 import { QuorliteError } from '../wire/error.ts';
 import { decodeLevelChange } from '../wire/feature-level.ts';
 import type { Membership } from '../wire/membership.ts';
-import { isStep } from '../wire/operation.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { Admission, Verdict } from './admission.ts';
 import { Checkpoints, restoreModules } from './checkpoint.ts';
@@ -31,12 +30,10 @@ import { TableMarks } from './database/tables.ts';
 import { type DatabaseExport, exportDatabase } from './export.ts';
 import { KeptBytes } from './kept.ts';
 import { Keys } from './keys.ts';
-import { LateFile } from './late-file.ts';
-import type { Modules } from './modules.ts';
+import { Modules } from './modules.ts';
 import { Pace, type Sliced } from './pace.ts';
 import { openPageStore } from './page-store.ts';
 import { type ReadResult, Reads } from './reads/reads.ts';
-import { Rehearsal } from './rehearsal.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { Settings } from './settings-module.ts';
 import { SkippedNotes } from './skipped.ts';
@@ -83,7 +80,6 @@ class Replica implements StateMachine {
   readonly #reads: Reads;
   /** The modules that have records join. */
   readonly #all: StateModule[];
-  readonly #code: StateMachineOptions['modules'];
   acting: Modules | null = null;
   readonly schema: SchemaSource = {
     // The schema in force and the one that reads see are the same between two entries only.
@@ -92,7 +88,6 @@ class Replica implements StateMachine {
     whenStill: (run) => this.whenStill(() => run()),
   };
   readonly #pace: Pace;
-  readonly #lateFile: LateFile;
   readonly skipped: SkippedNotes;
   /** The newest durable checkpoint: the log reaches back to the one before it. */
   #checkpointAt: LogIndex = 0;
@@ -102,15 +97,12 @@ class Replica implements StateMachine {
   #elapsed = 0;
   /** Why this node cannot go on. */
   #failure: Error | null = null;
-  #rehearsal: Rehearsal | null = null;
   #waiters: ((open: boolean) => void)[] = [];
 
   constructor(options: StateMachineOptions, store: PageStore) {
-    const { engine, checkpoint, pages, turns, thread, modules: code } = options;
-    this.#code = code;
+    const { engine, checkpoint, pages, turns, thread } = options;
     this.#pace = new Pace(turns ?? null);
     this.#engine = engine;
-    this.#lateFile = new LateFile(engine);
     this.#store = store;
     const settings = () => this.#settings.current;
     const kept = new KeptBytes();
@@ -149,7 +141,6 @@ class Replica implements StateMachine {
   /** Made when an operation of theirs comes, or a checkpoint has their records. */
   get #modules(): Modules {
     if (this.acting !== null) return this.acting;
-    const { Modules } = this.#code();
     this.acting = new Modules(this.#settings, this.#all);
     return this.acting;
   }
@@ -185,22 +176,7 @@ class Replica implements StateMachine {
   }
 
   apply(entry: Entry, listener: OutcomeListener | null, done: (error: Error | null) => void): void {
-    this.#work(this.#applyEntry(entry), entry, listener, done);
-  }
-
-  /** Does what is left of an entry; when the engine lacks a file for it, once more as soon as that is here. */
-  #work(
-    work: Sliced<void>,
-    entry: Entry,
-    listener: OutcomeListener | null,
-    done: (error: Error | null) => void,
-  ): void {
-    this.#pace.run(work, (error) => {
-      const again = (): void => this.#work(this.#runCommands(entry.index), entry, listener, done);
-      if (this.#lateFile.isAwaited(error, again)) {
-        this.#still(true);
-        return;
-      }
+    this.#pace.run(this.#applyEntry(entry), (error) => {
       if (error !== null) {
         // Nothing that a client sent leads here: the instance died twice, or we made a mistake (rule C7).
         this.#failure = error instanceof Error ? error : new Error(String(error));
@@ -286,18 +262,6 @@ class Replica implements StateMachine {
     this.#database.setSettings(current, level, modules?.capture(index));
   }
 
-  get awaited(): QuorliteError | null {
-    return this.#lateFile.awaited;
-  }
-
-  askForFile(): void {
-    this.#lateFile.ask();
-  }
-
-  get mayLackFile(): boolean {
-    return this.#lateFile.mayLack;
-  }
-
   #raise(entry: Entry): void {
     this.#settings.raise(decodeLevelChange(entryPayload(entry)));
     this.#settings.commit();
@@ -317,22 +281,7 @@ class Replica implements StateMachine {
   }
 
   validate(body: Uint8Array): void {
-    validateOperation(body, this.#settings.current, this.#settings.level, this.#code);
-    if (this.awaited !== null) {
-      this.askForFile();
-      throw this.awaited;
-    }
-    if (!this.mayLackFile || isStep(body[0])) return;
-    this.#rehearsal ??= new Rehearsal({
-      engine: this.#engine,
-      store: this.#store,
-      sessions: this.#sessions,
-      keys: this.#keys,
-      settings: this.#settings,
-      modules: this.#code,
-      schemaTexts: () => this.#reads.schemaTexts(),
-    });
-    this.#rehearsal.run(body, this.#database.schema, this.#wall);
+    validateOperation(body, this.#settings.current, this.#settings.level);
   }
 
   nextExpiry(): number {
@@ -381,7 +330,6 @@ class Replica implements StateMachine {
   cut(since: LogIndex, membership: Membership): CheckpointCut {
     assert(this.#failure === null, 'a node that cannot go on takes no checkpoint');
     this.#assertWhole();
-    assert(this.awaited === null, 'an entry is half applied');
     return this.#checkpoints.cut({ ...this.#meta(), membership }, since);
   }
 
@@ -404,7 +352,6 @@ class Replica implements StateMachine {
   freeze(sections: readonly string[]): FrozenState {
     assert(this.#failure === null, 'the state of a node that cannot go on is given to nobody');
     this.#assertWhole();
-    assert(this.awaited === null, 'an entry is half applied');
     return this.#checkpoints.freeze(this.#meta(), sections);
   }
 
@@ -437,7 +384,6 @@ class Replica implements StateMachine {
 
   close(): void {
     this.#pace.stop();
-    this.#lateFile.close();
     this.#reads.close();
     this.#database.close();
     this.#store.close();

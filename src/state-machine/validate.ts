@@ -5,7 +5,7 @@
 import { QuorliteError } from '../wire/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import { type DecodedOperation, decodeOperation, hasCalls, isStep, Op } from '../wire/operation.ts';
-import type { ModuleCode } from './contract.ts';
+import { refuseCalls } from './modules.ts';
 import { isLoosening, type Pragma, pragmaAt } from './pragmas.ts';
 import type { ClusterSettings } from './settings.ts';
 import { endOfStatement } from './sql-text.ts';
@@ -19,7 +19,6 @@ export function validateOperation(
   body: Uint8Array,
   settings: ClusterSettings,
   level: number,
-  modules: () => ModuleCode,
 ): void {
   if (body.length > settings.entryBytes) {
     throw new QuorliteError(
@@ -28,12 +27,10 @@ export function validateOperation(
       { hint: 'send it in smaller pieces, or raise the cluster setting entryBytes' },
     );
   }
-  // A setting may turn the change feed on, whose code must be here by then.
-  if (body[0] === Op.settings) modules();
   if (isStep(body[0])) {
     if (level === 1)
       throw new QuorliteError('NOT_SUPPORTED', `begin needs ${releaseOf(2)} on all nodes`);
-  } else if (hasCalls(body, 0)) modules().refuseCalls(body, level);
+  } else if (hasCalls(body, 0)) refuseCalls(body, level);
   else if (level === 1 && body[0] === Op.batch) refuseLoosened(decodeOperation(body));
   else refuseMalformed(body);
 }

@@ -9,7 +9,6 @@ import { readLog } from '../../src/backup/format/log.ts';
 import type { BackupStore } from '../../src/backup/stores/contract.ts';
 import { type BackupConfig, type RunningNode, startNode } from '../../src/exports/index.ts';
 import { createServerCodec } from '../../src/runtime/servers/backup-store.ts';
-import * as modules from '../../src/state-machine/modules.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
 import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
@@ -56,7 +55,6 @@ export async function replayed(
     checkpoint: snapshots.open()!.content,
     readHost: { wallMs: Date.now, monotonicMs: Date.now, random: () => {} },
     maxPageBytes: 2 ** 28,
-    modules: () => modules,
   });
   onTestFinished(() => machine.close());
   expect(machine.databaseHash()).toBe(hash);

@@ -2,7 +2,6 @@
 
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import type { EntryThread } from '../../src/state-machine/database/entry-work.ts';
-import * as modules from '../../src/state-machine/modules.ts';
 import type { ApplyTurns } from '../../src/state-machine/pace.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import type { CheckpointContent, CheckpointCut } from '../../src/storage/contract.ts';
@@ -104,7 +103,6 @@ export function openTestMachine(options: TestMachineOptions = {}): StateMachine 
     readHost: { wallMs: () => TEST_WALL, random: (out) => out.fill(7), monotonicMs: () => 0 },
     turns: options.turns,
     thread: options.thread,
-    modules: () => modules,
   });
 }
 

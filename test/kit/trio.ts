@@ -17,7 +17,7 @@ import type { StateMachine } from '../../src/state-machine/contract.ts';
 import { applyWork } from '../../src/state-machine/database/apply-work.ts';
 import { applyInThread, type EntryThread } from '../../src/state-machine/database/entry-work.ts';
 import { WrongForecast } from '../../src/state-machine/database/forecast.ts';
-import * as modules from '../../src/state-machine/modules.ts';
+import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
 import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import type { CheckpointContent } from '../../src/storage/contract.ts';
 import type { Entry } from '../../src/wire/entry.ts';
@@ -331,7 +331,7 @@ export class Trio {
 
 /** The state as it is fed to observers, as a checkpoint. */
 function forObserver(machine: StateMachine): CheckpointContent {
-  const state = machine.freeze!(modules.OBSERVED_SECTIONS);
+  const state = machine.freeze!(OBSERVED_SECTIONS);
   const pages = Int32Array.from({ length: state.meta.pageCount }, (_, i) => i + 1);
   const checkpoint = new MemoryCheckpoint().add({
     meta: { ...state.meta, membership: EMPTY_MEMBERSHIP },
@@ -357,7 +357,6 @@ function open(
     engine,
     checkpoint,
     maxPageBytes: 1024 * 1024 * 1024,
-    modules: () => modules,
     readHost: { wallMs: () => TEST_WALL, random: (out) => out.fill(7), monotonicMs: () => 0 },
   });
 }

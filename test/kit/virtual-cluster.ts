@@ -9,7 +9,6 @@ import type {
   QueryResult,
 } from '../../src/node/contract.ts';
 import type { OpenBackups } from '../../src/node/node-options.ts';
-import type { Seldom } from '../../src/node/operators.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
 import type {
   VirtualProcess,
@@ -58,8 +57,6 @@ export interface VirtualClusterOptions {
   /** What a node has in the place of its engine and its transport: they wrap the real ones. */
   readonly engine?: (engine: Engine, id: number, runtime: VirtualProcess) => Engine;
   readonly transport?: (transport: Transport, id: number) => Transport;
-  /** How nodes load what answers their operators; by default it is there. */
-  readonly seldom?: () => Promise<Seldom>;
   readonly openBackups?: OpenBackups | undefined;
   /** Called again and again with the parts of a node that leads. */
   readonly leading?: (node: NodeParts) => void;
@@ -118,7 +115,6 @@ export class VirtualCluster {
       secret: given.secrets?.[id],
       transport: transport && ((link) => transport(link, id)),
       options: {
-        ...(given.seldom && { seldom: given.seldom }),
         ...(given.checkpoint && { checkpoint: given.checkpoint }),
         sendWebhooks: given.leading,
         openBackups: given.openBackups,

@@ -4,7 +4,7 @@ import { replaceWith } from '../../src/backup/restore/running-cluster.ts';
 import type { NodeParts } from '../../src/node/parts.ts';
 import { openMachine } from '../../src/node/replica/open-machine.ts';
 import type { RestoreResult, Verification } from '../../src/node/restore-contract.ts';
-import * as modules from '../../src/state-machine/modules.ts';
+import { OBSERVED_SECTIONS } from '../../src/state-machine/modules.ts';
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
 import type { SnapshotStore } from '../../src/storage/contract.ts';
 import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
@@ -35,7 +35,7 @@ export class RestoringCluster extends ServedCluster {
 
   async copy(): Promise<Copy> {
     const node = this.#leader();
-    const sections = modules.OBSERVED_SECTIONS;
+    const sections = OBSERVED_SECTIONS;
     const state = node.replica.stateMachine.freeze!(sections);
     const snapshots = createSnapshotStore({ folder: createMemoryFolder({ crashable: false }) });
     snapshots.open();
@@ -56,7 +56,7 @@ export class RestoringCluster extends ServedCluster {
   /** `paused` is awaited in the place of the backup of the way back. */
   restore({ cluster, snapshots }: Copy, paused?: () => Promise<unknown>): Promise<RestoreResult> {
     const { options, session, replica } = this.#leader();
-    const place = { ...options, modules: () => modules, storage: { snapshots } };
+    const place = { ...options, storage: { snapshots } };
     const machine = openMachine(place, snapshots.open()!.content, false);
     const node = {
       session,

@@ -1,7 +1,6 @@
 /** Volatile caches in clusters of whole nodes: what is kept, what is lost, and that they always come back. */
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { GET, ofKind } from '../../src/modules/cache/operations.ts';
-import * as seldom from '../../src/node/operators-late.ts';
 import { administer, founded, others, restartAll } from '../kit/founded.ts';
 import { drive, ServedCluster } from '../kit/virtual-clients.ts';
 import { urlOf, type VirtualCluster } from '../kit/virtual-cluster.ts';
@@ -64,9 +63,9 @@ describe('use', () => {
     expect(gauges(cluster, 'epoch')).toEqual([0, 0, 0]);
   });
 
-  test('nodes that load their code late join when a peer asks', async () => {
-    const cluster = new ServedCluster(1, { seldom: async () => seldom });
-    await cluster.elect().service.loadRest?.();
+  test('nodes start their volatile replica when a peer asks', async () => {
+    const cluster = new ServedCluster(1);
+    cluster.elect();
     const cache = cluster.embedded(cluster.leader()!.id).cache('c', { volatile: true });
     expect(await drive(cluster.world, cache.set('a', 1))).toMatchObject({ changed: true });
   });

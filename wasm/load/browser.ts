@@ -1,44 +1,56 @@
-/** Loads the default engine by URL, on runtimes that fetch. */
+/**
+ * Loads the default engine by URL.
+ *
+ * Quorlite 0.1 and 0.2 split SQLite into `sqlite3-hot.wasm` and `sqlite3-cold.wasm`, and applications list those names in
+ * copy scripts and service workers. The complete `sqlite3.wasm` is therefore published under the first name (decision 0020).
+ */
+import { hexOf } from '../../src/wire/hex.ts';
 import type { Engine } from '../engine.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
-import { fetchModule, mayBlock } from './fetch-module.ts';
-import { ColdHalf, ofHalves } from './halves.ts';
+import { download, fetchModule, loading } from './fetch-module.ts';
+import { SQLITE_HASH } from './sqlite-hash.ts';
 
 /** The URLs of the engine's WebAssembly files. */
 export interface SqliteUrls {
-  /** The URL of `sqlite3-hot.wasm`, which a node needs to start. */
+  /** The URL of `sqlite3-hot.wasm`, which contains all of SQLite. */
   readonly hot: string | URL;
-  /**
-   * The URL of `sqlite3-cold.wasm`, which contains rarely used code. It is loaded one second after
-   * the start, or on first use.
-   */
-  readonly cold: string | URL;
+  /** @deprecated Ignored. `sqlite3-cold.wasm` is an empty module that is never loaded. */
+  readonly cold?: string | URL | undefined;
   /** The URL of `trampolines.wasm`, through which SQLite calls JavaScript functions. */
   readonly trampolines: string | URL;
 }
 
-/** Beside the engine's code, as the build puts them. */
-export const SQLITE_URLS: SqliteUrls = {
+/** The build rewrites these paths to the published locations. */
+const SQLITE_URLS: SqliteUrls = {
   hot: new URL('../sqlite/sqlite3-hot.wasm', import.meta.url),
-  cold: new URL('../sqlite/sqlite3-cold.wasm', import.meta.url),
   trampolines: new URL('../sqlite/trampolines.wasm', import.meta.url),
 };
 
-/**
- * Fetches and compiles the default engine. Rejects with `NOT_READY` when a URL does not answer with a module; the cold
- * half may come later.
- *
- * @example
- * const engine = await fetchSqliteEngine();
- */
+/** Downloads and compiles the default engine. Rejects with `NOT_READY` if a URL does not return a usable module. */
 export async function fetchSqliteEngine(urls: SqliteUrls = SQLITE_URLS): Promise<Engine> {
-  const cold = new ColdHalf(new URL(urls.cold, globalThis.location?.href).href);
-  const [hot, trampolines] = await Promise.all([
-    fetchModule(urls.hot),
+  const [sqlite, trampolines] = await Promise.all([
+    loading(urls.hot, () => fetchSqlite(urls.hot)),
     fetchModule(urls.trampolines),
-    mayBlock() ? null : cold.load(),
   ]);
-  void cold.loadLater();
-  return createSqliteEngine(await withProbed(ofHalves(hot, trampolines, cold)));
+  return createSqliteEngine(await withProbed({ ...sqlite, trampolines }));
+}
+
+async function fetchSqlite(
+  url: string | URL,
+): Promise<{ sqlite: WebAssembly.Module; hash: string }> {
+  // After an upgrade, the HTTP cache may still hold an earlier release's partial module.
+  for (const cache of ['default', 'reload'] as const) {
+    const bytes = await download(url, cache === 'default' ? {} : { cache });
+    const [sqlite, hash] = await Promise.all([WebAssembly.compile(bytes), sha256(bytes)]);
+    if (WebAssembly.Module.customSections(sqlite, 'split').length === 0) return { sqlite, hash };
+  }
+  throw new Error('it belongs to an earlier release; copy it from the package again');
+}
+
+/** Insecure contexts have no `crypto.subtle`. They assume this release's file. */
+async function sha256(bytes: ArrayBuffer): Promise<string> {
+  const subtle = globalThis.crypto?.subtle;
+  if (subtle === undefined) return SQLITE_HASH;
+  return hexOf(new Uint8Array(await subtle.digest('SHA-256', bytes)));
 }

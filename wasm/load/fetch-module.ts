@@ -1,47 +1,27 @@
-/** Fetches a compiled module from a URL, and says how long that may take where all else stands still meanwhile. */
+/** Downloads and compiles WebAssembly modules. */
 import { QuorliteError } from '../../src/wire/error.ts';
 
-/** For who cannot wait for a promise everything else stands still meanwhile, milliseconds. */
-const LONGEST_WAIT_MS = 10_000;
+/** Downloads and compiles a module. Rejects with `NOT_READY`, naming the URL, if either step fails. */
+export function fetchModule(url: string | URL): Promise<WebAssembly.Module> {
+  return loading(url, async () => WebAssembly.compile(await download(url)));
+}
 
-/** Fetches and compiles a module. Rejects with `NOT_READY`, which names the URL, when it does not answer with one. */
-export async function fetchModule(
-  url: string | URL,
-  cache: 'default' | 'no-cache' = 'default',
-): Promise<WebAssembly.Module> {
+export async function download(url: string | URL, init: RequestInit = {}): Promise<ArrayBuffer> {
+  const response = await fetch(url, init);
+  if (!response.ok) throw new Error(`the server returned ${response.status}`);
+  return response.arrayBuffer();
+}
+
+/** Runs `load`, and converts its failure to a `NOT_READY` error that names `url`. */
+export async function loading<T>(url: string | URL, load: () => Promise<T>): Promise<T> {
   try {
-    const response = await fetch(url, cache === 'default' ? {} : { cache });
-    if (!response.ok) throw answered(response.status);
-    return await WebAssembly.compile(await response.arrayBuffer());
+    return await load();
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new QuorliteError(
       'NOT_READY',
       `a file of the SQL engine could not be loaded: ${url} (${reason})`,
-      {
-        hint: 'check that the server is reachable and serves this file, then retry',
-        cause,
-      },
+      { hint: 'check that the server is reachable and serves this file, then retry', cause },
     );
   }
-}
-
-function answered(status: number): Error {
-  return new Error(`the server returned ${status}`);
-}
-
-/** Workers may wait for a file without a promise; pages may not. */
-export function mayBlock(): boolean {
-  return typeof XMLHttpRequest === 'function' && !('document' in globalThis);
-}
-
-/** Fetches a file in this very moment; not for pages. */
-export function fetchNow(url: string): ArrayBuffer {
-  const request = new XMLHttpRequest();
-  request.open('GET', url, false);
-  request.responseType = 'arraybuffer';
-  request.timeout = LONGEST_WAIT_MS;
-  request.send();
-  if (request.status !== 200) throw answered(request.status);
-  return request.response as ArrayBuffer;
 }

@@ -5,14 +5,8 @@ import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
 
 /** Makes the engine. What few threads need is loaded when it is asked for. */
-export async function engineOfParts({ name, hash, modules, cold }: EngineParts): Promise<Engine> {
+export async function engineOfParts({ name, hash, modules }: EngineParts): Promise<Engine> {
   const trampolines = must(modules['trampolines']);
-  if (cold !== undefined) {
-    const { ColdHalf, ofHalves } = await import('../load/halves.ts');
-    const half = new ColdHalf(cold, modules['cold'] as WebAssembly.Module | undefined);
-    const options = ofHalves(must(modules['sqlite']), trampolines, half);
-    return createSqliteEngine(await withProbed(options));
-  }
   if (name === 'sqlite') {
     const options = { sqlite: must(modules['sqlite']), trampolines, hash };
     return createSqliteEngine(await withProbed(options));

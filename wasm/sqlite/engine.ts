@@ -7,7 +7,6 @@ import type {
   EngineId,
   EngineLimits,
   EngineParts,
-  LateFile,
   ReaderHost,
   Writer,
 } from '../engine.ts';
@@ -30,17 +29,6 @@ export interface SqliteEngineOptions extends EngineModules {
   readonly hash: string;
   /** What probing finds in a file that is not this release's, see `withProbed`. */
   readonly probed?: Probed | undefined;
-  /** The cold half, when `sqlite` is the hot one; `start` links them. */
-  readonly cold?: ColdFile | undefined;
-  /** Whoever needs the cold half waits for it in the midst of a statement: nobody asks beforehand. */
-  readonly isAwaited?: boolean | undefined;
-}
-
-/** The cold half where it comes later. */
-export interface ColdFile extends LateFile {
-  readonly url: string;
-  /** Null while it is not here. */
-  readonly module: WebAssembly.Module | null;
 }
 
 /** What this engine can do. */
@@ -64,23 +52,13 @@ export const SQLITE_CAPABILITIES: EngineCapabilities = {
  * const writer = engine.openWriter(createMemoryPageStore({ maxBytes: 2 ** 30 }), host, DEFAULT_ENGINE_LIMITS);
  */
 export function createSqliteEngine(options: SqliteEngineOptions): Engine {
-  const { sqlite, trampolines, hash, cold, isAwaited, start } = options;
+  const { sqlite, trampolines, hash, start } = options;
   const probed = hash === SQLITE_PLACES.hash ? SQLITE_PLACES.probed : options.probed;
-  const modules = { sqlite, trampolines };
   return new HostedEngine(
-    {
-      name: 'sqlite',
-      hash,
-      // Threads get the cold half with the others when it is here by then.
-      get modules() {
-        return cold?.module ? { ...modules, cold: cold.module } : modules;
-      },
-      cold: cold?.url,
-    },
+    { name: 'sqlite', hash, modules: { sqlite, trampolines } },
     { sqlite, trampolines, start },
     SQLITE_CAPABILITIES,
     must(probed),
-    isAwaited ? undefined : cold,
   );
 }
 
@@ -89,7 +67,6 @@ export class HostedEngine implements Engine {
   readonly id: EngineId;
   readonly capabilities: EngineCapabilities;
   readonly parts: EngineParts;
-  readonly late: LateFile | undefined;
   readonly #modules: EngineModules;
   readonly #probed: Probed;
   readonly #writers = new WeakMap<PageStore, WriterConnection>();
@@ -105,10 +82,8 @@ export class HostedEngine implements Engine {
     modules: EngineModules,
     capabilities: EngineCapabilities,
     probed: Probed,
-    late?: LateFile,
   ) {
     const { name, hash } = parts;
-    this.late = late;
     this.parts = parts;
     this.capabilities = capabilities;
     this.#modules = modules;

@@ -3,11 +3,8 @@
  * than by default.
  */
 import { DEFAULT_LIMITS } from '../../../src/config/limits.ts';
-import * as company from '../../../src/node/company.ts';
 import type { NodeService } from '../../../src/node/contract.ts';
 import type { NodeInside } from '../../../src/node/inside.ts';
-import * as live from '../../../src/node/live/tracked-reads.ts';
-import * as seldom from '../../../src/node/operators-late.ts';
 import { openInspectedNode } from '../../../src/node/service.ts';
 import type { Raft, StorageWrite } from '../../../src/raft/contract.ts';
 import type { VirtualProcess } from '../../../src/runtime/virtual/contract.ts';
@@ -127,9 +124,6 @@ export class Member {
     });
     const founder = this.#configured.includes(this.id) && this.id <= 5;
     const opened = openInspectedNode({
-      company: () => company,
-      seldom,
-      live,
       node: this.id,
       url: urlOf(this.id),
       nodes: new Map(this.#configured.map((id) => [id, urlOf(id)])),

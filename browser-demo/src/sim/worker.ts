@@ -1,7 +1,7 @@
 /** How much of each turn the demo's worker spends on the cluster, and how many executions wait in the past of a run. */
 import { countingEngine } from '../../../src/runtime/counting-engine.ts';
 import type { Engine } from '../../../wasm/engine.ts';
-import { ColdHalf, ofHalves } from '../../../wasm/load/halves.ts';
+import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
 import { createSqliteEngine } from '../../../wasm/sqlite/engine.ts';
 import { Player } from './player.ts';
 import type { Ask, News, Run } from './protocol.ts';
@@ -74,19 +74,13 @@ function start(run: Run, until: number | null): void {
   page.postMessage(player.news());
 }
 
-/** The first leader needs half of the code: a run that begins is shown before the other half is loaded. */
-async function begin(ask: Extract<Ask, { type: 'start' }>): Promise<void> {
-  const cold = new ColdHalf(new URL('sqlite3-cold.wasm', location.href).href);
+function begin({ sqlite, trampolines, run, until }: Extract<Ask, { type: 'start' }>): void {
   // Simulated time stands still while a statement runs.
-  engine = countingEngine(createSqliteEngine(ofHalves(ask.sqlite, ask.trampolines, cold, true)));
-  void cold.loadLater();
-  const anew = ask.until === null;
-  if (anew) guarded(start)(ask.run, null);
-  await import('./rest.ts');
-  turnedAt = performance.now();
-  // Before a run that came with a link: one that fails at once is followed by another.
+  engine = countingEngine(createSqliteEngine({ sqlite, trampolines, hash: SQLITE_HASH }));
+  // The timer is set first, because a run that fails at startup is followed by another.
   setInterval(guarded(turn), TURN_MS);
-  if (!anew) guarded(start)(ask.run, ask.until);
+  guarded(start)(run, until);
+  turnedAt = performance.now();
 }
 
 function handle(ask: Exclude<Ask, { type: 'start' }>): void {
@@ -147,10 +141,7 @@ function fail(error: unknown): void {
   page.postMessage({ type: 'failed', message });
 }
 
-const handleGuarded = guarded(handle);
-let begun: Promise<void> = Promise.resolve();
 page.onmessage = ({ data }) => {
-  if (data.type === 'start') begun = begin(data).catch(fail);
-  // What is asked while code is loaded waits for it.
-  else void begun.then(() => handleGuarded(data));
+  if (data.type === 'start') guarded(begin)(data);
+  else guarded(handle)(data);
 };

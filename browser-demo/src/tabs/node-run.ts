@@ -78,7 +78,7 @@ class NodeRun implements TabRun {
       running: () => {
         const { service } = this.#seat.node!;
         this.#client = createEmbeddedClient(service, { platform: createBrowserPlatform() });
-        void Promise.all([import('./entry-words.ts'), service.loadRest?.()]).then(([words]) => {
+        void import('./entry-words.ts').then((words) => {
           this.#entryView = words.entryView;
         });
         this.#waits = false;

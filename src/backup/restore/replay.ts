@@ -10,7 +10,6 @@ import { type MachinePlace, openMachine } from '../../node/replica/open-machine.
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import * as modules from '../../state-machine/modules.ts';
 import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
 import type { SnapshotStore } from '../../storage/contract.ts';
 import { openFileBacking } from '../../storage/page-backing/file.ts';
@@ -190,7 +189,6 @@ class Replay {
     const place: MachinePlace = {
       ...this.#place,
       limits: { ...this.#place.limits, pageCacheBytes },
-      modules: () => modules,
       storage: { snapshots, openPages: () => openFileBacking(folder, `${prefix}.pages`) },
     };
     await this.#rest();

@@ -193,7 +193,7 @@ class Replacement {
     const machine = this.#node.replica.stateMachine;
     return new Promise((resolve, reject) => {
       machine.whenStill((isOpen) => {
-        if (isOpen && !machine.awaited) resolve(machine.freeze!([]));
+        if (isOpen) resolve(machine.freeze!([]));
         else reject(new QuorliteError('NOT_READY', 'this node cannot read its state now'));
       });
     });

@@ -124,7 +124,6 @@ export class NodeFeed implements FeedSource {
     if (state.freeze === undefined || failure !== null || replica.stopped || replica.installing) {
       throw new QuorliteError('NOT_READY', 'this node cannot send a snapshot right now');
     }
-    if (state.awaited) throw state.awaited;
     return state.freeze(OBSERVED_SECTIONS);
   }
 

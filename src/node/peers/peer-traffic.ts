@@ -87,11 +87,9 @@ export class PeerTraffic {
     }
   }
 
-  /** The first such frame starts this node's replica, in a page once its code has come. */
+  /** The first such frame starts this node's volatile replica. */
   #volatile(peer: Peer, bytes: Uint8Array): void {
-    const { operators } = this.#node;
-    if (operators.seldom !== null) operators.volatile.group.receive(peer, bytes);
-    else operators.load().catch((error) => this.#refused(peer, error));
+    this.#node.operators.volatile.group.receive(peer, bytes);
   }
 
   /** A frame that fails its checks is as good as lost; a peer that keeps sending such is seen in the log. */

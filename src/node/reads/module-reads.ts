@@ -10,19 +10,12 @@ import type { PendingRead } from '../../state-machine/pending-read.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import type { QueryHost } from '../live/host.ts';
-import type { TrackedReads } from '../live/tracked-reads.ts';
+import { TrackedReads } from '../live/tracked-reads.ts';
 import { ListenerTurns } from './listener-turns.ts';
 import { Scans } from './scans.ts';
 
-/** The code of live and cached queries. */
-export interface LiveCode {
-  readonly TrackedReads: typeof TrackedReads;
-}
-
 /** What such reads need of the node around them. */
 export interface ModuleReadHost extends QueryHost {
-  /** That code, or how to load it; absent where nobody asks for such queries. */
-  readonly live?: LiveCode | (() => Promise<LiveCode>);
   /** Calls back when what ended while the node slept is gone; absent where others keep the time. */
   whenAwake?(run: () => void): void;
 }
@@ -91,7 +84,7 @@ export class ModuleReads {
         done(refused, null);
         return;
       }
-      if (this.#host.live && request.sql.startsWith('query.')) {
+      if (request.sql.startsWith('query.')) {
         stop = this.#track(request, done);
         return;
       }
@@ -114,26 +107,14 @@ export class ModuleReads {
     for (const waiting of this.#all()) this.#settle(waiting, { error, result: null });
   }
 
-  /** Runs a live or cached query, when the code for it is here. */
-  #track(
-    request: QueryRequest,
-    done: Callback<QueryResult>,
-    code: ModuleReadHost['live'] = this.#host.live,
-  ): () => void {
-    if (typeof code === 'object') this.#tracked ??= new code.TrackedReads(this.#host);
-    let stop: (() => void) | null = () => {};
-    if (this.#closed) done(this.#closed, null);
-    else if (this.#tracked) return this.#tracked.run(request, done);
-    else if (typeof code === 'function') {
-      code().then(
-        (loaded) => (stop &&= this.#track(request, done, loaded)),
-        (error) => stop && done(asQuorliteError(error, 'not-applied'), null),
-      );
+  /** Runs a live or cached query. */
+  #track(request: QueryRequest, done: Callback<QueryResult>): () => void {
+    if (this.#closed) {
+      done(this.#closed, null);
+      return () => {};
     }
-    return () => {
-      stop?.();
-      stop = null;
-    };
+    this.#tracked ??= new TrackedReads(this.#host);
+    return this.#tracked.run(request, done);
   }
 
   /** Listeners wait for their turn; other reads never do. */

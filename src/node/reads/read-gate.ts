@@ -131,10 +131,7 @@ export class ReadGate {
     const first = this.#firstIndex();
     const minIndex = Math.max(request.minIndex ?? 0, first);
     const problem =
-      this.#closed ??
-      this.#refuseHeldUp(request, minIndex) ??
-      this.#refuseEmpty(request, minIndex) ??
-      this.#checkHistory(request);
+      this.#closed ?? this.#refuseEmpty(request, minIndex) ?? this.#checkHistory(request);
     if (problem) {
       pass(problem);
       return () => {};
@@ -173,16 +170,6 @@ export class ReadGate {
       'NOT_READY',
       'this node has not received any data from its cluster yet',
     );
-  }
-
-  /** What this read has to see is behind an entry that waits for a file of the engine. */
-  #refuseHeldUp({ consistency }: FreshRequest, minIndex: LogIndex): QuorliteError | null {
-    const stateMachine = this.#host.stateMachine();
-    if (!stateMachine.awaited) return null;
-    const mustSee = consistency === 'linearizable' || minIndex > this.#host.applyWaiters.applied;
-    if (!mustSee) return null;
-    stateMachine.askForFile?.();
-    return stateMachine.awaited;
   }
 
   #checkHistory({ history }: FreshRequest): QuorliteError | null {
@@ -260,8 +247,7 @@ export class ReadGate {
     const now = this.#host.now();
     for (const waiting of this.#waiting) {
       if (waiting.deadline > now) continue;
-      const { awaited } = this.#host.stateMachine();
-      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? awaited ?? lateRead(leaderKnown));
+      this.#settle(waiting, this.#refuseLag(waiting.maxLagMs) ?? lateRead(leaderKnown));
     }
     this.#gathering = this.#gathering.filter((waiting) => waiting.pass !== null);
   }

@@ -7,7 +7,6 @@ import { testThreads } from '../../../test/kit/reader-threads.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { ReadRequest, StateMachine } from '../../state-machine/contract.ts';
-import * as modules from '../../state-machine/modules.ts';
 import { threadLost, threadReadError } from '../../state-machine/reads/detached.ts';
 import { openStateMachine } from '../../state-machine/state-machine.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
@@ -31,7 +30,6 @@ async function open(readerThreads: number): ReturnType<typeof testThreads> {
     checkpoint: null,
     maxPageBytes: 2 ** 26,
     readHost,
-    modules: () => modules,
   });
   run(machine, 'CREATE TABLE t (n INTEGER)');
   const threads = await testThreads(5);

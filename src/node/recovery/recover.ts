@@ -6,7 +6,7 @@ import type { Platform } from '../../platform/contract.ts';
 import { randomId } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import type { RaftStart } from '../../raft/contract.ts';
-import type { ModuleCode, StateMachine } from '../../state-machine/contract.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
 import type {
   Identity,
   IdentityStore,
@@ -134,8 +134,6 @@ export interface RecoverOptions {
   readonly platform: Platform;
   readonly storage: NodeStorage;
   readonly engine: Engine;
-  /** See `StateMachineOptions.modules`. */
-  readonly modules: () => ModuleCode;
   readonly limits: NodeLimits;
   readonly timing: Timing;
   readonly logger: Logger;

@@ -9,7 +9,6 @@
  */
 import type { HardState } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import * as modules from '../../state-machine/modules.ts';
 import type { Identity, LogStore, SalvagedLog } from '../../storage/contract.ts';
 import { must } from '../../wire/assert.ts';
 import { type Entry, EntryKind, type LogIndex, makeEntry, type Term } from '../../wire/entry.ts';
@@ -22,7 +21,7 @@ import { type LostEntries, salvage } from './salvage.ts';
 import { beginLog, settled, successorIdentity } from './successor.ts';
 
 /** What is asked of a survivor. */
-export interface SurvivorOptions extends Omit<RecoverOptions, 'modules'> {
+export interface SurvivorOptions extends RecoverOptions {
   /** The URL under which the new cluster knows this node. */
   readonly url: string;
   /** Entries from this index on are cut off; null keeps all. */
@@ -121,8 +120,7 @@ export async function openSurvivor(options: SurvivorOptions): Promise<Survivor> 
   }
 }
 
-function readRemains(asked: SurvivorOptions): Remains {
-  const options = { ...asked, modules: () => modules };
+function readRemains(options: SurvivorOptions): Remains {
   try {
     // Whoever has no identity, or one that knows no cluster, may have lost the one that did.
     if ((options.storage.identity.load()?.cluster ?? 0) === 0) throw lostIdentity();

@@ -2,7 +2,7 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
-import type { ModuleCode, PagePlaces, StateMachine } from '../../state-machine/contract.ts';
+import type { PagePlaces, StateMachine } from '../../state-machine/contract.ts';
 import type { EntryThread } from '../../state-machine/database/entry-work.ts';
 import { openStateMachine } from '../../state-machine/state-machine.ts';
 import type { CheckpointContent, SnapshotStore } from '../../storage/contract.ts';
@@ -17,8 +17,6 @@ export interface MachinePlace {
   readonly logger: Logger;
   /** Threads for what takes long to apply; absent where the runtime has none. */
   readonly openApplyThread?: OpenApplyThread | undefined;
-  /** See `StateMachineOptions.modules`. */
-  readonly modules: () => ModuleCode;
   readonly storage: {
     readonly snapshots: SnapshotStore;
     /** Absent: all pages are kept in memory. */
@@ -32,11 +30,10 @@ export function openMachine(
   checkpoint: CheckpointContent | null,
   sliced: boolean,
 ): StateMachine {
-  const { engine, platform, limits, modules, storage } = place;
+  const { engine, platform, limits, storage } = place;
   return openStateMachine({
     engine,
     checkpoint,
-    modules,
     readHost: {
       wallMs: () => platform.clock.wallMs(),
       monotonicMs: () => platform.clock.monotonicMs(),
@@ -59,7 +56,7 @@ export function threadOf({
   limits,
   logger,
   openApplyThread,
-}: Omit<MachinePlace, 'modules'>): EntryThread | undefined {
+}: MachinePlace): EntryThread | undefined {
   if (parts === undefined || limits.readerThreads === 0) return undefined;
   return openApplyThread?.({ engine: parts, clock, timers, logger });
 }

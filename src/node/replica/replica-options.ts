@@ -12,7 +12,6 @@ import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { ThreadPool } from '../reads/thread-pool.ts';
 import type { ProposalsHost } from '../writes/proposals-host.ts';
-import type { Pacer } from './pacer.ts';
 import type { Timing } from './timing.ts';
 
 /** What a replica is made of and told about. */
@@ -27,8 +26,6 @@ export interface ReplicaOptions {
   readonly start: RaftStart;
   /** Threads for long reads, which the replica ends; absent where there are none. */
   readonly threads?: ThreadPool | undefined;
-  /** Asked when the first peer has spoken: a page has that code by then. */
-  company(): { readonly Pacer: typeof Pacer };
   readonly hooks: ReplicaHooks;
 }
 

@@ -30,7 +30,7 @@ import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
 import { IdleTime } from './idle-time.ts';
 import { Inbox } from './inbox.ts';
-import type { Pacer } from './pacer.ts';
+import { Pacer } from './pacer.ts';
 import type { ReplicaOptions } from './replica-options.ts';
 import { SlowHold } from './slow-hold.ts';
 import { TurnClock } from './turn-clock.ts';
@@ -116,8 +116,8 @@ export class Replica {
   }
 
   #newPacer(): Pacer {
-    const { limits, platform, hooks, company } = this.#options;
-    return new (company().Pacer)({
+    const { limits, platform, hooks } = this.#options;
+    return new Pacer({
       limits,
       timers: platform.timers,
       now: () => this.clock.now(),
@@ -363,21 +363,12 @@ export class Replica {
           this.proposals.answer(writes[ordinal]!, outcome);
         }
       : null;
-    let waits = false;
     this.stateMachine.apply(entry, listener, (error) => {
       done();
       if (this.#stopped) return;
-      if (waits) this.#options.logger.info('file loaded: applying entries again', { index });
       this.clock.renew();
       if (error) this.fail(error);
       else this.#appliedEntry(entry);
-    });
-    const { awaited } = this.stateMachine;
-    if (!awaited) return;
-    waits = true;
-    this.#options.logger.warn('waiting for a file to apply an entry', {
-      index,
-      reason: awaited.message,
     });
   }
 

@@ -5,8 +5,6 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { NodeService } from '../contract.ts';
-import * as people from './for-people.ts';
-import { Explaining } from './late-explanations.ts';
 import { withStatementLog } from './statement-log.ts';
 
 interface Line {
@@ -31,7 +29,6 @@ function logged(logStatements: boolean, ms: number): { service: NodeService; lin
       now += ms;
       return now;
     },
-    explaining: new Explaining(() => undefined, people),
   });
   return { service, lines };
 }
@@ -137,7 +134,6 @@ test('a failure names its code; a write that cannot be encoded breaks nothing', 
     }),
     settings: { logStatements: true, slowQueryMs: 100 },
     monotonicMs: () => 0,
-    explaining: new Explaining(() => undefined, people),
   });
   other.write({ operation: refuse, timeoutMs: 1000 }, () => {});
   expect(lines).toMatchObject([{ event: 'statement', op: 'write', code: 'BAD_REQUEST' }]);

@@ -4,12 +4,15 @@
  * one was met, since texts may hold what nobody should read.
  */
 
+import { callName } from '../../modules/operations.ts';
 import type { LogFields, Logger } from '../../telemetry/logger.ts';
-import type { LoggedStatement } from '../../telemetry/statement-text.ts';
+import { type LoggedStatement, shorten, statementOf } from '../../telemetry/statement-text.ts';
+import { mapErrors } from '../../wire/constraint-notes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
-import type { CommandOutcome } from '../../wire/result.ts';
+import { type CommandOutcome, failureOf } from '../../wire/result.ts';
 import type { NodeService, QueryRequest, QueryStream, WriteRequest } from '../contract.ts';
-import type { Explaining } from './late-explanations.ts';
+import { explain } from './explain.ts';
+import { withTexts } from './metric-texts.ts';
 
 /** Who else wants to know how long statements took. */
 export interface StatementHooks {
@@ -32,8 +35,6 @@ export interface StatementLogOptions extends StatementHooks {
   };
   /** The clock, where the service has none of its own. */
   readonly monotonicMs: () => number;
-  /** Says more of errors and numbers on their way out. */
-  readonly explaining: Explaining;
 }
 
 /**
@@ -41,10 +42,10 @@ export interface StatementLogOptions extends StatementHooks {
  * warn. A stream of rows counts until it is open: what follows goes at the pace of its reader.
  *
  * @example
- * const service = withStatementLog(openNode(options), { logger, settings, monotonicMs, explaining });
+ * const service = withStatementLog(openNode(options), { logger, settings, monotonicMs });
  */
 export function withStatementLog(service: NodeService, options: StatementLogOptions): NodeService {
-  const { logger, settings, explaining, wrote, read } = options;
+  const { logger, settings, wrote, read } = options;
   const now = service.now?.bind(service) ?? options.monotonicMs;
 
   /** Whether there is something to say of a statement that took `ms`. Asked of each one, so it costs next to nothing. */
@@ -59,15 +60,13 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
     slow: boolean = ms >= settings.slowQueryMs,
   ): void {
     const { logStatements } = settings;
-    explaining.withPeople(({ statementOf, shorten, callName }) => {
-      const statement = 'operation' in what ? statementOf(what, logStatements, callName) : what;
-      if (statement === null) return;
-      const sql = logStatements && statement.sql ? shorten(statement.sql) : undefined;
-      const fields = { op: statement.op, ms: Math.round(ms), code: error?.code, sql };
-      if (!slow) logger.info('statement', fields);
-      else if (options.slow) options.slow(what, fields);
-      else logger.warn('slow query', fields);
-    });
+    const statement = 'operation' in what ? statementOf(what, logStatements, callName) : what;
+    if (statement === null) return;
+    const sql = logStatements && statement.sql ? shorten(statement.sql) : undefined;
+    const fields = { op: statement.op, ms: Math.round(ms), code: error?.code, sql };
+    if (!slow) logger.info('statement', fields);
+    else if (options.slow) options.slow(what, fields);
+    else logger.warn('slow query', fields);
   }
 
   return {
@@ -90,7 +89,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
         const error = outcome.ok ? null : outcome.error;
         wrote?.(request, ms, outcome);
         if (isSaid(ms)) say(ms, error, request);
-        explaining.outcome(outcome, done);
+        explainOutcome(service, outcome, done);
       });
     },
     query(request, done) {
@@ -106,7 +105,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
         if (request.call && !isCached) {
           if (settings.logStatements) say(ms, error, statement, false);
         } else if (isSaid(ms)) say(ms, error, statement);
-        explaining.error(error, (told) => done(told, result));
+        explainError(service, error, (told) => done(told, result));
       });
     },
     stream(request, done) {
@@ -115,8 +114,8 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
         const ms = now() - begun;
         read?.(null, ms, error);
         if (isSaid(ms)) say(ms, error, { op: 'stream', sql: request.sql });
-        explaining.error(error, (told) =>
-          done(told, stream && explainedStream(stream, explaining)),
+        explainError(service, error, (told) =>
+          done(told, stream && explainedStream(service, stream)),
         );
       });
     },
@@ -143,24 +142,51 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
     databaseHash: () => service.databaseHash(),
     live: () => service.live(),
     readiness: () => service.readiness(),
-    metrics: () => explaining.metrics(service.metrics()),
+    metrics: () => withTexts(service.metrics()),
     ...(service.whenFailed && { whenFailed: service.whenFailed.bind(service) }),
     onApplied: (listener, tables) => service.onApplied(listener, tables),
-    loadRest: async () => void (await Promise.all([service.loadRest?.(), explaining.load()])),
     ...(service.handOver && { handOver: service.handOver.bind(service) }),
     shutdown: (done) => service.shutdown(done),
   };
 }
 
+/** Explanations read the schema, which is not possible while an entry is being applied. */
+function whenSchemaReadable(service: NodeService, run: () => void): void {
+  const schema = service.schema?.();
+  if (schema === undefined) run();
+  else schema.whenStill(run);
+}
+
+function explainError(
+  service: NodeService,
+  error: QuorliteError | null,
+  done: (error: QuorliteError | null) => void,
+): void {
+  if (error === null) done(null);
+  else whenSchemaReadable(service, () => done(explain(service.schema?.(), error)));
+}
+
+/** A write's outcome may contain an error for each statement. */
+function explainOutcome(
+  service: NodeService,
+  outcome: CommandOutcome,
+  done: (outcome: CommandOutcome) => void,
+): void {
+  if (failureOf(outcome) === null) return done(outcome);
+  whenSchemaReadable(service, () =>
+    done(mapErrors(outcome, (error) => explain(service.schema?.(), error))),
+  );
+}
+
 /** Rows may fail in the midst of them. */
-function explainedStream(stream: QueryStream, explaining: Explaining): QueryStream {
+function explainedStream(service: NodeService, stream: QueryStream): QueryStream {
   const { columns, index } = stream;
   return {
     columns,
     index,
     next(maxRows, callback) {
       stream.next(maxRows, (error, rows, done) => {
-        explaining.error(error, (told) => callback(told, rows, done));
+        explainError(service, error, (told) => callback(told, rows, done));
       });
     },
     close: () => stream.close(),

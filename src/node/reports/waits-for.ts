@@ -6,7 +6,6 @@ export function waitsFor(node: NodeParts, refusal: string): string {
   if (node.failure) return `stopped: ${node.failure.message}`;
   if (node.removedAt !== null) return 'this node was removed from the cluster';
   const { replay, stateMachine, raft } = node.replica;
-  if (stateMachine.awaited) return `waiting to apply a log entry: ${stateMachine.awaited.message}`;
   if (replay !== null) return `replaying the log: ${replay.applied} of ${replay.entries} entries`;
   const refused = refusal !== '';
   const missing = node.pristine

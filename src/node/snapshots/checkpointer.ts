@@ -86,7 +86,6 @@ export class Checkpointer {
       isStarting ||
       this.#running ||
       installing ||
-      stateMachine.awaited ||
       applied === 0 ||
       applied === (snapshots.newest?.index ?? 0)
     )
@@ -180,10 +179,6 @@ export class Checkpointer {
     }
     if (installing) {
       done(new QuorliteError('NOT_READY', 'a snapshot is being installed'), null);
-      return;
-    }
-    if (stateMachine.awaited) {
-      done(stateMachine.awaited, null);
       return;
     }
     const since = snapshots.newest?.index ?? 0;

@@ -139,7 +139,7 @@ export class SnapshotInstaller {
           this.#node.options.storage.snapshots.open(),
           'the installed checkpoint opens',
         );
-        const machine = openMachine({ ...options, modules: options.company }, content, true);
+        const machine = openMachine(options, content, true);
         content.close();
         replica.installed(machine, membership);
       } catch (failure) {

@@ -120,7 +120,7 @@ export class TransactionGate implements WriteGate {
     mode: TransactionMode,
     scope: string,
   ): void {
-    const { limits, platform, engine } = this.#node.options;
+    const { limits, platform } = this.#node.options;
     // Those who may only read leave room for the others.
     if (this.#byId.size >= limits.maxTransactions / (mode === 'readonly' ? 2 : 1))
       throw overloaded(`${this.#byId.size} transactions are open`, 'maxTransactions');
@@ -151,12 +151,7 @@ export class TransactionGate implements WriteGate {
       idleSince: Infinity,
     };
     this.#byId.set(id, transaction);
-    const begin = (): void => {
-      if (!transaction.hasEnded) this.#open.begin(transaction);
-    };
-    // No statement can wait in its midst for a file of the engine.
-    if (engine.late?.isHere === false) void engine.late.load().then(begin);
-    else begin();
+    this.#open.begin(transaction);
   }
 
   #statement(write: PendingWrite, step: Step, transaction: Transaction): void {

@@ -22,8 +22,8 @@ export interface ProposalsHost {
   forward(leader: ReplicaId, writes: readonly { id: number; command: Uint8Array }[]): boolean;
   /** Fills an entry's seed. */
   seed(): Uint8Array;
-  /** Null while its code is loaded: `write` is routed again then, or answered. Absent where `validate` refuses steps. */
-  openGate?(write: PendingWrite): WriteGate | null;
+  /** Absent where `validate` refuses steps. */
+  openGate?(): WriteGate;
   /** Wakes the loop. */
   wake(): void;
   /** Whether a command must have an entry to itself. */

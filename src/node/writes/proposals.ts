@@ -150,7 +150,7 @@ export class Proposals {
       this.#unsent.push(...this.#batches.drain());
       this.#returnOrKeep(write);
       this.#host.wake();
-    } else if (this.#isForGate(body[0]!)) (this.#gate ??= this.#host.openGate!(write))?.take(write);
+    } else if (this.#isForGate(body[0]!)) (this.#gate ??= this.#host.openGate!()).take(write);
     else this.enqueue(write, body);
   }
 

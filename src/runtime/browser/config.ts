@@ -94,7 +94,6 @@ function engineUrls(wasm: BrowserNodeConfig['wasm']): SqliteUrls | undefined {
   const folder = new URL(wasm.endsWith('/') ? wasm : `${wasm}/`, globalThis.location?.href);
   return {
     hot: new URL('sqlite3-hot.wasm', folder).href,
-    cold: new URL('sqlite3-cold.wasm', folder).href,
     trampolines: new URL('trampolines.wasm', folder).href,
   };
 }

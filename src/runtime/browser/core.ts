@@ -29,10 +29,5 @@ export interface Core {
   close(): void;
 }
 
-/** The code of one, as far as every start needs it. */
-export interface CoreCode {
-  /** Opens it. Throws `CONFIG_INVALID`, `CORRUPT`, `STORAGE_FAILED`. */
-  open(parts: CoreParts): Core;
-  /** Loads what else is needed where the storage is not new; absent: nothing is. */
-  loadMore?(): Promise<unknown>;
-}
+/** Throws `CONFIG_INVALID`, `CORRUPT` or `STORAGE_FAILED`. */
+export type OpenCore = (parts: CoreParts) => Core;

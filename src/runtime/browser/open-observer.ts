@@ -2,18 +2,14 @@
 import { openObserver } from '../../observer/service.ts';
 import { observerSettings } from '../observer-settings.ts';
 import { browserClientRuntime } from './client-runtime.ts';
-import type { Core, CoreCode, CoreParts } from './core.ts';
+import type { Core, CoreParts } from './core.ts';
 import { seatAddress } from './storage/places.ts';
 import { tellApplied } from './tabs/applied-channel.ts';
 
-/** See the file's comment. */
-export const observerCode: CoreCode = { open: openObserverHere };
-
-function openObserverHere(parts: CoreParts): Core {
+export function openObserverHere(parts: CoreParts): Core {
   const { config, platform, tabs, engine, storage, logger, openThreads } = parts;
   const service = openObserver({
     ...observerSettings(config.node),
-    live: () => import('../../node/live/tracked-reads.ts'),
     platform,
     runtime: browserClientRuntime(tabs, platform),
     engine,

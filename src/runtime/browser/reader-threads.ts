@@ -1,13 +1,11 @@
 /** Reader threads by workers, where the page is isolated: elsewhere browsers share no memory. */
-import type { OpenThreads } from '../../node/reads/thread-pool.ts';
+import { type OpenThreads, threadPoolOver } from '../../node/reads/thread-pool.ts';
 import type { ReaderThreads } from '../../platform/reader-threads.ts';
 
 /** What a node's pool is made with, loaded where this page or worker may start threads; undefined where it may not. */
-export async function loadBrowserThreads(): Promise<OpenThreads | undefined> {
+export function openBrowserThreads(): OpenThreads | undefined {
   const threads = createBrowserThreads();
-  if (threads === undefined) return undefined;
-  const { threadPoolOver } = await import('../../node/reads/thread-pool.ts');
-  return threadPoolOver(threads);
+  return threads && threadPoolOver(threads);
 }
 
 function createBrowserThreads(): ReaderThreads | undefined {

@@ -8,9 +8,9 @@ import { connectRqlite, isRqlite } from '../../client/rqlite/connect.ts';
 import type { RqliteOptions } from '../../client/rqlite/options.ts';
 import { resolveTls } from '../../config/tls.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
-import { Late } from '../../platform/late.ts';
 import { badRequest } from '../../wire/error.ts';
 import { withoutUser } from '../../wire/without-user.ts';
+import type { Tls } from '../tls/tls.ts';
 import { loadImporter } from './importer.ts';
 import { withMigrationFolders } from './migration-folder.ts';
 import { findWebSocket } from './web-socket.ts';
@@ -51,8 +51,17 @@ function trusting(urls: readonly string[], options: ConnectOptions): RqliteOptio
   const trust = resolveTls(tls);
   if (/(^|,)\s*rqlite:/i.test(urls.join()))
     throw badRequest('tls is set, so the URL must start with rqlites://');
-  const opened = new Late(async () => (await import('../tls/tls.ts')).openTls(trust));
-  return { ...rest, fetch: async (url, init) => (await opened.get()).fetch(url, init) };
+  let opened: Promise<Tls> | undefined;
+  function open(): Promise<Tls> {
+    opened ??= import('../tls/tls.ts')
+      .then(({ openTls }) => openTls(trust))
+      .catch((error) => {
+        opened = undefined;
+        throw error;
+      });
+    return opened;
+  }
+  return { ...rest, fetch: async (url, init) => (await open()).fetch(url, init) };
 }
 
 /** Whatever would go round `tls` is refused. */

@@ -6,7 +6,6 @@ import type { HranaOffer } from '../../api/hrana/offer.ts';
 import type { Answer, ApiRequest } from '../../api/messages.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
-import { Late } from '../../platform/late.ts';
 import { acceptLate } from '../../platform/late-link.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Transport } from '../../transport/contract.ts';
@@ -20,21 +19,33 @@ const STARTING = 'the node is starting';
  * node that is embedded alone never needs them.
  */
 export class Entrance implements Api {
-  #faces: Late<Faces> | null = null;
+  /** Null until the node has started. */
+  #loadFaces: (() => Promise<Faces>) | null = null;
+  #loading: Promise<Faces> | null = null;
+  #faces: Faces | null = null;
   #transport: Transport | null = null;
   #isClosed = false;
 
   /** `loadFaces` is called again after it failed; `transport` is null where nobody is a peer. */
   open(loadFaces: () => Promise<Faces>, transport: Transport | null): void {
     this.#transport = transport;
-    this.#faces = new Late(loadFaces, ({ stream }) => {
-      if (this.#isClosed) stream.close(() => {});
-    });
+    this.#loadFaces = loadFaces;
   }
 
-  /** Loads the faces before anybody comes. */
-  async prepare(): Promise<void> {
-    await this.#faces?.get();
+  /** Loads the API unless it is loaded or loading. Call it only after `open`. */
+  prepare(): Promise<Faces> {
+    this.#loading ??= this.#loadFaces!().then(
+      (faces) => {
+        this.#faces = faces;
+        if (this.#isClosed) faces.stream.close(() => {});
+        return faces;
+      },
+      (error) => {
+        this.#loading = null;
+        throw error;
+      },
+    );
+    return this.#loading;
   }
 
   fetch(request: Request, environment?: RequestEnvironment): Promise<Response> {
@@ -46,10 +57,9 @@ export class Entrance implements Api {
   }
 
   #ask<T>(request: ApiRequest, ask: (app: Api) => Promise<T>): Promise<T | Response> {
-    if (this.#faces === null) return Promise.resolve(starting(request));
-    const { here } = this.#faces;
-    if (here !== null) return ask(here.app);
-    return this.#faces.get().then(
+    if (this.#loadFaces === null) return Promise.resolve(starting(request));
+    if (this.#faces !== null) return ask(this.#faces.app);
+    return this.prepare().then(
       ({ app }) => ask(app),
       (error) => problemResponse(asQuorliteError(error, 'not-applied')),
     );
@@ -60,20 +70,19 @@ export class Entrance implements Api {
   }
 
   stream(link: Link, remote: string, offer?: HranaOffer): LinkEvents {
-    if (this.#faces === null) return refuse(link);
-    const { here } = this.#faces;
+    if (this.#loadFaces === null) return refuse(link);
     const accept = ({ stream, hrana }: Faces): LinkEvents =>
       offer ? hrana.accept(link, offer) : stream.accept(link, remote);
-    if (here !== null) return accept(here);
-    const taker = this.#faces.get().then((faces) => () => accept(faces));
+    if (this.#faces !== null) return accept(this.#faces);
+    const taker = this.prepare().then((faces) => () => accept(faces));
     return acceptLate(link, taker, offer && DEFAULT_LIMITS.maxBodyBytes);
   }
 
   /** Lets clients go as `StreamServer.close` does. */
   close(done: () => void): void {
     this.#isClosed = true;
-    const here = this.#faces?.here;
-    if (here) here.stream.close(() => void here.hrana.close().then(done, done));
+    const faces = this.#faces;
+    if (faces) faces.stream.close(() => void faces.hrana.close().then(done, done));
     else done();
   }
 }

@@ -8,8 +8,6 @@ import { HRANA, provideProtocol, RQLITE } from '../../api/protocols.ts';
 import { type Faces, type FacesParts, openFaces } from '../api-and-clients.ts';
 import { consoleOf } from './console.ts';
 
-export { createLinkTransport } from '../../transport/link-transport.ts';
-
 /** Makes them. */
 export function openNodeFaces(parts: Omit<FacesParts, 'console' | 'stretch'>): Faces {
   provideProtocol(RQLITE, () => import('../../api/rqlite/routes.ts'));

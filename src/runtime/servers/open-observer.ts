@@ -2,7 +2,6 @@
 
 import type { Engine } from '../../../wasm/engine.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { TrackedReads } from '../../node/live/tracked-reads.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
 import type { ObserverService, ObserverStorage } from '../../observer/contract.ts';
@@ -32,7 +31,6 @@ export async function openNodeObserver(
   const { driver, resolved, platform, logger, engine, storage } = parts;
   const runtime = observerRuntime(platform, findWebSocket());
   const core = openObserver({
-    live: { TrackedReads },
     ...observerSettings(resolved),
     platform,
     runtime: { ...runtime, dial: driver.dialCluster ?? runtime.dial },

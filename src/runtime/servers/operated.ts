@@ -3,7 +3,7 @@ import { statfsSync } from 'node:fs';
 import type { Operations } from '../../api/context.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Metric, NodeService } from '../../node/contract.ts';
-import type { SlowQueries } from '../../node/reports/slow-queries.ts';
+import { SlowQueries } from '../../node/reports/slow-queries.ts';
 import type { StatementHooks } from '../../node/reports/statement-log.ts';
 import type { Platform } from '../../platform/contract.ts';
 import { type Monitor, sample } from '../../telemetry/monitor.ts';
@@ -27,16 +27,12 @@ export function operate(
   parts: OperatedParts,
 ): ReturnType<typeof monitoredServices> & { readonly operations: Operations } {
   const { resolved, platform, logger, monitor, reloader } = parts;
-  let slowQueries: Promise<SlowQueries> | undefined;
+  let slowQueries: SlowQueries | undefined;
   let slowCount = 0;
   const slow: StatementHooks['slow'] = (what, fields) => {
     slowCount++;
-    slowQueries ??= import('../../node/reports/slow-queries.ts').then(
-      ({ SlowQueries }) => new SlowQueries(core, platform, logger),
-    );
-    slowQueries
-      .then((kept) => kept.note(what, fields))
-      .catch(() => logger.warn('slow query', fields));
+    slowQueries ??= new SlowQueries(core, platform, logger);
+    slowQueries.note(what, fields).catch(() => logger.warn('slow query', fields));
   };
   monitor.collect(() => [
     sample('quorlite_slow_queries_total', 'Statements that took slowQueryMs or longer', slowCount),
@@ -49,19 +45,13 @@ export function operate(
     ...ifAllowed(processMetrics),
     ...(resolved.storage === 'file' ? ifAllowed(() => diskMetrics(resolved.dataDir)) : []),
   ]);
-  const services = monitoredServices(monitor, (hooks) => {
-    const told = toldService(core, parts, () => import('../../node/reports/for-people.ts'), {
-      ...hooks,
-      slow,
-    });
-    // It is there also when an upgrade in place has taken the file away.
-    void told.loadRest?.();
-    return told;
-  });
+  const services = monitoredServices(monitor, (hooks) =>
+    toldService(core, parts, { ...hooks, slow }),
+  );
   return {
     ...services,
     operations: {
-      slowQueries: async () => (await slowQueries)?.list() ?? [],
+      slowQueries: async () => slowQueries?.list() ?? [],
       reload: () => reloader.reload(),
     },
   };

@@ -8,21 +8,19 @@ import { basePathOf } from '../../config/address.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { sendWebhooks } from '../../modules/webhooks/sender.ts';
-import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import { onAppliedOf } from '../../node/observers/asked-tables.ts';
-import * as seldom from '../../node/operators-late.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { DamagedStorage } from '../../node/recovery/remedy.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
 import { openNode } from '../../node/service.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { Platform } from '../../platform/contract.ts';
-import type { Link } from '../../platform/links.ts';
+import type { Dialer, Link } from '../../platform/links.ts';
 import type { Transport } from '../../transport/contract.ts';
-import { LateTransport } from '../../transport/late-transport.ts';
 import { transportLimits } from '../../transport/limits.ts';
+import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { lifeOf } from '../ending.ts';
 import { openMonitor } from '../monitoring.ts';
@@ -181,26 +179,51 @@ interface Core {
   readonly observing: Observing | null;
 }
 
-/** A node that is embedded alone talks to nobody, unless a member is added. */
-async function openTransport({
-  driver,
-  resolved,
-  platform,
-  logger,
-  servers,
-}: Parts): Promise<Transport> {
-  async function load(): Promise<Transport> {
-    const { createLinkTransport } = await driver.faces();
-    return createLinkTransport({
-      dialer: await driver.createDialer({ maxPayload: resolved.limits.maxFrameBytes }),
-      platform,
-      secret: resolved.secretRaft,
-      logger,
-      limits: transportLimits(resolved.limits, driver.messageBytes),
-    });
-  }
-  if (servers.length > 0 || resolved.nodes.some(({ id }) => id !== resolved.id)) return load();
-  return new LateTransport({ load, logger, after: (ms, run) => platform.timers.after(ms, run) });
+async function openTransport(parts: Parts): Promise<Transport> {
+  const { driver, resolved, platform, logger, servers } = parts;
+  const openDialer = async () => driver.createDialer({ maxPayload: resolved.limits.maxFrameBytes });
+  const isAlone = servers.length === 0 && resolved.nodes.every(({ id }) => id === resolved.id);
+  return createLinkTransport({
+    dialer: isAlone ? deferredDialer(openDialer) : await openDialer(),
+    platform,
+    secret: resolved.secretRaft,
+    logger,
+    limits: transportLimits(resolved.limits, driver.messageBytes),
+  });
+}
+
+/** A single embedded node dials only if a member is added, so it starts without loading the network stack. */
+function deferredDialer(openDialer: () => Promise<Dialer>): Dialer {
+  return {
+    dial(url, events) {
+      let link: Link | null = null;
+      let limit: number | null = null;
+      let isClosed = false;
+      openDialer()
+        .then((dialer) => {
+          if (isClosed) return;
+          link = dialer.dial(url, events);
+          link.limitIncoming?.(limit);
+        })
+        .catch((error) => {
+          if (!isClosed) events.closed(String(error));
+        });
+      return {
+        send: (bytes) => link?.send(bytes),
+        get bufferedBytes() {
+          return link?.bufferedBytes ?? 0;
+        },
+        limitIncoming(bytes) {
+          limit = bytes;
+          link?.limitIncoming?.(bytes);
+        },
+        close(reason) {
+          isClosed = true;
+          link?.close(reason);
+        },
+      };
+    },
+  };
 }
 
 /** Opens the member, and once more with an empty storage when its data is damaged and that is what helps. */
@@ -223,11 +246,8 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
   const { driver, resolved, platform, logger, engine } = parts;
   const transport = await openTransport(parts);
   const core = openNode({
-    company: () => company,
     sendWebhooks,
     openBackups: parts.backups?.open,
-    seldom,
-    live: () => import('../../node/live/tracked-reads.ts'),
     monitor: parts.monitor,
     ...nodeSettings(resolved),
     url,

@@ -12,7 +12,6 @@ import { problemResponse } from '../../api/problem.ts';
 import { HRANA, loaderOf } from '../../api/protocols.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Consistency, NodeService } from '../../node/contract.ts';
-import * as people from '../../node/reports/for-people.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -117,7 +116,7 @@ class Hosted implements ObjectNode {
     const { resolved, platform, core, raft, ...rest } = parts;
     const { console: files } = resolved;
     const { service, embedded } = monitoredServices(parts.monitor, (hooks) =>
-      toldService(core, parts, people, hooks),
+      toldService(core, parts, hooks),
     );
     this.service = embedded;
     this.configured = resolved.nodes.length;

@@ -7,10 +7,7 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { loadModuleEngine } from '../../../wasm/load/worker.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { sendWebhooks } from '../../modules/webhooks/sender.ts';
-import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
-import * as live from '../../node/live/tracked-reads.ts';
-import * as seldom from '../../node/operators-late.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openNode } from '../../node/service.ts';
 import type { Platform } from '../../platform/contract.ts';
@@ -59,11 +56,8 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     limits: transportLimits(resolved.limits, MESSAGE_BYTES),
   });
   const core = openNode({
-    company: () => company,
     sendWebhooks,
     openBackups: (resolved.backup as ObjectBackup | null)?.open,
-    seldom,
-    live,
     ...nodeSettings(resolved),
     url: resolved.advertise,
     nodes: new Map(resolved.nodes.map((node) => [node.id, node.url])),

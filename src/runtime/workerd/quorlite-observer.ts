@@ -4,7 +4,6 @@
  */
 
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { TrackedReads } from '../../node/live/tracked-reads.ts';
 import { observerRuntime } from '../../observer/runtime.ts';
 import { openObserver } from '../../observer/service.ts';
 import { observerSettings } from '../observer-settings.ts';
@@ -39,7 +38,6 @@ function openObserverObject(
 ): ObjectNode {
   const parts = openObject(resolved, storage);
   const observer = openObserver({
-    live: { TrackedReads },
     ...observerSettings(resolved),
     ...parts,
     runtime: observerRuntime(parts.platform, WebSocket),

@@ -2,7 +2,6 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
-import { TrackedReads } from '../../node/live/tracked-reads.ts';
 import type { ObserverOptions, ObserverService } from '../../observer/contract.ts';
 import { openObserver } from '../../observer/service.ts';
 import type { VirtualProcess, VirtualRuntime } from '../../runtime/virtual/contract.ts';
@@ -36,7 +35,6 @@ export function openVirtualObserver(
   const folder = runtime.folder(DATA_FOLDER);
   folder.lock();
   return openObserver({
-    live: { TrackedReads },
     token: null,
     platform: runtime.platform,
     runtime: clientRuntime(runtime),

@@ -10,8 +10,6 @@ import { plainHashing } from '../../client/remote/plain-hashing.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { NodeService } from '../../node/contract.ts';
-import * as people from '../../node/reports/for-people.ts';
-import { Explaining } from '../../node/reports/late-explanations.ts';
 import { withStatementLog } from '../../node/reports/statement-log.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { silentLogger } from '../../telemetry/logger.ts';
@@ -83,7 +81,6 @@ export function explained(service: NodeService, { platform }: VirtualRuntime): N
     logger: silentLogger,
     settings: { logStatements: false, slowQueryMs: Number.POSITIVE_INFINITY },
     monotonicMs: () => platform.clock.monotonicMs(),
-    explaining: new Explaining(() => service.schema?.(), people),
   });
 }
 

@@ -1,11 +1,8 @@
 /** The real node in a virtual process: its log and checkpoints on that disk, its peers behind that network. */
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
-import * as company from '../../node/company.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { NodeInside } from '../../node/inside.ts';
-import * as live from '../../node/live/tracked-reads.ts';
 import type { NodeOptions } from '../../node/node-options.ts';
-import * as seldom from '../../node/operators-late.ts';
 import { openInspectedNode } from '../../node/service.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
@@ -75,9 +72,6 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
   folder.lock();
   const link = openVirtualTransport(runtime, node, logger, given.secret);
   return openInspectedNode({
-    company: () => company,
-    seldom,
-    live,
     node,
     url: urlOf(node),
     nodes: new Map(given.configured.map((id) => [id, urlOf(id)])),

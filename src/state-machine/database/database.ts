@@ -80,8 +80,7 @@ export class Database {
 
   /**
    * Runs the commands that were admitted for the database and writes their outcomes. Returns whether schema or
-   * statistics changed. Throws `CannotApply` when this node cannot go on. When a file of the engine is missing
-   * (`missingFile`) nothing has happened, and the same call may come again.
+   * statistics changed. Throws `CannotApply` when this node cannot go on.
    */
   *apply(admission: AdmittedEntry, index: number): Sliced<boolean> {
     const context = this.#context;
@@ -265,11 +264,6 @@ export class Database {
     }
   }
 
-  /** Grows whenever the schema may be another one. */
-  get schema(): number {
-    return this.#context.schema;
-  }
-
   stats(): { readonly [name: string]: number } {
     return {
       ...this.#transaction.stats,
@@ -278,6 +272,11 @@ export class Database {
       pageBytes: this.store.bytesHeld,
       pages: this.store.pageCount,
     };
+  }
+
+  /** Incremented whenever the schema may have changed. */
+  get schema(): number {
+    return this.#context.schema;
   }
 
   close(): void {

@@ -19,7 +19,7 @@ import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-module.ts';
 import type { CommandContext } from './context.ts';
 import type { EntryHost } from './entry-host.ts';
-import { CannotApply, isCrash, isLimit, missingFile } from './errors.ts';
+import { CannotApply, isCrash, isLimit } from './errors.ts';
 
 /** Steps and memory without bound, for what is known to end. */
 const UNLIMITED = { steps: Infinity, memoryBytes: Infinity };
@@ -175,14 +175,9 @@ export class EntryTransaction {
 
   /**
    * The instance crashed. Throws `CannotApply` when it has done so before without getting further: no result may come
-   * of that (rule C7), so the node stops. Throws `error` itself when the engine lacks a file: nothing is left of the entry
-   * then, which can be applied when the file is here.
+   * of that (rule C7), so the node stops.
    */
   crashed(error: unknown): void {
-    if (missingFile(error) !== null) {
-      this.renewBare();
-      throw error;
-    }
     this.stats.crashes++;
     const { failure } = this.#store;
     if (failure) throw new CannotApply(failure.message, { cause: failure });

@@ -42,12 +42,6 @@ export function isCrash(error: unknown): boolean {
   return error instanceof SqlError && error.kind === 'crash';
 }
 
-/** What is said of a file of the engine that has not come, when that is why the engine's instance ended; else null. */
-export function missingFile(error: unknown): QuorliteError | null {
-  const cause = isCrash(error) ? (error as SqlError).cause : null;
-  return cause instanceof QuorliteError && cause.code === 'NOT_READY' ? cause : null;
-}
-
 /**
  * The public error for what a statement threw; `statement` is its position in a transaction or batch, `from` where its
  * text begins there. What is neither

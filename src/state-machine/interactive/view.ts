@@ -14,7 +14,7 @@ import type { StatementResult } from '../../wire/result.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { LOOP_STEPS } from '../database/commands.ts';
 import { CommandContext, type CommandModules } from '../database/context.ts';
-import { isCrash, isLimit, missingFile, publicError } from '../database/errors.ts';
+import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { TableMarks } from '../database/tables.ts';
 import type { Pace, Sliced } from '../pace.ts';
 import { enforceScope } from '../scope/enforce.ts';
@@ -221,7 +221,7 @@ function reasonOf(error: unknown): QuorliteError {
     return publicError(error);
   const { cause, message } = error as Error;
   if (!(cause instanceof PageStoreFull))
-    return missingFile(error) ?? transactionEnded(`the SQL engine failed: ${message}`);
+    return transactionEnded(`the SQL engine failed: ${message}`);
   return new QuorliteError('TRANSACTION_TOO_LARGE', `the transaction has ended: ${cause.message}`, {
     hint: 'make smaller transactions, or raise the cluster setting hardMemoryBytes',
   });

@@ -3,7 +3,6 @@ import { engineUnderTest } from '../../../test/kit/engine.ts';
 import { applyNext, entryOf, execute, run, TEST_WALL } from '../../../test/kit/entries.ts';
 import { type EngineHost, SqlError } from '../../../wasm/engine.ts';
 import type { ReadRequest, StateMachine } from '../contract.ts';
-import * as modules from '../modules.ts';
 import { openStateMachine } from '../state-machine.ts';
 
 const ENDLESS = 'WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT';
@@ -24,7 +23,6 @@ let machine: StateMachine;
 beforeEach(() => {
   machine = openStateMachine({
     engine: engineUnderTest(),
-    modules: () => modules,
     checkpoint: null,
     maxPageBytes: 64 * 1024 * 1024,
     readHost: movingHost(),
@@ -200,7 +198,6 @@ describe('a readers instance that dies', () => {
         },
       },
       checkpoint: null,
-      modules: () => modules,
       maxPageBytes: 64 * 1024 * 1024,
       readHost: movingHost(),
     });

@@ -17,9 +17,10 @@ import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { DetachedRead, ReadCursor, ReadRequest, StateMachineOptions } from '../contract.ts';
 import type { Database } from '../database/database.ts';
-import { isCrash, missingFile } from '../database/errors.ts';
+import { isCrash } from '../database/errors.ts';
 import { bindValues } from '../database/params.ts';
 import { RETAINED_BYTES } from '../database/retained.ts';
+import { enforceReadScope } from '../modules.ts';
 import type { ClusterSettings } from '../settings.ts';
 import { engineLimits } from '../settings-module.ts';
 import { Cursor } from './cursor.ts';
@@ -50,16 +51,12 @@ export interface ReadResult {
 const READ_MEMORY_BYTES = 256 * 1024 * 1024;
 
 /** What reads need of what the state machine was opened with. */
-export type ReadsOptions = Pick<
-  StateMachineOptions,
-  'engine' | 'readHost' | 'readMemoryBytes' | 'modules'
->;
+export type ReadsOptions = Pick<StateMachineOptions, 'engine' | 'readHost' | 'readMemoryBytes'>;
 
 /** See the file's comment. */
 export class Reads {
   readonly pool: ReaderPool;
   readonly #host: EngineHost;
-  readonly #modules: ReadsOptions['modules'];
   readonly #database: Database;
   readonly #applied: () => LogIndex;
   readonly #limits: () => EngineLimits;
@@ -68,13 +65,12 @@ export class Reads {
   readonly #tables = new WeakMap<object, string[]>();
 
   constructor(
-    { engine, readHost, readMemoryBytes, modules }: ReadsOptions,
+    { engine, readHost, readMemoryBytes }: ReadsOptions,
     database: Database,
     settings: () => ClusterSettings,
     applied: () => LogIndex,
   ) {
     this.#host = readHost;
-    this.#modules = modules;
     this.#database = database;
     this.#applied = applied;
     this.#limits = () => engineLimits(settings());
@@ -91,7 +87,7 @@ export class Reads {
       return this.#run(this.pool.instant(), request);
     } catch (error) {
       if (!isCrash(error)) throw error;
-      this.#crashed(error);
+      this.pool.crashed();
       return this.#retry(() => this.#run(this.pool.instant(), request));
     }
   }
@@ -131,7 +127,7 @@ export class Reads {
 
   #prepare(reader: Reader, { sql, scope }: ReadRequest): Statement {
     const statement = prepareRead(reader, sql, this.#limits);
-    if (scope) this.#modules().enforceReadScope(reader, statement, scope);
+    if (scope) enforceReadScope(reader, statement, scope);
     return statement;
   }
 
@@ -141,7 +137,7 @@ export class Reads {
       return this.#open(request);
     } catch (error) {
       if (!isCrash(error)) throw error;
-      this.#crashed(error);
+      this.pool.crashed();
       return this.#retry(() => this.#open(request));
     }
   }
@@ -173,7 +169,7 @@ export class Reads {
       return this.#detach(request);
     } catch (error) {
       if (!isCrash(error)) throw readError(error);
-      this.#crashed(error);
+      this.pool.crashed();
       return this.#retry(() => this.#detach(request));
     }
   }
@@ -208,13 +204,6 @@ export class Reads {
     }
   }
 
-  /** The SQL of everything in the schema; null when it cannot be had. */
-  schemaTexts(): readonly string[] | null {
-    if (this.#database.store.pageCount === 0) return [];
-    const rows = this.askSchema('SELECT sql FROM sqlite_schema', []);
-    return rows?.map(([sql]) => String(sql ?? '')) ?? null;
-  }
-
   /** Tables that a read of `sql` touches; for an EXPLAIN '' and the tables that the statement would change. */
   tablesRead(sql: string): string[] {
     try {
@@ -226,7 +215,7 @@ export class Reads {
       this.#tables.set(named, tables);
       return tables;
     } catch (error) {
-      if (isCrash(error)) this.#crashed(error);
+      if (isCrash(error)) this.pool.crashed();
       throw isCrash(error) ? endedTwice(error) : readError(error);
     }
   }
@@ -237,24 +226,13 @@ export class Reads {
     return readError(error);
   }
 
-  /** An instance ended. Throws when that is for want of a file of the engine: a second try would need it, too. */
-  #crashed(error: unknown): void {
-    const missing = missingFile(error);
-    if (missing === null) {
-      this.pool.crashed();
-      return;
-    }
-    this.pool.retire();
-    throw missing;
-  }
-
   /** A second try on a new instance; what crashes that, too, is an answer. */
   #retry<T>(read: () => T): T {
     try {
       return read();
     } catch (error) {
       if (!isCrash(error)) throw error;
-      this.#crashed(error);
+      this.pool.crashed();
       throw endedTwice(error);
     }
   }

@@ -15,7 +15,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { namesAsked } from '../../../scripts/split-sqlite/sqlite.mjs';
 
 const TOOLS =
   'clang-22, lld-22 and libclang-rt-22-dev-wasm32 1:22.1.8-1~deb12u1, wasi-libc 0.0~git20220510.9886d3d-2';
@@ -139,4 +138,14 @@ function beside(name) {
 
 function hashOf(path) {
   return createHash('sha256').update(readFileSync(path)).digest('hex');
+}
+
+/** The exports that the host declares in `SqliteExports`, and those that the trampolines import. */
+function namesAsked() {
+  const file = (name) => readFileSync(new URL(`../../sqlite/${name}`, import.meta.url));
+  const [, members] = /interface SqliteExports {([^}]*)}/.exec(file('exports.ts'));
+  const named = [...members.matchAll(/^ {2}(?:readonly )?(\w+)/gm)].map(([, name]) => name);
+  const imports = WebAssembly.Module.imports(new WebAssembly.Module(file('trampolines.wasm')));
+  const ofSqlite = imports.filter(({ module }) => module === 'sqlite');
+  return new Set([...named, ...ofSqlite.map(({ name }) => name)]);
 }

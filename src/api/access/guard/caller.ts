@@ -98,7 +98,6 @@ function guardedService(guard: Guard): EveryCall {
     live: () => service.live(),
     readiness: () => service.readiness(),
     metrics: () => service.metrics(),
-    loadRest: service.loadRest?.bind(service),
     whenFailed: service.whenFailed?.bind(service),
 
     // For nobody who comes through a door.

@@ -136,12 +136,5 @@ function sendable(config: BrowserNodeConfig): BrowserNodeConfig {
   if (typeof wasm === 'string') {
     return { ...rest, wasm: new URL(wasm, globalThis.location?.href).href };
   }
-  return {
-    ...rest,
-    wasm: {
-      hot: String(wasm.hot),
-      cold: String(wasm.cold),
-      trampolines: String(wasm.trampolines),
-    },
-  };
+  return { ...rest, wasm: { hot: String(wasm.hot), trampolines: String(wasm.trampolines) } };
 }

@@ -9,7 +9,7 @@ import type { ResolvedBrowserConfig } from '../config.ts';
 import { portLink, refusePort } from '../links/message-link.ts';
 import { createTabLinks } from '../links/tab-links.ts';
 import { createBrowserPlatform } from '../platform.ts';
-import { type HostedNode, type LoadedNode, loadMore, loadNode, runNode } from '../run-node.ts';
+import { type HostedNode, type LoadedNode, loadNode, runNode } from '../run-node.ts';
 import { seatAddress, seatLock } from '../storage/places.ts';
 import { SiteData } from '../storage/site-data.ts';
 import { SeatTalk } from './takeover-talk.ts';
@@ -128,7 +128,7 @@ class LockedSeat implements Seat {
     if (first !== WAITS) return;
     this.#events.waiting();
     // Who lacks a file leaves the node to tabs that have all.
-    await loadMore((await place.loading).core);
+    await place.loading;
     const { signal } = this.#life;
     try {
       await locks.request(name, { signal }, run);
