@@ -1,15 +1,14 @@
-/** Many seeds in a row, and the sums that show whether their runs got anywhere. */
+/** Runs consecutive seeds and sums their counters, which show how much the runs exercised. */
 import type { Counts, RunKind, RunResult } from './result.ts';
 import { type SimulateOptions, simulate } from './simulate.ts';
 
-/** The runs of one kind. */
+/** Totals for one kind of run. */
 export interface Tally {
   readonly runs: number;
-  /** Sums over them, in the order of their names. */
+  /** Sorted by name. */
   readonly counts: Counts;
 }
 
-/** What came of a campaign. */
 export interface CampaignResult {
   readonly from: number;
   readonly seeds: number;
@@ -17,16 +16,14 @@ export interface CampaignResult {
   readonly failures: readonly RunResult[];
 }
 
-/** Which seeds a campaign runs. */
 export interface CampaignPlan {
   readonly from: number;
-  /** Asked before each seed. */
+  /** Called before each seed. */
   goesOn(sofar: { readonly seeds: number; readonly failures: number }): boolean;
-  /** Is told of each run. */
+  /** Called after each run. */
   ran?(result: RunResult): void;
 }
 
-/** Runs the seeds from `plan.from` on. */
 export async function runCampaign(
   plan: CampaignPlan,
   options: SimulateOptions,

@@ -1,7 +1,8 @@
 /**
- * What a workload of the simulator is given and what it gives. A workload is an application: it knows the cluster through
- * clients alone. It takes time and chance from its context and awaits nothing but `sleep` and clients (no `import()`, no
- * WebCrypto), so that a seed repeats its run.
+ * The interface between the simulator and its workloads.
+ * A workload is an application: it accesses the cluster only through clients. To stay
+ * deterministic, it takes time and randomness from its context, and awaits only `sleep` and client
+ * calls (no `import()`, no WebCrypto).
  */
 import type { Client } from '../client/contract.ts';
 import type { ConnectOptions } from '../client/remote/connect.ts';
@@ -11,33 +12,44 @@ import type { Random } from '../runtime/virtual/random.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlInput } from '../wire/value.ts';
 
-/** A kind of load, with the oracle that judges it. */
+/** A load generator with its oracle. */
 export interface Workload {
-  /** As `--workloads` names it. Its tables, keys and topics are its own: several workloads share a cluster. */
+  /**
+   * The name for `--workloads`. Workloads share a cluster, so each must use its own tables, keys
+   * and topics.
+   */
   readonly name: string;
-  /** The feature level that it needs. In a run that upgrades, it is set up when the cluster has got there. */
+  /**
+   * The required feature level. In an upgrade run, setup waits until the cluster has reached it.
+   */
   readonly level: number;
-  /** It needs nodes that ask for tokens, and `createToken`. */
+  /** The workload needs authentication and `createToken`. */
   readonly needsSecret?: boolean;
   create(context: WorkloadContext): WorkloadRun;
 }
 
-/** One workload in one run. A `Violation` that it throws is a failure of safety, any other error a crash. */
+/**
+ * One workload in one run. A thrown `Violation` is a safety failure, and any other error is a
+ * crash.
+ */
 export interface WorkloadRun {
-  /** Runs while no fault is under way. */
+  /** Runs while no fault is active. */
   setup(): Promise<void>;
   /**
-   * Run side by side under faults. Each goes on while `context.running`, and ends soon afterwards: the cluster is healed by
-   * then, and an actor that does not end is a call that hangs.
+   * Run concurrently under faults. Each loops while `context.running` and must finish soon
+   * afterwards. The cluster is healed by then, so an actor that does not finish indicates a hanging
+   * call.
    */
   readonly actors: readonly (() => Promise<void>)[];
-  /** Runs on the healed cluster when all actors have ended: final reads, and the verdict on the history. */
+  /**
+   * Runs on the healed cluster after all actors have finished: makes the final reads and checks the
+   * history.
+   */
   check(): Promise<void>;
 }
 
-/** How a workload's client is made. */
 export interface SimulatedClientOptions extends Omit<ConnectOptions, 'runtime'> {
-  /** The nodes whose URLs it is given; default all of `context.nodes`, in an order of its own. */
+  /** The seed nodes. Default: all of `context.nodes`, in random order. */
   readonly nodes?: readonly number[] | undefined;
 }
 
@@ -45,60 +57,71 @@ export interface SimulatedClientOptions extends Omit<ConnectOptions, 'runtime'> 
 export interface PostedWrite {
   readonly sql: string;
   readonly params: SqlInput[];
-  /** Its idempotency key. */
+  /** Idempotency key. */
   readonly key?: string | undefined;
   readonly timeoutMs: number;
 }
 
-/** Takes a request of a webhook; false for a status that is no success. */
+/** Handles a webhook request. False simulates an error status. */
 export type Receiver = (message: Message) => Promise<boolean>;
 
-/** What may befall this run, for oracles whose promise depends on it. What was acknowledged is never lost in any run. */
+/**
+ * The faults that are possible in this run, for oracles that depend on them. Acknowledged writes
+ * must survive in every run.
+ */
 export interface Conditions {
-  /** Wall clocks of nodes may jump, by hours and both ways. */
+  /** Wall clocks may jump by hours in either direction. */
   readonly clockJumps: boolean;
-  /** No clock runs faster or slower than true time by more than this, parts per million. */
+  /** Maximum clock drift, in parts per million. */
   readonly driftPpm: number;
-  /** Nodes may lose their memory, all of them at once too. */
+  /** Nodes may restart, including all of them simultaneously. */
   readonly restarts: boolean;
-  /** The cluster may have one voter only, at times. */
+  /** The cluster may at times have a single voter. */
   readonly soleVoter: boolean;
-  /** The feature level at which the cluster is founded. */
+  /** The feature level at bootstrap. */
   readonly firstLevel: number;
 }
 
-/** What a workload is given. */
 export interface WorkloadContext {
-  /** A stream of its own; `split` gives each actor one. */
+  /** The workload's own stream. Use `split` to derive one per actor. */
   readonly random: Random;
   readonly conditions: Conditions;
-  /** Numbers of the nodes that clients know. Some may be learners, down or removed at times; all serve in the end. */
+  /**
+   * The ids of the nodes that clients know. Some may be learners, down or removed at times; all
+   * serve after healing.
+   */
   readonly nodes: readonly number[];
-  /** What stands among `nodes` of `connect` for an observer; absent where there is none. */
+  /** The observer's id for the `nodes` option of `connect`, if the run has an observer. */
   readonly observer?: number | undefined;
-  /** False from the end of the faults on. */
+  /** False once the fault phase is over. */
   readonly running: boolean;
   /** True time, milliseconds since the world began. */
   nowMs(): number;
-  /** A number greater than all that were given before: it orders what happens within one moment. */
+  /** A strictly increasing counter, which orders events within one millisecond. */
   stamp(): number;
   sleep(ms: number): Promise<void>;
-  /** A remote client in a process of its own, whose connections suffer as those of nodes do. It is closed with the run. */
+  /** Creates a remote client in its own process, subject to network faults. The run closes it. */
   connect(options?: SimulatedClientOptions): Client;
   /**
-   * A write without a session, as `POST /v1/execute` makes it at node `node`. When that is down the answer is `NO_QUORUM`, not
-   * applied; when it does not answer, `TIMEOUT`, unknown.
+   * Sends a write without a session to `node`, like `POST /v1/execute`. Fails with `NO_QUORUM` (not
+   * applied) if the node is down, and with `TIMEOUT` (unknown) if it does not respond.
    */
   post(node: number, write: PostedWrite): Promise<CommandOutcome>;
-  /** Makes a token as `POST /v1/tokens` does at node `node`, of bytes that follow from the seed. Absent where nodes are processes. */
+  /**
+   * Creates a token at `node`, like `POST /v1/tokens`, from seeded random bytes. Absent when nodes
+   * are real processes.
+   */
   createToken?(node: number, name: string, options: TokenOptions): Promise<string>;
-  /** The URL at which leaders reach `receiver`. Absent where nodes are processes. */
+  /** Registers a webhook receiver and returns its URL. Absent when nodes are real processes. */
   serve?(receiver: Receiver): string;
-  /** Adds to a figure of the summary, such as `writes` or `unknown`; it is shown behind the workload's name. */
+  /**
+   * Increments a summary counter such as `writes` or `unknown`, which is prefixed with the
+   * workload's name.
+   */
   count(what: string, by?: number): void;
 }
 
-/** A promise of the product was broken. The message says which, with the calls or values that show it. */
+/** A guarantee was violated. The message names it, with the calls or values that prove it. */
 export class Violation extends Error {
   override readonly name = 'Violation';
 }

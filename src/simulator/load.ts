@@ -1,4 +1,6 @@
-/** The workloads of a run: what they are given, and how they are begun, stopped and checked. */
+/**
+ * Runs the workloads of a simulation: creates their contexts, and starts, stops and checks them.
+ */
 import type { Client } from '../client/contract.ts';
 import { connect } from '../client/remote/connect.ts';
 import type { Random } from '../runtime/virtual/random.ts';
@@ -16,7 +18,6 @@ import type {
 } from './contract.ts';
 import type { Run } from './run.ts';
 
-/** See the file's comment. */
 export class Load {
   readonly #cluster: Cluster;
   readonly #run: Run;
@@ -24,10 +25,10 @@ export class Load {
   readonly #conditions: Conditions;
   readonly #begun: WorkloadRun[] = [];
   readonly #actors: Promise<void>[] = [];
-  /** Names of the actors that have not ended. */
+  /** Names of the unfinished actors. */
   readonly #acting = new Set<string>();
   readonly #clients: Client[] = [];
-  /** What clients of members show instead of the API secret. */
+  /** The token that clients of members present instead of the API secret. */
   #token: string | undefined;
   #running = true;
   #stamp = 0;
@@ -39,18 +40,18 @@ export class Load {
     this.#conditions = conditions;
   }
 
-  /** Who has not ended, in words. */
+  /** The unfinished actors, for failure messages. */
   get acting(): string {
     return [...this.#acting].join(', ');
   }
 
-  /** Clients show a token from now on, so that all they do passes the checks and queues of one. */
+  /** Makes later clients use a token, so that their calls pass through its checks and queues. */
   async useToken(): Promise<void> {
     const { leader } = this.#cluster;
     this.#token = await postToken(this.#run, leader!, 'workloads', { rights: ['admin'] });
   }
 
-  /** Sets `workloads` up, then lets their actors begin. */
+  /** Sets up `workloads`, then starts their actors. */
   async begin(workloads: readonly Workload[]): Promise<void> {
     const runs = workloads.map((workload) => workload.create(this.#contextOf(workload)));
     for (const run of runs) await run.setup();
@@ -68,25 +69,25 @@ export class Load {
     this.#acting.delete(name);
   }
 
-  /** Resolves when all actors have ended. */
+  /** Resolves when all actors have finished. */
   async stop(): Promise<void> {
     this.#running = false;
     await Promise.all(this.#actors);
   }
 
-  /** Lets each workload judge, then closes the clients. */
+  /** Runs each workload's check, then closes the clients. */
   async check(): Promise<void> {
     for (const run of this.#begun) await run.check();
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
   }
 
-  /** A client in a process of its own. */
+  /** Creates a client in its own process. */
   connect(random: Random, { nodes, ...options }: SimulatedClientOptions = {}): Client {
     const { world } = this.#run;
     const runtime = clientRuntime(world.createProcess(`c${world.processes.length}`));
     const urls = (nodes ?? random.shuffle(this.#nodes)).map(urlOf);
     const { secret } = this.#cluster;
-    // An observer knows no tokens.
+    // Observers do not accept tokens.
     const way = nodes?.includes(OBSERVER)
       ? { token: secret, runtime: atObserver(runtime) }
       : { token: this.#token ?? secret, runtime };

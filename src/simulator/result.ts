@@ -1,42 +1,40 @@
-/** What became of a run of the simulator, and the three ways in which it can fail. */
+/** The result of a simulator run, and the kinds of failure. */
 import { Violation } from './contract.ts';
 
 /**
- * `safety`: a promise was broken. `liveness`: the healed cluster does not get on. `crash`: a node stopped without a cause,
- * or code threw what nobody expects.
+ * `safety`: a guarantee was violated. `liveness`: the healed cluster made no progress. `crash`: a
+ * node stopped without cause, or code threw an unexpected error.
  */
 export type FailureKind = 'crash' | 'safety' | 'liveness';
 
-/** What broke. */
 export interface Failure {
   readonly kind: FailureKind;
   readonly message: string;
 }
 
-/** How often something happened, by its name. */
+/** Event counters by name. */
 export type Counts = { readonly [what: string]: number };
 
-/** Whole nodes with SQL, files and clients, or bare consensus cores. */
+/** `node`: whole nodes with SQL, files and clients. `core`: bare Raft cores. */
 export type RunKind = 'node' | 'core';
 
-/** One seed. */
 export interface RunResult {
   readonly seed: number;
   readonly kind: RunKind;
-  /** The swarm options that the seed stands for, as JSON. */
+  /** The swarm options drawn for the seed, as JSON. */
   readonly options: object;
-  /** Of everything that happened: the same for one seed on every runtime. */
+  /** Covers all events. A seed gives the same hash on every runtime. */
   readonly traceHash: string;
   readonly counts: Counts;
   readonly failure: Failure | null;
 }
 
-/** Something that must come about on a healed cluster did not. */
+/** The healed cluster failed to make required progress. */
 export class Standstill extends Error {
   override readonly name = 'Standstill';
 }
 
-/** The failure that a thrown value stands for. */
+/** Classifies a thrown value. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof Violation) return { kind: 'safety', message: error.message };
   if (error instanceof Standstill) return { kind: 'liveness', message: error.message };

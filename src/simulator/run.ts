@@ -1,27 +1,28 @@
 /**
- * What all parts of a run of whole nodes share: the world, promises in its time, the counts and the first failure.
+ * The driver of a whole-node run: the virtual world, promises in virtual time, counters and the
+ * first failure.
  *
- * Promises go on between events, never during one: behind each event the runtime's queue of microtasks runs empty. The
- * language fixes the order within that queue, so promises keep to the seed on every runtime.
+ * Promises continue between events, never during one, because the microtask queue is drained after
+ * each event. ECMAScript specifies the order of that queue, so promises are deterministic on every
+ * runtime.
  */
 import type { VirtualWorld, VirtualWorldOptions } from '../runtime/virtual/contract.ts';
 import { createVirtualWorld } from '../runtime/virtual/world.ts';
 import { type Failure, failureOf, Standstill } from './result.ts';
 import { openTurns } from './turns.ts';
 
-/** So many events within one millisecond are a loop that spins. */
-const SPINNING = 200_000;
+/** More events than this within one virtual millisecond count as a livelock. */
+const LIVELOCK_EVENTS = 200_000;
 
 interface Waiter {
   holds(): boolean;
   wake(): void;
 }
 
-/** See the file's comment. */
 export class Run {
   readonly world: VirtualWorld;
   readonly counts: { [what: string]: number } = {};
-  /** Takes the lines of the story; absent when nobody reads it. */
+  /** Undefined if logging is off. */
   readonly log: ((line: string) => void) | undefined;
   #failure: Failure | null = null;
   readonly #checks: (() => void)[] = [];
@@ -37,13 +38,13 @@ export class Run {
     this.counts[what] = (this.counts[what] ?? 0) + by;
   }
 
-  /** Ends the run behind this event; the first failure counts. */
+  /** Stops the run after the current event. Only the first failure is recorded. */
   fail(error: unknown): void {
     const { kind, message } = failureOf(error);
     this.#failure ??= { kind, message: `at ${this.world.nowMs} ms: ${message}` };
   }
 
-  /** `check` runs behind every event; what it throws ends the run. */
+  /** Runs `check` after every event. If it throws, the run fails. */
   always(check: () => void): void {
     this.#checks.push(check);
   }
@@ -52,7 +53,10 @@ export class Run {
     return new Promise((resolve) => this.world.after(ms, resolve));
   }
 
-  /** True as soon as `holds` does, which is tried behind every event; false after `maxMs`. */
+  /**
+   * Resolves to true as soon as `holds`, which is tested after every event, or to false after
+   * `maxMs`.
+   */
   until(holds: () => boolean, maxMs: number): Promise<boolean> {
     if (holds()) return Promise.resolve(true);
     return new Promise((resolve) => {
@@ -67,41 +71,41 @@ export class Run {
     });
   }
 
-  /** What `work` gives, or a `Standstill` with the words of `lacking` after `maxMs`. */
+  /** Awaits `work`. After `maxMs`, rejects with a `LivenessFailure` that `lacking` describes. */
   within<T>(maxMs: number, work: Promise<T>, lacking: () => string): Promise<T> {
     return new Promise((resolve, reject) => {
-      const late = (): void =>
+      const onTimeout = (): void =>
         reject(new Standstill(`timed out after ${maxMs / 1000} s: ${lacking()}`));
-      work.then(resolve, reject).finally(this.world.after(maxMs, late));
+      work.then(resolve, reject).finally(this.world.after(maxMs, onTimeout));
     });
   }
 
-  /** Lets the world run until `story` has ended or something has failed. */
-  async play(story: () => Promise<void>): Promise<Failure | null> {
-    const turns = await openTurns();
+  /** Steps the world until `scenario` finishes or the run fails. */
+  async play(scenario: () => Promise<void>): Promise<Failure | null> {
+    const macrotasks = await openTurns();
     let ended = false;
-    story().then(
+    scenario().then(
       () => (ended = true),
       (error) => this.fail(error),
     );
     let [moment, events] = [0, 0];
-    await turns.next();
+    await macrotasks.next();
     while (!ended && this.#failure === null) {
       if (this.world.nowMs >= moment + 1) [moment, events] = [this.world.nowMs, 0];
-      if (++events > SPINNING)
+      if (++events > LIVELOCK_EVENTS)
         this.fail(new Standstill('livelock: events keep firing but virtual time does not advance'));
       this.#guarded(() => {
         if (!this.world.step()) throw new Standstill('deadlock: no events are pending');
       });
-      do await turns.next();
-      while (this.#look());
+      do await macrotasks.next();
+      while (this.#checkAndWake());
     }
-    turns.close?.();
+    macrotasks.close?.();
     return this.#failure;
   }
 
-  /** Checks, and wakes whose condition holds; true when somebody was woken. */
-  #look(): boolean {
+  /** Runs the checks and wakes the waiters whose condition holds. Returns whether any was woken. */
+  #checkAndWake(): boolean {
     const waiting = this.#waiters.size;
     this.#guarded(() => {
       for (const check of this.#checks) check();

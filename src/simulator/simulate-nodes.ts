@@ -1,6 +1,6 @@
 /**
- * One seed of whole nodes: founding, a safety phase of faults under load, healing, and then the demand that the cluster
- * elects, converges and serves, and that no call hangs.
+ * Simulates whole nodes for one seed: bootstrap, faults under load, and healing. The healed cluster
+ * must then elect a leader, converge and serve, and no call may hang.
  */
 import type { Engine } from '../../wasm/engine.ts';
 import { createRandom } from '../runtime/virtual/random.ts';
@@ -29,35 +29,41 @@ import { Run } from './run.ts';
 import { drawSwarm, type Swarm } from './swarm.ts';
 import { WORKLOADS } from './workloads/list.ts';
 
-/** What a healed cluster has for each step of its way, virtual milliseconds: a join that was given up (`JOIN_MS`) is made again in it. */
+/**
+ * The timeout for each step on a healed cluster, in virtual time. It allows the retry of a join
+ * that timed out (`JOIN_MS`).
+ */
 const PATIENCE_MS = 120_000;
 const [, NEWEST_LEVEL] = FEATURE_LEVELS;
 /** The feature level that introduced tokens. */
 const TOKENS_LEVEL = 2;
 
-/** What a run of whole nodes needs, and how it is narrowed. */
 export interface NodeRunOptions {
   readonly engine: Engine;
-  /** Those to draw from; default all. */
+  /** The workloads and faults to draw from. Default: all. */
   readonly workloads?: readonly Workload[] | undefined;
   readonly faults?: readonly Fault[] | undefined;
-  /** Options that hold whatever the seed says. */
+  /** Overrides the options drawn from the seed. */
   readonly swarm?: Partial<Swarm> | undefined;
-  /** What upgrades begin with; default this release, limited to the feature level `upgradeFrom`. */
+  /**
+   * The release that upgrade runs start with. Default: this release, limited to the feature level
+   * `upgradeFrom`.
+   */
   readonly earlierRelease?: Release | undefined;
-  /** Takes the story of the run, line by line: faults, and the logs of all nodes. It changes nothing. */
+  /** Receives the run's log: faults, and the logs of all nodes. Logging does not affect the run. */
   readonly log?: ((line: string) => void) | undefined;
-  /** Tells `fail` of rejections that nobody handles, which would end a real process. Returns how to stop. */
+  /**
+   * Reports unhandled rejections, which would terminate a real process, to `fail`. Returns a
+   * function that unsubscribes.
+   */
   readonly watchRejections?: ((fail: (error: unknown) => void) => () => void) | undefined;
 }
 
-/** The options that `seed` is run with. */
 export function swarmOf(seed: number, options: Omit<NodeRunOptions, 'engine'>): Swarm {
   const { workloads = WORKLOADS, faults = FAULTS } = options;
   return { ...drawSwarm(createRandom(seed).split('swarm'), workloads, faults), ...options.swarm };
 }
 
-/** Runs `seed`. */
 export async function simulateNodes(seed: number, options: NodeRunOptions): Promise<RunResult> {
   provideLateCode();
   const { workloads = WORKLOADS, faults = FAULTS } = options;
@@ -143,7 +149,10 @@ class Story {
     await this.#demand('the setup does not finish', this.#load.begin(workloads));
   }
 
-  /** Faults for `ms`, perhaps beside `work`; then healing, until the cluster is whole and all of it is ready. */
+  /**
+   * Injects faults for `ms`, concurrently with `work`. Then heals the cluster and waits until every
+   * member is ready.
+   */
   async #suffer(act: string, ms: number, work?: (scene: Scene) => Promise<void>): Promise<void> {
     const cluster = this.#cluster;
     const random = this.#run.world.random.split(act);
@@ -160,7 +169,9 @@ class Story {
     );
   }
 
-  /** What was shipped under faults is verified, and restored: in calm, or under more of them. */
+  /**
+   * Verifies the backups uploaded under faults, then restores one, with or without further faults.
+   */
   async #restore(): Promise<void> {
     const random = this.#run.world.random.split('backups');
     const client = this.#load.connect(random);
@@ -174,13 +185,13 @@ class Story {
     await client.close();
   }
 
-  /** The feature level that all members have. */
+  /** The lowest feature level among the members. */
   get #level(): number {
     const { members } = this.#cluster;
     return Math.min(...members.map(({ node }) => node?.inside.replica.stateMachine.level ?? 1));
   }
 
-  /** Each member takes a write, and shows all that went before. */
+  /** Each member must accept a write and return all earlier ones. */
   async #serve(): Promise<void> {
     const random = this.#run.world.random.split('serving');
     for (const [before, { id }] of this.#cluster.members.entries()) {

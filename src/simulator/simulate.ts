@@ -1,16 +1,16 @@
-/** The simulator's entry: which kind of run a seed stands for. */
+/** The simulator's entry point. */
 import { simulateCore } from './core/simulate-core.ts';
 import type { RunKind, RunResult } from './result.ts';
 import { type NodeRunOptions, simulateNodes } from './simulate-nodes.ts';
 
-/** What runs need, and how they are narrowed. */
 export interface SimulateOptions extends NodeRunOptions {
   /** Default: whole nodes for odd seeds, bare cores for even ones. */
   readonly kind?: RunKind | undefined;
 }
 
 /**
- * Runs a seed. With the same options it gives the same result, on every runtime; it rejects for no failure of the run.
+ * Runs one seed. The same seed and options give the same result on every runtime. A failed run is
+ * reported in the result, not by rejecting.
  *
  * @example
  * const { traceHash, failure } = await simulate(7, { engine });

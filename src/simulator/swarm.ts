@@ -1,6 +1,7 @@
 /**
- * What a seed makes of a run of whole nodes: the size of the cluster, its times and limits, and which workloads and faults
- * take part. Each run leaves most of them out: what is rare among all faults is frequent among a few.
+ * Swarm testing options for whole nodes, drawn per seed: cluster size, timings, limits, workloads
+ * and faults. Each run uses only a subset, so that a fault that would be rare among all of them
+ * becomes frequent.
  */
 import type { NodeLimits } from '../config/limits.ts';
 import type { Range } from '../runtime/virtual/contract.ts';
@@ -10,27 +11,29 @@ import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 
 /** The options of one run; plain JSON. */
 export interface Swarm {
-  /** At the founding. */
+  /** At bootstrap. */
   readonly voters: number;
   readonly learners: number;
   readonly workloads: readonly string[];
   readonly faults: readonly string[];
-  /** How many faults may be under way at once, and the longest rest between two of a strand. */
+  /**
+   * The number of concurrent fault strands, and the longest pause between two faults of a strand.
+   */
   readonly strands: number;
   readonly restMs: number;
-  /** How long the safety phase lasts. */
+  /** Duration of the fault phase. */
   readonly faultsMs: number;
-  /** Faults strike while the cluster is founded, too. */
+  /** Faults are also injected during bootstrap. */
   readonly roughFounding: boolean;
   /** The cluster begins with an earlier release, and its nodes are upgraded one by one. */
   readonly upgrade: boolean;
   /** The feature level of that earlier release. */
   readonly upgradeFrom: number;
-  /** The leader ships backups; in the end one is verified, and restored into the cluster. */
+  /** The leader uploads backups. At the end, one is verified and restored into the cluster. */
   readonly backups: boolean;
-  /** What clients show: nothing, the API secret, or from feature level 2 on a token. */
+  /** The clients' credential: none, the API secret, or a token (from feature level 2). */
   readonly access: 'open' | 'secret' | 'token';
-  /** An observer follows the cluster, and some clients ask it. */
+  /** An observer follows the cluster and serves some clients. */
   readonly observer: boolean;
   readonly electionMs: number;
   readonly latencyMs: Range;
@@ -47,7 +50,7 @@ interface Named {
   readonly needsSecret?: boolean;
 }
 
-/** Small values of limits, each taken in a third of the runs. */
+/** Tight values for limits. Each limit is tightened in a third of the runs. */
 const TIGHT: { readonly [N in keyof NodeLimits]?: readonly number[] } = {
   maxPendingWrites: [16, 64],
   maxPendingReads: [16, 64],
@@ -61,7 +64,6 @@ const TIGHT: { readonly [N in keyof NodeLimits]?: readonly number[] } = {
   pageCacheBytes: [64 * 1024],
 };
 
-/** Draws the options from `workloads` and `faults`. */
 export function drawSwarm(
   random: Random,
   workloads: readonly Named[],

@@ -1,35 +1,35 @@
-/** The cheapest way that a runtime has to let all promises go on that can: a turn of its loop. */
+/** Drains the microtask queue by waiting for the cheapest macrotask that the runtime offers. */
 
-/** What outlasts a chain of so many promises is no promise's own step. */
+/** A wait that outlasts a promise chain of this length is taken to be a macrotask. */
 const CHAIN = 1000;
 
-/** Turns of the loop. */
 export interface Turns {
-  /** Resolves when no microtask is left. One at a time. */
+  /** Resolves when the microtask queue is empty. Calls must not overlap. */
   next(): Promise<unknown>;
   close?(): void;
 }
 
 /**
- * Each way is tried, the cheapest first. Servers have `setImmediate`. Pages and workerd put a timer off by milliseconds. A
- * message to itself is a turn for a page, and a microtask in workerd, which takes a turn to read a body.
+ * Tries each mechanism, cheapest first. Servers have `setImmediate`. Browsers and workerd delay
+ * timers by milliseconds. A `MessageChannel` message is a macrotask in browsers but a microtask in
+ * workerd, where reading a body is a macrotask.
  */
 export async function openTurns(): Promise<Turns> {
   for (const open of [immediates, messages, bodies]) {
-    const turns = open();
-    if (turns !== null && (await outlastsChain(turns))) return turns;
-    turns?.close?.();
+    const macrotasks = open();
+    if (macrotasks !== null && (await isMacrotask(macrotasks))) return macrotasks;
+    macrotasks?.close?.();
   }
   return { next: () => new Promise((resolve) => setTimeout(resolve)) };
 }
 
-async function outlastsChain(turns: Turns): Promise<boolean> {
+async function isMacrotask(macrotasks: Turns): Promise<boolean> {
   let links = 0;
   async function chain(): Promise<void> {
     for (; links < CHAIN; links++) await null;
   }
   void chain();
-  await turns.next();
+  await macrotasks.next();
   return links === CHAIN;
 }
 

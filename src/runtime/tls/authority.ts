@@ -1,7 +1,8 @@
 /**
- * The cluster's own certificate authority: how its key follows from the secret, and how long its certificates are valid.
- * Whoever holds the secret issues its own certificate, so a TLS handshake is the proof of the secret for that very connection.
- * Salt, cost and names are a format: with others, every pinned fingerprint would be wrong.
+ * The cluster's built-in certificate authority (CA), whose key is derived from the cluster secret.
+ * Every holder of the secret issues its own certificate, so a TLS handshake proves possession of
+ * the secret for that connection. The salt, cost and names are a fixed format: changing them would
+ * invalidate every pinned fingerprint.
  */
 import {
   createECDH,
@@ -19,7 +20,10 @@ import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
 import { AUTHORITY_NAME, fingerprintOf, hashOfKey, MEMBER_NAME } from './names.ts';
 
-/** A certificate is valid so long before and after it is issued: clocks may be a year apart, and Apple takes 825 days in all. */
+/**
+ * Validity before and after the time of issue. It tolerates a year of clock skew, and the total
+ * stays within Apple's limit of 825 days.
+ */
 const VALID_MS = 400 * 86_400_000;
 const ALWAYS = { notBefore: new Date('1970-01-02Z'), notAfter: new Date('9999-12-31Z') };
 const SALT = 'quorlite cluster authority 1';
@@ -27,28 +31,29 @@ const COST = { N: 2 ** 14, r: 8, p: 1 };
 const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 const COMMON_NAME = '2.5.4.3';
 
-/** The authority of one cluster. */
 export interface Authority {
-  /** PEM. Its serial number and signature differ each time; name and key, which are what is trusted, do not. */
+  /**
+   * PEM. The serial number and signature differ on each derivation. Trust depends only on the name
+   * and key, which do not.
+   */
   readonly certificate: string;
   readonly fingerprint: string;
-  /** A new key, and its chain for these host names and addresses, as PEM. */
+  /** Generates a key and a certificate chain for these host names and addresses, as PEM. */
   issue(hosts: readonly string[], nowMs: number): { readonly cert: string; readonly key: string };
 }
 
-/** A name with its key. */
 interface Party {
   readonly name: string;
   readonly key: KeyObject;
 }
 
-/** The same authority wherever the secret is the same. */
+/** Derives the CA. The same secret always gives the same CA. */
 export async function deriveAuthority(secret: string): Promise<Authority> {
   const key = await deriveKey(secret);
   const publicKey = createPublicKey(key);
   const name = `${AUTHORITY_NAME} ${hashOfKey(publicKey).toString('hex', 0, 8)}`;
   const issuer = { name, key };
-  const certificate = certify(issuer, { name, key: publicKey }, ALWAYS, ofAuthority());
+  const certificate = certify(issuer, { name, key: publicKey }, ALWAYS, caExtensions());
   return {
     certificate,
     fingerprint: fingerprintOf(publicKey),
@@ -58,7 +63,7 @@ export async function deriveAuthority(secret: string): Promise<Authority> {
       const valid = { notBefore, notAfter: new Date(nowMs + VALID_MS) };
       const subject = { name: MEMBER_NAME, key: pair.publicKey };
       return {
-        cert: certify(issuer, subject, valid, ofMember(hosts)) + certificate,
+        cert: certify(issuer, subject, valid, memberExtensions(hosts)) + certificate,
         key: String(pair.privateKey.export({ type: 'pkcs8', format: 'pem' })),
       };
     },
@@ -82,7 +87,7 @@ async function deriveKey(secret: string): Promise<KeyObject> {
   return createPrivateKey({ format: 'jwk', key });
 }
 
-function ofAuthority(): x509.Extension[] {
+function caExtensions(): x509.Extension[] {
   const constraints = new x509.BasicConstraints({ cA: true, pathLenConstraint: 0 });
   return [
     extension(x509.id_ce_basicConstraints, constraints, true),
@@ -90,7 +95,7 @@ function ofAuthority(): x509.Extension[] {
   ];
 }
 
-function ofMember(hosts: readonly string[]): x509.Extension[] {
+function memberExtensions(hosts: readonly string[]): x509.Extension[] {
   const names = [...new Set([MEMBER_NAME, ...hosts])].map(
     (host) => new x509.GeneralName(isIP(host) ? { iPAddress: host } : { dNSName: host }),
   );
@@ -103,7 +108,7 @@ function ofMember(hosts: readonly string[]): x509.Extension[] {
   ];
 }
 
-/** What `issuer`, with its private key, says of `subject`, as PEM. */
+/** Signs a certificate for `subject` with the private key of `issuer`. Returns PEM. */
 function certify(
   issuer: Party,
   subject: Party,
@@ -116,7 +121,7 @@ function certify(
   const keyInfo = subject.key.export({ type: 'spki', format: 'der' });
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
-    // The first byte keeps it positive.
+    // The leading 1 makes the serial number positive.
     serialNumber: Uint8Array.of(1, ...randomBytes(15)).buffer,
     signature: signatureAlgorithm,
     issuer: nameOf(issuer),

@@ -1,6 +1,6 @@
 /**
- * Which certificate a process shows and whom it trusts just now: when its own are renewed, when changed files are taken, and
- * from when on it warns of their end. What cannot be used never replaces what works.
+ * A process's current certificate and trusted CAs, with renewal, reloading of changed files and
+ * expiry warnings. Invalid files never replace working credentials.
  */
 import type { X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
@@ -12,64 +12,65 @@ import { hasName } from './names.ts';
 import { checkIssuer, checkPair, parseCertificates, readPem, unusable } from './pem-files.ts';
 
 const DAY_MS = 86_400_000;
-/** A certificate of the cluster's own authority is replaced when the clock has moved so far, either way. */
+/**
+ * A certificate from the built-in CA is renewed when the clock has moved this far in either
+ * direction.
+ */
 const RENEW_MS = DAY_MS;
 const WARN_MS = 14 * DAY_MS;
 
-/** What handshakes are made with; replaced as a whole. */
+/** The inputs of a TLS handshake. Immutable: a reload replaces the whole object. */
 export interface Material {
-  /** Chain and key as PEM; null where nothing is shown. */
+  /** Chain and key as PEM; null if the process presents no certificate. */
   readonly own: { readonly cert: string; readonly key: string } | null;
   readonly leaf: X509Certificate | null;
   /** Trusted authorities as PEM. */
   readonly ca: readonly string[];
 }
 
-/** Who holds the certificates. */
 export interface Holder {
   readonly logger?: Logger | undefined;
-  /** Names and addresses under which it is reached, the advertised one first. */
+  /** The process's host names and addresses, the advertised one first. */
   readonly hosts?: readonly string[] | undefined;
-  /** Others check its certificate against the same `ca`. */
+  /** Peers verify its certificate against the same `ca`. */
   readonly isMember?: boolean | undefined;
 }
 
-/** The certificates of one process. */
 export class Certificates {
   current: Material = { own: null, leaf: null, ca: [] };
   readonly authority: Authority | null;
   readonly #config: ResolvedTls;
-  readonly #holder: Holder;
-  /** The texts that `current` was made of. */
+  readonly #owner: Holder;
+  /** The PEM strings that `current` was built from, to detect changes. */
   #source: string | null = null;
   #issued: { readonly at: number; readonly cert: string; readonly key: string } | null = null;
   #reloading: Promise<void> | null = null;
-  #toldProblem = '';
-  #toldEnd = '';
+  #loggedProblem = '';
+  #loggedExpiry = '';
 
-  private constructor(config: ResolvedTls, holder: Holder, authority: Authority | null) {
+  private constructor(config: ResolvedTls, owner: Holder, authority: Authority | null) {
     this.#config = config;
-    this.#holder = holder;
+    this.#owner = owner;
     this.authority = authority;
   }
 
   /** Rejects with `CONFIG_INVALID`. */
-  static async open(config: ResolvedTls, holder: Holder): Promise<Certificates> {
+  static async open(config: ResolvedTls, owner: Holder): Promise<Certificates> {
     const { secret } = config;
     const authority =
       secret === null ? null : await (await import('./authority.ts')).deriveAuthority(secret);
-    const certificates = new Certificates(config, holder, authority);
+    const certificates = new Certificates(config, owner, authority);
     await certificates.#load();
     return certificates;
   }
 
-  /** When the certificate that is shown ends, milliseconds since 1970; null without one. */
+  /** Expiry of the current certificate in Unix milliseconds; null without a certificate. */
   get expiresAt(): number | null {
     const { leaf } = this.current;
     return leaf && Date.parse(leaf.validTo);
   }
 
-  /** Takes what has changed. Never rejects: a problem is logged, once. */
+  /** Reloads changed files. Never rejects: each problem is logged once. */
   reload(): Promise<void> {
     this.#reloading ??= this.#reload().finally(() => {
       this.#reloading = null;
@@ -78,26 +79,26 @@ export class Certificates {
   }
 
   async #reload(): Promise<void> {
-    const { logger } = this.#holder;
+    const { logger } = this.#owner;
     try {
       if (await this.#load()) {
         logger?.info('certificates reloaded', { validTo: this.current.leaf?.validTo ?? '' });
       }
-      this.#toldProblem = '';
+      this.#loggedProblem = '';
     } catch (error) {
       const { message: reason, hint = '' } = error as QuorliteError;
-      if (reason !== this.#toldProblem) {
+      if (reason !== this.#loggedProblem) {
         logger?.warn('certificate reload failed; keeping the previous certificates', {
           reason,
           hint,
         });
       }
-      this.#toldProblem = reason;
+      this.#loggedProblem = reason;
     }
-    this.#warnOfEnd();
+    this.#warnOfExpiry();
   }
 
-  /** Whether anything has changed. */
+  /** Returns whether the credentials changed. */
   async #load(): Promise<boolean> {
     const config = this.#config;
     const ca = await readPem(config, 'ca');
@@ -121,7 +122,7 @@ export class Certificates {
   #renewed(authority: Authority): { readonly cert: string; readonly key: string } {
     const now = Date.now();
     if (this.#issued === null || Math.abs(now - this.#issued.at) >= RENEW_MS) {
-      const hosts = [...(this.#holder.hosts ?? []), ...this.#config.hosts];
+      const hosts = [...(this.#owner.hosts ?? []), ...this.#config.hosts];
       this.#issued = { at: now, ...authority.issue(hosts, now) };
     }
     return this.#issued;
@@ -129,9 +130,9 @@ export class Certificates {
 
   #check(chain: X509Certificate[], key: string, authorities: X509Certificate[]): void {
     const config = this.#config;
-    const [leaf, before, host] = [chain[0]!, this.current.leaf, this.#holder.hosts?.[0]];
+    const [leaf, before, host] = [chain[0]!, this.current.leaf, this.#owner.hosts?.[0]];
     checkPair(config, leaf, key);
-    if (this.#holder.isMember && authorities.length > 0) checkIssuer(config, chain, authorities);
+    if (this.#owner.isMember && authorities.length > 0) checkIssuer(config, chain, authorities);
     if (host && before && hasName(before, host) && !hasName(leaf, host)) {
       throw unusable(
         config,
@@ -147,18 +148,18 @@ export class Certificates {
     }
   }
 
-  /** Once a day. */
-  #warnOfEnd(): void {
+  /** Logs at most once a day. */
+  #warnOfExpiry(): void {
     const { expiresAt } = this;
     if (expiresAt === null || expiresAt - Date.now() > WARN_MS) return;
     const daysLeft = Math.floor((expiresAt - Date.now()) / DAY_MS);
-    if (this.#toldEnd === `${expiresAt} ${daysLeft}`) return;
-    this.#toldEnd = `${expiresAt} ${daysLeft}`;
+    if (this.#loggedExpiry === `${expiresAt} ${daysLeft}`) return;
+    this.#loggedExpiry = `${expiresAt} ${daysLeft}`;
     const fields = {
       validTo: new Date(expiresAt).toISOString(),
       hint: 'replace the files of tls.cert and tls.key; no restart is needed',
     };
-    if (daysLeft < 0) this.#holder.logger?.error('the certificate has expired', fields);
-    else this.#holder.logger?.warn('the certificate expires soon', fields);
+    if (daysLeft < 0) this.#owner.logger?.error('the certificate has expired', fields);
+    else this.#owner.logger?.warn('the certificate expires soon', fields);
   }
 }

@@ -1,4 +1,4 @@
-/** How a remote client connects when it was given `tls`. */
+/** The runtime of a remote client that has the `tls` option. */
 import type { ConnectOptions } from '../../client/remote/remote-client.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { webRuntime } from '../../client/remote/web-runtime.ts';
@@ -6,7 +6,10 @@ import type { ResolvedTls } from '../../config/tls-config.ts';
 import { secureDial, webSocketWith } from './dial.ts';
 import { type DialOptions, openTls } from './tls.ts';
 
-/** WebSockets, and the requests that stand in for them, under the same trust. Rejects with `CONFIG_INVALID`. */
+/**
+ * Applies the same TLS settings to WebSockets and to the HTTP fallback. Rejects with
+ * `CONFIG_INVALID`.
+ */
 export async function secureRuntime(
   config: ResolvedTls,
   { token, webSocket }: ConnectOptions,

@@ -1,4 +1,4 @@
-/** Links of peers, observers and clients over TLS, and what they say when a certificate is in the way. */
+/** Outgoing TLS connections of peers, observers and clients, with hints for certificate errors. */
 import { type ClientOptions, WebSocket } from 'ws';
 import type {
   ClientLink,
@@ -11,7 +11,7 @@ import type { DialOptions, Tls } from './tls.ts';
 
 type Dial = ClientRuntime['dial'];
 
-/** Failures that waiting does not mend, by the words of the runtimes, with what does. */
+/** Permanent failures, matched by the runtimes' error messages, each with a hint. */
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [
     /expired|not yet valid/i,
@@ -30,24 +30,24 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/response: 403/, 'the node rejected the client certificate; see its log for the reason'],
 ];
 
-/** Dials as `dialWith` does, once it is known whom to trust. */
+/** Wraps `dialWith`: resolves the TLS options for the URL first, then dials. */
 export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): Dial {
   return (url, events) => {
-    const life = new AbortController();
-    const told = explaining(url, events);
+    const closed = new AbortController();
+    const wrapped = withHandshakeErrors(url, events);
     let link: ClientLink | null = null;
     let limit: number | null = null;
 
     async function begin(): Promise<void> {
       const secure = tls.secureUrl(url);
-      const options = await tls.optionsFor(secure, life.signal);
-      if (life.signal.aborted) return;
-      link = dialWith(options)(secure, told);
+      const options = await tls.optionsFor(secure, closed.signal);
+      if (closed.signal.aborted) return;
+      link = dialWith(options)(secure, wrapped);
       link.limitIncoming?.(limit);
     }
 
     begin().catch((error: NodeJS.ErrnoException) => {
-      if (!life.signal.aborted) told.closed(error.message || `${error.code}`);
+      if (!closed.signal.aborted) wrapped.closed(error.message || `${error.code}`);
     });
     return {
       send: (bytes) => link?.send(bytes),
@@ -62,14 +62,17 @@ export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): 
         link?.limitIncoming?.(bytes);
       },
       close(reason) {
-        life.abort();
+        closed.abort();
         link?.close(reason);
       },
     };
   };
 }
 
-/** WebSockets of the web's kind with the options of the moment; no runtime's own takes them in the same way. */
+/**
+ * A WebSocket class that uses the current TLS options. The native classes have no common way to
+ * pass them.
+ */
 export function webSocketWith(options: () => DialOptions): WebSocketConstructor {
   return class extends WebSocket {
     constructor(url: string) {
@@ -78,14 +81,14 @@ export function webSocketWith(options: () => DialOptions): WebSocketConstructor 
   };
 }
 
-/** The types of `ws` are wrong about `checkServerIdentity`, which it only hands on. */
+/** `ws` declares the wrong type for `checkServerIdentity`, which it only passes through. */
 export function socketOptions(options: DialOptions): ClientOptions {
   return options as unknown as ClientOptions;
 }
 
-/** Turns a failed handshake into a refusal, which is told, where a lost connection is quietly dialled again. */
-function explaining(url: string, events: ClientLinkEvents): ClientLinkEvents {
-  let wasHeard = false;
+/** Reports a failed handshake as a refusal. A plain close would be retried silently. */
+function withHandshakeErrors(url: string, events: ClientLinkEvents): ClientLinkEvents {
+  let hasReceived = false;
   function refused(problem: NodeProblem): void {
     if (events.refused) events.refused(problem);
     else events.closed(problem.detail);
@@ -93,13 +96,15 @@ function explaining(url: string, events: ClientLinkEvents): ClientLinkEvents {
   return {
     opened: () => events.opened(),
     message(bytes) {
-      wasHeard = true;
+      hasReceived = true;
       events.message(bytes);
     },
     drained: () => events.drained?.(),
     refused,
     closed(reason) {
-      const hint = wasHeard ? undefined : REMEDIES.find(([words]) => words.test(reason))?.[1];
+      const hint = hasReceived
+        ? undefined
+        : REMEDIES.find(([pattern]) => pattern.test(reason))?.[1];
       if (hint === undefined) return events.closed(reason);
       const short = /SSL routines:\w*:([^:]+)/.exec(reason)?.[1] ?? reason.split(';')[0];
       const detail = `TLS connection to ${new URL(url).host} failed: ${short}`;

@@ -1,4 +1,7 @@
-/** Who is refused at a port with TLS: plain requests, and peers or clients without a certificate that is trusted and named. */
+/**
+ * Access control on a TLS port. Rejects plaintext requests, and peers or clients without a trusted
+ * and allowed certificate.
+ */
 import { X509Certificate } from 'node:crypto';
 import type { IncomingMessage, RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
@@ -11,64 +14,64 @@ import { QuorliteError } from '../../wire/error.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
 import { isNamed, namesOf } from './names.ts';
 
-/** What a request wants: to be a peer, to be a client, or only to know whether the node lives. */
 export type Door = 'peers' | 'clients' | 'probes';
 
-/** Kubernetes and load balancers have no certificate to ask these with. */
+/** Kubernetes and load balancers request these paths without a client certificate. */
 const PROBES: ReadonlySet<string> = new Set(['/livez', '/readyz']);
 
-/** A reason is logged at most once in so many milliseconds. */
+/** Each reason is logged at most once in this interval. */
 const LOG_MS = 60_000;
 
-/** Whether a certificate is needed at a door. */
-export function needsCertificate(config: ResolvedTls, door: Door): boolean {
-  return door !== 'probes' && (config[door].length > 0 || (door === 'peers' && config.auto));
+export function needsCertificate(config: ResolvedTls, kind: Door): boolean {
+  return kind !== 'probes' && (config[kind].length > 0 || (kind === 'peers' && config.auto));
 }
 
-/** The doors of one process. */
 export class Doors {
   readonly #config: ResolvedTls;
   readonly #logger: Logger | undefined;
-  /** A certificate is read once, however many requests its connection carries. */
-  readonly #shown = new WeakMap<Socket, X509Certificate | string>();
-  readonly #told = new Set<string>();
-  #toldSince = 0;
+  /** Caches each connection's certificate, or the reason why it has none. */
+  readonly #presented = new WeakMap<Socket, X509Certificate | string>();
+  readonly #logged = new Set<string>();
+  #loggedSince = 0;
 
   constructor(config: ResolvedTls, logger: Logger | undefined) {
     this.#config = config;
     this.#logger = logger;
   }
 
-  /** `serve`, for the requests that may pass. */
+  /** Wraps `serve` so that it receives only admitted requests. */
   guard(serve: RequestListener): RequestListener {
     return (request, response) => {
-      const door = PROBES.has(request.url ?? '') ? 'probes' : 'clients';
-      const error = this.#refusal(request.socket, door);
+      const kind = PROBES.has(request.url ?? '') ? 'probes' : 'clients';
+      const error = this.#refusal(request.socket, kind);
       if (error === null) return serve(request, response);
       response.writeHead(error.status, { ...problemHeaders(error), connection: 'close' });
       response.end(JSON.stringify(toProblem(error)));
     };
   }
 
-  /** What a WebSocket is refused with, or null. `hasPeers`: whether its port has the endpoint for them. */
+  /**
+   * The error that rejects a WebSocket upgrade, or null. `hasPeers`: the port serves the Raft
+   * endpoint.
+   */
   refuseUpgrade(
     { socket, headers, url = '' }: IncomingMessage,
     hasPeers: boolean,
   ): QuorliteError | null {
     const path = url.split('?')[0]!;
-    // Hrana's path ends with the name of a database, which may be any.
+    // A Hrana path ends with an arbitrary database name, which may look like the Raft path.
     const isHrana = hranaOffer(path, (name) => String(headers[name] ?? '')) !== undefined;
     const isPeer = hasPeers && path.endsWith(RAFT_PATH) && !isHrana;
     return this.#refusal(socket, isPeer ? 'peers' : 'clients');
   }
 
-  #refusal(socket: Socket, door: Door): QuorliteError | null {
-    const error = this.#judge(socket as TLSSocket, door);
-    if (error !== null) this.#tell(socket, door, error);
+  #refusal(socket: Socket, kind: Door): QuorliteError | null {
+    const error = this.#check(socket as TLSSocket, kind);
+    if (error !== null) this.#logRefusal(socket, kind, error);
     return error;
   }
 
-  #judge(socket: TLSSocket, door: Door): QuorliteError | null {
+  #check(socket: TLSSocket, kind: Door): QuorliteError | null {
     const config = this.#config;
     if (!socket.encrypted) {
       if (config.allowPlain) return null;
@@ -76,35 +79,39 @@ export class Doors {
         hint: 'use an https:// URL',
       });
     }
-    if (door === 'probes' || !needsCertificate(config, door)) return null;
-    const shown = this.#shown.get(socket) ?? certificateOf(socket);
-    this.#shown.set(socket, shown);
-    if (typeof shown !== 'string' && isNamed(shown, config[door])) return null;
-    const reason = typeof shown === 'string' ? shown : `${namesOf(shown)} is not in tls.${door}`;
-    return new QuorliteError('FORBIDDEN', `${door} must present a certificate: ${reason}`, {
+    if (kind === 'probes' || !needsCertificate(config, kind)) return null;
+    const presented = this.#presented.get(socket) ?? certificateOf(socket);
+    this.#presented.set(socket, presented);
+    if (typeof presented !== 'string' && isNamed(presented, config[kind])) return null;
+    const reason =
+      typeof presented === 'string' ? presented : `${namesOf(presented)} is not in tls.${kind}`;
+    return new QuorliteError('FORBIDDEN', `${kind} must present a certificate: ${reason}`, {
       hint:
-        config[door].length > 0
-          ? `set tls.cert and tls.key to a certificate that the node's tls.ca and tls.${door} allow`
+        config[kind].length > 0
+          ? `set tls.cert and tls.key to a certificate that the node's tls.ca and tls.${kind} allow`
           : 'set tls = "auto" and the same secret on all nodes',
     });
   }
 
-  #tell(socket: Socket, door: Door, { message: reason }: QuorliteError): void {
-    if (performance.now() - this.#toldSince > LOG_MS) {
-      this.#told.clear();
-      this.#toldSince = performance.now();
+  #logRefusal(socket: Socket, kind: Door, { message: reason }: QuorliteError): void {
+    if (performance.now() - this.#loggedSince > LOG_MS) {
+      this.#logged.clear();
+      this.#loggedSince = performance.now();
     }
-    if (this.#told.has(door + reason)) return;
-    this.#told.add(door + reason);
+    if (this.#logged.has(kind + reason)) return;
+    this.#logged.add(kind + reason);
     this.#logger?.warn('a connection was refused', {
       from: `${socket.remoteAddress}`,
-      door,
+      door: kind,
       reason,
     });
   }
 }
 
-/** The caller's verified certificate, or why there is none. A resumed session may count as authorized without any. */
+/**
+ * The caller's verified certificate, or the reason why there is none. A resumed session can be
+ * `authorized` without a certificate.
+ */
 function certificateOf(socket: TLSSocket): X509Certificate | string {
   const raw = socket.getPeerCertificate()?.raw;
   if (!raw) return 'none was presented';

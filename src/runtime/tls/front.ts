@@ -1,6 +1,7 @@
 /**
- * What stands before an HTTP server on a port with TLS: it tells handshakes from plain requests by their first byte, and cuts
- * those that take too long or are too many. Time counts in ticks, for the reason that `../node/connections.ts` gives.
+ * The TCP listener in front of an HTTP server on a TLS port. It distinguishes TLS from plaintext by
+ * the first byte, and limits the duration and number of pending handshakes. Timeouts are counted in
+ * ticks; see `../node/connections.ts` for the reason.
  */
 import type { Server as HttpServer } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -8,55 +9,64 @@ import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Material } from './certificates.ts';
 
-/** The first byte of a TLS handshake; no HTTP method begins with it. */
+/** The first byte of a TLS handshake. No HTTP method begins with it. */
 const HANDSHAKE = 0x16;
 const TICK_MS = 1_000;
-/** The part of `limits.maxConnections` that may be in a handshake; beyond it the oldest one goes. */
-const UNFINISHED_SHARE = 0.5;
+/**
+ * The share of `limits.maxConnections` that may be in a handshake. Beyond it, the oldest is
+ * dropped.
+ */
+const HANDSHAKE_SHARE = 0.5;
 
-/** A port with TLS. */
 export interface Front {
-  /** What listens, instead of the HTTP server. */
+  /** Listens in place of the HTTP server. */
   readonly server: Server;
-  /** Cuts connections that have not reached the HTTP server yet. */
+  /** Destroys the connections that have not reached the HTTP server yet. */
   drain(): void;
-  /** Cuts all of them. */
+  /** Destroys all connections. */
   cut(): void;
 }
 
-/** What a front needs. */
 export interface FrontOptions {
   readonly limits: Pick<NodeLimits, 'headersMs' | 'maxConnections'>;
-  /** Whether callers are asked for a certificate. What they show is judged when their path is known. */
+  /**
+   * Whether to request a client certificate. It is checked later, when the request path is known.
+   */
   readonly asks: boolean;
   material(): Material;
 }
 
-/** Hands connections to `http`, plain ones too: those are refused there, in words that their senders can read. */
+/**
+ * Passes connections to `http`. Plaintext connections are passed too, so that they get a readable
+ * HTTP error.
+ */
 export function createFront(http: HttpServer, { limits, asks, material }: FrontOptions): Front {
   const open = new Set<Socket>();
-  /** By their addresses, which is all that a socket and the TLS socket over it share; oldest first. */
-  const unfinished = new Map<string, { readonly socket: Socket; ticks: number }>();
-  /** A new server for new certificates, so that no session of the old ones is resumed. */
+  /**
+   * Pending handshakes, oldest first. Keyed by address, the only thing that a socket shares with
+   * the TLS socket that wraps it.
+   */
+  const handshakes = new Map<string, { readonly socket: Socket; ticks: number }>();
+  /** New credentials get a new TLS server, so that no session from the old ones can be resumed. */
   const terminators = new WeakMap<Material, Server>();
 
   function accept(socket: Socket): void {
     const name = addressesOf(socket);
-    if (unfinished.size >= limits.maxConnections * UNFINISHED_SHARE) {
-      drop(unfinished.keys().next().value!);
+    if (handshakes.size >= limits.maxConnections * HANDSHAKE_SHARE) {
+      drop(handshakes.keys().next().value!);
     }
     drop(name);
     open.add(socket);
-    unfinished.set(name, { socket, ticks: 0 });
+    handshakes.set(name, { socket, ticks: 0 });
     socket.on('error', () => socket.destroy());
     socket.once('close', () => {
       open.delete(socket);
-      if (unfinished.get(name)?.socket === socket) unfinished.delete(name);
+      if (handshakes.get(name)?.socket === socket) handshakes.delete(name);
     });
-    socket.once('readable', () => sort(socket));
+    socket.once('readable', () => sniff(socket));
   }
 
-  function sort(socket: Socket): void {
+  function sniff(socket: Socket): void {
     const first: Buffer | null = socket.read();
     if (first === null || socket.destroyed) {
       socket.destroy();
@@ -71,30 +81,30 @@ export function createFront(http: HttpServer, { limits, asks, material }: FrontO
     const current = material();
     const known = terminators.get(current);
     if (known !== undefined) return known;
-    const made = createTlsServer({
+    const created = createTlsServer({
       ...current.own,
       ...(asks && { ca: [...current.ca], requestCert: true, rejectUnauthorized: false }),
       minVersion: 'TLSv1.2',
     });
-    made.on('secureConnection', handOver);
-    made.on('tlsClientError', (_, socket: TLSSocket) => socket.destroy());
-    terminators.set(current, made);
-    return made;
+    created.on('secureConnection', handOver);
+    created.on('tlsClientError', (_, socket: TLSSocket) => socket.destroy());
+    terminators.set(current, created);
+    return created;
   }
 
   function handOver(socket: Socket): void {
-    unfinished.delete(addressesOf(socket));
+    handshakes.delete(addressesOf(socket));
     http.emit('connection', socket);
   }
 
   function drop(name: string): void {
-    unfinished.get(name)?.socket.destroy();
-    unfinished.delete(name);
+    handshakes.get(name)?.socket.destroy();
+    handshakes.delete(name);
   }
 
   const server = createServer({ noDelay: true }, accept);
   const timer = setInterval(() => {
-    for (const [name, one] of unfinished) if (one.ticks++ * TICK_MS >= limits.headersMs) drop(name);
+    for (const [name, one] of handshakes) if (one.ticks++ * TICK_MS >= limits.headersMs) drop(name);
   }, TICK_MS);
   timer.unref();
   server.once('close', () => {
@@ -104,7 +114,7 @@ export function createFront(http: HttpServer, { limits, asks, material }: FrontO
   return {
     server,
     drain() {
-      for (const name of unfinished.keys()) drop(name);
+      for (const name of handshakes.keys()) drop(name);
     },
     cut() {
       for (const socket of open) socket.destroy();

@@ -1,11 +1,11 @@
-/** Whom a certificate names, once the runtime has verified its chain, and what the fingerprint of an authority is. */
+/** Name checks on verified certificates, and CA fingerprints. */
 import { createHash, type KeyObject, type X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 
-/** How the name of a cluster's own authority begins. */
+/** The prefix of the built-in CA's name. */
 export const AUTHORITY_NAME = 'Quorlite cluster';
 
-/** A name in each certificate of such an authority. Nobody can own it (RFC 6761). */
+/** A name in every certificate of the built-in CA. It cannot be registered (RFC 6761). */
 export const MEMBER_NAME = 'member.quorlite.invalid';
 
 /** SHA-256 of a public key as SubjectPublicKeyInfo. */
@@ -15,29 +15,37 @@ export function hashOfKey(publicKey: KeyObject): Buffer {
     .digest();
 }
 
-/** What clients pin. */
+/** The fingerprint that clients pin. */
 export function fingerprintOf(publicKey: KeyObject): string {
   return `sha256:${hashOfKey(publicKey).toString('hex')}`;
 }
 
-/** Whether a cluster's own authority issued it: then it is one of the nodes, at whatever address it is reached. */
+/**
+ * Whether a built-in CA issued the certificate. It then identifies a cluster node at any address.
+ */
 export function isOfMember(certificate: X509Certificate): boolean {
   const isOwn = certificate.issuer?.startsWith(`CN=${AUTHORITY_NAME} `) === true;
   return isOwn && hasName(certificate, MEMBER_NAME);
 }
 
-/** Whether it has this address or DNS name; its common name counts when it has no DNS names. */
+/**
+ * Whether the certificate covers this address or DNS name. The common name counts if it has no DNS
+ * names.
+ */
 export function hasName(certificate: X509Certificate, name: string): boolean {
   return (isIP(name) ? certificate.checkIP(name) : certificate.checkHost(name)) !== undefined;
 }
 
-/** Whether `tls.peers` or `tls.clients` lets it in. Who holds the secret of a trusted cluster authority needs no entry. */
+/**
+ * Whether `tls.peers` or `tls.clients` allows the certificate. One from a trusted built-in CA needs
+ * no entry.
+ */
 export function isNamed(certificate: X509Certificate, names: readonly string[]): boolean {
   if (isOfMember(certificate)) return true;
   return names.some((name) => name === '*' || hasName(certificate, name));
 }
 
-/** Its names, for messages. */
+/** The certificate's names, for error messages. */
 export function namesOf(certificate: X509Certificate): string {
   return JSON.stringify((certificate.subjectAltName ?? certificate.subject ?? '').slice(0, 200));
 }

@@ -1,4 +1,7 @@
-/** Reads certificates and keys, and says which of them are not used: cut off, expired, of another key or another authority. */
+/**
+ * Reads and validates PEM certificates and keys. Rejects those that are truncated, expired, or of
+ * another key or CA.
+ */
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { configError } from '../../config/problem.ts';
@@ -8,41 +11,41 @@ import type { QuorliteError } from '../../wire/error.ts';
 import { whyUnreadable } from '../servers/text-file.ts';
 import { fingerprintOf } from './names.ts';
 
-type Member = 'cert' | 'key' | 'ca';
+type PemOption = 'cert' | 'key' | 'ca';
 
-/** The text of a member; '' when it is not set. Rejects with `CONFIG_INVALID`. */
-export async function readPem(config: ResolvedTls, member: Member): Promise<string> {
-  const given = config[member];
+/** The PEM content of a `tls` option; '' if it is not set. Rejects with `CONFIG_INVALID`. */
+export async function readPem(config: ResolvedTls, option: PemOption): Promise<string> {
+  const given = config[option];
   if (given === null || isPem(given)) return given ?? '';
   try {
     return await readFile(given, 'utf8');
   } catch (error) {
-    // What is neither PEM nor a path may be the key in another form.
+    // A value that is neither PEM nor a path may be the key in another format, so it is not quoted.
     const reason =
-      member === 'key' ? (error as NodeJS.ErrnoException).code : whyUnreadable(error, given);
-    throw configError('tls', `.${member} cannot be read: ${reason}`, {
+      option === 'key' ? (error as NodeJS.ErrnoException).code : whyUnreadable(error, given);
+    throw configError('tls', `.${option} cannot be read: ${reason}`, {
       hint: 'specify a PEM file that this user can read',
     });
   }
 }
 
-/** The certificates in `text`, at least one. Throws `CONFIG_INVALID`. */
+/** Parses one or more certificates. Throws `CONFIG_INVALID`. */
 export function parseCertificates(
   config: ResolvedTls,
-  member: Member,
+  option: PemOption,
   text: string,
 ): X509Certificate[] {
   const begin = '-----BEGIN CERTIFICATE-----';
   const blocks = text.split(begin).slice(1);
-  if (blocks.length === 0) throw unusable(config, member, 'contains no PEM certificate');
+  if (blocks.length === 0) throw unusable(config, option, 'contains no PEM certificate');
   try {
     return blocks.map((block) => new X509Certificate(begin + block));
   } catch {
-    throw unusable(config, member, 'contains a truncated or corrupt certificate');
+    throw unusable(config, option, 'contains a truncated or corrupt certificate');
   }
 }
 
-/** Throws `CONFIG_INVALID` unless `key` is that of `leaf`, and that is valid now. */
+/** Throws `CONFIG_INVALID` unless `key` matches `leaf` and `leaf` is currently valid. */
 export function checkPair(config: ResolvedTls, leaf: X509Certificate, key: string): void {
   if (fingerprintOfPrivate(config, key) !== fingerprintOf(leaf.publicKey)) {
     throw unusable(config, 'key', 'does not match tls.cert', 'replace both files');
@@ -58,7 +61,10 @@ export function checkPair(config: ResolvedTls, leaf: X509Certificate, key: strin
   }
 }
 
-/** Throws `CONFIG_INVALID` unless a link of `chain` is signed by one of `authorities`. It catches mistakes, and admits nobody. */
+/**
+ * Throws `CONFIG_INVALID` unless one of `authorities` signed a certificate of `chain`. This catches
+ * configuration mistakes; it is not access control.
+ */
 export function checkIssuer(
   config: ResolvedTls,
   chain: readonly X509Certificate[],
@@ -75,21 +81,21 @@ export function checkIssuer(
   );
 }
 
-/** Why a member is not used, with its file. */
+/** The configuration error for a `tls` option, naming its file. */
 export function unusable(
   config: ResolvedTls,
-  member: Member,
+  option: PemOption,
   problem: string,
   hint?: string,
 ): QuorliteError {
-  const given = config[member];
+  const given = config[option];
   const file = given === null || isPem(given) ? '' : ` (${given})`;
-  return configError('tls', `.${member}${file} ${problem}`, { hint });
+  return configError('tls', `.${option}${file} ${problem}`, { hint });
 }
 
 function fingerprintOfPrivate(config: ResolvedTls, key: string): string {
   try {
-    // Without a passphrase, OpenSSL may ask the terminal for one.
+    // Without a passphrase, OpenSSL may prompt for one on the terminal.
     return fingerprintOf(createPublicKey(createPrivateKey({ key, passphrase: '' })));
   } catch {
     throw unusable(config, 'key', 'must contain a complete PEM private key without a passphrase');

@@ -1,6 +1,7 @@
 /**
- * How a fingerprint becomes an authority that the runtime verifies against, and how long a node may take to show it. A first
- * handshake, over which nothing is sent, fetches the chain; only a certificate that the pinned key has signed is kept.
+ * Certificate pinning: resolves fingerprints to CA certificates that the runtime can verify
+ * against. An initial handshake, which carries no data, fetches the chain. Only a certificate
+ * signed by the pinned key is accepted.
  */
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -8,47 +9,50 @@ import { connect, type DetailedPeerCertificate } from 'node:tls';
 import { addressOfUrl } from '../../config/address.ts';
 import { fingerprintOf } from './names.ts';
 
-const SHOW_MS = 10_000;
+const HANDSHAKE_MS = 10_000;
 const MAX_CHAIN = 8;
 
-/** The authorities behind some fingerprints, as far as they were met. */
 export class Pins {
   readonly #wanted: readonly string[];
-  readonly #met = new Map<string, string>();
+  readonly #resolved = new Map<string, string>();
 
   constructor(fingerprints: readonly string[]) {
     this.#wanted = fingerprints;
   }
 
-  /** Those met so far, as PEM; asks `url` while one is missing. Rejects when that does not answer. */
+  /**
+   * The pinned CAs found so far, as PEM. Contacts `url` while one is missing, and rejects if that
+   * fails.
+   */
   async authorities(url: string, signal?: AbortSignal): Promise<string[]> {
-    if (this.#met.size < this.#wanted.length) {
+    if (this.#resolved.size < this.#wanted.length) {
       for (const certificate of await chainAt(url, signal)) {
         const fingerprint = fingerprintOf(certificate.publicKey);
         if (!this.#wanted.includes(fingerprint)) continue;
-        if (certificate.verify(certificate.publicKey)) this.#met.set(fingerprint, `${certificate}`);
+        if (certificate.verify(certificate.publicKey))
+          this.#resolved.set(fingerprint, `${certificate}`);
       }
     }
-    return [...this.#met.values()];
+    return [...this.#resolved.values()];
   }
 }
 
-/** What the server at an `https:` or `wss:` URL shows, unverified. */
+/** The unverified chain that the server at an `https:` or `wss:` URL presents. */
 async function chainAt(url: string, signal?: AbortSignal): Promise<X509Certificate[]> {
   signal?.throwIfAborted();
   const { host, port } = addressOfUrl(url.replace(/^ws/, 'http'));
   const named = isIP(host) ? {} : { servername: host };
   const socket = connect({ host, port, ...named, rejectUnauthorized: false });
   const giveUp = (): void => void socket.destroy(new Error('the TLS handshake timed out'));
-  const timer = setTimeout(giveUp, SHOW_MS);
+  const timer = setTimeout(giveUp, HANDSHAKE_MS);
   signal?.addEventListener('abort', giveUp);
   try {
-    const shown = await new Promise<DetailedPeerCertificate>((resolve, reject) => {
+    const presented = await new Promise<DetailedPeerCertificate>((resolve, reject) => {
       socket.once('secureConnect', () => resolve(socket.getPeerCertificate(true)));
       socket.on('error', reject);
       socket.once('close', () => reject(new Error('closed before the TLS handshake')));
     });
-    return chainOf(shown);
+    return chainOf(presented);
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener('abort', giveUp);

@@ -1,15 +1,20 @@
-/** A request of the web's kind with certificates of our choice, for which `fetch` has no option that all runtimes know. */
+/**
+ * `fetch` on top of `node:https`, because native `fetch` has no portable option for certificates.
+ */
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, type RequestOptions, request as secureRequest } from 'node:https';
 
 const WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
 
-/** Connections that stay open. Each holder of certificates has its own: another one would have checked them otherwise. */
+/**
+ * A keep-alive pool. Each `Tls` has its own, because connections verified under other settings must
+ * not be reused.
+ */
 export function createAgent(): Agent {
   return new Agent({ keepAlive: true, timeout: 30_000, maxCachedSessions: 0 });
 }
 
-/** Sends `request` to `url`. Its body is sent whole; that of the answer streams. */
+/** Sends `request` to `url`. The request body is buffered, and the response body is streamed. */
 export async function requestOver(
   url: string,
   request: Request,
@@ -22,35 +27,35 @@ export async function requestOver(
   const sent = url.startsWith('https:')
     ? secureRequest(url, { ...options, ...common })
     : plainRequest(url, common);
-  let answer: IncomingMessage | null = null;
+  let incoming: IncomingMessage | null = null;
   function abort(): void {
-    if (answer?.complete) answer.resume();
+    if (incoming?.complete) incoming.resume();
     else sent.destroy(signal.reason);
   }
   signal.addEventListener('abort', abort);
   sent.once('close', () => signal.removeEventListener('abort', abort));
-  answer = await new Promise<IncomingMessage>((resolve, reject) => {
+  incoming = await new Promise<IncomingMessage>((resolve, reject) => {
     sent.on('error', reject).once('response', resolve).end(body);
   });
-  return responseOf(answer);
+  return responseOf(incoming);
 }
 
-function responseOf(answer: IncomingMessage): Response {
-  const { statusCode: status = 500, rawHeaders } = answer;
+function responseOf(incoming: IncomingMessage): Response {
+  const { statusCode: status = 500, rawHeaders } = incoming;
   const headers = new Headers();
   for (let i = 0; i < rawHeaders.length; i += 2) headers.append(rawHeaders[i]!, rawHeaders[i + 1]!);
   if (WITHOUT_BODY.has(status)) {
-    answer.resume();
+    incoming.resume();
     return new Response(null, { status, headers });
   }
-  const chunks: AsyncIterator<Buffer> = answer[Symbol.asyncIterator]();
+  const chunks: AsyncIterator<Buffer> = incoming[Symbol.asyncIterator]();
   const body = new ReadableStream<Uint8Array>({
     async pull(controller) {
       const { done, value } = await chunks.next();
       if (done) controller.close();
       else controller.enqueue(new Uint8Array(value));
     },
-    cancel: () => void answer.destroy(),
+    cancel: () => void incoming.destroy(),
   });
   return new Response(body, { status, headers });
 }

@@ -1,6 +1,6 @@
 /**
- * What changes for a node that has `tls`, and which names its own certificate gets. On Deno and Bun its port is then served as
- * on Node: their own servers neither tell a caller's certificate nor take a new one while they run.
+ * Adds TLS to a server driver. On Deno and Bun the port is then served by Node's HTTP server,
+ * because their native servers can neither expose client certificates nor reload their own.
  */
 import { dialWebSocket } from '../../client/remote/websocket.ts';
 import { addressOfUrl } from '../../config/address.ts';
@@ -16,7 +16,7 @@ import { secureDial, socketOptions, webSocketWith } from './dial.ts';
 import { needsCertificate } from './doors.ts';
 import { type DialOptions, openTls, type Tls } from './tls.ts';
 
-/** `driver` with the TLS of `resolved`. Rejects with `CONFIG_INVALID`. */
+/** Rejects with `CONFIG_INVALID`. */
 export async function secureDriver(
   driver: ServerDriver,
   resolved: ResolvedConfig,
@@ -26,7 +26,7 @@ export async function secureDriver(
   const tls = await openNodeTls(resolved, logger);
   const { authority } = tls.certificates;
   if (authority !== null) logger.info('TLS enabled', { fingerprint: authority.fingerprint });
-  // Somebody else's server would let peers in without a look at their certificates.
+  // An application's server would admit peers without checking their certificates.
   const ownPortOnly = needsCertificate(config, 'peers') && !config.allowPlain;
   return {
     ...driver,
@@ -43,19 +43,21 @@ export async function secureDriver(
   };
 }
 
-/** The TLS of a node that has `tls`. Rejects with `CONFIG_INVALID`. */
+/**
+ * Opens a node's TLS, with the host names for its own certificate. Rejects with `CONFIG_INVALID`.
+ */
 export function openNodeTls(resolved: ResolvedConfig, logger?: Logger): Promise<Tls> {
   const { tls, id, advertise, nodes, listen, observe } = resolved;
   const urls = [advertise, nodes.find((node) => node.id === id)?.url ?? ''];
   const named = urls.filter((url) => url !== '').map((url) => addressOfUrl(url).host);
-  // Tunnels and probes come by loopback.
+  // Tunnels and probes connect over loopback.
   const hosts = [...named, listen?.host ?? '', 'localhost', '127.0.0.1', '::1'].filter(
     (host) => !['', '0.0.0.0', '::'].includes(host),
   );
   return openTls(tls!, { logger, hosts, isMember: observe === null && nodes.length > 1 });
 }
 
-/** Bun has a `ws` of its own, without the socket below. */
+/** Bun substitutes its own `ws`, which does not expose the underlying socket. */
 function peerDialer(options: DialOptions, maxPayload: number): Dialer {
   if (process.versions['bun'] !== undefined) return createWebDialer(webSocketWith(() => options));
   return createWebSocketDialer({ ...socketOptions(options), maxPayload });

@@ -1,4 +1,4 @@
-/** TLS of one process, for its ports and for what it dials, and how often changed certificates are looked for. */
+/** The TLS state of one process, shared by its listeners and its outgoing connections. */
 import { X509Certificate } from 'node:crypto';
 import type { Server as HttpServer } from 'node:http';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
@@ -11,8 +11,10 @@ import { isNamed, isOfMember, namesOf } from './names.ts';
 import { Pins } from './pins.ts';
 import { createAgent, requestOver } from './request.ts';
 
-/** Files are read and compared, since watching misses links that are swapped, as Kubernetes does it. */
-const LOOK_MS = 2_000;
+/**
+ * Certificate files are polled, because file watchers miss swapped symlinks, which Kubernetes uses.
+ */
+const POLL_MS = 2_000;
 
 /** For `tls.connect`, `https.request` and `ws`. */
 export interface DialOptions {
@@ -23,19 +25,18 @@ export interface DialOptions {
   checkServerIdentity(host: string, certificate: PeerCertificate): Error | undefined;
 }
 
-/** Reads or makes the certificates. There is nothing to close. Rejects with `CONFIG_INVALID`. */
-export async function openTls(config: ResolvedTls, holder: Holder = {}): Promise<Tls> {
-  return new Tls(config, await Certificates.open(config, holder), holder);
+/** Loads or issues the certificates. The result needs no closing. Rejects with `CONFIG_INVALID`. */
+export async function openTls(config: ResolvedTls, owner: Holder = {}): Promise<Tls> {
+  return new Tls(config, await Certificates.open(config, owner), owner);
 }
 
-/** What `openTls` gives. */
 export class Tls {
   readonly certificates: Certificates;
   readonly doors: Doors;
   readonly #config: ResolvedTls;
   readonly #pins: Pins;
   readonly #agent = createAgent();
-  #lookedAt = performance.now();
+  #polledAt = performance.now();
 
   constructor(config: ResolvedTls, certificates: Certificates, { logger }: Holder) {
     this.certificates = certificates;
@@ -44,29 +45,35 @@ export class Tls {
     this.doors = new Doors(config, logger);
   }
 
-  /** Takes changed files now. Never rejects. */
+  /** Reloads changed files now. Never rejects. */
   reload(): Promise<void> {
-    this.#lookedAt = performance.now();
+    this.#polledAt = performance.now();
     return this.certificates.reload();
   }
 
-  /** A port before `http`, which must ask `doors` about every request. Certificates are kept fresh while it listens. */
+  /**
+   * Creates the listener for `http`, which must check every request with `auth`. Certificates are
+   * polled while it listens.
+   */
   front(http: HttpServer, limits: FrontOptions['limits'], hasPeers: boolean): Front {
     const config = this.#config;
-    const front = createFront(http, {
+    const listener = createFront(http, {
       limits,
       asks: needsCertificate(config, 'clients') || (hasPeers && needsCertificate(config, 'peers')),
       material: () => this.certificates.current,
     });
-    front.server.once('listening', () => {
-      const timer = setInterval(() => void this.reload(), LOOK_MS);
+    listener.server.once('listening', () => {
+      const timer = setInterval(() => void this.reload(), POLL_MS);
       timer.unref();
-      front.server.once('close', () => clearInterval(timer));
+      listener.server.once('close', () => clearInterval(timer));
     });
-    return front;
+    return listener;
   }
 
-  /** What is dialled for `url`. A cluster may still name a member by a plain URL: that never switches encryption off. */
+  /**
+   * The URL to dial for `url`. The membership may still hold a plaintext URL, which must not
+   * disable encryption.
+   */
   secureUrl(url: string): string {
     if (this.#config.allowPlain || !isPlain(url)) return url;
     const secure = new URL(url.replace(':', 's:'));
@@ -74,9 +81,9 @@ export class Tls {
     return secure.href;
   }
 
-  /** How `url` is dialled. Rejects when a pinned authority is still to be fetched, and `url` does not show it. */
+  /** Rejects if a pinned CA is still unknown and `url` does not present it. */
   async optionsFor(url: string, signal?: AbortSignal): Promise<DialOptions> {
-    if (performance.now() - this.#lookedAt > 2 * LOOK_MS) await this.reload();
+    if (performance.now() - this.#polledAt > 2 * POLL_MS) await this.reload();
     const { fingerprint, peers } = this.#config;
     const { own, ca: configured } = this.certificates.current;
     const ca = [...configured];
@@ -91,14 +98,14 @@ export class Tls {
       ...own,
       ...(ca.length > 0 && { ca }),
       rejectUnauthorized: true,
-      checkServerIdentity: (host, shown) => checkIdentity(host, shown, peers),
+      checkServerIdentity: (host, presented) => checkIdentity(host, presented, peers),
     };
   }
 
-  /** The web's `fetch`, but it follows no redirect. */
+  /** Like `fetch`, but does not follow redirects. */
   readonly fetch: typeof fetch = async (input, init) => {
     const request = new Request(input, init);
-    // That of the request follows the caller's only as long as the request is not collected.
+    // `request.signal` stops following the caller's signal once the request is garbage-collected.
     const signal = init?.signal ?? request.signal;
     const url = this.secureUrl(request.url);
     const options = await this.optionsFor(url, signal);
@@ -110,14 +117,18 @@ function isPlain(url: string): boolean {
   return /^(http|ws):/i.test(url);
 }
 
-/** Asked once the chain is verified. Names hold both ways: a node that may not call must not get in by being called. */
+/**
+ * Runs after chain verification. `tls.peers` applies in both directions: a node that may not
+ * connect must not get in by being dialed.
+ */
 function checkIdentity(
   host: string,
-  shown: PeerCertificate,
+  presented: PeerCertificate,
   peers: readonly string[],
 ): Error | undefined {
-  const certificate = new X509Certificate(shown.raw);
+  const certificate = new X509Certificate(presented.raw);
   if (isOfMember(certificate)) return undefined;
-  if (peers.length === 0 || isNamed(certificate, peers)) return checkServerIdentity(host, shown);
+  if (peers.length === 0 || isNamed(certificate, peers))
+    return checkServerIdentity(host, presented);
   return new Error(`its certificate for ${namesOf(certificate)} is not in tls.peers`);
 }

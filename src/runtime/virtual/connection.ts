@@ -1,35 +1,36 @@
-/** One simulated connection between two processes: two ends, and a pipe in each direction. */
+/** A simulated connection between two processes: two endpoints, and a pipe in each direction. */
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Life } from './life.ts';
 import type { Path } from './paths.ts';
 
-/** What travels in a pipe. */
 type Item =
   | { readonly type: 'message'; readonly bytes: Uint8Array }
   | { readonly type: 'open' }
   | { readonly type: 'close'; readonly reason: string };
 
-interface Travelling {
+interface InFlight {
   readonly item: Item;
-  /** When it leaves the sender: later than it was sent when the sender is busy. True microseconds. */
+  /**
+   * Departure time in true microseconds. It is later than the `send` call if the sender is busy.
+   */
   readonly leavesAt: number;
-  /** Neither lost nor overtaken. */
+  /** Exempt from loss and reordering. */
   readonly safe: boolean;
   arrivesAt: number;
 }
 
-/** One direction: what was sent and has not been taken yet, in order. At most one event is queued for it. */
+/** The items in flight in one direction, in order. At most one event is scheduled for a pipe. */
 class Pipe {
   readonly #path: Path;
   readonly #sender: End;
   readonly #receiver: End;
-  #items: Travelling[] = [];
+  #items: InFlight[] = [];
   #undelivered = 0;
   #messages = 0;
-  /** When the last byte sent so far has left the wire, and when the last item arrives. */
+  /** The time at which the last byte sent has left the wire. */
   #wireFreeAt = 0;
   #lastArrival = 0;
-  #moving = false;
+  #isScheduled = false;
 
   constructor(path: Path, sender: End, receiver: End) {
     this.#path = path;
@@ -37,7 +38,7 @@ class Pipe {
     this.#receiver = receiver;
   }
 
-  /** Bytes beyond what the kernels hold. */
+  /** Bytes in excess of the kernel buffers. */
   get buffered(): number {
     return Math.max(0, this.#undelivered - this.#path.options.socketBytes);
   }
@@ -57,7 +58,7 @@ class Pipe {
     if (!safe && random.chance(options.reorder)) this.#swapLast();
   }
 
-  /** Forgets what has not left a sender that died now; the rest is on its way. */
+  /** Drops the items that had not left the sender when it died at `now`. */
   cutOff(now: number): void {
     this.#items = this.#items.filter(({ item, leavesAt }) => {
       if (leavesAt <= now) return true;
@@ -66,18 +67,17 @@ class Pipe {
     });
   }
 
-  /** Loses everything. */
   drop(): void {
     this.#items = [];
     this.#undelivered = 0;
   }
 
-  /** Arranges for the next item's arrival. */
+  /** Schedules the next item's arrival. */
   move(): void {
     const next = this.#items[0];
-    if (this.#moving || next === undefined) return;
-    this.#moving = true;
-    if (this.#path.blocked && !this.#vanishes(next.item)) {
+    if (this.#isScheduled || next === undefined) return;
+    this.#isScheduled = true;
+    if (this.#path.blocked && !this.#isLost(next.item)) {
       this.#path.whenOpen(() => this.#retry());
       return;
     }
@@ -103,7 +103,7 @@ class Pipe {
   #swapLast(): void {
     const items = this.#items;
     const last = items.length - 1;
-    // The first item may have an event of its own already.
+    // The first item's arrival may be scheduled already.
     if (last < 2 || items[last - 1]!.safe) return;
     [items[last - 1], items[last]] = [items[last]!, items[last - 1]!];
     const { arrivesAt } = items[last]!;
@@ -111,39 +111,39 @@ class Pipe {
     items[last - 1]!.arrivesAt = arrivesAt;
   }
 
-  /** The path is open again: what has waited arrives one latency later. */
+  /** The path has reopened: waiting items arrive one latency later. */
   #retry(): void {
-    this.#moving = false;
+    this.#isScheduled = false;
     const again = this.#receiver.life.now + this.#path.latency();
     this.#lastArrival = Math.max(this.#lastArrival, again);
     for (const waiting of this.#items) waiting.arrivesAt = Math.max(waiting.arrivesAt, again);
     this.move();
   }
 
-  #arrive(travelling: Travelling): void {
-    this.#moving = false;
-    // A pipe that was dropped or cut off meanwhile has other things in front.
-    if (this.#items[0] !== travelling) {
+  #arrive(inFlight: InFlight): void {
+    this.#isScheduled = false;
+    // The item was dropped after its arrival was scheduled.
+    if (this.#items[0] !== inFlight) {
       this.move();
       return;
     }
-    const vanishes = this.#vanishes(travelling.item);
-    if (this.#path.blocked && !vanishes) {
+    const isLost = this.#isLost(inFlight.item);
+    if (this.#path.blocked && !isLost) {
       this.move();
       return;
     }
     this.#items.shift();
-    this.#taken(travelling.item);
+    this.#delivered(inFlight.item);
     this.move();
-    if (!vanishes) this.#receiver.take(travelling.item);
+    if (!isLost) this.#receiver.take(inFlight.item);
   }
 
-  /** Whether an item is lost when it arrives: only then, since until then the path may heal. */
-  #vanishes(item: Item): boolean {
+  /** Whether an item is lost. Decided on arrival, because the path may heal until then. */
+  #isLost(item: Item): boolean {
     return this.#path.cut && this.#path.options.lossy && item.type === 'message';
   }
 
-  #taken(item: Item): void {
+  #delivered(item: Item): void {
     if (item.type !== 'message') return;
     const { socketBytes } = this.#path.options;
     const full = this.#undelivered > socketBytes;
@@ -152,21 +152,19 @@ class Pipe {
   }
 }
 
-/** One side of a connection. */
 export class End implements Link {
   readonly life: Life;
   events: LinkEvents | null = null;
   #open = true;
   #out!: Pipe;
   #other!: End;
-  /** What happens when this end sends towards a machine that lost the connection: null while it has it. */
+  /** Called on a send to a host that has lost the connection; null otherwise. */
   #onLost: (() => void) | null = null;
 
-  constructor(life: Life) {
-    this.life = life;
+  constructor(incarnation: Life) {
+    this.life = incarnation;
   }
 
-  /** Joins two ends. */
   static join(one: End, other: End, there: Path, back: Path): void {
     one.#other = other;
     other.#other = one;
@@ -178,7 +176,7 @@ export class End implements Link {
     return this.#open && this.life.alive;
   }
 
-  /** Neither side has ended it on this side; its process may just have died. */
+  /** This endpoint has not been closed, although its process may just have died. */
   get unended(): boolean {
     return this.#open;
   }
@@ -204,12 +202,15 @@ export class End implements Link {
     this.#out.put({ type: 'close', reason });
   }
 
-  /** The acceptor has taken the connection. */
+  /** Notifies the dialer that the connection was accepted. */
   confirm(): void {
     if (this.open) this.#out.put({ type: 'open' });
   }
 
-  /** The process of this end died. Its kernel closes the connection, unless the whole machine fell silent. */
+  /**
+   * The endpoint's process died. Its kernel resets the connection, unless the whole machine went
+   * silent.
+   */
   die(now: number, silent: boolean): void {
     if (!this.#open) return;
     this.#open = false;
@@ -219,7 +220,10 @@ export class End implements Link {
     this.#out.put({ type: 'close', reason: 'connection reset' });
   }
 
-  /** The machine of the other end is back and knows nothing of this connection; whoever sends hears so. */
+  /**
+   * The remote machine has rebooted and lost this connection. Data in flight, or the next send,
+   * triggers `reset`.
+   */
   forget(reset: () => void): void {
     this.#onLost = () => {
       this.#onLost = null;
@@ -228,7 +232,7 @@ export class End implements Link {
     if (!this.#out.idle) this.#onLost();
   }
 
-  /** Breaks the connection on this side, now. */
+  /** Breaks the connection on this side immediately. */
   reset(reason: string): void {
     if (!this.open) return;
     this.life.at(this.life.now, 'io', () => this.take({ type: 'close', reason }));

@@ -1,4 +1,3 @@
-/** Disks of a virtual world: what is left of them when a process or its machine ends. */
 import { describe, expect, test } from 'vitest';
 import type { VirtualProcess } from './contract.ts';
 import { createVirtualWorld } from './world.ts';
@@ -17,7 +16,7 @@ describe('disk', () => {
     file.write(bytes(2, 600), 600);
   }
 
-  test('kill -9 keeps what was written, a power loss what was synced, wipe nothing', () => {
+  test('kill -9 preserves all writes, a power loss only synced writes, and a wipe none', () => {
     const world = createVirtualWorld(1);
     const one = world.createProcess('one');
     writeAndSync(one);
@@ -33,7 +32,7 @@ describe('disk', () => {
     expect(one.folder('data').list()).toEqual([]);
   });
 
-  test('by default chance decides what a power loss leaves', () => {
+  test('by default a power loss keeps, tears or drops unsynced writes at random', () => {
     const sizes = new Set<number>();
     for (let seed = 0; seed < 40; seed++) {
       const world = createVirtualWorld(seed);
@@ -45,7 +44,7 @@ describe('disk', () => {
     expect([...sizes].sort((a, b) => a - b)).toEqual([600, 1_024, 1_200]);
   });
 
-  test('a blocking sync stops its process, one on a thread does not', () => {
+  test('a blocking sync stalls its process, and an asynchronous sync does not', () => {
     const world = createVirtualWorld(1, { disk: { syncMs: [20, 20] } });
     const one = world.createProcess('one');
     const file = one.folder('data').open('log', { create: true });
@@ -73,7 +72,7 @@ describe('disk', () => {
     ]);
   });
 
-  test('a hanging disk', () => {
+  test('a hanging disk delays syncs', () => {
     const world = createVirtualWorld(1);
     const one = world.createProcess('one');
     const file = one.folder('data').open('log', { create: true });

@@ -1,4 +1,7 @@
-/** The simulated disk of a process: folders that outlive it, and how their operations become slow, hang or fail. */
+/**
+ * The simulated disk of a process: directories that survive restarts, with injectable latency and
+ * faults.
+ */
 import { FileError, type FileFolder, type FileHandle } from '../../platform/files.ts';
 import { createFaultyFolder, type FaultPlan, SimulatedCrash } from '../../storage/faulty-folder.ts';
 import {
@@ -12,7 +15,6 @@ import type { Life } from './life.ts';
 import type { Random } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
 
-/** A disk. */
 export class Disk implements VirtualDisk {
   syncMs: Range;
   plan: FaultPlan | null = null;
@@ -20,8 +22,8 @@ export class Disk implements VirtualDisk {
   readonly #scheduler: Scheduler;
   readonly #random: Random;
   #folders = new Map<string, MemoryFolder>();
-  #life: Life | null = null;
-  /** Until when syncs hang, true microseconds. */
+  #incarnation: Life | null = null;
+  /** Syncs hang until this time, in true microseconds. */
   #hangsUntil = 0;
 
   constructor(name: string, scheduler: Scheduler, random: Random, syncMs: Range) {
@@ -47,18 +49,21 @@ export class Disk implements VirtualDisk {
     return folder;
   }
 
-  /** A folder as one life of the process sees it. `died` is called when the plan ends the process. */
-  open(name: string, life: Life, died: () => void): FileFolder {
-    this.#life = life;
+  /**
+   * Opens a directory for one incarnation. `died` is called when the fault plan crashes the
+   * process.
+   */
+  open(name: string, incarnation: Life, died: () => void): FileFolder {
+    this.#incarnation = incarnation;
     const faulty = createFaultyFolder(this.folder(name), (operation) => {
       return this.plan === null ? null : this.plan(operation);
     });
-    return new LivingFolder(faulty, life, () => this.#syncMicros(), died);
+    return new ProcessFolder(faulty, incarnation, () => this.#syncMicros(), died);
   }
 
-  /** The process died; the page cache stays. */
+  /** The process died. The OS page cache survives. */
   kill(): void {
-    this.#life = null;
+    this.#incarnation = null;
     for (const folder of this.#folders.values()) folder.kill();
   }
 
@@ -66,7 +71,7 @@ export class Disk implements VirtualDisk {
   crash(
     survives: (operation: Unsynced) => Survival = (operation) => this.#chance(operation),
   ): void {
-    this.#life = null;
+    this.#incarnation = null;
     for (const name of [...this.#folders.keys()].sort()) {
       this.#folders.get(name)!.crash(survives);
     }
@@ -84,9 +89,9 @@ export class Disk implements VirtualDisk {
   }
 
   #finishSync(callback: () => void): void {
-    const life = this.#life;
-    if (life === null) return;
-    life.at(life.now + Math.max(1, this.#syncMicros()), 'io', callback);
+    const incarnation = this.#incarnation;
+    if (incarnation === null) return;
+    incarnation.at(incarnation.now + Math.max(1, this.#syncMicros()), 'io', callback);
   }
 
   #syncMicros(): number {
@@ -97,25 +102,28 @@ export class Disk implements VirtualDisk {
   }
 }
 
-/** A folder that blocks its process for as long as syncs take, and that dies with it. */
-class LivingFolder implements FileFolder {
+/**
+ * A directory bound to one incarnation. Syncs block the process, and operations fail after its
+ * death.
+ */
+class ProcessFolder implements FileFolder {
   readonly label: string;
   readonly #inner: FileFolder;
-  readonly #life: Life;
+  readonly #incarnation: Life;
   readonly #syncMicros: () => number;
   readonly #died: () => void;
 
-  constructor(inner: FileFolder, life: Life, syncMicros: () => number, died: () => void) {
+  constructor(inner: FileFolder, incarnation: Life, syncMicros: () => number, died: () => void) {
     this.label = inner.label;
     this.#inner = inner;
-    this.#life = life;
+    this.#incarnation = incarnation;
     this.#syncMicros = syncMicros;
     this.#died = died;
   }
 
   open(name: string, options: { create: boolean }): FileHandle {
     const handle = this.do(() => this.#inner.open(name, options));
-    return new LivingHandle(this, handle);
+    return new ProcessHandle(this, handle);
   }
 
   list(): string[] {
@@ -143,12 +151,12 @@ class LivingFolder implements FileFolder {
   }
 
   unlock(): void {
-    if (this.#life.alive) this.#inner.unlock();
+    if (this.#incarnation.alive) this.#inner.unlock();
   }
 
-  /** Runs an operation, unless the process is dead; a crash that is planned for it kills the process. */
+  /** Runs an operation unless the process is dead. An injected crash kills the process. */
   do<T>(operation: () => T): T {
-    if (!this.#life.alive) throw new FileError('closed', 'the process is dead');
+    if (!this.#incarnation.alive) throw new FileError('closed', 'the process is dead');
     try {
       return operation();
     } catch (error) {
@@ -160,15 +168,15 @@ class LivingFolder implements FileFolder {
   /** Runs an operation that takes as long as a sync. */
   block(operation: () => void): void {
     this.do(operation);
-    this.#life.busy(this.#syncMicros());
+    this.#incarnation.busy(this.#syncMicros());
   }
 }
 
-class LivingHandle implements FileHandle {
-  readonly #folder: LivingFolder;
+class ProcessHandle implements FileHandle {
+  readonly #folder: ProcessFolder;
   readonly #inner: FileHandle;
 
-  constructor(folder: LivingFolder, inner: FileHandle) {
+  constructor(folder: ProcessFolder, inner: FileHandle) {
     this.#folder = folder;
     this.#inner = inner;
   }

@@ -1,14 +1,12 @@
-/** In which order simulated events happen: by time, then by the order in which they were arranged. A binary heap. */
+/** A binary heap of simulated events, ordered by time and then by insertion order. */
 
-/** One thing that will happen. */
 export interface QueuedEvent {
   /** Microseconds since the world began. */
   time: number;
-  /** Breaks ties; given by the queue. */
+  /** Tie-breaker, assigned by the queue. */
   order: number;
 }
 
-/** A priority queue of events. */
 export class EventQueue<E extends QueuedEvent> {
   readonly #heap: E[] = [];
   #order = 0;
@@ -17,7 +15,6 @@ export class EventQueue<E extends QueuedEvent> {
     return this.#heap.length;
   }
 
-  /** The next event, or undefined. */
   peek(): E | undefined {
     return this.#heap[0];
   }

@@ -1,25 +1,24 @@
 /**
- * One life of a simulated process, from a start to the next death; in which order one that was paused catches up.
- * Everything that a runtime hands out belongs to a life.
+ * One incarnation of a simulated process, from a start to its death. All timers, links and files
+ * belong to an incarnation.
  */
 import type { Scheduler, WorldEvent } from './scheduler.ts';
 
-/** Order in which an event loop that was stopped catches up: due timers, then I/O, then `soon`. */
+/** The order in which a paused event loop catches up: due timers, then I/O, then `soon`. */
 const CATCH_UP: readonly WorldEvent['kind'][] = ['timer', 'io', 'message', 'soon'];
 
-/** A life. */
 export class Life {
   readonly name: string;
-  /** Number of the process. */
+  /** The process number. */
   readonly number: number;
-  /** When it began, true microseconds. */
+  /** Start time, in true microseconds. */
   readonly bornAt: number;
   alive = true;
-  /** Called behind each message that it sends. */
+  /** Called after each message that it sends. */
   onSend: (() => void) | null = null;
   readonly #scheduler: Scheduler;
   readonly #held: WorldEvent[] = [];
-  /** Until when its one thread is busy with what it did last, true microseconds. */
+  /** Its thread is busy until this time, in true microseconds. */
   #busyUntil = 0;
   #paused = false;
 
@@ -34,17 +33,20 @@ export class Life {
     return this.#paused;
   }
 
-  /** The moment at which the process's own code is, true microseconds: ahead of the world while it is busy. */
+  /**
+   * The time as seen by the process's code, in true microseconds. It is ahead of the world while
+   * the process is busy.
+   */
   get now(): number {
     return Math.max(this.#scheduler.now, this.#busyUntil);
   }
 
-  /** Its thread does nothing else for so long. */
+  /** Blocks its thread for `micros`. */
   busy(micros: number): void {
     this.#busyUntil = this.now + micros;
   }
 
-  /** Arranges that something happens to this life; never after its death. */
+  /** Schedules an event, which is dropped if this incarnation dies first. */
   at(
     time: number,
     kind: WorldEvent['kind'],
@@ -54,7 +56,7 @@ export class Life {
     return this.#scheduler.schedule(time, kind, this, run, bytes);
   }
 
-  /** Whether an event can happen to this life now; if not, it was dropped or put off. */
+  /** Whether the event can run now. If not, it has been dropped or deferred. */
   takes(event: WorldEvent): boolean {
     if (!this.alive) return false;
     if (this.#paused) {

@@ -6,7 +6,7 @@ import { createVirtualWorld } from './world.ts';
 const QUIET: LinkEvents = { opened() {}, message() {}, closed() {} };
 
 describe('network', () => {
-  test('messages arrive in order, a latency later, and a close after them', () => {
+  test('messages arrive in order after the latency, followed by the close', () => {
     const { world, link, far, near } = connectedPair({ latencyMs: [1, 20] }, 5);
     for (let i = 0; i < 50; i++) link.send(bytes(i));
     link.close('done');
@@ -18,7 +18,7 @@ describe('network', () => {
     expect(near.told).toEqual([]);
   });
 
-  test('nobody listens, nobody is there, nobody hears', () => {
+  test('dialing an unknown host or a closed port fails, and dialing an isolated host waits', () => {
     const world = createVirtualWorld(1, { path: { latencyMs: [1, 1] } });
     const one = world.createProcess('one');
     const two = world.createProcess('two');
@@ -42,7 +42,7 @@ describe('network', () => {
     expect(silent.told).toEqual(['0 opened']);
   });
 
-  test('a cut holds back what a reliable path carries, one way only', () => {
+  test('a one-way cut delays messages on a reliable path in that direction only', () => {
     const { world, link, near, far, farLinks } = connectedPair();
     world.network.cut('one', 'two');
     link.send(bytes(1));
@@ -56,7 +56,7 @@ describe('network', () => {
     expect(far.messages).toEqual([1, 2]);
   });
 
-  test('a cut loses what a lossy path carries; a clog does not', () => {
+  test('a cut loses messages on a lossy path, and a clog does not', () => {
     const { world, link, far } = connectedPair({ lossy: true, spared: 0 });
     world.network.cut('one', 'two');
     link.send(bytes(1));
@@ -74,7 +74,7 @@ describe('network', () => {
     expect(far.messages).toEqual([2, 3]);
   });
 
-  test('a lossy path loses, repeats and swaps whole messages, never the spared ones', () => {
+  test('a lossy path drops, duplicates and reorders messages, except the first ones', () => {
     const { world, link, far } = connectedPair(
       { lossy: true, loss: 0.2, duplicate: 0.2, reorder: 0.2, spared: 10 },
       3,
@@ -90,7 +90,7 @@ describe('network', () => {
     expect(got.some((value, i) => i > 0 && value < got[i - 1]!)).toBe(true);
   });
 
-  test('partitions separate groups, and those in no group', () => {
+  test('a partition separates groups and isolates unlisted processes', () => {
     const world = createVirtualWorld(1);
     const processes = ['a', 'b', 'c', 'd'].map((name) => {
       const process = world.createProcess(name);
@@ -113,7 +113,7 @@ describe('network', () => {
     expect(reached.length).toBe(12);
   });
 
-  test('a reset breaks a connection on both sides and loses what is in flight', () => {
+  test('a reset closes both sides and loses messages in flight', () => {
     const { world, link, near, far } = connectedPair();
     link.send(bytes(1));
     world.network.reset('two', 'one');
@@ -123,7 +123,7 @@ describe('network', () => {
     expect(far.told).toEqual(['2 closed: connection reset']);
   });
 
-  test('a killed process closes its connections; a machine without power says nothing until it is back', () => {
+  test('a kill resets connections immediately, and a power loss only after the reboot', () => {
     const killed = connectedPair();
     killed.two.kill();
     killed.world.run(10);
@@ -139,7 +139,7 @@ describe('network', () => {
     expect(crashed.near.told).toEqual(['60004 closed: connection reset']);
   });
 
-  test('a receiver that does not read fills the buffers, and draining is told', () => {
+  test('a paused receiver fills the buffers, and the sender is notified when they drain', () => {
     const { world, two, link, near, far } = connectedPair({ socketBytes: 1_000 });
     two.pause();
     for (let i = 0; i < 5; i++) link.send(bytes(i, 400));
@@ -152,7 +152,7 @@ describe('network', () => {
     expect(near.told).toEqual(['12 drained']);
   });
 
-  test('a narrow path takes its time', () => {
+  test('limited bandwidth delays messages', () => {
     const { world, link, far } = connectedPair({ bytesPerMs: 10 });
     link.send(bytes(1, 100));
     link.send(bytes(2, 100));

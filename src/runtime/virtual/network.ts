@@ -1,7 +1,4 @@
-/**
- * The simulated network: who listens where, who is connected to whom, which ways are cut, and how long a silent host is
- * dialled.
- */
+/** The simulated network: listeners, connections, partitions and connection timeouts. */
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
 import { End } from './connection.ts';
 import type { PathOptions, VirtualNetwork } from './contract.ts';
@@ -10,21 +7,19 @@ import { Paths } from './paths.ts';
 import type { Random } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
 
-/** TCP tries again to reach a silent host after so long, and so often. */
+/** Interval and number of TCP's SYN retransmissions. */
 const SYN_MICROS = 1_000_000;
 const SYN_TRIES = 10;
 
 type Accept = (link: Link, remote: string) => LinkEvents;
 
-/** What the network knows of a machine. */
 interface Host {
-  /** Whether the machine itself is up: it answers even when its process is dead. */
+  /** Whether the machine has power. It then refuses connections even if its process is dead. */
   up: boolean;
-  /** Ends that its earlier lives left behind without telling the other side. */
+  /** Endpoints that earlier incarnations abandoned without notifying the other side. */
   lost: End[];
 }
 
-/** The network. */
 export class Network implements VirtualNetwork {
   readonly #scheduler: Scheduler;
   readonly #paths: Paths;
@@ -89,63 +84,63 @@ export class Network implements VirtualNetwork {
   }
 
   reset(one: string, other: string): void {
-    for (const end of this.#unended()) {
+    for (const end of this.#unclosed()) {
       const [a, b] = [end.life.name, end.other.life.name];
       if ((a === one && b === other) || (a === other && b === one)) end.reset('connection reset');
     }
   }
 
-  /** A process starts: its machine is up and knows nothing of earlier connections. */
-  hostUp(life: Life): void {
-    const host = this.#host(life.name);
+  /** A process starts. Its machine is up, and has lost all earlier connections. */
+  hostUp(incarnation: Life): void {
+    const host = this.#host(incarnation.name);
     host.up = true;
     for (const end of host.lost.splice(0)) {
       const peer = end.other;
-      const back = this.#paths.get(life.name, peer.life.name);
+      const back = this.#paths.get(incarnation.name, peer.life.name);
       peer.forget(() => {
         const at = this.#scheduler.now + 2 * back.latency();
-        this.#whenThrough(life.name, peer.life.name, at, () => peer.reset('connection reset'));
+        this.#deliver(incarnation.name, peer.life.name, at, () => peer.reset('connection reset'));
       });
     }
   }
 
-  /** A process died; silently when its whole machine lost power. */
-  hostDown(life: Life, silent: boolean): void {
-    const host = this.#host(life.name);
+  /** A process died. `silent` means that its machine lost power. */
+  hostDown(incarnation: Life, silent: boolean): void {
+    const host = this.#host(incarnation.name);
     if (silent) host.up = false;
-    for (const end of this.#unended()) {
-      if (end.life !== life) continue;
+    for (const end of this.#unclosed()) {
+      if (end.life !== incarnation) continue;
       end.die(this.#scheduler.now, silent);
       if (silent) host.lost.push(end);
     }
     for (const [url, listener] of this.#listeners) {
-      if (listener.life === life) this.#listeners.delete(url);
+      if (listener.life === incarnation) this.#listeners.delete(url);
     }
   }
 
-  listen(life: Life, url: string, accept: Accept): () => void {
-    const key = normal(url);
-    const listener = { life, accept };
+  listen(incarnation: Life, url: string, accept: Accept): () => void {
+    const key = normalizeUrl(url);
+    const listener = { life: incarnation, accept };
     this.#listeners.set(key, listener);
-    this.#urls.set(key, life.name);
+    this.#urls.set(key, incarnation.name);
     return () => {
       if (this.#listeners.get(key) === listener) this.#listeners.delete(key);
     };
   }
 
-  dialer(life: Life): Dialer {
+  dialer(incarnation: Life): Dialer {
     return {
       dial: (url, events) => {
-        const end = new End(life);
+        const end = new End(incarnation);
         const dial = new Dial(end);
         end.events = events;
-        this.request(dial, end, normal(url), life.now, 0);
+        this.request(dial, end, normalizeUrl(url), incarnation.now, 0);
         return dial;
       },
     };
   }
 
-  /** For `Dial`: a connection request leaves `end` for `url` at this moment. `tries` have been made before. */
+  /** Sends a connection request to `url` at time `at`, after `tries` earlier attempts. */
   request(dial: Dial, end: End, url: string, at: number, tries: number): void {
     const from = end.life.name;
     const to = this.#urls.get(url);
@@ -173,25 +168,25 @@ export class Network implements VirtualNetwork {
     const listener = this.#listeners.get(url);
     const back = this.#paths.get(to, from);
     if (listener === undefined) {
-      this.#whenThrough(to, from, this.#scheduler.now + back.latency(), () => {
+      this.#deliver(to, from, this.#scheduler.now + back.latency(), () => {
         end.life.at(this.#scheduler.now, 'io', () => dial.fail('connection refused'));
       });
       return;
     }
-    const { life, accept } = listener;
-    const accepted = new End(life);
+    const { life: incarnation, accept } = listener;
+    const accepted = new End(incarnation);
     End.join(end, accepted, this.#paths.get(from, to), back);
     dial.established();
     this.#ends.push(end, accepted);
-    life.at(this.#scheduler.now, 'io', () => {
+    incarnation.at(this.#scheduler.now, 'io', () => {
       if (!accepted.open) return;
       accepted.confirm();
       accepted.events = accept(accepted, from);
     });
   }
 
-  /** Runs something that arrives from `from` at `to`, at this moment or when the path lets it through. */
-  #whenThrough(from: string, to: string, at: number, run: () => void): void {
+  /** Delivers `run` from `from` to `to` at time `at`, or later when the path opens. */
+  #deliver(from: string, to: string, at: number, run: () => void): void {
     const path = this.#paths.get(from, to);
     this.#scheduler.schedule(at, 'world', null, () => {
       if (path.blocked) path.whenOpen(run);
@@ -199,7 +194,7 @@ export class Network implements VirtualNetwork {
     });
   }
 
-  #unended(): readonly End[] {
+  #unclosed(): readonly End[] {
     this.#ends = this.#ends.filter((end) => end.unended);
     return this.#ends;
   }
@@ -214,7 +209,7 @@ export class Network implements VirtualNetwork {
   }
 }
 
-/** The dialler's link: before the connection exists it only waits. */
+/** The dialer's link. It discards messages until the connection is established. */
 class Dial implements Link {
   readonly #end: End;
   #state: 'waiting' | 'established' | 'over' = 'waiting';
@@ -223,7 +218,7 @@ class Dial implements Link {
     this.#end = end;
   }
 
-  /** Whether anybody still waits for the connection. */
+  /** Whether the dialer still waits for the connection. */
   get wanted(): boolean {
     return this.#state === 'waiting' && this.#end.life.alive;
   }
@@ -252,7 +247,6 @@ class Dial implements Link {
   }
 }
 
-/** Two ways of writing a URL are one listener. */
-function normal(url: string): string {
+function normalizeUrl(url: string): string {
   return url.replace(/\/+$/, '');
 }

@@ -1,11 +1,8 @@
-/**
- * How slow and narrow the simulated network is unless a test says otherwise, what it loses, and whether anything gets
- * through at all.
- */
+/** One-way paths between simulated processes: latency, bandwidth, loss and cuts. */
 import type { PathOptions } from './contract.ts';
 import type { Random } from './random.ts';
 
-/** What a path is unless a world says otherwise: a data centre's network. */
+/** The defaults model a data centre network. */
 export const PATH_DEFAULTS: PathOptions = {
   latencyMs: [0.1, 0.5],
   bytesPerMs: Number.POSITIVE_INFINITY,
@@ -34,14 +31,14 @@ export class Path {
     return this.cut || this.clogged;
   }
 
-  /** A latency drawn for one message, microseconds. */
+  /** Draws the latency of one message, in microseconds. */
   latency(): number {
     const [min, max] = this.options.latencyMs;
     const low = Math.floor(min * 1000);
     return this.random.between(low, Math.max(low, Math.floor(max * 1000)));
   }
 
-  /** Calls back once, when nothing blocks the path any more. */
+  /** Calls back once, when the path is no longer blocked. */
   whenOpen(callback: () => void): void {
     this.#onOpen.add(callback);
   }
@@ -56,7 +53,7 @@ export class Path {
   }
 }
 
-/** All paths; made when they are first used. */
+/** All paths, created on first use. */
 export class Paths {
   readonly #random: Random;
   readonly #paths = new Map<string, Path>();

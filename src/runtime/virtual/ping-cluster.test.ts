@@ -1,4 +1,7 @@
-/** Real transports on virtual links: whatever happens, peace brings back one working connection for every pair. */
+/**
+ * Real transports on virtual links. After any faults, healing restores one working connection per
+ * pair.
+ */
 
 import { describe, expect, test } from 'vitest';
 import { TRANSPORT_LIMITS } from '../../../test/kit/connection-limits.ts';
@@ -17,12 +20,12 @@ import { createVirtualWorld } from './world.ts';
 const SEEDS = 25;
 const SIZE = 4;
 
-/** A node that pings its peers every 50 ms and counts what comes back. */
+/** A node that pings its peers every 50 ms and counts the replies. */
 class Pinger implements TransportHandler {
   readonly transport: Transport;
-  /** Peers by replica, as `up` and `down` tell. */
+  /** Connected peers by replica id. */
   readonly up_ = new Map<number, Peer>();
-  /** Pings answered since the last `reset`, by replica. */
+  /** Number of replies by replica id. */
   readonly answers = new Map<number, number>();
   readonly #self: Hello;
 
@@ -88,7 +91,7 @@ class Pinger implements TransportHandler {
   }
 
   refused(url: string, reason: string): void {
-    // An older boot may still knock after a newer one is known; nothing else may be refused here.
+    // An older boot may still connect after a newer one is known. No other refusal is expected.
     expect(`${url}: ${reason}`).toContain('newer process');
   }
 }
@@ -114,8 +117,8 @@ function allConnected({ nodes }: Cluster): boolean {
   return nodes.every((node) => node !== null && node.up_.size === SIZE - 1);
 }
 
-/** One random fault. */
-function disturb({ world }: Cluster): void {
+/** Injects one random fault. */
+function injectFault({ world }: Cluster): void {
   const random = world.random.split(`fault at ${world.nowMs}`);
   const process = random.pick(world.processes);
   const other = random.pick(world.processes);
@@ -138,7 +141,7 @@ function disturb({ world }: Cluster): void {
   random.pick(faults)();
 }
 
-function makePeace({ world }: Cluster): void {
+function healAll({ world }: Cluster): void {
   world.network.healAll();
   world.network.setAllPaths({ lossy: false });
   for (const process of world.processes) {
@@ -148,7 +151,7 @@ function makePeace({ world }: Cluster): void {
 }
 
 describe('a cluster of transports in a virtual world', () => {
-  test('connects, and every pair has one connection that works both ways', () => {
+  test('every pair gets one connection that works in both directions', () => {
     const cluster = createCluster(1);
     expect(cluster.world.runUntil(() => allConnected(cluster), 1_000)).toBe(true);
     cluster.world.run(500);
@@ -158,12 +161,12 @@ describe('a cluster of transports in a virtual world', () => {
     }
   });
 
-  test('the same seed gives the same trace, another seed another one', () => {
+  test('the same seed gives the same trace, and another seed a different one', () => {
     const traces = [11, 11, 12].map((seed) => {
       const cluster = createCluster(seed, { latencyMs: [0.1, 30] });
       for (let i = 0; i < 20; i++) {
         cluster.world.run(100);
-        disturb(cluster);
+        injectFault(cluster);
       }
       return cluster.world.traceHash();
     });
@@ -171,7 +174,7 @@ describe('a cluster of transports in a virtual world', () => {
     expect(traces[0]).not.toBe(traces[2]);
   });
 
-  test('a host that falls silent is noticed by missed heartbeats, and comes back', () => {
+  test('an isolated host is detected by missed heartbeats, and reconnects after healing', () => {
     const cluster = createCluster(2);
     const { world, nodes } = cluster;
     world.runUntil(() => allConnected(cluster), 1_000);
@@ -186,13 +189,14 @@ describe('a cluster of transports in a virtual world', () => {
     expect(world.runUntil(() => allConnected(cluster), 6_000)).toBe(true);
   });
 
-  test('a process that was stopped for long finds its connections as they are (T1)', () => {
+  test('a paused process retains its connections (T1)', () => {
     const cluster = createCluster(3);
     const { world, nodes } = cluster;
     world.runUntil(() => allConnected(cluster), 1_000);
     const two = world.processes[1]!;
     two.pause();
-    // Shorter than its peers' patience: nobody closes anything, whatever its own clock says after it.
+    // Shorter than the peers' timeout. The process must not close connections because its own clock
+    // jumped.
     world.run(1_500);
     const before = [...nodes[1]!.up_.values()];
     two.resume();
@@ -200,7 +204,7 @@ describe('a cluster of transports in a virtual world', () => {
     expect([...nodes[1]!.up_.values()]).toEqual(before);
   });
 
-  test(`after any faults, peace connects everybody (${SEEDS} seeds)`, () => {
+  test(`all nodes reconnect after random faults are healed (${SEEDS} seeds)`, () => {
     for (let seed = 100; seed < 100 + SEEDS; seed++) {
       const slow = seed % 3 === 0 ? 40 : 1;
       const lossy = seed % 4 === 0;
@@ -214,9 +218,9 @@ describe('a cluster of transports in a virtual world', () => {
       const { world, nodes } = cluster;
       for (let i = 0; i < 25; i++) {
         world.run(world.random.split(`pause ${i}`).between(1, 400));
-        disturb(cluster);
+        injectFault(cluster);
       }
-      makePeace(cluster);
+      healAll(cluster);
       expect(
         world.runUntil(() => allConnected(cluster), 15_000),
         `seed ${seed}`,

@@ -1,4 +1,4 @@
-/** The clock, timers and randomness of a simulated process: how its clock drifts and jumps. */
+/** The clock, timers and entropy of a simulated process. */
 import type { Clock, Entropy, Platform, TimerHandle, Timers } from '../../platform/contract.ts';
 import type { VirtualClock } from './contract.ts';
 import type { Life } from './life.ts';
@@ -7,14 +7,14 @@ import type { WorldEvent } from './scheduler.ts';
 
 const MILLION = 1_000_000;
 
-/** A process's clock: drifts and jumps, and goes on while the process is dead. */
+/** A process's clock. It can drift and jump, and keeps running while the process is dead. */
 export class DriftingClock implements VirtualClock {
   readonly #trueNow: () => number;
   #ppm: number;
   #wall: number;
-  /** Where the drift was changed last: true and own microseconds. */
-  #turnedAt = 0;
-  #ownThen = 0;
+  /** The last change of drift, in true and local microseconds. */
+  #changedAt = 0;
+  #localAtChange = 0;
 
   constructor(trueNow: () => number, wallMs: number, driftPpm: number) {
     this.#trueNow = trueNow;
@@ -24,8 +24,8 @@ export class DriftingClock implements VirtualClock {
 
   setDrift(ppm: number): void {
     const now = this.#trueNow();
-    this.#ownThen = this.own(now);
-    this.#turnedAt = now;
+    this.#localAtChange = this.own(now);
+    this.#changedAt = now;
     this.#ppm = ppm;
   }
 
@@ -33,13 +33,13 @@ export class DriftingClock implements VirtualClock {
     this.#wall += ms * 1000;
   }
 
-  /** What this clock counts at a true moment, microseconds. */
+  /** Converts true time to this clock's time, in microseconds. */
   own(trueMicros: number): number {
-    const passed = trueMicros - this.#turnedAt;
-    return this.#ownThen + passed + Math.floor((passed * this.#ppm) / MILLION);
+    const passed = trueMicros - this.#changedAt;
+    return this.#localAtChange + passed + Math.floor((passed * this.#ppm) / MILLION);
   }
 
-  /** True microseconds in which this clock counts at least so many milliseconds. */
+  /** Converts a duration on this clock to true microseconds, rounding up. */
   trueMicros(ownMs: number): number {
     return Math.ceil((ownMs * 1000 * MILLION) / (MILLION + this.#ppm));
   }
@@ -49,29 +49,29 @@ export class DriftingClock implements VirtualClock {
   }
 }
 
-/** The platform of a life. `osBootId` names the boot of its machine. */
+/** The platform of one incarnation. `osBootId` identifies the boot of its machine. */
 export function createVirtualPlatform(
-  life: Life,
+  incarnation: Life,
   drifting: DriftingClock,
   random: Random,
   osBootId: string,
 ): Platform {
-  const bornAt = drifting.own(life.bornAt);
+  const startedAt = drifting.own(incarnation.bornAt);
   const clock: Clock = {
-    monotonicMs: () => (drifting.own(life.now) - bornAt) / 1000,
-    wallMs: () => drifting.wallMs(life.now),
+    monotonicMs: () => (drifting.own(incarnation.now) - startedAt) / 1000,
+    wallMs: () => drifting.wallMs(incarnation.now),
   };
   const timers: Timers = {
     after(ms, callback) {
-      // A microsecond at least, so that time passes whatever a process does.
+      // At least a microsecond, so that time always advances.
       const micros = Math.max(1, drifting.trueMicros(ms));
-      return life.at(life.now + micros, 'timer', callback);
+      return incarnation.at(incarnation.now + micros, 'timer', callback);
     },
     cancel(timer: TimerHandle) {
       (timer as WorldEvent).cancelled = true;
     },
     soon(callback) {
-      life.at(life.now + 1, 'soon', callback);
+      incarnation.at(incarnation.now + 1, 'soon', callback);
     },
   };
   const entropy: Entropy = { fill: (out) => random.fill(out) };

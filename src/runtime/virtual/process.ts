@@ -1,6 +1,6 @@
 /**
- * A simulated process, which is started, paused, killed or loses its power: lives on a disk, a clock and a network that
- * outlive it.
+ * A simulated process, which can be started, paused, killed or lose power. Its disk, clock and
+ * network outlive each incarnation.
  */
 import type { Platform } from '../../platform/contract.ts';
 import type { FileFolder } from '../../platform/files.ts';
@@ -15,10 +15,9 @@ import { createVirtualPlatform, type DriftingClock } from './platform.ts';
 import type { Random } from './random.ts';
 import type { Scheduler } from './scheduler.ts';
 
-/** What a process is made of. */
 export interface ProcessParts {
   readonly name: string;
-  /** From 1. */
+  /** Starts at 1. */
   readonly number: number;
   readonly scheduler: Scheduler;
   readonly network: Network;
@@ -28,14 +27,13 @@ export interface ProcessParts {
   readonly main: ((process: VirtualProcess) => void) | null;
 }
 
-/** A process. */
 export class Process implements VirtualProcess {
   readonly name: string;
   readonly disk: Disk;
   readonly clock: DriftingClock;
   starts = 0;
   readonly #parts: ProcessParts;
-  #life: Life | null = null;
+  #incarnation: Life | null = null;
   #platform: Platform | null = null;
   #dialer: Dialer | null = null;
   /** Boots of the machine. */
@@ -49,11 +47,11 @@ export class Process implements VirtualProcess {
   }
 
   get alive(): boolean {
-    return this.#life?.alive ?? false;
+    return this.#incarnation?.alive ?? false;
   }
 
   get paused(): boolean {
-    return this.#life?.paused ?? false;
+    return this.#incarnation?.paused ?? false;
   }
 
   get platform(): Platform {
@@ -65,28 +63,28 @@ export class Process implements VirtualProcess {
   }
 
   get onSend(): (() => void) | null {
-    return this.#life?.onSend ?? null;
+    return this.#incarnation?.onSend ?? null;
   }
 
   set onSend(run: (() => void) | null) {
-    if (this.#life !== null) this.#life.onSend = run;
+    if (this.#incarnation !== null) this.#incarnation.onSend = run;
   }
 
-  /** The life that runs now; null when the process is dead. */
+  /** The current incarnation; null while the process is dead. */
   get life(): Life | null {
-    return this.#life;
+    return this.#incarnation;
   }
 
   folder(name: string): FileFolder {
-    return this.disk.open(name, this.#living(), () => this.kill());
+    return this.disk.open(name, this.#running(), () => this.kill());
   }
 
   listen(url: string, accept: (link: Link, remote: string) => LinkEvents): () => void {
-    return this.#parts.network.listen(this.#living(), url, accept);
+    return this.#parts.network.listen(this.#running(), url, accept);
   }
 
   work(ms: number): void {
-    this.#life?.busy(Math.floor(ms * 1000));
+    this.#incarnation?.busy(Math.floor(ms * 1000));
   }
 
   exit(): void {
@@ -118,16 +116,16 @@ export class Process implements VirtualProcess {
     assert(!this.alive, () => `${this.name} is running`);
     const { scheduler, network, random, number } = this.#parts;
     this.starts++;
-    const life = new Life(scheduler, this.name, number);
-    this.#life = life;
+    const incarnation = new Life(scheduler, this.name, number);
+    this.#incarnation = incarnation;
     const entropy = random.split(`start ${this.starts}`);
     const bootId = `${this.name} boot ${this.#boots}`;
-    this.#platform = createVirtualPlatform(life, this.clock, entropy, bootId);
-    this.#dialer = network.dialer(life);
-    network.hostUp(life);
+    this.#platform = createVirtualPlatform(incarnation, this.clock, entropy, bootId);
+    this.#dialer = network.dialer(incarnation);
+    network.hostUp(incarnation);
     this.#record('start');
     const { main } = this.#parts;
-    if (main !== null) life.at(scheduler.now, 'io', () => main(this));
+    if (main !== null) incarnation.at(scheduler.now, 'io', () => main(this));
   }
 
   wipe(): void {
@@ -137,27 +135,27 @@ export class Process implements VirtualProcess {
   }
 
   pause(): void {
-    this.#living().pause();
+    this.#running().pause();
     this.#record('pause');
   }
 
   resume(): void {
-    this.#living().resume();
+    this.#running().resume();
     this.#record('resume');
   }
 
-  #living(): Life {
-    return must(this.#life, `${this.name} is dead`);
+  #running(): Life {
+    return must(this.#incarnation, `${this.name} is dead`);
   }
 
   #die(silent: boolean): boolean {
-    const life = this.#life;
-    if (life === null) return false;
-    this.#life = null;
+    const incarnation = this.#incarnation;
+    if (incarnation === null) return false;
+    this.#incarnation = null;
     this.#platform = null;
     this.#dialer = null;
-    life.end();
-    this.#parts.network.hostDown(life, silent);
+    incarnation.end();
+    this.#parts.network.hostDown(incarnation, silent);
     this.#record(silent ? 'crash' : 'kill');
     return true;
   }

@@ -1,9 +1,8 @@
-/** Randomness of a virtual world: what a seed gives is given for good. */
 import { describe, expect, test } from 'vitest';
 import { createRandom } from './random.ts';
 
 describe('randomness', () => {
-  test('streams of one seed are alike, those of different names and seeds are not', () => {
+  test('a stream depends only on its seed and name', () => {
     const draw = (seed: number, name: string): string => {
       const random = createRandom(seed).split(name);
       return Array.from({ length: 4 }, () => random.u32()).join();
@@ -15,7 +14,7 @@ describe('randomness', () => {
     expect(parent.split('a').u32()).toBe(createRandom(1).split('a').u32());
   });
 
-  test('the stream of a seed never changes: recorded seeds must keep their meaning', () => {
+  test('the output for a seed never changes, so recorded seeds stay valid', () => {
     const random = createRandom(1);
     expect([random.u32(), random.u32(), random.below(1_000)]).toMatchInlineSnapshot(`
       [
@@ -26,7 +25,7 @@ describe('randomness', () => {
     `);
   });
 
-  test('integers are even, and bounds are kept', () => {
+  test('integers are uniform and within their bounds', () => {
     const random = createRandom(3);
     const counts = new Array<number>(6).fill(0);
     for (let i = 0; i < 60_000; i++) counts[random.between(0, 5)]!++;

@@ -1,31 +1,29 @@
 /**
- * The only source of chance in simulations: the same seed gives the same run on every runtime. It is sfc32 (C.
- * Doty-Humphrey, PractRand), with integer operations only. Streams are split by name: a draw more in one place shifts
- * no other.
+ * The seeded random number generator, the only source of randomness in simulations.
+ * The algorithm is sfc32 (C. Doty-Humphrey, PractRand). It uses only integer operations, so it
+ * gives the same output on every runtime. Streams are split by name, so an extra draw in one stream
+ * does not shift the others.
  */
 import { assert } from '../../wire/assert.ts';
 
 const TWO_32 = 4294967296;
 
-/** A stream of random numbers. */
 export interface Random {
-  /** 32 random bits. */
   u32(): number;
   /** An integer from 0 to `limit` − 1; `limit` at most 2^32. */
   below(limit: number): number;
-  /** An integer from `min` to `max`, both included. */
+  /** An integer from `min` to `max`, inclusive. */
   between(min: number, max: number): number;
   /** True with this probability, from 0 to 1. */
   chance(probability: number): boolean;
   pick<T>(items: readonly T[]): T;
-  /** The items in a random order; a new array. */
+  /** Returns a shuffled copy. */
   shuffle<T>(items: readonly T[]): T[];
   fill(out: Uint8Array): void;
-  /** Another stream; depends on this one's origin and the name only, not on what was drawn before. */
+  /** Derives a stream from this one's seed and `name`, independent of earlier draws. */
   split(name: string): Random;
 }
 
-/** The stream of a seed. */
 export function createRandom(seed: number | string): Random {
   return new Sfc32(String(seed));
 }
@@ -57,7 +55,7 @@ class Sfc32 implements Random {
 
   below(limit: number): number {
     assert(limit >= 1 && limit <= TWO_32, () => `a random number below ${limit}`);
-    // Rejection: the remainder alone would favour small numbers.
+    // Rejection sampling avoids modulo bias.
     const fair = TWO_32 - (TWO_32 % limit);
     let bits = this.u32();
     while (bits >= fair) bits = this.u32();
@@ -101,7 +99,7 @@ class Sfc32 implements Random {
   }
 }
 
-/** A 32-bit hash of a text: MurmurHash3's mixing of one UTF-16 unit at a time, with its finalizer. */
+/** A 32-bit string hash: MurmurHash3's mixing and finalizer, applied per UTF-16 code unit. */
 function hash(text: string, seed: number): number {
   let h = seed | 0;
   for (let i = 0; i < text.length; i++) {

@@ -1,46 +1,43 @@
-/** How simulated time passes: events run in order, each at its moment. */
+/** The discrete event scheduler, which advances virtual time. */
 import { assert } from '../../wire/assert.ts';
 import type { VirtualEvent } from './contract.ts';
 import { EventQueue, type QueuedEvent } from './event-queue.ts';
 import { Trace } from './trace.ts';
 
-/** Whom events happen to. */
+/** The process incarnation that an event belongs to. */
 export interface Living {
-  /** Number of the process. */
+  /** The process number. */
   readonly number: number;
   readonly name: string;
   readonly alive: boolean;
-  /** Whether an event can happen to it now; if not, it was dropped or put off. */
+  /** Whether the event can run now. If not, it has been dropped or deferred. */
   takes(event: WorldEvent): boolean;
 }
 
-/** An event of the world. */
 export interface WorldEvent extends QueuedEvent {
   readonly kind: VirtualEvent['kind'];
-  /** Whom it happens to; null for the world itself. */
+  /** Null for an event of the world itself. */
   readonly life: Living | null;
   readonly run: () => void;
   readonly bytes: Uint8Array | null;
   cancelled: boolean;
 }
 
-/** Runs events. */
 export class Scheduler {
   /** True microseconds since the world began, an integer. */
   now = 0;
   readonly trace: Trace = new Trace();
   readonly #queue = new EventQueue<WorldEvent>();
-  /** What to do with an error that an event throws. */
-  readonly #onError: (life: Living | null, error: unknown) => void;
+  readonly #onError: (incarnation: Living | null, error: unknown) => void;
 
-  constructor(onError: (life: Living | null, error: unknown) => void) {
+  constructor(onError: (incarnation: Living | null, error: unknown) => void) {
     this.#onError = onError;
   }
 
   schedule(
     time: number,
     kind: VirtualEvent['kind'],
-    life: Living | null,
+    incarnation: Living | null,
     run: () => void,
     bytes: Uint8Array | null = null,
   ): WorldEvent {
@@ -49,7 +46,7 @@ export class Scheduler {
       time: Math.max(time, this.now),
       order: 0,
       kind,
-      life,
+      life: incarnation,
       run,
       bytes,
       cancelled: false,
@@ -58,13 +55,13 @@ export class Scheduler {
     return event;
   }
 
-  /** Puts an event that was taken from the queue back, for later. */
+  /** Requeues a dequeued event for a later time. */
   putOff(event: WorldEvent, time: number): void {
     event.time = time;
     this.#queue.push(event);
   }
 
-  /** Runs the next event that really happens, if it happens until `limit`; false when none does. */
+  /** Runs the next runnable event that is due by `limit`. Returns false if there is none. */
   step(limit: number): boolean {
     for (;;) {
       const next = this.#queue.peek();
@@ -72,19 +69,26 @@ export class Scheduler {
       this.#queue.pop();
       this.now = next.time;
       if (next.cancelled || (next.life !== null && !next.life.takes(next))) continue;
-      this.#happen(next);
+      this.#run(next);
       return true;
     }
   }
 
-  #happen(event: WorldEvent): void {
-    const { life } = event;
-    this.trace.add(this.now, event.kind, life?.number ?? 0, life?.name ?? '', '', event.bytes);
+  #run(event: WorldEvent): void {
+    const { life: incarnation } = event;
+    this.trace.add(
+      this.now,
+      event.kind,
+      incarnation?.number ?? 0,
+      incarnation?.name ?? '',
+      '',
+      event.bytes,
+    );
     try {
       event.run();
     } catch (error) {
-      // A process that died in the middle of its own callback has nothing to say any more.
-      if (life === null || life.alive) this.#onError(life, error);
+      // Errors are ignored if the process died during its own callback.
+      if (incarnation === null || incarnation.alive) this.#onError(incarnation, error);
     }
   }
 }

@@ -1,4 +1,4 @@
-/** How tests see that two simulated runs were the same: a running hash of what happens. */
+/** A running hash of all events, which shows whether two runs were identical. */
 import { crc32c } from '../../wire/crc32c.ts';
 import type { VirtualEvent } from './contract.ts';
 
@@ -11,7 +11,6 @@ const KINDS: readonly VirtualEvent['kind'][] = [
   'process',
 ];
 
-/** Takes in events. */
 export class Trace {
   #a = 0x811c9dc5;
   #b = 0x9747b28c;
@@ -24,7 +23,7 @@ export class Trace {
     };
   }
 
-  /** `number` and `name` are the process's, 0 and '' for the world itself. */
+  /** `number` and `name` identify the process; 0 and '' for the world itself. */
   add(
     micros: number,
     kind: VirtualEvent['kind'],

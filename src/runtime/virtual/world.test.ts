@@ -3,7 +3,7 @@ import { bytes, connectedPair } from '../../../test/kit/virtual-pair.ts';
 import { createVirtualWorld } from './world.ts';
 
 describe('time', () => {
-  test('passes only while the world runs, from event to event', () => {
+  test('advances only while the world runs, from event to event', () => {
     const world = createVirtualWorld(1);
     const { platform } = world.createProcess('one');
     const happened: string[] = [];
@@ -21,20 +21,20 @@ describe('time', () => {
     expect(world.step()).toBe(false);
   });
 
-  test('goes on however busily a process calls back', () => {
+  test('advances even when a process calls `soon` in a loop', () => {
     const world = createVirtualWorld(1);
     const { timers } = world.createProcess('one').platform;
-    let turns = 0;
+    let iterations = 0;
     const again = (): void => {
-      turns++;
+      iterations++;
       timers.soon(again);
     };
     again();
     world.run(1);
-    expect(turns).toBeGreaterThan(100);
+    expect(iterations).toBeGreaterThan(100);
   });
 
-  test('runs at different speeds, and walls jump', () => {
+  test('clocks drift, and wall clocks jump', () => {
     const world = createVirtualWorld(1, { wallMs: 5_000 });
     const { platform, clock } = world.createProcess('one');
     clock.setDrift(100_000);
@@ -52,7 +52,7 @@ describe('time', () => {
     expect(platform.clock.monotonicMs()).toBe(160);
   });
 
-  test('work takes time: what follows in the same callback happens later', () => {
+  test('simulated work delays the rest of its callback', () => {
     const { world, one, link, far } = connectedPair();
     const { platform } = one;
     let afterWork = 0;
@@ -73,7 +73,7 @@ describe('time', () => {
 });
 
 describe('processes', () => {
-  test('what a busy process has not sent yet when it is killed is never sent', () => {
+  test('killing a busy process drops the messages that it has not sent yet', () => {
     const { world, one, link, far } = connectedPair();
     one.platform.timers.after(1, () => {
       link.send(bytes(1));
@@ -86,17 +86,17 @@ describe('processes', () => {
     expect(far.messages).toEqual([1]);
   });
 
-  test('nothing of a life outlives it; the next one starts with main, a new clock and other entropy', () => {
+  test('a restart drops timers, reruns main, and has a new clock and new entropy', () => {
     const world = createVirtualWorld(1);
-    const lives: string[] = [];
+    const events: string[] = [];
     const draws: string[] = [];
     const one = world.createProcess('one', (runtime) => {
-      const life = runtime.starts;
+      const start = runtime.starts;
       const drawn = new Uint8Array(4);
       runtime.platform.entropy.fill(drawn);
       draws.push(drawn.join());
-      runtime.platform.timers.after(10, () => lives.push(`timer of ${life}`));
-      runtime.platform.timers.soon(() => lives.push(`start ${life}`));
+      runtime.platform.timers.after(10, () => events.push(`timer of ${start}`));
+      runtime.platform.timers.soon(() => events.push(`start ${start}`));
     });
     world.run(5);
     expect(world.nowMs - one.platform.clock.monotonicMs()).toBe(0);
@@ -109,14 +109,14 @@ describe('processes', () => {
     expect(one.platform.clock.monotonicMs()).toBe(1);
     expect(one.platform.osBootId).toBe(bootId);
     world.run(100);
-    expect(lives).toEqual(['start 1', 'start 2', 'timer of 2']);
+    expect(events).toEqual(['start 1', 'start 2', 'timer of 2']);
     expect(draws[0]).not.toBe(draws[1]);
     one.crash();
     one.restart();
     expect(one.platform.osBootId).not.toBe(bootId);
   });
 
-  test('a kill in the middle of a callback ends the rest of it', () => {
+  test('a kill during a callback cancels its remaining effects', () => {
     const { world, one, link, far } = connectedPair();
     const file = one.folder('data').open('log', { create: true });
     const happened: string[] = [];
@@ -150,22 +150,22 @@ describe('processes', () => {
     expect(far.messages).toEqual([1, 2]);
   });
 
-  test('an error that leaves a callback names seed, time and process', () => {
+  test('an uncaught error names the seed, time and process', () => {
     const world = createVirtualWorld('seven');
     world.createProcess('one').platform.timers.after(3, () => {
       throw new Error('broken');
     });
     expect(() => world.run(10)).toThrow('seed seven, 3 ms, one: broken');
-    const told: string[] = [];
-    const other = createVirtualWorld(7, { onError: ({ name }) => told.push(name) });
+    const reported: string[] = [];
+    const other = createVirtualWorld(7, { onError: ({ name }) => reported.push(name) });
     other.createProcess('two', () => {
       throw new Error('broken');
     });
     other.run(1);
-    expect(told).toEqual(['two']);
+    expect(reported).toEqual(['two']);
   });
 
-  test('a planned crash ends the process at that very operation', () => {
+  test('an injected crash kills the process at that file operation', () => {
     const { world, one, link, far } = connectedPair();
     const file = one.folder('data').open('log', { create: true });
     one.disk.plan = ({ kind }) => (kind === 'sync' ? { type: 'crash' } : null);

@@ -1,4 +1,4 @@
-/** Makes simulated worlds, and says which day it is when they begin. */
+/** The virtual world, which ties together the scheduler, network and processes. */
 import { assert } from '../../wire/assert.ts';
 import type {
   VirtualEvent,
@@ -15,11 +15,11 @@ import { createRandom, type Random } from './random.ts';
 import type { Living } from './scheduler.ts';
 import { Scheduler } from './scheduler.ts';
 
-/** What wall clocks show when a world begins, unless it says otherwise: 2023-11-14 22:13:20 UTC. */
+/** The default initial wall clock time: 2023-11-14 22:13:20 UTC. */
 const WALL_MS = 1_700_000_000_000;
 
 /**
- * A world; everything that happens in it follows from the seed.
+ * Creates a world whose events are all determined by `seed`.
  *
  * @example
  * const world = createVirtualWorld(7);
@@ -48,7 +48,7 @@ class World implements VirtualWorld {
     this.seed = seed;
     this.random = createRandom(seed);
     this.#options = options;
-    this.#scheduler = new Scheduler((life, error) => this.#fail(life, error));
+    this.#scheduler = new Scheduler((incarnation, error) => this.#fail(incarnation, error));
     const chance = this.random.split('network');
     this.#network = new Network(this.#scheduler, chance, options.path ?? {});
   }
@@ -124,14 +124,14 @@ class World implements VirtualWorld {
     return this.#scheduler.trace.hash();
   }
 
-  #fail(life: Living | null, error: unknown): void {
-    const process = this.processes.find((candidate) => candidate.life === life);
+  #fail(incarnation: Living | null, error: unknown): void {
+    const process = this.processes.find((candidate) => candidate.life === incarnation);
     if (process !== undefined && this.#options.onError !== undefined) {
       this.#options.onError(process, error);
       return;
     }
     const message = error instanceof Error ? error.message : String(error);
-    const where = `seed ${this.seed}, ${this.nowMs} ms, ${life?.name ?? 'the world'}`;
+    const where = `seed ${this.seed}, ${this.nowMs} ms, ${incarnation?.name ?? 'the world'}`;
     throw new Error(`${where}: ${message}`, { cause: error });
   }
 }

@@ -1,4 +1,6 @@
-/** Where the nodes of a run keep their backups: objects in memory, behind requests that take time, fail, and may outlive who sent them. */
+/**
+ * A simulated object store for backups. Requests take time, can fail, and can outlive their sender.
+ */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { join } from '../../backup/bytes.ts';
 import type { Codec } from '../../backup/format/codec.ts';
@@ -14,7 +16,7 @@ import { hexOf } from '../../wire/hex.ts';
 import type { Scene } from '../faults/contract.ts';
 import type { Run } from '../run.ts';
 
-/** The longest that a request takes while the bucket is well, and while it is slow; milliseconds. */
+/** Maximum request latency, when healthy and when slow. */
 const QUICK_MS = 20;
 const SLOW_MS = 2000;
 
@@ -30,7 +32,7 @@ const CONFIG: ResolvedBackup = {
   restoreIfEmpty: false,
 };
 
-/** gzip and age work in real time, and differ between runtimes. */
+/** A no-op codec: gzip and age run in real time, and differ between runtimes. */
 const PLAIN: Codec = {
   sealsFor: [],
   opensFor: [],
@@ -41,33 +43,32 @@ const PLAIN: Codec = {
   open: async (_, body) => body,
 };
 
-/** See the file's comment. */
 export class Bucket {
   readonly #run: Pick<Run, 'world'>;
   readonly #random: Random;
   readonly #objects = new Map<string, Bytes>();
-  readonly #copyMs: number;
+  readonly #fullBackupMs: number;
   #longestMs = QUICK_MS;
   #failing = 0;
 
   constructor(run: Pick<Run, 'world'>) {
     this.#run = run;
     this.#random = run.world.random.split('bucket');
-    this.#copyMs = this.#random.pick([5000, 3_600_000]);
+    this.#fullBackupMs = this.#random.pick([5000, 3_600_000]);
   }
 
-  /** The real backups of a node, with this bucket as their store. */
+  /** The real backup code, with this bucket as its store. */
   readonly openBackups: OpenBackups = (node) =>
     new NodeBackups(node, {
       config: CONFIG,
-      schedule: (wallMs) => wallMs + this.#copyMs,
+      schedule: (wallMs) => wallMs + this.#fullBackupMs,
       codec: Promise.resolve(PLAIN),
       createCodec: async () => PLAIN,
       partBytes: 16 * 1024,
       openStore: ({ signal }) => this.#store(node.options.platform.timers, signal),
     });
 
-  /** A strand of faults: from time to time the bucket is slow, or requests fail. */
+  /** A fault strand: periodically slows the bucket down, or fails its requests. */
   async trouble(scene: Scene): Promise<void> {
     const { random } = scene;
     while (!scene.isOver) {
@@ -101,24 +102,27 @@ export class Bucket {
     };
   }
 
-  /** It is served in the world's time, and answered in that of the process. One that fails may have been served. */
+  /**
+   * A request executes in world time and responds on the process's timers. A failed request may
+   * have taken effect.
+   */
   #request<T>(timers: Timers, signal: AbortSignal | undefined, serve: () => T): Promise<T> {
     const random = this.#random;
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       this.#run.world.after(random.between(1, this.#longestMs), () => {
         const fails = random.chance(this.#failing);
-        const answer = !fails || random.chance(0.5) ? serve() : undefined;
+        const result = !fails || random.chance(0.5) ? serve() : undefined;
         timers.after(1, () => {
           if (signal?.aborted) reject(signal.reason);
-          else if (fails) reject(away());
-          else resolve(answer as T);
+          else if (fails) reject(unavailable());
+          else resolve(result as T);
         });
       });
     });
   }
 }
 
-function away(): QuorliteError {
+function unavailable(): QuorliteError {
   return new QuorliteError('STORAGE_FAILED', 'the bucket does not respond', { retryable: true });
 }

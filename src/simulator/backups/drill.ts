@@ -1,6 +1,6 @@
 /**
- * What backups must be good for behind a run. Any moment that they list is the state that the cluster had then, and a restore
- * into the running cluster is all or nothing, as its caller was told.
+ * Checks the backups after a run. Every listed point must equal the cluster's state at that index.
+ * A restore into the running cluster must be atomic, and match the outcome that its caller saw.
  */
 import type { Client } from '../../client/contract.ts';
 import { restore } from '../../modules/restore/state.ts';
@@ -12,20 +12,19 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { Violation } from '../contract.ts';
 import type { Invariants } from '../invariants/running.ts';
 
-/** The hash of a state begins with that of its pages. */
+/** A state hash begins with the hash of its pages. */
 const PAGE_HASH_DIGITS = 16;
 const TIMEOUT_MS = 20_000;
 
-/** See the file's comment. */
 export class RestoreDrill {
   readonly #cluster: Cluster;
   readonly #invariants: Invariants;
   readonly #client: Client;
   readonly #random: Random;
-  /** The moment that is restored, and the last one before that. */
+  /** The index to restore, and the last index written before the restore. */
   #target: LogIndex = 0;
   #before: LogIndex = 0;
-  #told: Outcome = 'unknown';
+  #outcome: Outcome = 'unknown';
 
   constructor(cluster: Cluster, invariants: Invariants, client: Client, random: Random) {
     this.#cluster = cluster;
@@ -34,7 +33,7 @@ export class RestoreDrill {
     this.#random = random;
   }
 
-  /** Replays the newest moment, and one that is drawn. */
+  /** Verifies the newest point and a random one, which becomes the restore target. */
   async verify(): Promise<void> {
     const { backups } = this.#client;
     const { index: written } = await this.#client.execute('CREATE TABLE backed_up (a)');
@@ -52,14 +51,13 @@ export class RestoreDrill {
     }
   }
 
-  /** Restores the moment that was drawn. */
   async restore(): Promise<void> {
     await this.#client.backups.restore({ index: this.#target, timeoutMs: TIMEOUT_MS });
-    this.#told = 'applied';
+    this.#outcome = 'applied';
     this.#cluster.run.count('backups restored');
   }
 
-  /** The same amid faults, which may make it fail. */
+  /** Restores under faults, which may make it fail. */
   async tryRestore(): Promise<void> {
     const { run, swarm } = this.#cluster;
     await run.sleep(this.#random.below(swarm.electionMs));
@@ -67,12 +65,14 @@ export class RestoreDrill {
       await this.restore();
     } catch (error) {
       if (!(error instanceof QuorliteError)) throw error;
-      this.#told = error.outcome;
+      this.#outcome = error.outcome;
       run.count('backups not restored for faults');
     }
   }
 
-  /** Nobody works on it any more, writes are not paused, and all that may be committed is applied. */
+  /**
+   * No restore is running, writes are not paused, and every member has applied the leader's log.
+   */
   get hasEnded(): boolean {
     const last = this.#cluster.leader?.node?.inside.replica.raft.lastIndex;
     return this.#cluster.members.every(({ node }) => {
@@ -86,12 +86,12 @@ export class RestoreDrill {
   judge(): void {
     const pagesAt = (index: LogIndex) => this.#invariants.hashAt(index)?.slice(0, PAGE_HASH_DIGITS);
     const pages = pagesAt(this.#cluster.leader!.node!.inside.replica.raft.lastIndex);
-    const isRestored = pages === pagesAt(this.#target) && this.#told !== 'not-applied';
-    const isUntouched = pages === pagesAt(this.#before) && this.#told !== 'applied';
+    const isRestored = pages === pagesAt(this.#target) && this.#outcome !== 'not-applied';
+    const isUntouched = pages === pagesAt(this.#before) && this.#outcome !== 'applied';
     if (isRestored || isUntouched) return;
     const known = `${pagesAt(this.#target)} at index ${this.#target}, ${pagesAt(this.#before)} before`;
     throw new Violation(
-      `a restore with outcome ${this.#told} left page hash ${pages}; expected ${known}`,
+      `a restore with outcome ${this.#outcome} left page hash ${pages}; expected ${known}`,
     );
   }
 }

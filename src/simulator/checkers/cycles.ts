@@ -1,17 +1,16 @@
-/** A graph of what has to come before what, and a short cycle in it if no order exists. */
+/** A precedence graph with cycle detection. */
 
-/** `from` has to come before `to`, for the reason `why`. */
+/** `from` must precede `to`, for the reason `why`. */
 export interface Edge<Node> {
   readonly from: Node;
   readonly to: Node;
   readonly why: string;
 }
 
-/** A directed graph without loops. */
+/** A directed graph without self-loops. */
 export class Precedence<Node> {
   readonly #into = new Map<Node, Edge<Node>[]>();
 
-  /** Says nothing when the nodes are the same. */
   add(from: Node, to: Node, why: string): void {
     if (from === to) return;
     const edges = this.#into.get(to);
@@ -19,7 +18,7 @@ export class Precedence<Node> {
     else this.#into.set(to, [{ from, to, why }]);
   }
 
-  /** The edges of a cycle, in their order; null if there is none. Takes linear time. */
+  /** Returns the edges of a short cycle in order, or null. Takes linear time. */
   findCycle(): Edge<Node>[] | null {
     const finished = new Set<Node>();
     const entered = new Set<Node>();
@@ -37,7 +36,7 @@ export class Precedence<Node> {
     return null;
   }
 
-  /** Breadth first, against the edges, from a node that is on a cycle. */
+  /** Searches breadth-first along reversed edges. `start` must be on a cycle. */
   #shortestThrough(start: Node): Edge<Node>[] {
     const onward = new Map<Node, Edge<Node>>();
     const queue = [start];

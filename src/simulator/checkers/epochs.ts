@@ -1,38 +1,39 @@
 /**
- * Whether swaps and reads of one key of a volatile cache are linearizable, but that each epoch begins empty. Versions say in which
- * order calls took effect: that has to agree with real time, and with what each call saw.
+ * Checks that swaps and reads of one volatile cache key are linearizable, except that each epoch
+ * starts empty. Versions give the order of the calls, which must agree with real time and with the
+ * values that they saw.
  */
 import { RESERVED_VERSIONS } from '../../modules/volatile/operations.ts';
 import { type Call, describeCall, GOOD, type Verdict } from './history.ts';
 
-/** What a call found: the value, 0 for none; and the version that it wrote or read, 0 for none. */
+/** The value that a call saw, and the version that it wrote or read. 0 means none. */
 export interface Found {
   readonly saw: number;
   readonly version: number;
 }
 
-/** Its input is the value that a swap writes, which no other one does; null for a read. */
+/** The input is the unique value that a swap writes, or null for a read. */
 export type EpochCall = Call<number | null, Found>;
 
-type Answered = EpochCall & Found;
+type Completed = EpochCall & Found;
 
-/** The epoch that gave out a version. */
+/** The epoch that issued a version. */
 export function epochOf(version: number): number {
   return Math.ceil(version / RESERVED_VERSIONS);
 }
 
-/** Judges a history, which has to end with a swap. */
+/** The history must end with a swap. */
 export function checkEpochs(calls: readonly EpochCall[]): Verdict {
   const refused = new Set(calls.flatMap(({ input, ending }) => (ending === 'fail' ? [input] : [])));
-  const answered = calls.flatMap((call) => (call.output ? [{ ...call, ...call.output }] : []));
-  for (const call of answered) {
-    const why = refused.has(call.saw) ? 'read a refused write' : anomalyOf(call, answered);
+  const completed = calls.flatMap((call) => (call.output ? [{ ...call, ...call.output }] : []));
+  for (const call of completed) {
+    const why = refused.has(call.saw) ? 'read a refused write' : anomalyOf(call, completed);
     if (why !== undefined) return { status: 'bad', why: `${why}: ${describeCall(call)}` };
   }
   return GOOD;
 }
 
-function anomalyOf(call: Answered, all: readonly Answered[]): string | undefined {
+function anomalyOf(call: Completed, all: readonly Completed[]): string | undefined {
   const { input, saw, version } = call;
   const floor = all.reduce(
     (most, one) => (one.endedAt < call.begunAt ? Math.max(most, one.version) : most),

@@ -1,34 +1,38 @@
-/** What clients asked and what they heard, in the order in which it happened, and what a checker says about it. */
+/** Histories of client calls, and the verdicts of checkers. */
 
-/** What a client knows of a call: it took effect, it never will, or it may at any time after it began. */
+/**
+ * `ok`: the call took effect. `fail`: it never will. `unknown`: it may take effect at any time
+ * after it began.
+ */
 export type Ending = 'ok' | 'fail' | 'unknown';
 
 /** One call of a client. One call precedes another if it ended before the other began. */
 export interface Call<Input, Output> {
   readonly input: Input;
   readonly begunAt: number;
-  /** Infinity while the ending is `unknown`. */
+  /** Infinity while the call is `unknown`. */
   readonly endedAt: number;
   readonly ending: Ending;
-  /** Only a call that is `ok` has one. */
+  /** Set only if the call is `ok`. */
   readonly output?: Output | undefined;
 }
 
-/** A call that has begun. It stays `unknown` unless it is told otherwise. */
+/** A call in progress. It stays `unknown` until one of these methods is called. */
 export interface OpenCall<Output> {
   ok(output: Output): void;
   fail(): void;
 }
 
-/** A checker's answer. `undecided` means that it ran out of work, and is never a pass. */
+/** `undecided` means that the checker exhausted its budget. It is never a pass. */
 export type Verdict =
   | { readonly status: 'good' }
   | { readonly status: 'bad' | 'undecided'; readonly why: string };
 
-/** Nothing is wrong. */
 export const GOOD: Verdict = { status: 'good' };
 
-/** Records the calls of clients in one process. Its clock counts events, so it has no ties and cannot jump. */
+/**
+ * Records the calls of clients in one process. It uses a logical clock, which has no ties or jumps.
+ */
 export class History<Input, Output> {
   readonly #calls: Call<Input, Output>[] = [];
   #clock = 0;
@@ -38,7 +42,7 @@ export class History<Input, Output> {
     return this.#calls;
   }
 
-  /** To be called before anything is sent. */
+  /** Must be called before the request is sent. */
   begin(input: Input): OpenCall<Output> {
     const begunAt = ++this.#clock;
     const at = this.#calls.push({ input, begunAt, endedAt: Infinity, ending: 'unknown' }) - 1;
@@ -49,14 +53,13 @@ export class History<Input, Output> {
   }
 }
 
-/** A call in one line, for the reason of a verdict. */
 export function describeCall(call: Call<unknown, unknown>): string {
   const { input, begunAt, endedAt, ending, output } = call;
-  const heard = ending === 'ok' && output !== undefined ? JSON.stringify(output) : ending;
-  return `[${begunAt}..${endedAt === Infinity ? '' : endedAt}] ${JSON.stringify(input)} -> ${heard}`;
+  const result = ending === 'ok' && output !== undefined ? JSON.stringify(output) : ending;
+  return `[${begunAt}..${endedAt === Infinity ? '' : endedAt}] ${JSON.stringify(input)} -> ${result}`;
 }
 
-/** The items by their keys, each group in the order of `items`. */
+/** Preserves the order of `items` within each group. */
 export function groupBy<Key, Item>(
   items: Iterable<Item>,
   keyOf: (item: Item) => Key,

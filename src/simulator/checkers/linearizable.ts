@@ -1,25 +1,28 @@
 /**
- * Whether a history is linearizable, key by key, and how much work is spent on the question. It is the search of Wing and Gong
- * with Lowe's memory of the situations that were tried. A call of unknown outcome is placed only where the next call needs it.
+ * A linearizability checker: the search of Wing and Gong with Lowe's memoization, run per key. A
+ * call with an unknown outcome is linearized only where the next call needs it.
  */
 import { type Call, describeCall, GOOD, groupBy, type Verdict } from './history.ts';
 
-/** Steps of the model that one key may take: a few seconds, and some hundred megabytes at worst. */
+/** Budget of model steps per key: a few seconds, and at worst a few hundred megabytes. */
 const MAX_STEPS = 5_000_000;
 
-/** What a step gives when the call cannot have had its output in that state. */
+/** Returned by `step` if the output is impossible in that state. */
 export const ILLEGAL: unique symbol = Symbol('illegal');
 
 /** The sequential specification of an object. States are compared with `===`, inputs as JSON. */
 export interface Model<State extends number | string, Input, Output> {
   readonly initial: State;
-  /** Calls with different keys do not influence each other. */
+  /** Calls with different keys are independent. */
   keyOf(input: Input): number | string;
-  /** The state after a call. `output` is undefined when the outcome is unknown: any output will do. */
+  /**
+   * The state after a call. `output` is undefined if the outcome is unknown, which allows any
+   * output.
+   */
   step(state: State, input: Input, output: Output | undefined): State | typeof ILLEGAL;
 }
 
-/** Judges `calls` by `model`. A key that is bad counts before one that is undecided. */
+/** A `bad` key takes precedence over an `undecided` one. */
 export function checkLinearizable<State extends number | string, Input, Output>(
   model: Model<State, Input, Output>,
   calls: readonly Call<Input, Output>[],
@@ -34,27 +37,32 @@ export function checkLinearizable<State extends number | string, Input, Output>(
   return worst;
 }
 
-/** Some calls have been put in an order; this is all that matters of it. */
-interface Situation<State> {
+/** A search state: the relevant summary of a partial linearization. */
+interface SearchState<State> {
   readonly state: State;
-  /** The known calls that may come next: they have no place yet, and no call without a place precedes them. */
+  /**
+   * The known calls that may come next: not linearized yet, and not preceded by another such call.
+   */
   readonly open: readonly number[];
-  /** The first known call that is neither placed nor open. */
+  /** The first known call that is neither linearized nor open. */
   readonly next: number;
-  /** When the first of the open calls ends. */
+  /** The earliest end of an open call. */
   readonly horizon: number;
-  /** A bit for each unknown call that is placed. */
+  /** A bit for each unknown call that is linearized. */
   readonly used: bigint;
-  /** The state before the last call, if that is an unknown one. */
+  /** The state before the last call, if that call is unknown. */
   readonly without?: State;
 }
 
 class Search<State extends number | string, Input, Output> {
   readonly #model: Model<State, Input, Output>;
   readonly #known: readonly Call<Input, Output>[];
-  /** Unknown calls that ask the same, each with its bit: they are placed in the order in which they began. */
+  /** Unknown calls grouped by input, each with its bit. A group is linearized in start order. */
   readonly #unknown: readonly (readonly { call: Call<Input, Output>; bit: bigint }[])[];
-  /** By open calls and state, the sets of unknown calls with which that was reached. */
+  /**
+   * Memo: the sets of unknown calls with which each combination of open calls and state was
+   * reached.
+   */
   readonly #tried = new Map<string, bigint[]>();
   #steps = 0;
 
@@ -70,7 +78,7 @@ class Search<State extends number | string, Input, Output> {
 
   run(maxSteps: number): Verdict {
     let furthest = this.#opened(this.#model.initial, [], 0, 0n);
-    const path: Iterator<Situation<State>>[] = [[furthest].values()];
+    const path: Iterator<SearchState<State>>[] = [[furthest].values()];
     while (path.length > 0) {
       if (this.#steps > maxSteps)
         return { status: 'undecided', why: `gave up ${this.#describe(furthest)}` };
@@ -85,7 +93,7 @@ class Search<State extends number | string, Input, Output> {
     return { status: 'bad', why: `not linearizable: no call fits ${this.#describe(furthest)}` };
   }
 
-  *#successors(from: Situation<State>): Generator<Situation<State>> {
+  *#successors(from: SearchState<State>): Generator<SearchState<State>> {
     for (const at of from.open) {
       const state = this.#step(from, this.#known[at]!);
       if (state === ILLEGAL) continue;
@@ -101,16 +109,19 @@ class Search<State extends number | string, Input, Output> {
     }
   }
 
-  /** Also refuses a call that does the same without the unknown one before it: that order is tried by itself. */
-  #step(from: Situation<State>, { input, output }: Call<Input, Output>): State | typeof ILLEGAL {
+  /**
+   * Also prunes a call that gives the same state without the preceding unknown call, because that
+   * order is tried separately.
+   */
+  #step(from: SearchState<State>, { input, output }: Call<Input, Output>): State | typeof ILLEGAL {
     this.#steps++;
     const state = this.#model.step(from.state, input, output);
     if (from.without === undefined) return state;
     return state === this.#model.step(from.without, input, output) ? ILLEGAL : state;
   }
 
-  /** Adds to `open` the calls from `next` on that none of them precedes. */
-  #opened(state: State, open: number[], next: number, used: bigint): Situation<State> {
+  /** Extends `open` with the calls from `next` on that no open call precedes. */
+  #opened(state: State, open: number[], next: number, used: bigint): SearchState<State> {
     const known = this.#known;
     let horizon = open.reduce((first, at) => Math.min(first, known[at]!.endedAt), Infinity);
     for (; next < known.length && known[next]!.begunAt <= horizon; next++) {
@@ -120,8 +131,8 @@ class Search<State extends number | string, Input, Output> {
     return { state, open, next, horizon, used };
   }
 
-  /** Whoever came here with fewer unknown calls could do all that this situation can. */
-  #isNew({ state, open, used }: Situation<State>): boolean {
+  /** An earlier visit that used a subset of these unknown calls subsumes this one. */
+  #isNew({ state, open, used }: SearchState<State>): boolean {
     const key = `${open} ${state}`;
     const earlier = this.#tried.get(key) ?? [];
     this.#steps += earlier.length;
@@ -131,12 +142,12 @@ class Search<State extends number | string, Input, Output> {
     return true;
   }
 
-  #describe(situation: Situation<State>): string {
-    const open = situation.open.map((at) => `\n  ${describeCall(this.#known[at]!)}`);
-    return `after ${placed(situation)} of ${this.#known.length} calls, in the state ${situation.state}:${open.join('')}`;
+  #describe(searchState: SearchState<State>): string {
+    const open = searchState.open.map((at) => `\n  ${describeCall(this.#known[at]!)}`);
+    return `after ${placed(searchState)} of ${this.#known.length} calls, in the state ${searchState.state}:${open.join('')}`;
   }
 }
 
-function placed({ next, open }: Situation<unknown>): number {
+function placed({ next, open }: SearchState<unknown>): number {
   return next - open.length;
 }

@@ -1,24 +1,30 @@
 /**
- * Whether transactions that read lists and append to them are strictly serializable. Every value is appended once, so a read
- * tells the order of all writes before it (Kingsbury and Alvaro, "Elle", 2020): the history is good if the reads agree on that
- * order, and the dependencies between transactions make no cycle with real time.
+ * Checks that transactions which read and append to lists are strictly serializable.
+ * Every value is appended once, so a read reveals the order of all earlier writes (Kingsbury and
+ * Alvaro, "Elle", 2020). A history is valid if the reads agree on that order, and transaction
+ * dependencies form no cycle with real time.
  */
 import { Precedence } from './cycles.ts';
 import { type Call, describeCall, GOOD, groupBy, type Verdict } from './history.ts';
 
-/** An append of a value that nobody else appends to `key`, or a read; that has its `list` in the output of a transaction. */
+/**
+ * An append of a value that is unique for `key`, or a read. A read has its `list` only in a
+ * transaction's output.
+ */
 export type ListStep =
   | { readonly key: number; readonly value: number }
   | { readonly key: number; readonly list?: readonly number[] };
 
-/** A transaction: the steps that were asked for, at least all appends, and the steps as they went. */
+/**
+ * The input is the planned steps, including at least all appends. The output is the executed steps.
+ */
 export type ListTransaction = Call<readonly ListStep[], readonly ListStep[]>;
 
 interface Append {
   readonly by: ListTransaction;
   readonly key: number;
   readonly value: number;
-  /** What the same transaction appended to the key just before. */
+  /** The value that the same transaction appended to the key immediately before. */
   readonly follows: number | undefined;
   isLast: boolean;
 }
@@ -27,20 +33,19 @@ interface Read {
   readonly by: ListTransaction;
   readonly key: number;
   readonly list: readonly number[];
-  /** What the same transaction had appended to the key by then. */
+  /** The values that the same transaction had appended to the key before this read. */
   readonly own: readonly number[];
 }
 
-/** All that happened to one list. */
 interface ListHistory {
   readonly key: number;
   readonly appends: ReadonlyMap<number, Append>;
   readonly reads: readonly Read[];
-  /** The longest read: the order of the values that anybody saw. */
+  /** The longest read, which orders all observed values. */
   readonly order: readonly number[];
 }
 
-/** Judges a history. It never gives up; a last read of every list makes it see the most. */
+/** Never returns `undecided`. A final read of every list makes the check strongest. */
 export function checkListAppend(transactions: readonly ListTransaction[]): Verdict {
   const lists = listHistories(transactions);
   for (const list of lists) {
@@ -88,7 +93,7 @@ function accessesOf(by: ListTransaction): (Append | Read)[] {
   return [...appends, ...reads];
 }
 
-/** How much of a read others wrote. */
+/** The number of values in a read that other transactions appended. */
 function foreignLength({ list, own }: Read): number {
   return list.length - own.length;
 }
@@ -133,7 +138,7 @@ function unseenAppends({ appends, order }: ListHistory): Append[] {
   return [...appends.values()].filter(({ value }) => !seen.has(value));
 }
 
-/** Appends that nobody saw come behind all that were seen, in any order. */
+/** Unobserved appends come after all observed ones, in any order. */
 function addDependencies(
   graph: Precedence<ListTransaction>,
   list: ListHistory,
@@ -152,7 +157,9 @@ function addDependencies(
   }
 }
 
-/** Only from the transactions that ended last: the others precede those. */
+/**
+ * Adds edges only from the most recently finished transactions. The rest follow by transitivity.
+ */
 function addRealTime(graph: Precedence<ListTransaction>, all: readonly ListTransaction[]): void {
   const byEnd = all.filter(({ ending }) => ending === 'ok').sort((a, b) => a.endedAt - b.endedAt);
   let frontier: ListTransaction[] = [];

@@ -1,4 +1,7 @@
-/** Whether registers that are read, written and swapped (compare-and-set) are linearizable. Each begins at 0; no value is negative. */
+/**
+ * Checks the linearizability of registers with read, write and compare-and-set. Registers start at
+ * 0, and values are never negative.
+ */
 import type { Call, Verdict } from './history.ts';
 import { checkLinearizable, ILLEGAL, type Model } from './linearizable.ts';
 
@@ -9,15 +12,14 @@ export type RegisterInput =
   | { readonly kind: 'swap'; readonly key: number; readonly from: number; readonly value: number };
 
 /**
- * The value that the call found. A write need not know it, and says `true`; a swap may say only whether it wrote, which leaves
- * more orders to try.
+ * The value that the call found. A write may return `true` instead. A swap may return only whether
+ * it wrote, which leaves more orders to try.
  */
 export type RegisterOutput = number | boolean;
 
-/** A call in a history of registers. */
 export type RegisterCall = Call<RegisterInput, RegisterOutput>;
 
-/** Stands for all values that nobody found or asked for. */
+/** Represents all values that no call read or compared with. */
 const UNSEEN = -1;
 
 const REGISTER: Model<number, RegisterInput, RegisterOutput> = {
@@ -30,7 +32,10 @@ const REGISTER: Model<number, RegisterInput, RegisterOutput> = {
   },
 };
 
-/** Judges a history. Unknown writes of values that nobody saw are made alike, so that it does not matter which one is tried. */
+/**
+ * Maps unknown writes of unobserved values to one value, so that the search can treat them as
+ * interchangeable.
+ */
 export function checkRegisters(calls: readonly RegisterCall[], maxSteps?: number): Verdict {
   const seen = new Set(
     calls.flatMap(({ input, output }) => (input.kind === 'swap' ? [output, input.from] : [output])),

@@ -1,4 +1,4 @@
-/** The machines of a run, how their nodes are configured, and when the cluster is whole. */
+/** The simulated cluster: its machines, their configuration, and its health check. */
 import type { Engine } from '../../../wasm/engine.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
@@ -9,31 +9,29 @@ import { Machine, type MachineHost, type Release } from './machine.ts';
 import { Receivers } from './receivers.ts';
 import type { VirtualNode, VirtualNodeOptions } from './virtual-node.ts';
 
-/** Heartbeats within an election timeout. */
+/** Heartbeats per election timeout. */
 const HEARTBEATS = 5;
 const SECRET_API = 'a secret that opens everything';
 
-/** What the nodes of a run are made of. */
 export interface ClusterParts {
   readonly engine: Engine;
-  /** What machines run when they are made. */
+  /** The release that new machines run. */
   readonly release: Release;
   readonly openBackups: OpenBackups | undefined;
 }
 
-/** See the file's comment. */
 export class Cluster implements MachineHost {
   readonly run: Run;
   readonly swarm: Swarm;
   readonly machines: Machine[] = [];
-  /** The machines that it was founded with: clients know these. */
+  /** The initial machines, which are the ones that clients know. */
   readonly founders: readonly Machine[];
   readonly receivers: Receivers;
-  /** What new machines run. */
+  /** The release that new machines run. */
   release: Release;
   readonly #parts: ClusterParts;
   readonly #listeners: ((machine: Machine, node: VirtualNode) => void)[] = [];
-  #isFounded = false;
+  #isBootstrapped = false;
 
   constructor(run: Run, swarm: Swarm, parts: ClusterParts) {
     this.run = run;
@@ -45,7 +43,7 @@ export class Cluster implements MachineHost {
       this.add(at < swarm.voters ? 'voter' : 'learner'),
     );
     run.always(() => {
-      this.#isFounded ||= this.isWhole;
+      this.#isBootstrapped ||= this.isWhole;
       for (const machine of this.machines) machine.supervise();
     });
   }
@@ -57,12 +55,12 @@ export class Cluster implements MachineHost {
     return machine;
   }
 
-  /** The API secret, if nodes ask for one. */
+  /** The API secret, if nodes require one. */
   get secret(): string | undefined {
     return this.swarm.access === 'open' ? undefined : SECRET_API;
   }
 
-  /** The machines that shall be members. */
+  /** The machines that should be members. */
   get members(): Machine[] {
     return this.machines.filter(({ wanted }) => wanted !== 'out');
   }
@@ -71,12 +69,12 @@ export class Cluster implements MachineHost {
     return this.machines.filter(({ wanted }) => wanted === 'voter');
   }
 
-  /** Whether a majority is left when a voter loses its data. */
+  /** Whether a majority remains when one voter loses its data. */
   get canSpareOne(): boolean {
     return this.voters.length >= 3;
   }
 
-  /** Who believes to lead, in the highest term; paused or not. */
+  /** The machine that considers itself leader in the highest term, even if it is paused. */
   get leader(): Machine | null {
     let [leader, term] = [null as Machine | null, 0];
     for (const machine of this.machines) {
@@ -86,7 +84,10 @@ export class Cluster implements MachineHost {
     return leader;
   }
 
-  /** All that shall be members run, have lost nothing, and know each other's present replicas in the roles that are wanted. */
+  /**
+   * All intended members are running and not recovering, and each has the others' current replicas
+   * in the intended roles.
+   */
   get isWhole(): boolean {
     if (!this.leader?.node?.inside.replica.raft.ready) return false;
     const { members } = this;
@@ -101,12 +102,12 @@ export class Cluster implements MachineHost {
     });
   }
 
-  /** A line for each machine, for the message of a failure. */
+  /** One line per machine, for failure messages. */
   describe(): string {
     return this.machines.map((machine) => `\n  ${describe(machine)}`).join('');
   }
 
-  /** `listener` gets each life of each node. */
+  /** Calls `listener` at every start of every node. */
   onOpened(listener: (machine: Machine, node: VirtualNode) => void): void {
     this.#listeners.push(listener);
   }
@@ -117,9 +118,9 @@ export class Cluster implements MachineHost {
 
   configure({ id, name, wanted }: Machine): VirtualNodeOptions {
     const { electionMs, checkpoint, limits, sync, segmentBytes } = this.swarm;
-    // Whoever is configured is waited for at the founding, as a voter.
+    // Bootstrap waits for every configured node as a voter, so learners are left out until then.
     const known = this.machines.filter(
-      (machine) => this.#isFounded || machine.wanted === 'voter' || machine.id === id,
+      (machine) => this.#isBootstrapped || machine.wanted === 'voter' || machine.id === id,
     );
     return {
       node: id,
@@ -152,7 +153,7 @@ function describe({ name, wanted, node, process }: Machine): string {
   return `${name} (${wanted}) ${replica}: ${raft.role} in term ${raft.term}, ${log}; members ${known.join(', ')}${joint}; ${waiting}`;
 }
 
-/** Writes into the story of a run, behind `name`. */
+/** A logger that writes to the run's log, prefixed with `name`. */
 export function loggerOf(name: string, log: Run['log']): Logger {
   if (log === undefined) return silentLogger;
   const write: Logger['info'] = (event, fields) =>

@@ -1,8 +1,8 @@
-/** Old copies of virtual disks. */
+/** Copies of virtual disks, for rollback faults. */
 import type { VirtualProcess } from '../../runtime/virtual/contract.ts';
 import { DATA_FOLDER } from './virtual-node.ts';
 
-/** The files of a dead process, as a function that puts them on its empty disk. */
+/** Copies the files of a dead process. Returns a function that restores them to its empty disk. */
 export function copyDisk({ disk }: VirtualProcess): () => void {
   const folder = disk.folder(DATA_FOLDER);
   const files = folder.list().map((name) => ({ name, bytes: folder.contentOf(name) }));

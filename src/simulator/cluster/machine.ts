@@ -1,6 +1,6 @@
 /**
- * One machine of a simulated cluster, with the supervisor of its node. A node that stops or does not start is started again
- * when something was done to it that explains this, and fails the run otherwise.
+ * One machine of a simulated cluster, with the supervisor of its node. A node that stops or fails
+ * to start is restarted if an injected fault explains it. Otherwise the run fails.
  */
 import { engineOf } from '../../node/members/engine-name.ts';
 import { askExpendable } from '../../node/members/expendable.ts';
@@ -17,45 +17,42 @@ import {
   type VirtualNodeOptions,
 } from './virtual-node.ts';
 
-/** How long a supervisor waits before it starts a node again. */
 const RESTART_MS = 200;
-/** A server closes its ports behind its node, so that the last answers leave. */
-const LAST_ANSWERS_MS = 1;
+/** A server closes its ports after its node has stopped, so that the last responses are sent. */
+const LAST_RESPONSES_MS = 1;
 
-/** The code of a release: opens a node that serves peers and clients. */
+/** The code of one release. It opens a node that serves peers and clients. */
 export type Release = (runtime: VirtualRuntime, options: VirtualNodeOptions) => VirtualNode;
 
-/** This release. */
 export const thisRelease: Release = (runtime, options) => {
   const node = openVirtualNode(runtime, options);
   serveClients(runtime, node.service, servingWith(options.secretApi));
   return node;
 };
 
-/** What a machine needs of its cluster. */
+/** The part of the cluster that a machine uses. An interface avoids an import cycle. */
 export interface MachineHost {
   readonly run: Run;
-  /** The configuration of its node, as of a start. */
+  /** Returns the node's configuration for one start. */
   configure(machine: Machine): VirtualNodeOptions;
   opened(machine: Machine, node: VirtualNode): void;
 }
 
-/** See the file's comment. */
 export class Machine {
   readonly id: number;
   readonly process: VirtualProcess;
   release: Release;
-  /** What the operator wants its node to be. */
+  /** The role that the operator intends for the node. */
   wanted: 'voter' | 'learner' | 'out';
-  /** Its disk has refused something to this life. */
+  /** A disk operation has failed in this incarnation. */
   diskFailed = false;
-  /** Its disk holds other bytes than were written. */
+  /** The disk holds corrupt data. */
   damaged = false;
-  /** Nobody starts it: somebody works on its disk, or its removal is complete. */
+  /** The node must stay down, because a fault is modifying its disk or it has been removed. */
   held = false;
   readonly #host: MachineHost;
   #node: VirtualNode | null = null;
-  #life = 0;
+  #openedAtStart = 0;
 
   constructor(host: MachineHost, id: number, wanted: Machine['wanted'], release: Release) {
     this.#host = host;
@@ -69,30 +66,30 @@ export class Machine {
     return this.process.name;
   }
 
-  /** The node of this life, paused or not; null while there is none. */
+  /** The node of the current incarnation, even if paused; null if none is open. */
   get node(): VirtualNode | null {
-    return this.process.alive && this.process.starts === this.#life ? this.#node : null;
+    return this.process.alive && this.process.starts === this.#openedAtStart ? this.#node : null;
   }
 
-  /** Starts it unless it runs, or shall not. */
+  /** Starts the process unless it is running or held. */
   start(): void {
     if (!this.process.alive && !this.held) this.process.restart();
   }
 
-  /** Kills it and gives it an empty disk. */
+  /** Kills the process and empties its disk. */
   wipe(): void {
     this.process.kill();
     this.process.wipe();
     this.damaged = false;
   }
 
-  /** Lets its node hand over and flush, as SIGTERM does; false when that has not ended after `maxMs`. */
+  /** Shuts down gracefully, as on SIGTERM. Returns false if that takes longer than `maxMs`. */
   async shutDown(maxMs: number): Promise<boolean> {
     const { node } = this;
     if (node !== null && !this.process.paused) {
       const { platform } = this.process;
       node.service.shutdown(() =>
-        platform.timers.after(LAST_ANSWERS_MS, () => this.process.exit()),
+        platform.timers.after(LAST_RESPONSES_MS, () => this.process.exit()),
       );
       if (!(await this.#host.run.until(() => this.node !== node, maxMs))) return false;
     }
@@ -100,7 +97,7 @@ export class Machine {
     return true;
   }
 
-  /** Called behind every event. */
+  /** Called after every event. */
   supervise(): void {
     const failure = this.node?.inside.failure;
     if (failure) this.#stopped('stops', failure);
@@ -118,7 +115,7 @@ export class Machine {
       else this.#stopped('does not start', error);
       return;
     }
-    this.#life = process.starts;
+    this.#openedAtStart = process.starts;
     if (process.alive) this.#host.opened(this, this.#node);
   }
 
@@ -130,15 +127,17 @@ export class Machine {
     }
     run.log?.(`${this.name} ${how}: ${cause}`);
     run.count('cluster nodes stopped by their disks');
-    this.#startAgain();
+    this.#restart();
   }
 
-  #startAgain(): void {
+  #restart(): void {
     this.process.kill();
     this.#host.run.world.after(RESTART_MS, () => this.start());
   }
 
-  /** What `autoHeal` does: it begins anew when the others can do without its data. */
+  /**
+   * Simulates `autoHeal`: wipes the disk if the other nodes confirm that they do not need its data.
+   */
   #heal({ identity }: DamagedStorage, given: VirtualNodeOptions): void {
     const { id, process } = this;
     const question = {
@@ -157,7 +156,7 @@ export class Machine {
         this.#host.run.count('cluster damaged data set aside');
         this.wipe();
       }
-      this.#startAgain();
+      this.#restart();
     });
   }
 }

@@ -1,4 +1,7 @@
-/** The observer of a run: a copy beside the members that serves clients too, what befalls it, and that it has the cluster's state. */
+/**
+ * The simulated observer (read replica): its faults, and the check that its state matches the
+ * cluster's.
+ */
 import type { Engine } from '../../../wasm/engine.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
@@ -17,17 +20,20 @@ import { type Cluster, loggerOf } from './cluster.ts';
 import { clientRuntime, serveClients, servingWith } from './virtual-clients.ts';
 import { DATA_FOLDER, urlOf } from './virtual-node.ts';
 
-/** What stands for the observer among the numbers of nodes. */
+/** The observer's pseudo node id. */
 export const OBSERVER = 100;
 
-/** For a client that reaches the observer alone: it would learn of the members, and leave for good at the first failure. */
+/**
+ * Pins a client to the observer. Otherwise it would discover the members, and leave permanently at
+ * the first failure.
+ */
 export function atObserver(runtime: ClientRuntime): ClientRuntime {
   const dial: ClientRuntime['dial'] = (url, events) =>
     runtime.dial(url.replace(/\/n\d+:/, `/n${OBSERVER}:`), events);
   return { ...runtime, dial };
 }
 
-/** An observer on the disk and the network of a virtual process. Throws what `openObserver` throws. */
+/** Opens an observer in a virtual process. Throws the errors of `openObserver`. */
 export function openVirtualObserver(
   runtime: VirtualRuntime,
   given: Pick<ObserverOptions, 'urls' | 'engine'> & Partial<ObserverOptions>,
@@ -52,13 +58,12 @@ export function openVirtualObserver(
   });
 }
 
-/** See the file's comment. */
 export class ObserverMachine {
   readonly #cluster: Cluster;
   readonly #invariants: Invariants;
   readonly #runtime: VirtualProcess;
   #service: ObserverService | null = null;
-  /** How far this life was when it was looked at last. */
+  /** The applied index of this incarnation at the last check. */
   #index: LogIndex = 0;
 
   constructor(cluster: Cluster, invariants: Invariants, engine: Engine) {
@@ -68,27 +73,29 @@ export class ObserverMachine {
     this.#runtime = run.world.createProcess(`n${OBSERVER}`, (runtime) =>
       this.#open(runtime, engine),
     );
-    run.always(() => this.#look());
+    run.always(() => this.#check());
   }
 
-  /** It has applied all that the leader has logged. */
   get isCaughtUp(): boolean {
     const last = this.#cluster.leader?.node?.inside.replica.raft.lastIndex;
     return this.#service !== null && this.#index === last;
   }
 
-  /** A line for the message of a failure. */
+  /** One line for failure messages. */
   describe(): string {
     return `the observer: ${JSON.stringify(this.#service?.observing() ?? 'down')}`;
   }
 
-  /** A strand of faults: it is paused, killed, loses power or its disk. Those of the network reach it as they reach clients. */
+  /**
+   * A fault strand: pause, kill, power loss or disk wipe. Network faults affect the observer as
+   * they affect clients.
+   */
   async trouble(scene: Scene): Promise<void> {
     for (await scene.linger(); !scene.isOver; await scene.linger()) {
       const fate = scene.random.pick(['pause', 'kill', 'power-cut', 'power-cut', 'wipe']);
       scene.say(`${fate} of the observer`);
       if (fate === 'pause') this.#runtime.pause();
-      else this.#end(fate);
+      else this.#stop(fate);
       await scene.linger();
       if (this.#runtime.paused) this.#runtime.resume();
       else this.#runtime.restart();
@@ -97,7 +104,7 @@ export class ObserverMachine {
     }
   }
 
-  #end(fate: string): void {
+  #stop(fate: string): void {
     this.#service = null;
     if (fate === 'power-cut') this.#runtime.crash({ silent: true });
     else this.#runtime.kill();
@@ -119,7 +126,7 @@ export class ObserverMachine {
     this.#index = 0;
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#service === null) return;
     const { index, counters } = this.#service.observing();
     const { ok, reasons } = this.#service.live();

@@ -1,22 +1,26 @@
-/** What an operator does until the members are those that are wanted: asks any node, again and again, for what is missing. */
+/**
+ * The simulated operator. It repeats membership requests to random nodes until the membership is as
+ * intended.
+ */
 import type { AdminRequest } from '../../node/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { Cluster } from './cluster.ts';
 import type { Machine } from './machine.ts';
 import { urlOf } from './virtual-node.ts';
 
-/** How long an operator waits for an answer, in election timeouts. */
-const PATIENCE = 3;
+/** The operator's request timeout, in election timeouts. */
+const REQUEST_TIMEOUT = 3;
 
 /**
- * Resolves when the cluster is whole, and all members have what the leader had logged by then: a change of the members is
- * safe from power cuts with the entry behind it (rule M15). Never, when it does not get there.
+ * Resolves when the cluster is healthy and all members have applied the leader's log as of then. A
+ * membership change survives power loss only with the entry after it (rule M15). Never resolves if
+ * the cluster does not recover.
  */
 export async function makeWhole(cluster: Cluster, random: Random): Promise<void> {
-  const timeoutMs = PATIENCE * cluster.swarm.electionMs;
+  const timeoutMs = REQUEST_TIMEOUT * cluster.swarm.electionMs;
   do {
     for (const machine of random.shuffle(cluster.machines)) {
-      const request = missing(cluster, machine);
+      const request = neededRequest(cluster, machine);
       if (request !== null) ask(cluster, random, request, timeoutMs);
     }
   } while (!(await isSettled(cluster, timeoutMs)));
@@ -31,16 +35,19 @@ async function isSettled(cluster: Cluster, timeoutMs: number): Promise<boolean> 
   return run.until(() => cluster.isWhole && cluster.members.every(hasAll), timeoutMs);
 }
 
-/** Sends `request` to some node that runs. What it answers is not believed: the membership tells. */
+/**
+ * Sends `request` to a random running node. The response is only logged; callers check the
+ * membership instead.
+ */
 export function ask(
   cluster: Cluster,
   random: Random,
   request: AdminRequest,
   timeoutMs: number,
 ): void {
-  const able = cluster.members.filter(({ node, process }) => node !== null && !process.paused);
-  if (able.length === 0) return;
-  const { name, node } = random.pick(able);
+  const running = cluster.members.filter(({ node, process }) => node !== null && !process.paused);
+  if (running.length === 0) return;
+  const { name, node } = random.pick(running);
   const { log } = cluster.run;
   log?.(`operator request to ${name}: ${JSON.stringify(request)}`);
   node!.service.admin(request, timeoutMs, (error) => {
@@ -48,8 +55,11 @@ export function ask(
   });
 }
 
-/** A node with an empty disk joins by itself, unless its number was taken out. */
-function missing(cluster: Cluster, { id, wanted, node }: Machine): AdminRequest | null {
+/**
+ * The request that a machine still needs. A node with an empty disk joins by itself, unless its id
+ * was removed.
+ */
+function neededRequest(cluster: Cluster, { id, wanted, node }: Machine): AdminRequest | null {
   const membership = cluster.leader?.node?.inside.replica.raft.membership;
   if (membership === undefined) return null;
   const holders = membership.members.filter((member) => member.node === id);

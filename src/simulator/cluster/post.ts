@@ -1,4 +1,7 @@
-/** A write that comes to one node as one over HTTP does: without a session, perhaps with an idempotency key. */
+/**
+ * Writes sent directly to one node, as over HTTP: without a session, and optionally with an
+ * idempotency key.
+ */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { statementOf } from '../../client/results.ts';
 import type { TokenOptions } from '../../modules/tokens/client.ts';
@@ -12,9 +15,9 @@ import type { PostedWrite } from '../contract.ts';
 import type { Run } from '../run.ts';
 import type { Machine } from './machine.ts';
 
-/** How much longer than its timeout the caller waits for a node. */
+/** The caller waits this much longer than the request's timeout. */
 const GRACE_MS = 1000;
-/** How long a node has to make a token. */
+/** Timeout for creating a token. */
 const TOKEN_MS = 5000;
 
 /** See `WorkloadContext.post`. */
@@ -56,7 +59,7 @@ function deliver(run: Run, machine: Machine, request: WriteRequest): Promise<Com
     const cancel = run.world.after(request.timeoutMs + GRACE_MS, () =>
       refuse(new QuorliteError('TIMEOUT', `node ${id} does not respond`, { outcome: 'unknown' })),
     );
-    // In the node's own turn: one that is paused takes it when it goes on.
+    // Runs on the node's event loop, so that a paused node receives the request when it resumes.
     machine.process.platform.timers.soon(() =>
       node.service.write(request, (outcome) => {
         if (machine.node !== node) return;

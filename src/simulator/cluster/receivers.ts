@@ -1,4 +1,7 @@
-/** The receivers of a run's webhooks. Leaders deliver as they do anywhere; only the request over HTTP, with its signature, is left out. */
+/**
+ * Simulated webhook receivers. Leaders run the real delivery code; only the signed HTTP request is
+ * replaced.
+ */
 import { Delivery } from '../../modules/webhooks/delivery.ts';
 import type { Post } from '../../modules/webhooks/post.ts';
 import { sendWebhooks } from '../../modules/webhooks/sender.ts';
@@ -6,7 +9,6 @@ import type { NodeParts } from '../../node/parts.ts';
 import type { Receiver } from '../contract.ts';
 import type { Run } from '../run.ts';
 
-/** See the file's comment. */
 export class Receivers {
   readonly #run: Run;
   readonly #byUrl = new Map<string, Receiver>();
@@ -15,18 +17,18 @@ export class Receivers {
     this.#run = run;
   }
 
-  /** Returns its URL. */
+  /** Returns the receiver's URL. */
   add(receiver: Receiver): string {
     const url = `http://receiver${this.#byUrl.size}/`;
     this.#byUrl.set(url, receiver);
     return url;
   }
 
-  /** The option of a node. */
+  /** The node option of the same name. */
   readonly sendWebhooks = (node: NodeParts): void =>
     sendWebhooks(node, (name, setAt) => new Delivery(node, name, setAt, this.#post).run());
 
-  /** A request arrives whatever becomes of its sender, and is answered in the time of that process. */
+  /** A request arrives even if its sender dies. The response runs on the sender's timers. */
   readonly #post: Post = ({ url }, message, { timers }) =>
     new Promise((resolve) => {
       this.#byUrl.get(url)!(message).then(

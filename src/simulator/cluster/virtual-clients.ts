@@ -1,4 +1,4 @@
-/** Both ends of the client protocol in virtual processes. */
+/** The server and client sides of the client protocol, in virtual processes. */
 import { NodeGate } from '../../api/access/gate.ts';
 import type { StreamServer } from '../../api/stream/contract.ts';
 import { type StreamLimits, streamLimits } from '../../api/stream/limits.ts';
@@ -16,18 +16,20 @@ import { silentLogger } from '../../telemetry/logger.ts';
 import { createTokenVerifier, SALT_BYTES, type TokenVerifier } from '../../wire/token-proof.ts';
 import { urlOf } from './virtual-node.ts';
 
-/** What a node asks of its clients. */
 export interface ServingOptions {
   readonly token?: { readonly secret: string; readonly verifier: TokenVerifier } | undefined;
   readonly limits?: Partial<StreamLimits> | undefined;
-  /** The number in its address; default its own. */
+  /** The node id in its URL. Defaults to the service's id. */
   readonly node?: number | undefined;
 }
 
 const verifiers = new Map<string, TokenVerifier>();
 const stretched = new Map<string, ReturnType<Hashing['pbkdf2']>>();
 
-/** Stretches a secret once for all runs: each client would spend as long on that as on its calls. */
+/**
+ * Caches key stretching across runs. Otherwise each client would spend as long on it as on its
+ * calls.
+ */
 const hashing: Hashing = {
   ...plainHashing,
   pbkdf2(secret, salt, iterations) {
@@ -41,14 +43,13 @@ function kept<T>(all: Map<string, T>, key: string, make: () => T): T {
   return all.get(key)!;
 }
 
-/** Asks for `secret`, if there is one. */
+/** Options that require `secret`, if it is set. */
 export function servingWith(secret: string | undefined): ServingOptions {
   if (secret === undefined) return {};
   const make = (): TokenVerifier => createTokenVerifier(secret, new Uint8Array(SALT_BYTES));
   return { token: { secret, verifier: kept(verifiers, secret, make) } };
 }
 
-/** Lets a node listen for clients. */
 export function serveClients(
   runtime: VirtualRuntime,
   node: NodeService,
@@ -75,7 +76,7 @@ export function serveClients(
   return server;
 }
 
-/** The service as runtimes hand it out. */
+/** Wraps the service with error explanations, as the real runtimes do. */
 export function explained(service: NodeService, { platform }: VirtualRuntime): NodeService {
   return withStatementLog(service, {
     logger: silentLogger,
@@ -84,7 +85,7 @@ export function explained(service: NodeService, { platform }: VirtualRuntime): N
   });
 }
 
-/** What a remote client needs, out of a virtual process. */
+/** The runtime for a remote client in a virtual process. */
 export function clientRuntime(runtime: VirtualRuntime): ClientRuntime {
   const { platform } = runtime;
   return {

@@ -1,4 +1,4 @@
-/** The real node in a virtual process: its log and checkpoints on that disk, its peers behind that network. */
+/** Opens the real node on the disk and network of a virtual process. */
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { NodeInside } from '../../node/inside.ts';
@@ -15,40 +15,38 @@ import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 
-/** The folder of a node on its disk. */
 export const DATA_FOLDER = 'data';
 
-/** What virtual nodes prove to each other. */
+/** The cluster secret of all virtual nodes. */
 export const SECRET = 'a secret that all nodes share';
 
-/** How a virtual node is opened; what is left out is as in a node that is not configured. */
+/** Omitted options have the same defaults as in a real node. */
 export interface VirtualNodeOptions {
   readonly node: number;
-  /** Numbers of the nodes in its configuration, its own included. */
+  /** The ids of the configured nodes, including its own. */
   readonly configured: readonly number[];
   readonly engine: NodeOptions['engine'];
   readonly sync: SyncMode;
   readonly segmentBytes: number;
   readonly secret?: string | undefined;
-  /** What its clients are asked for. */
+  /** The secret that clients must present. */
   readonly secretApi?: string | undefined;
-  /** What the node has in the place of its transport: it wraps the real one. */
+  /** Wraps the node's transport. */
   readonly transport?: ((transport: Transport) => Transport) | undefined;
   readonly options: Partial<NodeOptions>;
 }
 
-/** Where a virtual node listens. */
 export function urlOf(id: number): string {
   return `http://n${id}:4001`;
 }
 
-/** A running node, from outside and from inside. */
+/** A running node: its service, and its internals for the checkers. */
 export interface VirtualNode {
   readonly service: NodeService;
   readonly inside: NodeInside;
 }
 
-/** A transport that takes the connections of node `node`; not started. */
+/** Creates a transport that listens at the URL of `node`. It is not started yet. */
 export function openVirtualTransport(
   runtime: VirtualRuntime,
   node: number,
@@ -62,7 +60,7 @@ export function openVirtualTransport(
   return transport;
 }
 
-/** Opens it and lets it listen for its peers. Throws what `openNode` throws. */
+/** Opens a node that listens for peers. Throws the errors of `openNode`. */
 export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptions): VirtualNode {
   const { node, sync, segmentBytes } = given;
   const { platform } = runtime;

@@ -1,4 +1,4 @@
-/** Bare cores on a network, under the eyes of the rules: how they boot, what arrives at them, and what they are asked. */
+/** A cluster of bare Raft cores on a simulated network, with the rule checkers attached. */
 import type { Random } from '../../runtime/virtual/random.ts';
 import { Trace } from '../../runtime/virtual/trace.ts';
 import { EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
@@ -12,22 +12,22 @@ import { SafetyRules } from './rules/safety.ts';
 import { StepRules } from './rules/steps.ts';
 import type { CoreSwarm } from './swarm.ts';
 
-/** A read that is not answered: where it was asked, and what it must not miss. */
+/** A pending read. `floor` is the lowest index that it may be served at. */
 export interface OpenRead {
   readonly replica: VirtualReplica;
   readonly boot: number;
   readonly floor: LogIndex;
 }
 
-/** What watches one boot of a replica. */
+/** The checkers of one boot of a replica. */
 interface Boot {
   readonly duties: Duties;
   readonly members: MemberRules;
-  /** What was committed when it began. */
+  /** The last committed index when the boot began. */
   readonly floor: LogIndex;
 }
 
-/** Nothing happens in it by itself. Every method throws at the first broken rule. */
+/** Driven entirely by its callers. Every method throws at the first rule violation. */
 export class CoreCluster {
   readonly replicas: Map<ReplicaId, VirtualReplica> = new Map();
   readonly swarm: CoreSwarm;
@@ -36,14 +36,17 @@ export class CoreCluster {
   readonly safety: SafetyRules;
   readonly trace: Trace = new Trace();
   readonly openReads: Map<number, OpenRead> = new Map();
-  /** Replicas that have heard that they were removed. */
+  /** Replicas that have learned of their removal. */
   readonly gone: Set<ReplicaId> = new Set();
   readsServed: number = 0;
-  /** Steps so far, which is all the time that there is. */
+  /** The number of steps so far, which is the only notion of time. */
   step: number = 0;
   readonly #random: Random;
   readonly #events: ReplicaEvents = this.#makeEvents();
-  /** What senders are yet to hear of the streams of checkpoints that ended; followers answer sooner or later than that. */
+  /**
+   * Pending snapshot reports to senders. The follower's own response may arrive before or after the
+   * report.
+   */
   readonly #reports: (() => void)[] = [];
   readonly #boots: Map<ReplicaId, Boot> = new Map();
   #contexts = 0;
@@ -91,7 +94,7 @@ export class CoreCluster {
         this.bootOf(replica.id).duties.ticked();
       },
       installed: ({ id }) => this.bootOf(id).duties.installed(),
-      proposed: ({ id }, answer) => this.bootOf(id).duties.proposed(answer),
+      proposed: ({ id }, result) => this.bootOf(id).duties.proposed(result),
       recovered: (replica) => this.safety.observeRecovered(replica, this.bootOf(replica.id).floor),
       applied: (replica, entry) => {
         this.trace.add(this.step, 'io', replica.id, '', '', entry.bytes);
@@ -121,30 +124,30 @@ export class CoreCluster {
     return [...this.replicas.values()].filter((replica) => replica.up);
   }
 
-  /** Those that believe to lead, deposed ones too. */
+  /** All replicas that consider themselves leader, including deposed ones. */
   get leaders(): VirtualReplica[] {
     return this.up.filter((replica) => replica.raft.role === 'leader');
   }
 
-  /** Starts the voters; the first of them has the founding on its disk, and campaigns. */
+  /** Starts the voters. The first has the bootstrap entry on its disk, and campaigns. */
   found(): void {
     const voters = Array.from({ length: this.swarm.voters }, () => this.add());
-    const founder = voters[0]!;
-    foundOn(founder.disk, [...this.replicas.keys()]);
+    const first = voters[0]!;
+    foundOn(first.disk, [...this.replicas.keys()]);
     for (const replica of voters) this.boot(replica);
-    founder.apply();
-    founder.raft.campaign();
-    founder.drain();
+    first.apply();
+    first.raft.campaign();
+    first.drain();
   }
 
-  /** A replica with an empty disk, not started yet. */
+  /** Adds a stopped replica with an empty disk. */
   add(): VirtualReplica {
     const replica = new VirtualReplica(this.replicas.size + 1, this.swarm, this.#events);
     this.replicas.set(replica.id, replica);
     return replica;
   }
 
-  /** Starts `replica`. Its peers hear of that when it lost its boot, and otherwise perhaps. */
+  /** Starts `replica`. Peers are always notified if it is recovering, and otherwise at random. */
   boot(replica: VirtualReplica): void {
     const floor = this.safety.lastCommitted;
     this.#boots.set(replica.id, {
@@ -164,7 +167,7 @@ export class CoreCluster {
     }
   }
 
-  /** Asks `replica` for a linearizable read. */
+  /** Requests a linearizable read at `replica`. */
   read(replica: VirtualReplica): void {
     const context = ++this.#contexts;
     const floor = this.safety.lastCommitted;
@@ -174,14 +177,14 @@ export class CoreCluster {
     replica.drain();
   }
 
-  /** One packet arrives, and perhaps a sender hears how a stream ended. */
+  /** Delivers one packet, and sometimes one snapshot report. */
   deliverOne(): void {
     if (this.#random.chance(0.3)) this.#reports.shift()?.();
     const packet = this.network.takeOne();
     if (packet !== undefined) this.#arrive(packet);
   }
 
-  /** All that is under way arrives. */
+  /** Delivers all pending packets and snapshot reports. */
   deliverAll(): void {
     for (const packet of this.network.takeAll()) this.#arrive(packet);
     for (const report of this.#reports.splice(0)) report();

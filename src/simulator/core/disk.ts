@@ -1,10 +1,10 @@
-/** A disk in memory that tells written from durable, and loses what is only written. */
+/** An in-memory Raft disk that distinguishes written from durable data. */
 import type { HardState, RaftStart, StorageWrite } from '../../raft/contract.ts';
 import { assert } from '../../wire/assert.ts';
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 import { EMPTY_MEMBERSHIP, type Membership } from '../../wire/membership.ts';
 
-/** A state machine's content at an index. `hash` runs over every entry applied. */
+/** The state machine's state at an index. `hash` covers all applied entries. */
 export interface Checkpoint {
   readonly index: LogIndex;
   readonly term: Term;
@@ -12,11 +12,11 @@ export interface Checkpoint {
   readonly hash: number;
 }
 
-/** What is left of the writes under way when the power fails. */
+/** The unsynced data that survives a power loss. */
 export interface Remains {
-  /** Whole writes that reached the platter, from the oldest on. */
+  /** The number of complete writes, oldest first. */
   readonly writes: number;
-  /** Entries of the next one that did, too; its hard state comes first (rule D1). */
+  /** The number of entries from the following write. Its hard state is written first (rule D1). */
   readonly entries: number;
 }
 
@@ -62,7 +62,7 @@ export class VirtualDisk {
     this.entries.push(...entries);
   }
 
-  /** The power fails. */
+  /** Simulates a power loss. */
   crash({ writes, entries }: Remains): void {
     this.sync(writes);
     const torn = this.queue.shift();
@@ -70,7 +70,7 @@ export class VirtualDisk {
     this.queue.length = 0;
   }
 
-  /** Replaces the checkpoint and forgets entries up to `keepFrom`, at most up to the checkpoint. */
+  /** Replaces the checkpoint and compacts the log to `compactTo`, but not beyond the checkpoint. */
   save(checkpoint: Checkpoint, compactTo: LogIndex): void {
     this.checkpoint = checkpoint;
     this.compactTo(Math.min(compactTo, checkpoint.index));
@@ -83,7 +83,7 @@ export class VirtualDisk {
     this.compacted = { index, term };
   }
 
-  /** A peer's checkpoint takes the place of everything; `keepLog` when the log holds its entry. */
+  /** Installs a snapshot. `keepLog`: the log contains the snapshot's last entry. */
   install(checkpoint: Checkpoint, keepLog: boolean): void {
     this.checkpoint = checkpoint;
     if (keepLog) return;
@@ -91,7 +91,7 @@ export class VirtualDisk {
     this.compacted = { index: checkpoint.index, term: checkpoint.term };
   }
 
-  /** What a core starts from after opening this disk. */
+  /** The state that a core starts from. */
   recovered(): Pick<RaftStart, 'hardState' | 'applied' | 'compacted' | 'membership' | 'entries'> {
     const { hardState, compacted, checkpoint } = this;
     const applied = { index: checkpoint.index, term: checkpoint.term };

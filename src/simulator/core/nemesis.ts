@@ -1,6 +1,6 @@
 /**
- * What goes wrong in a cluster of bare cores, and what its operators do. There are crashes that lose unsynced writes, partitions,
- * hanging disks, deposed leaders, changes of the membership, transfers, checkpoints.
+ * Fault injection for bare cores: crashes that lose unsynced writes, partitions, stalled disks and
+ * deposed leaders. It also triggers membership changes, leadership transfers and checkpoints.
  */
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { MemberChange, Membership } from '../../wire/membership.ts';
@@ -9,7 +9,7 @@ import { memberOf, type VirtualReplica } from './replica.ts';
 
 const MAX_MEMBERS = 7;
 
-/** Strikes at the rates of the cluster's swarm. */
+/** Injects faults at the rates of the cluster's swarm options. */
 export class CoreNemesis {
   readonly #cluster: CoreCluster;
   readonly #random: Random;
@@ -19,7 +19,7 @@ export class CoreNemesis {
     this.#random = random;
   }
 
-  /** What happens before one step; mostly nothing. */
+  /** Called before each step. Usually does nothing. */
   strike(): void {
     const random = this.#random;
     const { swarm } = this.#cluster;
@@ -37,7 +37,7 @@ export class CoreNemesis {
     if (random.chance(swarm.stall)) replica.stall(!replica.stalled);
   }
 
-  /** Ends all faults, and starts who is down. */
+  /** Clears all faults and starts the stopped replicas. */
   heal(): void {
     const cluster = this.#cluster;
     cluster.network.reliable = true;
@@ -51,7 +51,8 @@ export class CoreNemesis {
     const all = [...replicas.values()];
     const replica = this.#random.pick(all);
     if (!replica.up) return;
-    // One lost boot at a time; and a founder whose peers are pristine has nobody to recover from.
+    // At most one replica may be recovering. A bootstrap node whose peers are still empty has no
+    // source to recover from.
     const lossy = safety.lastCommitted < 2 || all.some((each) => each.recovering);
     if (swarm.relaxed && (lossy || this.#random.chance(0.5))) {
       replica.kill();
@@ -79,8 +80,8 @@ export class CoreNemesis {
   }
 
   /**
-   * A leader that is cut off goes on writing; another is elected, begins its term, and perhaps compacts its log or dies;
-   * then the first one is back, with a log that is longer and older (rules E2, S3).
+   * Isolates a leader that keeps appending. Another is elected, then compacts its log or dies. The
+   * old leader returns with a longer log of an older term (rules E2, S3).
    */
   #depose(): void {
     const cluster = this.#cluster;
@@ -104,7 +105,7 @@ export class CoreNemesis {
     cluster.network.mend();
   }
 
-  /** Lets questions and their answers pass twice. */
+  /** Runs two round trips. */
   #exchange(): void {
     for (let hops = 0; hops < 4; hops++) {
       this.#cluster.deliverAll();
@@ -120,7 +121,7 @@ export class CoreNemesis {
     replica.drain();
   }
 
-  /** Tells `replica` that a connection closed, whether it did or not. */
+  /** Reports a closed connection to `replica`, whether or not one closed. */
   #hint(replica: VirtualReplica): void {
     if (this.#random.chance(0.5)) {
       replica.raft.leaderLost(this.#random.chance(0.3));
@@ -136,12 +137,12 @@ export class CoreNemesis {
     const [leader] = this.#cluster.leaders;
     if (leader === undefined) return;
     const changes = this.#drawChanges(leader.membership);
-    const answer = leader.raft.proposeMembership({ type: 'change', changes });
-    if (typeof answer !== 'string') this.#cluster.bootOf(leader.id).members.accepted(changes);
+    const result = leader.raft.proposeMembership({ type: 'change', changes });
+    if (typeof result !== 'string') this.#cluster.bootOf(leader.id).members.accepted(changes);
     leader.drain();
   }
 
-  /** One change, and sometimes the promotion of another learner with it. */
+  /** One change, sometimes combined with the promotion of another learner. */
   #drawChanges(membership: Membership): MemberChange[] {
     const change = this.#drawChange(membership);
     const named = change.type === 'remove' ? change.replica : change.member.replica;

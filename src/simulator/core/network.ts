@@ -1,17 +1,20 @@
-/** What lies between bare cores: packets that are lost, doubled, overtaken or very late, and links that are cut one way or both. */
+/**
+ * The network between bare cores. It loses, duplicates, reorders and delays packets, and cuts links
+ * in one or both directions.
+ */
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { type Message, MessageType } from '../../wire/message.ts';
 import type { Checkpoint } from './disk.ts';
 import type { CoreSwarm } from './swarm.ts';
 
-/** A message, or the whole stream of a snapshot. */
+/** A message, or an entire snapshot stream. */
 export type Packet =
   | Message
   | { readonly from: ReplicaId; readonly to: ReplicaId; readonly checkpoint: Checkpoint };
 
-/** What a question is answered with. */
-const ANSWERS: ReadonlyMap<MessageType, MessageType> = new Map([
+/** The response type for each request type. */
+const RESPONSES: ReadonlyMap<MessageType, MessageType> = new Map([
   [MessageType.preVote, MessageType.preVoteReply],
   [MessageType.vote, MessageType.voteReply],
   [MessageType.append, MessageType.appendReply],
@@ -19,7 +22,7 @@ const ANSWERS: ReadonlyMap<MessageType, MessageType> = new Map([
   [MessageType.readIndex, MessageType.readIndexReply],
 ]);
 
-/** One queue for all packets; links are whole at first. */
+/** A single queue holds all packets. */
 export class CoreNetwork {
   readonly #random: Random;
   readonly #swarm: CoreSwarm;
@@ -27,7 +30,7 @@ export class CoreNetwork {
   readonly #packets: Packet[] = [];
   /** All messages so far, by link and type. */
   readonly #past: Map<string, Message[]> = new Map();
-  /** Nothing is lost or doubled any more. */
+  /** Disables loss and duplication. */
   reliable: boolean = false;
 
   constructor(random: Random, swarm: CoreSwarm) {
@@ -35,7 +38,7 @@ export class CoreNetwork {
     this.#swarm = swarm;
   }
 
-  /** A stream is never lost without its sender hearing of it. */
+  /** A snapshot stream is never dropped here, because its sender must get a report. */
   send(packet: Packet): void {
     if (this.reliable || 'checkpoint' in packet) {
       this.#packets.push(packet);
@@ -49,10 +52,10 @@ export class CoreNetwork {
     if (this.#random.chance(duplicate)) this.#packets.push(packet);
   }
 
-  /** An old answer comes just when it is most easily taken for a new one. */
+  /** Replays an old response just when it is most easily mistaken for a new one. */
   #echo({ from, to, type }: Message): void {
-    const answer = ANSWERS.get(type);
-    const earlier = answer === undefined ? [] : this.#pastOf(to, from, answer);
+    const response = RESPONSES.get(type);
+    const earlier = response === undefined ? [] : this.#pastOf(to, from, response);
     if (earlier.length > 0) this.#packets.push(this.#random.pick(earlier));
   }
 
@@ -63,7 +66,7 @@ export class CoreNetwork {
     return past;
   }
 
-  /** One of the oldest packets. */
+  /** Removes one of the oldest packets. */
   takeOne(): Packet | undefined {
     const among = Math.min(this.#packets.length, this.#swarm.reorder);
     return among === 0 ? undefined : this.#packets.splice(this.#random.below(among), 1)[0];
@@ -77,12 +80,10 @@ export class CoreNetwork {
     return this.#cut.size > 0 && this.#cut.has(`${from}>${to}`);
   }
 
-  /** Makes all links whole. */
   mend(): void {
     this.#cut.clear();
   }
 
-  /** Nobody hears `id`, and it hears nobody. */
   isolate(id: ReplicaId, replicas: Iterable<ReplicaId>): void {
     for (const other of replicas) {
       this.#cut.add(`${id}>${other}`);

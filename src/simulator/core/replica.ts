@@ -1,4 +1,4 @@
-/** One consensus core with a virtual disk and a toy state machine: what a node is, without time and threads. */
+/** One Raft core with a virtual disk and a toy state machine: a node without timers or threads. */
 import type { Effects, Raft, RaftLimits, ReadGrant, SoftState } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
 import { assert, must } from '../../wire/assert.ts';
@@ -16,11 +16,11 @@ import { encodeMembershipEntry } from '../../wire/membership-bytes.ts';
 import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
 import { type Checkpoint, type Remains, VirtualDisk } from './disk.ts';
 
-/** What a replica tells the world while it runs. */
+/** Hooks for the network and the rule checkers. */
 export interface ReplicaEvents {
-  /** A copy that went over the wire as `bytes`. */
+  /** `message` is the copy decoded from `bytes`. */
   message(message: Message, bytes: Uint8Array): void;
-  /** A follower needs a checkpoint at or behind `index`. */
+  /** A follower needs a checkpoint at or after `index`. */
   snapshot(from: VirtualReplica, to: ReplicaId, index: LogIndex): void;
   softState?(replica: VirtualReplica, state: SoftState): void;
   read?(replica: VirtualReplica, grant: ReadGrant): void;
@@ -28,37 +28,35 @@ export interface ReplicaEvents {
   applied?(replica: VirtualReplica, entry: Entry): void;
   removed?(replica: VirtualReplica, index: LogIndex): void;
   recovered?(replica: VirtualReplica, index: LogIndex): void;
-  /** Before and after a message is taken in; effects follow. */
+  /** Called before and after the core steps a message, ahead of its effects. */
   arriving?(replica: VirtualReplica, message: Message): void;
   arrived?(replica: VirtualReplica, message: Message): void;
   ticked?(replica: VirtualReplica): void;
   installed?(replica: VirtualReplica): void;
-  proposed?(replica: VirtualReplica, answer: ReturnType<Raft['propose']>): void;
+  proposed?(replica: VirtualReplica, result: ReturnType<Raft['propose']>): void;
   /** After every input, before and after its effects. */
   stepped?(replica: VirtualReplica): void;
   effects?(replica: VirtualReplica, effects: Effects): void;
 }
 
-/** How a replica is run. */
 export interface ReplicaOptions {
   readonly limits: RaftLimits;
   /** Writes are acknowledged when they are written, and synced later (rule D12). */
   readonly relaxed: boolean;
 }
 
-/** Address of a bare core. */
 export function memberOf(replica: ReplicaId): MemberInfo {
   return { replica, node: replica, url: `http://node-${replica}` };
 }
 
-/** The disk of a founder: the first membership at index 1, committed. */
+/** Writes the bootstrap membership to `disk`, committed at index 1. */
 export function foundOn(disk: VirtualDisk, voters: readonly ReplicaId[]): void {
   const payload = encodeMembershipEntry({ type: 'found', members: voters.map(memberOf) });
   disk.hardState = { term: 1, vote: 0, commit: 1 };
   disk.entries = [makeEntry(1, 1, EntryKind.membership, payload)];
 }
 
-/** See the head of this file. Crash and restart keep the disk and nothing else. */
+/** Only the disk survives a crash and restart. */
 export class VirtualReplica {
   readonly id: ReplicaId;
   readonly disk: VirtualDisk;
@@ -68,14 +66,13 @@ export class VirtualReplica {
   boots: number = 0;
   /** Committed entries that wait to be applied. */
   readonly toApply: Entry[] = [];
-  /** State: the running hash, and the index it stands for. */
+  /** The state: a running hash of the entries up to `applied`. */
   hash: number = 0;
   applied: LogIndex = 0;
   /** Reads granted whose index is not applied yet. */
   reads: ReadGrant[] = [];
-  /** A relaxed replica lost its boot and does not know yet that it has caught up. */
+  /** The replica lost power and has not caught up yet. Relevant only in relaxed mode. */
   lostBoot: boolean = false;
-  /** Its disk hangs. */
   stalled: boolean = false;
 
   constructor(id: ReplicaId, options: ReplicaOptions, events: ReplicaEvents) {
@@ -97,7 +94,6 @@ export class VirtualReplica {
     return this.options.relaxed && this.lostBoot;
   }
 
-  /** Opens the disk and runs. */
   start(seed: number = this.id * 1000 + this.boots): void {
     assert(!this.up, `replica ${this.id} is already running`);
     this.boots++;
@@ -109,14 +105,14 @@ export class VirtualReplica {
     this.drain();
   }
 
-  /** Dies; unsynced writes are lost but for `remains`. In relaxed mode the machine's power failed. */
+  /** Power loss: unsynced writes are lost, except for `remains`. */
   crash(remains: Remains): void {
     this.disk.crash(remains);
     this.#stop();
     this.lostBoot = true;
   }
 
-  /** The process dies, the machine does not: what was written is kept. */
+  /** The process dies but the machine does not, so all writes survive. */
   kill(): void {
     this.disk.sync();
     this.#stop();
@@ -167,7 +163,7 @@ export class VirtualReplica {
     this.#events.message(copy, bytes);
   }
 
-  /** Relaxed mode: written is good enough, but for terms and votes. */
+  /** Relaxed mode: acknowledges writes without a sync, except for changes of term or vote. */
   #acknowledge(writes: Effects['writes']): void {
     for (const write of writes) {
       const { hardState } = write;
@@ -222,7 +218,7 @@ export class VirtualReplica {
     for (const read of ready) this.#events.read?.(this, read);
   }
 
-  /** Cuts a checkpoint of what is applied, and keeps `keep` entries before it for followers. */
+  /** Checkpoints the applied state, and retains `keep` earlier entries for followers. */
   checkpoint(keep: number): void {
     const { raft, applied, hash } = this;
     const term = raft.termAt(applied);
@@ -233,7 +229,7 @@ export class VirtualReplica {
     this.drain();
   }
 
-  /** Puts a peer's checkpoint in the place of log and state. */
+  /** Installs a snapshot from a peer. */
   install(checkpoint: Checkpoint): void {
     const { raft } = this;
     this.#settle();
@@ -257,19 +253,21 @@ export class VirtualReplica {
     this.drain();
   }
 
-  /** Acts on the messages taken in before, which come before ticks, snapshots and whatever is applied (rule T1). */
+  /**
+   * Performs the effects of received messages, which must precede ticks, snapshots and applies
+   * (rule T1).
+   */
   #settle(): void {
     if (this.raft.hasEffects()) this.drain();
   }
 
-  /** Takes in a message; its effects come with those of the next input. */
+  /** Steps a message, and defers its effects to the next input. */
   take(message: Message): void {
     this.#events.arriving?.(this, message);
     this.raft.step(message);
     this.#events.arrived?.(this, message);
   }
 
-  /** The disk hangs, or does so no more. */
   stall(stalled: boolean): void {
     this.stalled = stalled;
     this.raft.setStorageStalled(stalled);
@@ -285,13 +283,16 @@ export class VirtualReplica {
     }
   }
 
-  /** Proposes a payload, without taking effects yet; returns the entry or why not. */
+  /**
+   * Proposes a payload without performing effects. Returns the entry, or the reason for rejecting
+   * it.
+   */
   propose(payload: Uint8Array): ReturnType<Raft['propose']> {
     const record = new Uint8Array(ENTRY_HEADER_BYTES + payload.length);
     record.set(payload, ENTRY_HEADER_BYTES);
-    const answer = this.raft.propose(record, EntryKind.commands);
-    this.#events.proposed?.(this, answer);
-    return answer;
+    const result = this.raft.propose(record, EntryKind.commands);
+    this.#events.proposed?.(this, result);
+    return result;
   }
 
   get membership(): Membership {
@@ -299,7 +300,7 @@ export class VirtualReplica {
   }
 }
 
-/** The stored checksum of an entry: stands for its content. */
+/** The stored checksum of an entry, used to compare contents. */
 export function checksum(entry: Entry): number {
   const { bytes } = entry;
   return (bytes[4]! | (bytes[5]! << 8) | (bytes[6]! << 16) | (bytes[7]! << 24)) >>> 0;

@@ -1,21 +1,26 @@
-/** What a cluster of bare cores does in one step: a packet arrives, a clock ticks, a disk syncs, or a client asks. */
+/**
+ * The random schedule of bare cores. Each step is a packet delivery, a tick, a sync, an apply or a
+ * client request.
+ */
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { CoreCluster } from './cluster.ts';
 import type { VirtualReplica } from './replica.ts';
 
 const TICKS_TO_ELECT = 100;
 const TICKS_TO_SERVE = 50;
-/** Then it is looked so often whether somebody still catches up, at most so many times: a window may hold a single entry. */
-const TICKS_TO_LOOK = 10;
-const MOST_LOOKS = 50;
+/**
+ * After that, the run is extended in rounds while any replica is catching up. A window may hold
+ * only one entry.
+ */
+const TICKS_PER_ROUND = 10;
+const MAX_ROUNDS = 50;
 
-/** Takes one step, at a replica drawn for it. */
 export function takeStep(cluster: CoreCluster, random: Random): void {
   cluster.step++;
   const { up } = cluster;
   if (up.length === 0) return;
   const replica = random.pick(up);
-  // A deposed leader that has not heard of it is asked, too: its log grows apart, and it must answer no read.
+  // Deposed leaders get requests too: their logs diverge, and they must not serve reads.
   const perhapsLeader = (probability: number): VirtualReplica => {
     const { leaders } = cluster;
     return leaders.length > 0 && random.chance(probability) ? random.pick(leaders) : replica;
@@ -38,16 +43,19 @@ function propose(replica: VirtualReplica, random: Random): void {
   if (random.chance(0.7)) replica.drain();
 }
 
-/** Lets everything run in step for a bounded time; halfway, leaders are asked for a write and all for a read. */
+/**
+ * Runs all replicas in lockstep for a bounded time. Partway through, each leader gets a write and
+ * each replica a read.
+ */
 export function runHealed(cluster: CoreCluster): void {
   runTicks(cluster, TICKS_TO_ELECT);
   for (const leader of cluster.leaders) leader.propose(new Uint8Array(3));
   for (const replica of cluster.up) cluster.read(replica);
   runTicks(cluster, TICKS_TO_SERVE);
   const applied = (): number => cluster.up.reduce((sum, replica) => sum + replica.applied, 0);
-  for (let looks = 0, before = -1; looks < MOST_LOOKS && applied() > before; looks++) {
+  for (let rounds = 0, before = -1; rounds < MAX_ROUNDS && applied() > before; rounds++) {
     before = applied();
-    runTicks(cluster, TICKS_TO_LOOK);
+    runTicks(cluster, TICKS_PER_ROUND);
   }
 }
 

@@ -1,6 +1,7 @@
 /**
- * One seed of bare consensus cores, without SQL, files and time: faults and load under a random schedule with the rules
- * checked at every step, then healing and a demand for progress.
+ * Simulates bare Raft cores for one seed, without SQL, files or timers. It runs faults and load on
+ * a random schedule and checks the rules at every step. It then heals the cluster and checks
+ * liveness.
  */
 import { createRandom } from '../../runtime/virtual/random.ts';
 import { Violation } from '../contract.ts';
@@ -13,10 +14,9 @@ import { type CoreSwarm, drawCoreSwarm } from './swarm.ts';
 /** Steps with faults and load. */
 const STEPS = 1500;
 
-/** How a seed went. */
 export interface CoreResult {
   readonly options: CoreSwarm;
-  /** Of every message and every applied entry: the same for one seed on all runtimes. */
+  /** Covers every message and applied entry. A seed gives the same hash on all runtimes. */
   readonly traceHash: string;
   readonly counts: { readonly steps: number; readonly committed: number; readonly reads: number };
   /** Null when every rule held. */
@@ -26,7 +26,6 @@ export interface CoreResult {
   } | null;
 }
 
-/** Runs `seed`. */
 export function simulateCore(seed: number): CoreResult {
   const random = createRandom(seed).split('cores');
   const options = drawCoreSwarm(random.split('swarm'));

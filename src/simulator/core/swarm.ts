@@ -1,19 +1,22 @@
-/** What a cluster of bare cores is like for one seed: its size, the rates of its faults and the limits of its cores. */
+/** Swarm testing options for bare cores: cluster size, fault rates and limits, drawn per seed. */
 import type { RaftLimits } from '../../raft/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 
-/** Rates are probabilities, for each step or each message. Half of them are 0 for a seed, so that rare mixes occur. */
+/**
+ * Rates are probabilities per step or per message. About half of them are 0 for any seed, so that
+ * rare combinations occur.
+ */
 export interface CoreSwarm {
   readonly voters: number;
   /** Writes are acknowledged before they are synced (rule D12). */
   readonly relaxed: boolean;
   readonly loss: number;
   readonly duplicate: number;
-  /** Questions that are met by a late copy of the answer to an earlier one. */
+  /** Rate at which a request triggers a replay of an earlier response. */
   readonly echo: number;
-  /** How far behind the front of the queue a packet may be picked. */
+  /** The number of oldest packets from which the next one is picked. */
   readonly reorder: number;
-  /** Messages that a replica takes in without acting on them before the next input, as a busy node does. */
+  /** Rate at which a message's effects are deferred to the next input, as on a busy node. */
   readonly batch: number;
   readonly crash: number;
   readonly partition: number;
@@ -26,7 +29,6 @@ export interface CoreSwarm {
   readonly limits: RaftLimits;
 }
 
-/** Draws what a seed may do. */
 export function drawCoreSwarm(random: Random): CoreSwarm {
   const upTo = (perMille: number): number =>
     random.chance(0.5) ? 0 : (random.between(1, 100) * perMille) / 100_000;

@@ -1,10 +1,10 @@
-/** Faults of clocks: they jump, and change their pace within the drift of the run. */
+/** Clock faults: jumps, and changes of drift within the run's bound. */
 import type { Fault } from './contract.ts';
 
-/** The longest jumps, milliseconds: each of these is as likely. */
+/** Maximum jump sizes in milliseconds, all equally likely. */
 const JUMPS = [100, 10_000, 5 * 3_600_000];
 
-/** The clock stays wrong. */
+/** The jump is never undone. */
 export const clockJump: Fault = {
   name: 'clock-jump',
   async strike(scene) {
@@ -28,5 +28,4 @@ const drift: Fault = {
   },
 };
 
-/** See the file's comment. */
 export const CLOCK_FAULTS: readonly Fault[] = [clockJump, drift];

@@ -1,38 +1,43 @@
-/** What a fault of the simulator is, and what it may use. */
+/** The interface between the simulator and its faults. */
 import type { VirtualNetwork } from '../../runtime/virtual/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
 
-/** A kind of trouble. */
 export interface Fault {
-  /** As `--faults` names it. */
+  /** The name for `--faults`. */
   readonly name: string;
-  /** Nodes may lose their memory by it. */
+  /** The fault may restart nodes. */
   readonly restarts?: boolean;
-  /** Causes it, lets it last and ends it. False when there was no occasion for it. */
+  /** Injects the fault, waits, and clears it. Returns false if it found no opportunity. */
   strike(scene: Scene): Promise<boolean>;
 }
 
-/** What one strand of faults works with. */
+/** The context of one strand: a sequence of faults that runs concurrently with other strands. */
 export interface Scene {
   readonly cluster: Cluster;
   readonly network: VirtualNetwork;
   readonly random: Random;
-  /** The time of faults is over. */
+  /** The fault phase is over. */
   readonly isOver: boolean;
-  /** Waits for a time that is drawn: a moment, or some election timeouts. Ends with the time of faults. */
+  /**
+   * Waits for a random time of up to several election timeouts, or until the fault phase is over.
+   */
   linger(): Promise<void>;
-  /** Waits until `holds` does, for some election timeouts at most and no longer than faults go on. */
+  /** Waits until `holds`, for at most a few election timeouts or until the fault phase is over. */
   awaits(holds: () => boolean): Promise<boolean>;
-  /** The leader, anybody, or the first to whom something delicate happens, such as an election or a snapshot. */
+  /**
+   * Picks the leader, a random member, or the next machine that enters a critical stage such as an
+   * election or a snapshot.
+   */
   victim(): Promise<Machine>;
   /**
-   * The damage budget: whatever takes acknowledged data from a replica, or changes who counts, runs in here, one at a time
-   * and on a cluster that was whole before; this resolves when it is whole again. So a majority keeps all that was
-   * acknowledged. False at once while the budget is spent. Other faults go on meanwhile.
+   * Runs a fault that destroys acknowledged data or changes the membership. Only one such fault
+   * runs at a time, starting from a healthy cluster, so a majority always retains all acknowledged
+   * writes. Other faults continue meanwhile.
+   * Resolves when the cluster is healthy again. Returns false immediately if the budget is in use.
    */
   spend(episode: () => Promise<boolean>): Promise<boolean>;
-  /** Adds a line to the story. */
+  /** Adds a line to the run's log. */
   say(what: string): void;
 }

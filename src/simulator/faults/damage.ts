@@ -1,4 +1,7 @@
-/** Faults that take data from a replica, within the damage budget: disks that are exchanged, rolled back, or rot. */
+/**
+ * Faults that destroy a replica's data, within the damage budget: disk wipes, rollbacks and bit
+ * rot.
+ */
 import { copyDisk } from '../cluster/copy-disk.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { DATA_FOLDER } from '../cluster/virtual-node.ts';
@@ -8,21 +11,22 @@ const wipe: Fault = {
   name: 'wipe',
   restarts: true,
   strike: (scene) =>
-    damaging(scene, async (victim) => {
-      await exchangeDisk(scene, victim);
+    damageVictim(scene, async (victim) => {
+      await replaceDisk(scene, victim);
       return true;
     }),
 };
 
 /**
- * An old copy takes the place of a disk, and the leader may die before it can tell what the replica had acknowledged:
- * whoever has met a later boot must refuse it (rule D13). A new disk helps.
+ * Restores an old copy of a disk, and may kill the leader, which knows what the replica had
+ * acknowledged. Every peer that has seen a later boot must reject the replica (rule D13). A wipe
+ * then repairs it.
  */
 const rollBack: Fault = {
   name: 'roll-back',
   restarts: true,
   strike: (scene) =>
-    damaging(scene, async (victim) => {
+    damageVictim(scene, async (victim) => {
       const { cluster, random } = scene;
       victim.process.kill();
       const putBack = copyDisk(victim.process);
@@ -38,12 +42,12 @@ const rollBack: Fault = {
       await scene.linger();
       leader?.start();
       await scene.linger();
-      await exchangeDisk(scene, victim);
+      await replaceDisk(scene, victim);
       return true;
     }),
 };
 
-/** Whether all others have this boot of `victim` on their disks. */
+/** Whether all other members have stored the current boot of the machine. */
 function hasMetAll({ cluster }: Scene, { node }: Machine): boolean {
   if (node === null) return false;
   const { replica, boot } = node.inside.identity;
@@ -55,14 +59,14 @@ function hasMetAll({ cluster }: Scene, { node }: Machine): boolean {
 }
 
 /**
- * Bits flip in any file of a node that is down. Damage to the last record of a log cannot be told from a torn write (rule D5),
- * so the others have all of this log before.
+ * Flips bits in any file of a stopped node. Corruption of the last log record looks like a torn
+ * write (rule D5), so the fault first waits until the others have committed beyond this log.
  */
-const rot: Fault = {
+const bitRot: Fault = {
   name: 'bit-rot',
   restarts: true,
   strike: (scene) =>
-    damaging(scene, async (victim) => {
+    damageVictim(scene, async (victim) => {
       const raft = victim.node?.inside.replica.raft;
       if (raft === undefined) return false;
       victim.held = true;
@@ -77,19 +81,22 @@ const rot: Fault = {
       if (isSpare) flipBits(scene, victim, () => true);
       victim.held = false;
       victim.start();
-      if (isSpare) await outlive(scene, victim);
+      if (isSpare) await awaitRepair(scene, victim);
       return isSpare;
     }),
 };
 
-/** Bits flip in the checkpoints and pages of a node that runs: it may read them, or send them to others. */
+/**
+ * Flips bits in the checkpoints and pages of a running node, which may read them or send them to
+ * peers.
+ */
 const liveRot: Fault = {
   name: 'live-rot',
   restarts: true,
   strike: (scene) =>
-    damaging(scene, async (victim) => {
+    damageVictim(scene, async (victim) => {
       if (!flipBits(scene, victim, (file) => !/^(log|identity)/.test(file))) return false;
-      await outlive(scene, victim);
+      await awaitRepair(scene, victim);
       return true;
     }),
 };
@@ -103,12 +110,12 @@ function flipBits(scene: Scene, victim: Machine, may: (file: string) => boolean)
   for (let flips = random.between(1, 3); flips > 0; flips--) {
     const file = random.pick(files);
     const content = folder.contentOf(file);
-    // Most of a segment or a page is empty.
+    // Prefers nonzero bytes, because most of a segment or page is empty.
     let at = random.below(content.length);
     for (let tries = 0; tries < 20 && content[at] === 0; tries++) at = random.below(content.length);
     const bit = 1 << random.below(8);
     scene.say(`flip a bit of byte ${at} of ${file} on ${victim.name}`);
-    // What rots has reached the medium.
+    // Only synced data can be corrupted.
     const handle = folder.open(file, { create: false });
     handle.sync();
     handle.close();
@@ -119,21 +126,24 @@ function flipBits(scene: Scene, victim: Machine, may: (file: string) => boolean)
   return true;
 }
 
-/** A damaged node runs on, heals or refuses, as it can. The budget is free again only when the damage is gone. */
-async function outlive(scene: Scene, victim: Machine): Promise<void> {
+/**
+ * Gives a corrupt node time to heal itself, and otherwise wipes it. The budget is released only
+ * when the corruption is gone.
+ */
+async function awaitRepair(scene: Scene, victim: Machine): Promise<void> {
   await scene.awaits(() => !victim.damaged);
   await scene.linger();
-  if (victim.damaged) await exchangeDisk(scene, victim);
+  if (victim.damaged) await replaceDisk(scene, victim);
 }
 
-async function exchangeDisk(scene: Scene, victim: Machine): Promise<void> {
+async function replaceDisk(scene: Scene, victim: Machine): Promise<void> {
   scene.say(`wipe ${victim.name}`);
   victim.wipe();
   await scene.linger();
   victim.start();
 }
 
-async function damaging(
+async function damageVictim(
   scene: Scene,
   episode: (victim: Machine) => Promise<boolean>,
 ): Promise<boolean> {
@@ -144,5 +154,4 @@ async function damaging(
   });
 }
 
-/** See the file's comment. */
-export const DAMAGE_FAULTS: readonly Fault[] = [wipe, rollBack, rot, liveRot];
+export const DAMAGE_FAULTS: readonly Fault[] = [wipe, rollBack, bitRot, liveRot];

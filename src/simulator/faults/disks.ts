@@ -1,9 +1,12 @@
-/** Faults of disks that lose nothing: errors, no room, short writes, syncs that hang. */
+/**
+ * Disk faults that lose no data: I/O errors, a full disk, short reads and writes, and hanging
+ * syncs.
+ */
 import type { FaultPlan } from '../../storage/faulty-folder.ts';
 import type { Machine } from '../cluster/machine.ts';
 import type { Fault, Scene } from './contract.ts';
 
-/** Lets `plan` decide about the operations of a disk during `time`, unless another one does. */
+/** Installs `plan` on a disk until `time` resolves. Returns false if another plan is active. */
 export async function withPlan(
   { process: { disk } }: Machine,
   plan: FaultPlan,
@@ -16,7 +19,7 @@ export async function withPlan(
   return true;
 }
 
-/** One operation fails, some do, or all from one on; also while the node starts again. */
+/** From a random operation on, fails one, some or all operations, including during restarts. */
 const ioError: Fault = {
   name: 'eio',
   restarts: true,
@@ -31,18 +34,20 @@ const ioError: Fault = {
   },
 };
 
-/** The write that fills the disk is cut short. Sometimes there is room for the log, and none for a checkpoint. */
+/**
+ * The write that fills the disk is short. Sometimes the log still fits but a checkpoint does not.
+ */
 const noSpace: Fault = {
   name: 'enospc',
   restarts: true,
   strike(scene) {
     const { random } = scene;
     const sparesLog = random.chance(0.5);
-    let room = random.below(random.pick([500, 50_000]));
+    let freeBytes = random.below(random.pick([500, 50_000]));
     return failing(scene, 'ENOSPC', ({ kind, file, length }) => {
       if (kind !== 'write' || (sparesLog && file.startsWith('log'))) return null;
-      const bytes = Math.min(room, length);
-      room -= bytes;
+      const bytes = Math.min(freeBytes, length);
+      freeBytes -= bytes;
       if (bytes === length) return null;
       return bytes > 0 ? { type: 'short', bytes } : { type: 'error', kind: 'no-space' };
     });
@@ -65,7 +70,7 @@ async function failing(scene: Scene, what: string, plan: FaultPlan): Promise<boo
   return struck;
 }
 
-/** Reads and writes do a part of what they are asked for, as they may: no reason to stop. */
+/** Short reads and writes are legal, so the node must not stop. */
 const shortIo: Fault = {
   name: 'short-io',
   async strike(scene) {
@@ -90,5 +95,4 @@ const hang: Fault = {
   },
 };
 
-/** See the file's comment. */
 export const DISK_FAULTS: readonly Fault[] = [ioError, noSpace, shortIo, hang];

@@ -1,4 +1,4 @@
-/** The faults that a run draws from. */
+/** The registry of faults. */
 import { CLOCK_FAULTS } from './clocks.ts';
 import type { Fault } from './contract.ts';
 import { DAMAGE_FAULTS } from './damage.ts';
@@ -7,7 +7,7 @@ import { MEMBER_FAULTS } from './members.ts';
 import { NETWORK_FAULTS } from './network.ts';
 import { PROCESS_FAULTS } from './processes.ts';
 
-/** All of them; a seed picks by position. */
+/** The order matters, because a seed picks by position. */
 export const FAULTS: readonly Fault[] = [
   ...NETWORK_FAULTS,
   ...PROCESS_FAULTS,

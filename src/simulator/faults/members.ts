@@ -1,4 +1,4 @@
-/** Membership churn: nodes join as voters or learners, are promoted, removed and taken in again; leadership moves. */
+/** Membership faults: joins, promotions, removals, rejoins and leadership transfers. */
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { ask, makeWhole } from '../cluster/operator.ts';
@@ -8,23 +8,23 @@ import { blackout, comeBack, cutAll } from './processes.ts';
 const MAX_VOTERS = 5;
 const MAX_MACHINES = 6;
 
-/** One change, or two that are asked for at once. */
+/** Requests one membership change, or two concurrently. */
 export const churn: Fault = {
   name: 'churn',
   restarts: true,
   strike: (scene) =>
     scene.spend(async () => {
       const { cluster, random } = scene;
-      const places = [
+      const candidates = [
         ...cluster.machines,
         ...(cluster.machines.length < MAX_MACHINES ? [null] : []),
       ];
-      const chosen = random.shuffle(places).slice(0, random.pick([1, 1, 2]));
+      const chosen = random.shuffle(candidates).slice(0, random.pick([1, 1, 2]));
       const staying = cluster.voters.filter((voter) => !chosen.includes(voter));
       if (staying.length === 0) return false;
       for (const machine of chosen) change(scene, machine);
       await makeWhole(cluster, random);
-      // Who was removed may go on running, and ask for votes.
+      // A removed node may keep running and request votes.
       for (const machine of chosen) {
         if (machine?.wanted !== 'out') continue;
         machine.held = true;
@@ -38,29 +38,29 @@ export const churn: Fault = {
     }),
 };
 
-/** `machine` is null for a new one. */
+/** `machine` is null to add a new one. */
 function change(scene: Scene, machine: Machine | null): void {
   const { cluster, random } = scene;
-  const hasRoom = cluster.voters.length < MAX_VOTERS;
-  const role = hasRoom && random.chance(0.7) ? 'voter' : 'learner';
+  const canAddVoter = cluster.voters.length < MAX_VOTERS;
+  const role = canAddVoter && random.chance(0.7) ? 'voter' : 'learner';
   const changed = machine ?? cluster.add(role);
   if (machine?.wanted === 'voter') machine.wanted = 'out';
   else if (machine?.wanted === 'learner') machine.wanted = role === 'voter' ? role : 'out';
-  else if (machine !== null) takeIn(machine, role);
+  else if (machine !== null) rejoin(machine, role);
   scene.say(`change the membership of ${changed.name} to ${changed.wanted}`);
 }
 
-/** With the data that it had when it was removed, if it has any. */
-function takeIn(machine: Machine, role: 'voter' | 'learner'): void {
+/** Rejoins with the data that it had at its removal, if any. */
+function rejoin(machine: Machine, role: 'voter' | 'learner'): void {
   machine.wanted = role;
   machine.held = false;
   machine.process.kill();
   machine.start();
 }
 
-/** Takes the founders in again that churn has removed: clients know no others. */
+/** Re-adds the initial machines that churn removed, because clients know no others. */
 export function recallFounders({ founders }: Cluster): void {
-  for (const founder of founders) if (founder.wanted === 'out') takeIn(founder, 'learner');
+  for (const founder of founders) if (founder.wanted === 'out') rejoin(founder, 'learner');
 }
 
 const transfer: Fault = {
@@ -74,5 +74,4 @@ const transfer: Fault = {
   },
 };
 
-/** See the file's comment. */
 export const MEMBER_FAULTS: readonly Fault[] = [churn, transfer];

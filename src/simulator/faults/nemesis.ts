@@ -1,4 +1,6 @@
-/** Lets faults strike side by side for a time, at the moments when they hurt, and heals all of it in the end. */
+/**
+ * The nemesis: injects concurrent faults at critical moments for one phase, then heals the cluster.
+ */
 import type { VirtualNetwork } from '../../runtime/virtual/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -6,12 +8,12 @@ import type { Machine } from '../cluster/machine.ts';
 import { makeWhole } from '../cluster/operator.ts';
 import type { Fault, Scene } from './contract.ts';
 
-/** How long a fault waits for its moment, in election timeouts. */
+/** The longest wait for a condition, in election timeouts. */
 const WAITS = 5;
-/** How long faults last at most, in election timeouts: each of these is as likely. */
+/** Maximum fault durations in election timeouts, all equally likely. */
 const LENGTHS = [0.05, 0.5, 2, 2, 4, 8];
 
-/** One time of faults. */
+/** One fault phase. */
 export class Nemesis {
   isOver = false;
   /** The damage budget is in use. */
@@ -20,23 +22,23 @@ export class Nemesis {
   readonly #random: Random;
   readonly #strands: Promise<void>[] = [];
 
-  /** Begins at once. A cluster that is not founded yet has nothing to spare. */
+  /** Starts injecting immediately. A cluster that has not bootstrapped yet has no damage budget. */
   constructor(cluster: Cluster, random: Random, faults: readonly Fault[]) {
     this.cluster = cluster;
     this.#random = random;
     this.isSpent = !cluster.isWhole;
     for (let strand = 0; faults.length > 0 && strand < cluster.swarm.strands; strand++) {
-      this.alongside((scene) => this.#strike(scene, faults));
+      this.alongside((scene) => this.#runStrand(scene, faults));
     }
   }
 
-  /** Runs `work` as one more strand: the healing waits for it. */
+  /** Runs `work` as an additional strand. `heal` waits for it. */
   alongside(work: (scene: Scene) => Promise<void>): void {
     const scene = new Strand(this, this.#random.split(`strand ${this.#strands.length}`));
     this.#strands.push(work(scene).catch((error) => this.cluster.run.fail(error)));
   }
 
-  /** Ends all faults; resolves when the cluster is whole. */
+  /** Stops all faults. Resolves when the cluster is healthy. */
   async heal(): Promise<void> {
     this.cluster.run.log?.('healing');
     this.isOver = true;
@@ -44,7 +46,7 @@ export class Nemesis {
     await makeWhole(this.cluster, this.#random.split('healing'));
   }
 
-  async #strike(scene: Scene, faults: readonly Fault[]): Promise<void> {
+  async #runStrand(scene: Scene, faults: readonly Fault[]): Promise<void> {
     const { run, swarm } = this.cluster;
     const { random } = scene;
     while (!(await run.until(() => this.isOver, random.between(1, swarm.restMs)))) {
@@ -85,18 +87,18 @@ class Strand implements Scene {
   async victim(): Promise<Machine> {
     const { cluster, random } = this;
     const way = random.pick(['leader', 'anybody', 'delicate']);
-    const found = way === 'delicate' ? await this.#delicate() : null;
+    const found = way === 'delicate' ? await this.#nextInCriticalStage() : null;
     return found ?? (way === 'anybody' ? null : cluster.leader) ?? random.pick(cluster.members);
   }
 
-  async #delicate(): Promise<Machine | null> {
+  async #nextInCriticalStage(): Promise<Machine | null> {
     const machines = [...this.cluster.machines];
     const before = machines.map(stageOf);
     const moved = (): Machine | undefined =>
       machines.find((machine, at) => stageOf(machine) !== before[at]);
     if (!(await this.awaits(() => moved() !== undefined))) return null;
     const found = moved() ?? null;
-    // At once, or a few round trips later.
+    // Strikes immediately, or a few round trips later.
     if (this.random.chance(0.5)) {
       const { run, swarm } = this.cluster;
       await run.sleep((this.random.below(100) / 25) * (swarm.latencyMs[1] + swarm.syncMs[1]));
@@ -119,7 +121,10 @@ class Strand implements Scene {
   }
 }
 
-/** Changes when a node starts, votes, is elected, takes a snapshot in, or its membership is joint. */
+/**
+ * Changes when a node starts, changes term, is elected, installs a snapshot, or enters or leaves
+ * joint consensus.
+ */
 function stageOf({ node }: Machine): number {
   if (node === null) return 0;
   const { raft, installing } = node.inside.replica;

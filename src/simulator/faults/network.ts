@@ -1,10 +1,10 @@
-/** Faults of the network: messages that are lost, repeated and overtaken, cuts of several shapes, clogs and resets. */
+/** Network faults: loss, duplication, reordering, partitions, clogs, resets and slow links. */
 import type { Machine } from '../cluster/machine.ts';
 import type { Fault, Scene } from './contract.ts';
 
-type Way = readonly [from: string, to: string];
+type Direction = readonly [from: string, to: string];
 
-/** Frames between nodes promise nothing. Clients have a stream, which TCP keeps in order. */
+/** Affects only frames between nodes. The client protocol relies on TCP's ordering. */
 const lossy: Fault = {
   name: 'lossy',
   async strike(scene) {
@@ -21,7 +21,7 @@ const lossy: Fault = {
   },
 };
 
-/** Its clients still reach a node that is cut off, in half of the cases. */
+/** In half of the cases, clients can still reach the isolated node. */
 const isolate: Fault = {
   name: 'isolate',
   async strike(scene) {
@@ -53,8 +53,8 @@ const partition: Fault = {
   },
 };
 
-/** The ways that a partition cuts; the victim is the first of `order`. */
-const SHAPES: readonly ((order: readonly Machine[], scene: Scene) => Way[])[] = [
+/** Partition shapes, as the directions that they cut. The victim is first in `order`. */
+const SHAPES: readonly ((order: readonly Machine[], scene: Scene) => Direction[])[] = [
   function halves(order) {
     const half = order.length >> 1;
     return between(order.slice(0, half), order.slice(half));
@@ -71,7 +71,10 @@ const SHAPES: readonly ((order: readonly Machine[], scene: Scene) => Way[])[] = 
   },
 ];
 
-/** A leader sleeps, cut off from its peers, until they have another one; then it wakes up among its clients. */
+/**
+ * Pauses and isolates the leader until another is elected. It then resumes, reachable only by
+ * clients.
+ */
 const deposed: Fault = {
   name: 'deposed',
   async strike(scene) {
@@ -89,7 +92,7 @@ const deposed: Fault = {
   },
 };
 
-/** Ways stop one by one and open in another order: old messages arrive late. */
+/** Clogs paths one by one and unclogs them in another order, so that old messages arrive late. */
 const clog: Fault = {
   name: 'clog',
   async strike(scene) {
@@ -112,7 +115,7 @@ const clog: Fault = {
   },
 };
 
-/** Behind a message that was just sent, so that something is in flight. */
+/** Resets connections right after a send, so that data is in flight. */
 const reset: Fault = {
   name: 'reset',
   async strike(scene) {
@@ -131,7 +134,7 @@ const reset: Fault = {
   },
 };
 
-/** A node at the end of a slow and narrow line. */
+/** Gives a node high latency and low bandwidth. */
 const slow: Fault = {
   name: 'slow',
   async strike(scene) {
@@ -150,7 +153,7 @@ const slow: Fault = {
 
 async function cut(
   scene: Scene,
-  ways: readonly Way[],
+  ways: readonly Direction[],
   meanwhile: () => Promise<void> = () => scene.linger(),
 ): Promise<boolean> {
   if (ways.length === 0) return false;
@@ -162,16 +165,15 @@ async function cut(
   return true;
 }
 
-function between(from: readonly { name: string }[], to: readonly { name: string }[]): Way[] {
-  const ways = from.flatMap((one) => to.map((other): Way => [one.name, other.name]));
+function between(from: readonly { name: string }[], to: readonly { name: string }[]): Direction[] {
+  const ways = from.flatMap((one) => to.map((other): Direction => [one.name, other.name]));
   return ways.filter(([one, other]) => one !== other);
 }
 
-function bothWays(ways: readonly Way[]): Way[] {
-  return [...ways, ...ways.map(([from, to]): Way => [to, from])];
+function bothWays(ways: readonly Direction[]): Direction[] {
+  return [...ways, ...ways.map(([from, to]): Direction => [to, from])];
 }
 
-/** See the file's comment. */
 export const NETWORK_FAULTS: readonly Fault[] = [
   lossy,
   isolate,

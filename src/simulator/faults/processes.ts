@@ -1,11 +1,13 @@
-/** Faults of processes: stopped, killed, paused, without power; between two events, or at any effect within one. */
+/**
+ * Process faults: shutdown, kill, pause and power loss, between events or at any I/O within one.
+ */
 import type { FileOperation } from '../../storage/faulty-folder.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { Standstill } from '../result.ts';
 import type { Fault, Scene } from './contract.ts';
 import { withPlan } from './disks.ts';
 
-/** A shutdown takes no longer, whatever else goes on: twice `shutdownMs`, and pauses. */
+/** The bound for a shutdown under any faults: twice `shutdownMs`, plus pauses. */
 const SHUTDOWN_MS = 60_000;
 
 const kill: Fault = {
@@ -29,7 +31,7 @@ const shutdown: Fault = {
   },
 };
 
-/** Stops a node in the orderly way. */
+/** Shuts a node down gracefully. */
 export async function shutDown(scene: Scene, machine: Machine): Promise<void> {
   scene.say(`shut ${machine.name} down`);
   if (await machine.shutDown(SHUTDOWN_MS)) return;
@@ -62,7 +64,7 @@ const powerCut: Fault = {
   },
 };
 
-/** All machines at once, at an effect of one. */
+/** Cuts the power of all machines, at an I/O operation of one. */
 export const blackout: Fault = {
   name: 'blackout',
   restarts: true,
@@ -72,7 +74,10 @@ export const blackout: Fault = {
   },
 };
 
-/** Takes the power of all machines. Where syncs are relaxed that may lose writes, so only the processes die. */
+/**
+ * With relaxed syncs, a power loss on all machines may lose writes, so only the processes are
+ * killed.
+ */
 export function cutAll(scene: Scene): void {
   for (const machine of scene.cluster.machines) {
     if (scene.cluster.swarm.sync.mode === 'durable') cutPower(scene, machine);
@@ -80,7 +85,7 @@ export function cutAll(scene: Scene): void {
   }
 }
 
-/** Then again while it starts and recovers, up to three times. */
+/** Crashes a node at an I/O operation, then up to three more times during recovery. */
 const crash: Fault = {
   name: 'crash',
   restarts: true,
@@ -106,7 +111,7 @@ const crash: Fault = {
   },
 };
 
-/** A node stays away until the leader's log has left it behind, and dies while it puts the snapshot in place. */
+/** Keeps a node down until it needs a snapshot, then crashes it during the installation. */
 const crashInSnapshot: Fault = {
   name: 'crash-in-snapshot',
   restarts: true,
@@ -131,14 +136,14 @@ const crashInSnapshot: Fault = {
   },
 };
 
-/** Where syncs are relaxed a power cut takes acknowledged entries: others must have them. */
+/** With relaxed syncs, a power loss drops acknowledged entries, so it needs the damage budget. */
 function withoutPower(scene: Scene, episode: () => Promise<boolean>): Promise<boolean> {
   const { cluster } = scene;
   if (cluster.swarm.sync.mode === 'durable') return episode();
   return scene.spend(async () => cluster.canSpareOne && episode());
 }
 
-/** What was not synced is all kept, all dropped, or kept, dropped and torn piece by piece. */
+/** Unsynced writes are all kept, all dropped, or individually kept, dropped or torn. */
 function cutPower(scene: Scene, { name, process }: Machine): void {
   const fate = scene.random.pick(['kept', 'dropped', 'dropped', 'torn', 'torn']);
   scene.say(`power cut of ${name}, unsynced writes ${fate}`);
@@ -146,14 +151,20 @@ function cutPower(scene: Scene, { name, process }: Machine): void {
   process.crash({ survives, silent: scene.random.chance(0.7) });
 }
 
-/** Which operations of a disk are counted; the rare ones have their own turn. */
+/**
+ * Filters for the disk operations to crash at. Rare operations have their own filters, so that they
+ * are hit too.
+ */
 const OPERATIONS: readonly ((operation: FileOperation) => boolean)[] = [
   ({ kind }) => kind === 'write' || kind === 'sync',
   ({ kind, file }) => kind !== 'read' && !file.startsWith('log'),
   ({ kind }) => kind !== 'read' && kind !== 'write' && kind !== 'sync',
 ];
 
-/** Calls `die` behind a message or before an operation of the disk, both drawn. False when it did not get there. */
+/**
+ * Calls `die` after a random send or before a random disk operation. Returns false if that point
+ * was not reached.
+ */
 async function atEffect(scene: Scene, victim: Machine, die: () => void): Promise<boolean> {
   const { random } = scene;
   const { process } = victim;
@@ -188,7 +199,7 @@ async function atDiskOperation(
   return left <= 0;
 }
 
-/** Starts each of them after a time of its own. */
+/** Restarts each machine after its own random delay. */
 export async function comeBack(scene: Scene, machines: readonly Machine[]): Promise<boolean> {
   await Promise.all(
     machines.map(async (machine) => {
@@ -199,7 +210,6 @@ export async function comeBack(scene: Scene, machines: readonly Machine[]): Prom
   return true;
 }
 
-/** See the file's comment. */
 export const PROCESS_FAULTS: readonly Fault[] = [
   kill,
   shutdown,

@@ -15,10 +15,10 @@ export async function upgrade(scene: Scene): Promise<void> {
   for (;;) {
     await scene.linger();
     const old = cluster.machines.filter(({ release }) => release !== thisRelease);
-    // A machine that is made behind the last exchange is not let in with the old release.
+    // A machine created after the last upgrade would not be admitted with the old release.
     if (old.length <= 1) cluster.release = thisRelease;
     if (old.length === 0) return;
-    // A level that rises too early has time to do so.
+    // Leaves time for a premature rise of the feature level to show.
     if (old.length === 1) await cluster.run.sleep(2 * cluster.swarm.electionMs);
     const machine = random.pick(old);
     if (random.chance(0.7)) await shutDown(scene, machine);

@@ -1,13 +1,16 @@
-/** Who may take part, behind every event: nobody at a feature level that it cannot apply, nobody with an old copy of its disk. */
+/**
+ * Admission invariants, checked after every event: no member is at a feature level that it cannot
+ * apply, and none runs on a rolled-back disk.
+ */
 import type { NodeInside } from '../../node/inside.ts';
 import type { Identity } from '../../storage/contract.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { thisRelease } from '../cluster/machine.ts';
 import { Violation } from '../contract.ts';
 
-/** Holds the nodes of `cluster` to rules C8 and D13. */
+/** Checks rules C8 and D13. */
 export function watchAdmission(cluster: Cluster): void {
-  /** The boots that led up to each one, by its mark. */
+  /** The lineage of each boot, by its mark. */
   const lineages = new Map<number, readonly number[]>();
   const identities = new WeakMap<NodeInside, Identity>();
   cluster.onOpened((_, { inside }) => {
@@ -20,13 +23,17 @@ export function watchAdmission(cluster: Cluster): void {
       const { inside } = node;
       const before = identities.get(inside) ?? inside.identity;
       identities.set(inside, inside.identity);
-      const broken = earlyLevel(inside, cluster) ?? oldCopy(before, inside.identity, lineages);
+      const broken =
+        earlyLevel(inside, cluster) ?? rolledBackDisk(before, inside.identity, lineages);
       if (broken !== null) throw new Violation(`node ${id} ${broken}${cluster.describe()}`);
     }
   });
 }
 
-/** The level rises when all members have been upgraded, learners and those who are away too. */
+/**
+ * The level may rise only when all members are upgraded, including learners and members that are
+ * down.
+ */
 function earlyLevel({ replica }: NodeInside, { machines, swarm }: Cluster): string | null {
   const { level = 1 } = replica.stateMachine;
   if (level <= swarm.upgradeFrom) return null;
@@ -36,8 +43,11 @@ function earlyLevel({ replica }: NodeInside, { machines, swarm }: Cluster): stri
   return old ? `has feature level ${level}, while member ${old.node} is not upgraded` : null;
 }
 
-/** A node notes each boot of a peer that it lets in: that one must have gone through the one noted before. */
-function oldCopy(
+/**
+ * A node records each peer boot that it admits. That boot must descend from the one recorded
+ * before.
+ */
+function rolledBackDisk(
   before: Identity,
   after: Identity,
   lineages: ReadonlyMap<number, readonly number[]>,

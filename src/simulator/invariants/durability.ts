@@ -1,6 +1,7 @@
 /**
- * What a node starts with, against what its last life had stored: entries, its vote, its checkpoint. The others would mostly
- * make up for a loss, so that no client sees it until a majority has the same one.
+ * Durability invariants: a restarted node must have the entries, vote and checkpoint that it had
+ * stored. Replication usually masks such a loss, so clients would not see it until a majority lost
+ * the same data.
  */
 import type { NodeInside } from '../../node/inside.ts';
 import { type LogIndex, type Term, verifyEntry } from '../../wire/entry.ts';
@@ -9,20 +10,20 @@ import type { Machine } from '../cluster/machine.ts';
 import { Violation } from '../contract.ts';
 
 /**
- * Damage to the end of a log passes for a torn write (rule D5). So many records behind an entry outlast the bits that flip at
- * once, and say that it was synced.
+ * Corruption at the end of a log looks like a torn write (rule D5). With this many later records,
+ * at least one survives the bit flips of a fault and proves that the entry was synced.
  */
 const WITNESSES = 4;
 
-/** What one life is known to have stored. */
+/** The state that one incarnation is known to have stored. */
 class Stored {
   readonly inside: NodeInside;
-  /** Only what is stored is applied. */
+  /** An applied entry must have been stored. */
   applied: LogIndex = 0;
   checkpoint: LogIndex = 0;
-  /** The last term in which it has led, and so voted for itself. */
+  /** The last term in which it was leader, and so voted for itself. */
   led: Term = 0;
-  /** The last few of entries that were each appended when the one before was synced. */
+  /** Recent indexes, each appended after the previous one was synced. */
   readonly #synced: LogIndex[] = [];
   #appended: LogIndex = 0;
 
@@ -42,7 +43,7 @@ class Stored {
     if (this.#synced.push(this.applied) > WITNESSES + 1) this.#synced.shift();
   }
 
-  /** What a start with `next` has lost of it; null for nothing. */
+  /** Describes the data that the incarnation `next` has lost, or returns null. */
   lossIn(next: NodeInside, { damaged, diskFailed }: Machine): string | null {
     const { hardState, applied, compacted, entries, recovering, id } = next.replica.start;
     const bad = entries.find((entry) => !verifyEntry(entry));
@@ -54,7 +55,7 @@ class Stored {
     }
     if (last < this.applied && !recovering)
       return `${last} entries, but had applied ${this.applied}`;
-    // One that cannot be read is passed over (rule S6).
+    // An unreadable checkpoint is skipped (rule S6).
     if (applied.index < this.checkpoint && !diskFailed)
       return `the checkpoint at ${applied.index}, but had one at ${this.checkpoint}`;
     const { term, vote } = hardState;
@@ -63,22 +64,22 @@ class Stored {
   }
 }
 
-/** Holds each start of a node of `cluster` to what it had stored, unless its disk was exchanged. */
+/** Checks each restart against the previous incarnation, unless the disk was replaced. */
 export function watchDurability(cluster: Cluster): void {
-  const lives = new Map<Machine, Stored>();
+  const storedBy = new Map<Machine, Stored>();
   cluster.onOpened((machine, { inside }) => {
-    const before = lives.get(machine);
-    lives.set(machine, new Stored(inside));
+    const before = storedBy.get(machine);
+    storedBy.set(machine, new Stored(inside));
     if (before === undefined || !descends(inside, before.inside)) return;
     const loss = before.lossIn(inside, machine);
     if (loss !== null) cluster.run.fail(new Violation(`node ${machine.id} starts with ${loss}`));
   });
   cluster.run.always(() => {
-    for (const [{ node }, stored] of lives) if (node?.inside === stored.inside) stored.look();
+    for (const [{ node }, stored] of storedBy) if (node?.inside === stored.inside) stored.look();
   });
 }
 
-/** Whether the storage of one life went through an earlier one. */
+/** Whether the storage of `later` descends from that of `earlier`. */
 function descends(later: NodeInside, earlier: NodeInside): boolean {
   return later.identity.lineage.includes(earlier.identity.lineage[0]!);
 }

@@ -4,7 +4,10 @@ import { compareReplicas, type ReplicaState } from './replicas.ts';
 
 const digits = (text: string): Uint8Array => Uint8Array.from(text, Number);
 
-/** A digit stands for a byte; a record is its key and its value. Its hashes say nothing: they are the same whatever it holds. */
+/**
+ * Each digit is a byte, and a record is a key and a value. The hashes are constant, so only bytes
+ * can be compared.
+ */
 function replica(
   name: string,
   pages: (string | null)[],
@@ -27,7 +30,7 @@ function replica(
 
 const first = replica('n1', ['12', null], ['11', '22']);
 
-test('the order of records, and whether zeros were written, make no difference', () => {
+test('record order and unwritten zero pages do not count as differences', () => {
   const other = replica('n2', ['12', '00'], ['22', '11']);
   expect(compareReplicas([first, other])).toEqual({ pages: 2, records: 2 });
 });
@@ -40,6 +43,6 @@ test.each([
   ['record 02 of locks: 02 and 03', replica('n3', ['12', null], ['11', '23'])],
   ['record 02 of locks: 02 and none', replica('n3', ['12', null], ['11'])],
   ['record 03 of locks: none and 03', replica('n3', ['12', null], ['11', '22', '33'])],
-])('the last replica differs in %s', (what, other) => {
+])('a difference in the last replica is reported: %s', (what, other) => {
   expect(() => compareReplicas([first, first, other])).toThrow(what);
 });

@@ -1,16 +1,18 @@
-/** Compares replicas that have applied the same entries, page by page and module by module: bytes, not the hashes that they keep. */
+/**
+ * Compares the pages and module records of replicas at the same index, byte by byte, without
+ * trusting their hashes.
+ */
 import type { CheckpointCut } from '../../storage/contract.ts';
 import { hexOf } from '../../wire/hex.ts';
 import { Violation } from '../contract.ts';
 
-/** All of a replica's state, and whose it is. */
 export interface ReplicaState {
   readonly name: string;
-  /** Of everything: `since` is 0. */
+  /** A full cut: `since` is 0. */
   readonly cut: CheckpointCut;
 }
 
-/** What was found equal in each of them. */
+/** The number of items compared per replica. */
 export interface Compared {
   readonly pages: number;
   readonly records: number;
@@ -39,9 +41,9 @@ export function compareReplicas(states: readonly ReplicaState[]): Compared {
 interface Content {
   readonly index: number;
   readonly meta: string;
-  /** Null: all zero. */
+  /** Null is a page of zeros. */
   readonly pages: readonly (Uint8Array | null)[];
-  /** By module and key, in hexadecimal digits. */
+  /** Hex values, by module and key. */
   readonly records: ReadonlyMap<string, string>;
 }
 

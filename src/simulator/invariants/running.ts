@@ -1,6 +1,6 @@
 /**
- * What holds behind every event of a run: one leader in a term, one state at an index, terms and indexes that never go back,
- * and queues within their limits.
+ * Invariants checked after every event: one leader per term, one state per index, monotonic terms
+ * and indexes, and bounded queues.
  */
 import type { NodeInside } from '../../node/inside.ts';
 import type { LogIndex, Term } from '../../wire/entry.ts';
@@ -8,7 +8,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { Violation } from '../contract.ts';
 
-/** The state behind an entry, as the first replica had it that got there. */
+/** The state after an entry, on the first replica that applied it. */
 interface Applied {
   readonly by: string;
   readonly term: Term;
@@ -16,12 +16,12 @@ interface Applied {
   /** The replicated clocks. */
   readonly wall: number;
   readonly elapsed: number;
-  /** The last change of the schema, which counts for every guard. The hash leaves it out. */
+  /** The index of the last schema change, which affects every guard. The hash does not cover it. */
   readonly schemaAt: LogIndex;
 }
 
-/** How far one life of a node was when it was looked at last. */
-interface Life {
+/** The progress of one incarnation at the last check. */
+interface Progress {
   readonly machine: Machine;
   readonly inside: NodeInside;
   term: Term;
@@ -30,61 +30,61 @@ interface Life {
   installing: boolean;
 }
 
-/** See the file's comment. */
 export class Invariants {
   readonly #cluster: Cluster;
-  readonly #lives = new Map<Machine, Life>();
-  readonly #leaders = new Map<Term, Life>();
+  readonly #seen = new Map<Machine, Progress>();
+  readonly #leaders = new Map<Term, Progress>();
   readonly #states = new Map<LogIndex, Applied>();
-  /** The highest index that anybody has applied, and the term of who did. */
+  /** The highest index applied anywhere, and the term of the replica that applied it. */
   #top = { index: 0, term: 0 };
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     cluster.onOpened((machine, { inside }) => {
-      const life = { machine, inside, term: 0, commit: 0, applied: 0, installing: false };
-      this.#lives.set(machine, life);
-      // Many entries may be applied within one event. What is thrown here would pass for a failure of the node.
-      inside.watchers.watch(() => this.#look(life));
+      const seen = { machine, inside, term: 0, commit: 0, applied: 0, installing: false };
+      this.#seen.set(machine, seen);
+      // One event may apply many entries. The check must not throw here, which would look like a
+      // node failure.
+      inside.watchers.watch(() => this.#check(seen));
       cluster.run.count('cluster starts');
     });
     cluster.run.always(() => {
-      for (const life of this.#lives.values()) this.#look(life);
+      for (const seen of this.#seen.values()) this.#check(seen);
     });
   }
 
-  /** The hash of the state behind entry `index`; undefined when nobody has applied it. */
+  /** The state hash after entry `index`; undefined if no replica has applied it. */
   hashAt(index: LogIndex): string | undefined {
     return this.#states.get(index)?.hash;
   }
 
-  #look(life: Life): void {
-    if (life.machine.node?.inside !== life.inside || life.inside.replica.stopped) return;
-    const broken = this.#progress(life) ?? this.#leadership(life) ?? overflow(life.inside);
+  #check(seen: Progress): void {
+    if (seen.machine.node?.inside !== seen.inside || seen.inside.replica.stopped) return;
+    const broken = this.#progress(seen) ?? this.#leadership(seen) ?? overflow(seen.inside);
     if (broken === null) return;
     const cluster = this.#cluster;
-    cluster.run.fail(new Violation(`node ${life.machine.id} ${broken}${cluster.describe()}`));
+    cluster.run.fail(new Violation(`node ${seen.machine.id} ${broken}${cluster.describe()}`));
   }
 
-  #progress(life: Life): string | null {
-    const { raft, stateMachine, installing, applying } = life.inside.replica;
+  #progress(seen: Progress): string | null {
+    const { raft, stateMachine, installing, applying } = seen.inside.replica;
     const { term, commit, lastIndex } = raft;
     const { index } = stateMachine.applied;
-    if (term < life.term) return `regresses from term ${life.term} to ${term}`;
-    if (commit < life.commit) return `regresses from commit index ${life.commit} to ${commit}`;
-    if (index < life.applied) return `regresses from applied index ${life.applied} to ${index}`;
+    if (term < seen.term) return `regresses from term ${seen.term} to ${term}`;
+    if (commit < seen.commit) return `regresses from commit index ${seen.commit} to ${commit}`;
+    if (index < seen.applied) return `regresses from applied index ${seen.applied} to ${index}`;
     if (index > commit || commit > lastIndex)
       return `has applied ${index}, committed ${commit} and logged ${lastIndex}`;
-    if (installing && !life.installing) this.#cluster.run.count('cluster snapshots received');
-    life.term = term;
-    life.commit = commit;
-    life.installing = installing;
-    if (index === life.applied || applying) return null;
-    life.applied = index;
-    return this.#sameState(life);
+    if (installing && !seen.installing) this.#cluster.run.count('cluster snapshots received');
+    seen.term = term;
+    seen.commit = commit;
+    seen.installing = installing;
+    if (index === seen.applied || applying) return null;
+    seen.applied = index;
+    return this.#sameState(seen);
   }
 
-  #sameState({ machine, inside }: Life): string | null {
+  #sameState({ machine, inside }: Progress): string | null {
     const { stateMachine, raft } = inside.replica;
     const { applied, wall, elapsed } = stateMachine;
     const { index, term } = applied;
@@ -109,14 +109,14 @@ export class Invariants {
       : `has ${JSON.stringify(own)} at index ${index}, not ${JSON.stringify(first)}`;
   }
 
-  #leadership(life: Life): string | null {
-    const { raft } = life.inside.replica;
+  #leadership(seen: Progress): string | null {
+    const { raft } = seen.inside.replica;
     if (raft.role !== 'leader') return null;
     const { term } = raft;
     const elected = this.#leaders.get(term);
-    if (elected === life) return null;
+    if (elected === seen) return null;
     if (elected !== undefined) return `leads in term ${term}, as ${elected.machine.name} did`;
-    this.#leaders.set(term, life);
+    this.#leaders.set(term, seen);
     this.#cluster.run.count('cluster leaders');
     const { index } = this.#top;
     if (term <= this.#top.term || index < raft.firstIndex) return null;
@@ -125,7 +125,7 @@ export class Invariants {
   }
 }
 
-/** Steps of transactions have as much room again as writes; reads wait in two queues. */
+/** Transaction steps have a separate quota of the same size as writes. Reads wait in two queues. */
 function overflow({
   replica: { proposals, reads },
   options: { limits },

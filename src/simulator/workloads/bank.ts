@@ -1,6 +1,7 @@
 /**
- * Transfers between accounts, each with a line in a journal; overdrafts fail halfway. Oracle: at every level of consistency, and in
- * streams that take their time, the balances add up; in the end they follow from the journal, which has each transfer once.
+ * Transfers between accounts, each with a journal row. Overdrafts fail halfway.
+ * Oracle: the balances add up at every consistency level and in slow streams. At the end they match
+ * the journal, which has each transfer once.
  */
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
@@ -9,13 +10,12 @@ import { demand, demandEqual, Ledger } from './kit/oracles.ts';
 
 const ACCOUNTS = [0, 1, 2, 3, 4, 5];
 const OPENING = 100;
-/** Each account has pages of its own, and a stream of them takes several frames. */
+/** Padding, so that each account has its own pages and a stream takes several frames. */
 const BALLAST_BYTES = 6000;
 const MOVE = 'UPDATE accounts SET balance = balance + ? WHERE id = ?';
 const UNEXPLAINED = `SELECT id, balance FROM accounts WHERE balance <> ${OPENING} +
   (SELECT total(amount * ((payee = accounts.id) - (payer = accounts.id))) FROM transfers)`;
 
-/** See the file's comment. */
 export const bank: Workload = { name: 'bank', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {

@@ -1,9 +1,11 @@
-/** A durable cache: conditions, `take`, versions and lives. Oracles: linearizability; versions grow; a life ends, and not early. */
+/**
+ * A durable cache with conditions, `take`, versions and TTLs. Oracles: linearizability, increasing
+ * versions, and expiry that is never early.
+ */
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { actors } from './kit/actor.ts';
 import { CacheRegisters } from './kit/cache-registers.ts';
 
-/** See the file's comment. */
 export const cache: Workload = { name: 'cache', level: 2, create };
 
 function create(context: WorkloadContext): WorkloadRun {

@@ -1,7 +1,8 @@
 /**
- * A number that only grows is read at every level of consistency, also through the query cache. Oracle: each answer is the state at
- * the index that it names, and as fresh as its level promises: `linearizable` misses nothing that was known, `session` has its
- * `minIndex` and the client's own writes, `maxLagMs` and the `lagMs` of any answer miss nothing that was known so long ago.
+ * Reads an increasing number at every consistency level, also through the query cache.
+ * Oracle: each result is the state at its index, and is as fresh as its level guarantees.
+ * `linearizable` sees every known value. `session` sees its `minIndex` and the client's own writes.
+ * `maxLagMs`, and the `lagMs` of any result, bound the age of a missed value.
  */
 import type { Consistency } from '../../node/contract.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
@@ -20,11 +21,11 @@ const LEVELS: readonly Consistency[] = [
 ];
 
 const BOUNDED = LEVELS.filter((level) => typeof level === 'object');
-/** The longest pause of a client that polls, milliseconds. */
+/** The longest pause between polls. */
 const POLL_MS = 250;
 
-/** What a client has learnt: the number at an index, or the one that a write there made. */
-interface Fact {
+/** An observation: the number that a client read or wrote at an index. */
+interface Observation {
   readonly by: Actor;
   readonly wrote: boolean;
   readonly number: number;
@@ -38,15 +39,14 @@ interface Freshness {
   readonly cache?: boolean;
 }
 
-/** See the file's comment. */
 export const consistency: Workload = { name: 'consistency', level: 1, create };
 
-function show({ wrote, number, index, atMs }: Fact): string {
+function show({ wrote, number, index, atMs }: Observation): string {
   return `${wrote ? 'a write' : 'a read'} of ${number} at index ${index}, completed at ${atMs} ms`;
 }
 
 function create(context: WorkloadContext): WorkloadRun {
-  const facts: Fact[] = [];
+  const observations: Observation[] = [];
   /** Writes that may have taken effect. */
   let possible = 0;
 
@@ -60,7 +60,7 @@ function create(context: WorkloadContext): WorkloadRun {
     learn({ by: actor, wrote: true, number: rows[0]!.n, index, atMs: context.nowMs() });
   }
 
-  /** What it has written must be there at whichever node it is by then. */
+  /** A client must read its own write, even after switching nodes. */
   async function writeAndReadBack(actor: Actor): Promise<void> {
     await write(actor);
     await context.sleep(actor.random.below(POLL_MS));
@@ -71,11 +71,11 @@ function create(context: WorkloadContext): WorkloadRun {
     const { random } = actor;
     const consistency = random.pick(LEVELS);
     const follows = consistency === 'session' && random.chance(0.7);
-    const minIndex = follows ? facts.at(-1)?.index : undefined;
+    const minIndex = follows ? observations.at(-1)?.index : undefined;
     return read(actor, { consistency, minIndex, cache: random.chance(0.3) });
   }
 
-  /** Each node has a question before it when it is cut off, or wakes up, and believes that it still leads. */
+  /** Polls one node, so that it has reads to serve while it is a deposed leader. */
   async function poll(node: number): Promise<void> {
     const db = context.connect({ nodes: [node], followLeader: false });
     const actor = new Actor(context, `poller ${node}`, db);
@@ -90,7 +90,7 @@ function create(context: WorkloadContext): WorkloadRun {
   async function read(actor: Actor, options: Freshness): Promise<void> {
     const { consistency, minIndex } = options;
     const level = typeof consistency === 'string' ? consistency : 'maxLagMs';
-    const [known, begunMs] = [[...facts], context.nowMs()];
+    const [known, begunMs] = [[...observations], context.nowMs()];
     const call = actor.db.queryRaw('SELECT n FROM growing', [], options);
     const isFresh = level === 'linearizable' || minIndex !== undefined;
     const result = await actor.attempt(level, isFresh ? call : unlessTooOld(call));
@@ -98,27 +98,27 @@ function create(context: WorkloadContext): WorkloadRun {
     const { rows, index, lagMs } = result.value;
     const number = Number(rows[0]![0]);
     const fact = { by: actor, wrote: false, number, index, atMs: context.nowMs() };
-    const said = `${show(fact)} with lagMs ${lagMs}, requested at ${begunMs} ms for ${JSON.stringify(options)},`;
+    const description = `${show(fact)} with lagMs ${lagMs}, requested at ${begunMs} ms for ${JSON.stringify(options)},`;
     const lag = Math.min(
       lagMs ?? Infinity,
       typeof consistency === 'object' ? consistency.maxLagMs : Infinity,
     );
-    const isOwed = ({ by, wrote, atMs }: Fact): boolean =>
+    const isOwed = ({ by, wrote, atMs }: Observation): boolean =>
       level === 'linearizable' ||
       (level === 'session' && wrote && by === actor) ||
       (lag < Infinity && atMs < begunMs - lag - slackMs(context, lag));
     const missed = known.find((other) => other.number > number && isOwed(other));
-    demand(missed === undefined, () => `${said} misses ${show(missed!)}`);
-    demand(index >= (minIndex ?? 0), () => `${said} is too old`);
+    demand(missed === undefined, () => `${description} misses ${show(missed!)}`);
+    demand(index >= (minIndex ?? 0), () => `${description} is too old`);
     if (known.some((other) => other.number > number)) context.count('behind');
     learn(fact);
   }
 
-  function learn(fact: Fact): void {
+  function learn(fact: Observation): void {
     demand(fact.number <= possible, () => `${show(fact)}, after only ${possible} writes`);
-    const other = facts.find((any) => contradicts(any, fact) || contradicts(fact, any));
+    const other = observations.find((any) => contradicts(any, fact) || contradicts(fact, any));
     demand(other === undefined, () => `${show(fact)} contradicts ${show(other!)}`);
-    facts.push(fact);
+    observations.push(fact);
   }
 
   return {
@@ -134,8 +134,8 @@ function create(context: WorkloadContext): WorkloadRun {
   };
 }
 
-/** A read sees its whole entry; a write makes a number that nothing before it had. */
-function contradicts(earlier: Fact, later: Fact): boolean {
+/** A read sees all writes of its entry. A write produces a number that no earlier state had. */
+function contradicts(earlier: Observation, later: Observation): boolean {
   if (!later.wrote) return earlier.index <= later.index && earlier.number > later.number;
   if (earlier.wrote && earlier.number === later.number) return true;
   return earlier.index < later.index && earlier.number >= later.number;

@@ -1,6 +1,6 @@
 /**
- * Counters with bounds, and one that numbers rows in transactions which may fail. Oracles: linearizability; numbers without gaps;
- * a counter with a life ends, and not early.
+ * Bounded counters, and a counter that numbers rows in transactions that may fail. Oracles:
+ * linearizability, gapless numbers, and expiry that is never early.
  */
 import { ref } from '../../client/ref.ts';
 import { History } from '../checkers/history.ts';
@@ -10,7 +10,10 @@ import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually, keepsTime, slackMs } from './kit/attempt.ts';
 import { demand, demandEqual, demandGood, Ledger } from './kit/oracles.ts';
 
-/** Calls go on to a new counter after so many: an unknown one may explain only what is near. */
+/**
+ * Calls move to a new counter after this many, so that an unknown outcome can explain only nearby
+ * calls.
+ */
 const CALLS_PER_COUNTER = 30;
 const BOUNDS = { min: -2, max: 6 };
 
@@ -20,7 +23,7 @@ interface Input {
   readonly amount: number;
 }
 
-/** The value afterwards, and whether an `add` was let through. */
+/** The resulting value, and whether an `add` was applied. */
 type Output = readonly [value: number, changed?: boolean];
 
 const COUNTER: Model<number, Input, Output> = {
@@ -35,7 +38,6 @@ const COUNTER: Model<number, Input, Output> = {
   },
 };
 
-/** See the file's comment. */
 export const counters: Workload = { name: 'counters', level: 2, create };
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -57,7 +59,10 @@ function create(context: WorkloadContext): WorkloadRun {
     });
   }
 
-  /** Some fail in SQL, after the counter has counted; some at a bound, after another counter has. */
+  /**
+   * Some transactions fail in SQL after the increment. Others fail at a bound, after another
+   * counter's increment.
+   */
   async function number(actor: Actor): Promise<void> {
     const id = ledger.next();
     const params = [ref(0, 'value'), actor.random.chance(0.15) ? null : id];
@@ -69,7 +74,7 @@ function create(context: WorkloadContext): WorkloadRun {
     ledger.note(id, await actor.attempt('numbers', call, ['SQL_CONSTRAINT', 'EXPECTATION_FAILED']));
   }
 
-  /** A later `add` does not prolong the life, so that all limiters end. */
+  /** A later `add` does not extend the TTL, so all limiters expire. */
   async function limit(actor: Actor): Promise<void> {
     const counter = actor.db.counter(`limiter:${++limiters}`);
     const ttlMs = actor.random.between(100, 2000);

@@ -11,14 +11,14 @@ import { type Actor, actors } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
 import { demand, demandEqual } from './kit/oracles.ts';
 
-/** The setting also holds for volatile caches, whose workload has fewer keys than this. */
-const ROOM = 32;
-const KEYS = Array.from({ length: 2 * ROOM }, (_, key) => `${key}`);
+/** The cache capacity. It also applies to volatile caches, whose workload has fewer keys. */
+const CAPACITY = 32;
+const KEYS = Array.from({ length: 2 * CAPACITY }, (_, key) => `${key}`);
 
 /** Only these keys are read while entries are evicted, so all others must be evicted in write order. */
-const HOT_KEYS = KEYS.slice(0, ROOM / 4);
+const HOT_KEYS = KEYS.slice(0, CAPACITY / 4);
 
-/** Its position is the value that it wrote. */
+/** The value written is the write's position in `writes`. */
 interface Write {
   readonly key: string;
   readonly begunAt: number;
@@ -27,19 +27,18 @@ interface Write {
   version?: number;
 }
 
-/** All keys at one moment. */
-interface Look {
+/** One listing of all keys. */
+interface Listing {
   readonly begunAt: number;
   readonly endedAt: number;
   readonly keys: readonly string[];
 }
 
-/** See the file's comment. */
 export const eviction: Workload = { name: 'eviction', level: 2, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const writes: Write[] = [];
-  const looks: Look[] = [];
+  const listings: Listing[] = [];
   const hits: CacheEntry<number>[] = [];
 
   async function write(actor: Actor): Promise<void> {
@@ -64,14 +63,17 @@ function create(context: WorkloadContext): WorkloadRun {
   }
 
   /** Listing keys does not count as a read. */
-  async function look(db: Client): Promise<void> {
+  async function list(db: Client): Promise<void> {
     const begunAt = context.stamp();
     const keys = await db.cache('crowded').keys();
-    looks.push({ begunAt, endedAt: context.stamp(), keys });
+    listings.push({ begunAt, endedAt: context.stamp(), keys });
   }
 
-  function checkLook({ begunAt, endedAt, keys }: Look): void {
-    demand(keys.length <= ROOM, () => `${keys.length} entries exceed the capacity of ${ROOM}`);
+  function checkListing({ begunAt, endedAt, keys }: Listing): void {
+    demand(
+      keys.length <= CAPACITY,
+      () => `${keys.length} entries exceed the capacity of ${CAPACITY}`,
+    );
     const possible = writes.filter((one) => one.ending !== 'fail' && one.begunAt < endedAt);
     /** An upper bound of the entry's position in the eviction order; 0 if it was never written. */
     const rankOf = (key: string): number => {
@@ -83,43 +85,43 @@ function create(context: WorkloadContext): WorkloadRun {
     demand(lowest > 0, () => `one of the keys ${keys} was never written`);
     for (const one of writes.filter((any) => any.endedAt < begunAt)) {
       demand(
-        keys.includes(one.key) || (keys.length === ROOM && lowest > one.version!),
+        keys.includes(one.key) || (keys.length === CAPACITY && lowest > one.version!),
         () => `${JSON.stringify(one)} was evicted, but the cache has the keys ${keys}`,
       );
     }
-    if (keys.length === ROOM) context.count('full looks');
+    if (keys.length === CAPACITY) context.count('full looks');
   }
 
   /** After all writes: each entry has the value of its last write, and a touch has brought back no older one. */
   function checkValues(values: readonly (number | undefined)[]): void {
-    const kept = values.flatMap((value) => (value === undefined ? [] : [writes[value]!]));
-    for (const one of kept) {
+    const retained = values.flatMap((value) => (value === undefined ? [] : [writes[value]!]));
+    for (const one of retained) {
       const isNewer = ({ key, version = 0 }: Write): boolean =>
         key === one.key && version > (one.version ?? Infinity);
       demand(one.ending !== 'fail' && !writes.some(isNewer), () => `read ${JSON.stringify(one)}`);
     }
     const missing = writes.find(
-      (one) => one.ending === 'ok' && !kept.some(({ key }) => key === one.key),
+      (one) => one.ending === 'ok' && !retained.some(({ key }) => key === one.key),
     );
     demand(
-      missing === undefined || kept.length === ROOM,
+      missing === undefined || retained.length === CAPACITY,
       () => `${JSON.stringify(missing)} was evicted from a cache that is not full`,
     );
   }
 
   return {
     async setup() {
-      await context.connect().settings.set({ cacheEntries: ROOM });
+      await context.connect().settings.set({ cacheEntries: CAPACITY });
     },
     actors: [
       ...actors(context, 'writer', 4, write),
       ...actors(context, 'reader', 2, (actor) => actor.attempt('gets', read(actor))),
-      ...actors(context, 'lister', 1, (actor) => actor.attempt('looks', look(actor.db))),
+      ...actors(context, 'lister', 1, (actor) => actor.attempt('looks', list(actor.db))),
     ],
     async check() {
       const db = context.connect();
-      await eventually(context, 'a read', () => look(db));
-      looks.forEach(checkLook);
+      await eventually(context, 'a read', () => list(db));
+      listings.forEach(checkListing);
       for (const { value, version } of hits)
         demandEqual(`the version of value ${value}`, version, writes[value]!.version ?? version);
       const values = await eventually(context, 'a read', () =>

@@ -1,6 +1,8 @@
 /**
- * Rows change in all ways that the change feed tells, in transactions that may be large or fail, while listeners come and go on where
- * they were. Oracle: all listeners and a webhook get one sequence, and its replay equals the table at every index at which somebody read it.
+ * Makes every kind of row change, in transactions that may be large or fail, while listeners
+ * disconnect and resume.
+ * Oracle: all listeners and a webhook receive the same sequence, and its replay equals the table at
+ * every index that was read.
  */
 import type { Client } from '../../client/contract.ts';
 import type { ChangeEvent } from '../../modules/changes/client.ts';
@@ -20,7 +22,7 @@ const SECRET = 'that nobody checks here';
 const IDS = 12;
 /** More changes than one event holds. */
 const MANY = 300;
-/** The row that ends the feed. */
+/** The id of the row that marks the end of the feed. */
 const LAST = -1;
 
 interface Good {
@@ -33,7 +35,6 @@ interface Reading {
   readonly rows: readonly unknown[];
 }
 
-/** See the file's comment. */
 export const feed: Workload = { name: 'feed', level: 2, create };
 
 function anyChange(random: Random): string {
@@ -69,8 +70,8 @@ function create(context: WorkloadContext): WorkloadRun {
     return actor.attempt('writes', call, ['SQL_CONSTRAINT']);
   }
 
-  /** Nothing may be told of statements that fail, or that are rolled back to a savepoint. */
-  function converse(actor: Actor): Promise<unknown> {
+  /** Statements that fail or are rolled back to a savepoint must not appear in the feed. */
+  function writeInteractively(actor: Actor): Promise<unknown> {
     const ends: ErrorCode[] = ['SQL_CONSTRAINT', ...endsOfSteps(context)];
     const call = inSteps(actor.db, async (tx) => {
       for (const undoes of [false, true, false]) {
@@ -125,7 +126,7 @@ function create(context: WorkloadContext): WorkloadRun {
     },
     actors: [
       ...actors(context, 'writer', 3, (actor) =>
-        actor.random.pick([write, write, write, converse])(actor),
+        actor.random.pick([write, write, write, writeInteractively])(actor),
       ),
       ...actors(context, 'reader', 1, (actor) =>
         actor.attempt('readings', unlessTooOld(read(actor.db, actor.anyConsistency()))),

@@ -1,6 +1,7 @@
 /**
- * Optimistic transactions (`transaction`), which read lists one by one and then append, beside writers that do not wait for them.
- * Oracle: strict serializability, which a guard that lets a changed table pass would break.
+ * Optimistic transactions (`transaction`) that read lists one by one and then append, concurrently
+ * with other writers. Oracle: strict serializability, which fails if a guard misses a changed
+ * table.
  */
 import type { Transaction } from '../../client/contract.ts';
 import type { ListStep } from '../checkers/list-append.ts';
@@ -9,7 +10,6 @@ import { type Actor, actors } from './kit/actor.ts';
 import { endsOfSteps, inSteps } from './kit/in-steps.ts';
 import { Lists, stepWith } from './kit/lists.ts';
 
-/** See the file's comment. */
 export const guards: Workload = { name: 'guards', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -24,7 +24,7 @@ function create(context: WorkloadContext): WorkloadRun {
       const done: ListStep[] = [];
       for (const step of reads) {
         done.push(stepWith(step, (await tx.queryOne(lists.sqlOf(step)))['list']));
-        // A long pause lets checkpoints and restarts come between a read and its guard.
+        // A long pause lets checkpoints and restarts happen between a read and its guard.
         await context.sleep(actor.random.chance(0.03) ? 2000 : actor.random.below(10));
       }
       for (const step of appends) tx.execute(lists.sqlOf(step));

@@ -1,6 +1,8 @@
 /**
- * Rows get their ids, random tokens and times from the database; the newest are deleted at times. Oracle: no id is given out twice
- * or after a greater one, `ref` passes on the same one, each node has what was answered, and time does not go back.
+ * Rows with database-generated ids, random tokens and timestamps. The rows that issue ids are
+ * sometimes deleted.
+ * Oracle: ids are unique and increasing, `ref` passes on the same id, every node has the rows that
+ * were returned, and time never goes back.
  */
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import { ref } from '../../client/ref.ts';
@@ -20,15 +22,16 @@ interface Issue {
   readonly at: number;
 }
 
-/** See the file's comment. */
 export const ids: Workload = { name: 'ids', level: 1, create };
 
-function atOnce(db: Client, write: number): Promise<ExecuteResult[]> {
+function inOneTxn(db: Client, write: number): Promise<ExecuteResult[]> {
   return db.txn([{ sql: TICKET }, { sql: ISSUE, params: [ref(0, 'id'), ref(0, 'at'), write] }]);
 }
 
-/** The leader answers before the entry is made, and every replica has to come to the same. */
-async function oneByOne(db: Client, write: number): Promise<ExecuteResult[]> {
+/**
+ * The leader responds before the entry exists, and every replica must reproduce the same results.
+ */
+async function interactively(db: Client, write: number): Promise<ExecuteResult[]> {
   const { value } = await inSteps(db, async (tx) => {
     const ticket = await tx.execute(TICKET);
     return [
@@ -42,20 +45,20 @@ async function oneByOne(db: Client, write: number): Promise<ExecuteResult[]> {
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
   const ascending = new Ascending('id');
-  const answered = new Map<number, unknown>();
+  const returned = new Map<number, unknown>();
 
   async function issue(actor: Actor): Promise<void> {
     const write = ledger.next();
     const given = ascending.ask();
     const result = actor.random.chance(0.2)
-      ? await actor.attempt('ids in steps', oneByOne(actor.db, write), endsOfSteps(context))
-      : await actor.attempt('ids', atOnce(actor.db, write));
+      ? await actor.attempt('ids in steps', interactively(actor.db, write), endsOfSteps(context))
+      : await actor.attempt('ids', inOneTxn(actor.db, write));
     ledger.note(write, result);
     if (result.ending !== 'ok') return;
     const [ticket, issued] = result.value;
     demandEqual('the id of a ticket', issued!.rows[0]!['id'], ticket!.lastInsertRowid);
     given(Number(ticket!.lastInsertRowid));
-    answered.set(write, issued!.rows[0]);
+    returned.set(write, issued!.rows[0]);
   }
 
   function forget(actor: Actor): Promise<unknown> {
@@ -68,7 +71,7 @@ function create(context: WorkloadContext): WorkloadRun {
     demand(tokens.size === issues.length, () => 'two writes drew the same 128 random bits');
     for (const [at, one] of issues.entries()) {
       demandEqual('the id of an issue', one.id, at + 1);
-      demandEqual('a row against its response', one, answered.get(one.write) ?? one);
+      demandEqual('a row against its response', one, returned.get(one.write) ?? one);
       demand(at === 0 || one.at >= issues[at - 1]!.at, () => `time went back before id ${one.id}`);
     }
   }

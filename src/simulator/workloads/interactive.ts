@@ -1,6 +1,7 @@
 /**
- * Interactive transactions (`begin`) in all modes on lists, with savepoints, failing statements, rollbacks and clients that vanish,
- * beside plain writers and readers. Oracle: strict serializability, and no trace of what was undone.
+ * Interactive transactions (`begin`) on lists, in all modes, with savepoints, failing statements,
+ * rollbacks and abandoned transactions, beside plain writers and readers. Oracle: strict
+ * serializability, and no trace of rolled-back writes.
  */
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
@@ -13,9 +14,8 @@ import { attempt } from './kit/attempt.ts';
 import { Lists, stepWith } from './kit/lists.ts';
 import { demand } from './kit/oracles.ts';
 
-const ENDS: readonly ErrorCode[] = ['CONFLICT', 'TRANSACTION_ENDED', 'ABORTED'];
+const EXPECTED_ERRORS: readonly ErrorCode[] = ['CONFLICT', 'TRANSACTION_ENDED', 'ABORTED'];
 
-/** See the file's comment. */
 export const interactive: Workload = { name: 'interactive', level: 2, create };
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -32,7 +32,7 @@ function create(context: WorkloadContext): WorkloadRun {
       const vanishes = random.chance(0.005);
       try {
         const done = await runSteps(tx, random, steps, mode !== 'readonly');
-        // What a read-only transaction has read holds without a commit.
+        // The reads of a read-only transaction are valid without a commit.
         if (mode === 'readonly' && random.chance(0.5)) return done;
         if (vanishes || random.chance(0.1)) throw new QuorliteError('ABORTED', 'given up');
         await commit(tx, steps);
@@ -41,11 +41,14 @@ function create(context: WorkloadContext): WorkloadRun {
         if (!vanishes) await tx.rollback();
       }
     }
-    return lists.record(actor, mode, steps, call, ENDS);
+    return lists.record(actor, mode, steps, call, EXPECTED_ERRORS);
   }
 
-  /** A patient client of one node: it is there when a leader is deposed, and its commit goes to the next one. */
-  async function stay(node: number, mode: TransactionMode): Promise<void> {
+  /**
+   * A client pinned to one node, with a long timeout. When that leader is deposed, its commit is
+   * forwarded to the next.
+   */
+  async function runPinned(node: number, mode: TransactionMode): Promise<void> {
     const db = context.connect({ nodes: [node], followLeader: false, timeoutMs: 10_000 });
     const actor = new Actor(context, `${mode} at ${node}`, db);
     while (context.running) {
@@ -54,7 +57,10 @@ function create(context: WorkloadContext): WorkloadRun {
     }
   }
 
-  /** Of a commit with writes the log tells a leader that does not have the transaction whether it took effect. */
+  /**
+   * A leader that does not know the transaction must use the log to decide the outcome of a commit
+   * with writes.
+   */
   async function commit(tx: InteractiveTransaction, steps: readonly ListStep[]): Promise<void> {
     const writes = steps.some((step) => 'value' in step);
     await tx.commit().catch((error: QuorliteError) => {
@@ -75,7 +81,7 @@ function create(context: WorkloadContext): WorkloadRun {
   ): Promise<ListStep[]> {
     const done: ListStep[] = [];
     for (const step of steps) {
-      if (mayWrite && random.chance(0.2)) await random.pick([undo, stumble])(tx, random);
+      if (mayWrite && random.chance(0.2)) await random.pick([undo, failStatement])(tx, random);
       const { rows } = await tx.execute(lists.sqlOf(step));
       done.push(stepWith(step, rows[0]?.['list']));
       await context.sleep(random.chance(0.05) ? 300 : random.below(5));
@@ -83,7 +89,7 @@ function create(context: WorkloadContext): WorkloadRun {
     return done;
   }
 
-  /** Appends values that are in no history, and takes them back. */
+  /** Appends values that are in no history, and rolls them back. */
   async function undo(tx: InteractiveTransaction, random: Random): Promise<void> {
     await tx.savepoint('before');
     for (const step of lists.plan(random, 1)) await tx.execute(lists.sqlOf(step));
@@ -91,9 +97,9 @@ function create(context: WorkloadContext): WorkloadRun {
     context.count('savepoints');
   }
 
-  async function stumble(tx: InteractiveTransaction, random: Random): Promise<void> {
+  async function failStatement(tx: InteractiveTransaction, random: Random): Promise<void> {
     const call = tx.execute(lists.failing(random, ['ABORT', 'FAIL']));
-    const result = await attempt(context, call, [...ENDS, 'SQL_CONSTRAINT']);
+    const result = await attempt(context, call, [...EXPECTED_ERRORS, 'SQL_CONSTRAINT']);
     demand(result.ending === 'fail', () => `a statement that must fail is ${result.ending}`);
     if (result.error.code !== 'SQL_CONSTRAINT') throw result.error;
     demand(tx.isOpen, () => 'a statement that failed has aborted its transaction');
@@ -104,8 +110,8 @@ function create(context: WorkloadContext): WorkloadRun {
     actors: [
       ...actors(context, 'talker', 3, transact),
       ...context.nodes.flatMap((node) => [
-        () => stay(node, 'readonly'),
-        () => stay(node, 'deferred'),
+        () => runPinned(node, 'readonly'),
+        () => runPinned(node, 'deferred'),
       ]),
       ...actors(context, 'other', 1, (actor) =>
         actor.random.chance(0.5) ? lists.transact(actor) : lists.read(actor),

@@ -3,7 +3,6 @@ import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { actors } from './kit/actor.ts';
 import { Lists } from './kit/lists.ts';
 
-/** See the file's comment. */
 export const listAppend: Workload = { name: 'list-append', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {

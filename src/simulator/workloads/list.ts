@@ -1,4 +1,4 @@
-/** The workloads that a run draws from. */
+/** The registry of workloads. */
 import type { Workload } from '../contract.ts';
 import { bank } from './bank.ts';
 import { cache } from './cache.ts';
@@ -22,7 +22,7 @@ import { tokens } from './tokens.ts';
 import { topics } from './topics.ts';
 import { volatile } from './volatile.ts';
 
-/** In the order of their names; a seed picks by position. */
+/** Sorted by name. The order matters, because a seed picks by position. */
 export const WORKLOADS: readonly Workload[] = [
   bank,
   either(cache, eviction),
@@ -45,7 +45,10 @@ export const WORKLOADS: readonly Workload[] = [
   volatile,
 ];
 
-/** Two workloads that need different settings of the cluster, under the name of the first: a run takes one of them. */
+/**
+ * Combines two workloads that need different cluster settings, under the first one's name. Each run
+ * picks one.
+ */
 function either(usual: Workload, cramped: Workload): Workload {
   return {
     ...usual,

@@ -1,7 +1,8 @@
 /**
- * Live queries follow a view while transactions change two rows at a time. Oracle: each result is the state after some whole
- * transaction, the one that its index names; the first is linearizable and none is older than the one before; its differences lead
- * from the one before to it; and the last state arrives without another write.
+ * Live queries follow a view while transactions change two rows each.
+ * Oracle: each result is the committed state at its index. The first result is linearizable, later
+ * ones never go back, and each diff matches the previous result. The final state arrives without a
+ * further write.
  */
 import type { LiveQuery, LiveRows } from '../../client/live/contract.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
@@ -18,10 +19,9 @@ interface Cell {
   readonly write: number;
 }
 
-/** A result, or an acknowledged write, with the index that came with it. */
+/** A result or an acknowledged write, with its index. */
 type AtIndex<T> = readonly [index: number, what: T];
 
-/** See the file's comment. */
 export const live: Workload = { name: 'live', level: 2, create };
 
 /** The rows that a write sets to its number. */
@@ -29,7 +29,7 @@ function idsOf(write: number): number[] {
   return [write % IDS.length, (3 * write + 1) % IDS.length];
 }
 
-/** What the view shows before all writes, and after each. */
+/** The view's content initially and after each write. */
 function statesAfter(writes: readonly number[]): string[] {
   const cells = IDS.map((id) => ({ id, write: 0 }));
   return [0, ...writes].map((write) => {
@@ -56,7 +56,7 @@ function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
   const acknowledged: AtIndex<number>[] = [];
   const results: AtIndex<string>[] = [];
-  /** Queries that are followed from the setup on, with what each showed last. */
+  /** Queries that stay open from setup on, with their latest results. */
   const lasting = new Map<LiveQuery<Cell>, string>();
   const loops: Promise<void>[] = [];
 
@@ -96,13 +96,15 @@ function create(context: WorkloadContext): WorkloadRun {
 
   function checkResults(writes: readonly number[]): void {
     const states = statesAfter(writes);
-    const places = acknowledged.map(([index, id]) => ({ index, place: writes.indexOf(id) + 1 }));
+    const positions = acknowledged.map(([index, id]) => ({ index, place: writes.indexOf(id) + 1 }));
     for (const [at, rows] of results) {
       const least = Math.max(
         0,
-        ...places.flatMap(({ index, place }) => (index <= at ? [place] : [])),
+        ...positions.flatMap(({ index, place }) => (index <= at ? [place] : [])),
       );
-      const beyond = Math.min(...places.flatMap(({ index, place }) => (index > at ? [place] : [])));
+      const beyond = Math.min(
+        ...positions.flatMap(({ index, place }) => (index > at ? [place] : [])),
+      );
       const possible = states.slice(least, beyond);
       demand(possible.includes(rows), () => `at index ${at} it was ${possible}, not ${rows}`);
     }
@@ -120,7 +122,7 @@ function create(context: WorkloadContext): WorkloadRun {
         const query = db.live<Cell>(QUERY, [], { key: 'id', timeoutMs: 20_000 });
         lasting.set(query, '[]');
         const loop = follow(query, (await query.next()).value);
-        // Its error is thrown by the check.
+        // `check` rethrows the error.
         loop.catch(() => {});
         loops.push(loop);
       }
@@ -128,11 +130,11 @@ function create(context: WorkloadContext): WorkloadRun {
     actors: [...actors(context, 'writer', 3, write), ...actors(context, 'visitor', 2, visit)],
     async check() {
       const db = context.connect();
-      async function behind(): Promise<string[]> {
+      async function outdated(): Promise<string[]> {
         const now = JSON.stringify(await Promise.race([...loops, db.query(QUERY)]));
         return [...lasting.values()].filter((shown) => shown !== now);
       }
-      await eventually(context, 'current live queries', behind, ({ length }) => length === 0);
+      await eventually(context, 'current live queries', outdated, ({ length }) => length === 0);
       for (const query of lasting.keys()) await query.return();
       const writes = await columnOf(context, 'SELECT id FROM cell_writes');
       ledger.check(writes);

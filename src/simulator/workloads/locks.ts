@@ -1,6 +1,8 @@
 /**
- * A lock and a semaphore, whose holders and elected leaders write under their tokens; some stop renewing, and write on. Oracles: never more holders than
- * permits, by what each holder was told; no lease is cut short; tokens grow; an earlier holder never writes after a later one.
+ * A lock and a semaphore, whose holders and elected leaders write with fencing tokens. Some stop
+ * renewing and keep writing.
+ * Oracles: by the holders' own view, they never exceed the permits; no lease expires early; fencing
+ * tokens increase; an earlier holder never writes after a later one.
  */
 import type { Lock } from '../../modules/locks/client.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
@@ -10,17 +12,16 @@ import { Ascending, demand, Ledger } from './kit/oracles.ts';
 
 const PERMITS = { mutex: 1, semaphore: 2 };
 
-/** The time in which a holder could rely on its lock, milliseconds. */
+/** The period in which a holder could rely on its lock, in milliseconds. */
 interface Tenure {
   readonly key: keyof typeof PERMITS;
   readonly token: number;
   readonly from: number;
   until: number;
-  /** When a write under it was first refused. */
+  /** The time of its first fenced-off write. */
   refusedAt: number;
 }
 
-/** See the file's comment. */
 export const locks: Workload = { name: 'locks', level: 2, create };
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -33,7 +34,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const key = random.pick(['mutex', 'semaphore'] as const);
     const ttlMs = random.pick([300, 1000, 2500]);
     const hangs = random.chance(0.15);
-    // It hangs at once, or behind one renewal.
+    // A hanging holder stops renewing immediately, or after one renewal.
     const maxHoldMs = hangs ? random.pick([1, ttlMs / 2]) : undefined;
     const options = { ttlMs, permits: PERMITS[key], maxHoldMs };
     const given = tokens.ask();

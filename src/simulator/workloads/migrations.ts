@@ -1,7 +1,9 @@
 /**
- * Several deployments migrate at once, some with a file that fails or was changed, while rows are written. Oracle: each migration runs
- * once, whole and in order; one caller at most hears that it applied it; every row has seen exactly the migrations after its write;
- * no read shows half of one.
+ * Concurrent deployments run migrations, some with a failing or modified file, while rows are
+ * written.
+ * Oracle: each migration runs once, atomically and in order, and at most one caller reports
+ * applying it. Every row has seen exactly the migrations after its write, and no read sees a
+ * partial migration.
  */
 import type { Migration } from '../../wire/operation.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
@@ -16,12 +18,11 @@ const REBUILD = `PRAGMA foreign_keys = OFF;
   ALTER TABLE new_people RENAME TO people`;
 
 const INSERT = 'INSERT INTO people (write, migrations) SELECT ?, count(*) FROM deployments';
-const LOOK = 'SELECT (SELECT count(*) FROM deployments), * FROM people LIMIT 1';
+const READ = 'SELECT (SELECT count(*) FROM deployments), * FROM people LIMIT 1';
 
-/** See the file's comment. */
 export const migrations: Workload = { name: 'migrations', level: 1, create };
 
-/** It would show if any part of it ran twice, or without the others. */
+/** A migration whose effects reveal a repeated or partial run. */
 function migration(id: number): Migration {
   const changes = [
     REBUILD,
@@ -34,7 +35,7 @@ function migration(id: number): Migration {
   return { id, name: `step_${id}`, sql };
 }
 
-/** The columns behind the first three, after so many migrations. */
+/** The columns beyond the first three, after `applied` migrations. */
 function addedColumns(applied: number): string[] {
   return applied % 3 === 0 ? [] : [`c${applied - (applied % 3) + 1}`];
 }
@@ -58,10 +59,12 @@ function create(context: WorkloadContext): WorkloadRun {
     ledger.note(id, await actor.attempt('writes', call));
   }
 
-  /** One text under all schemas: what nodes and clients keep of it has to follow them. */
-  async function look(actor: Actor): Promise<void> {
+  /**
+   * The same SQL runs under every schema, so the caches of nodes and clients must be invalidated.
+   */
+  async function read(actor: Actor): Promise<void> {
     const options = { consistency: actor.anyConsistency(), cache: actor.random.chance(0.5) };
-    const result = await actor.attempt('looks', unlessTooOld(actor.db.queryRaw(LOOK, [], options)));
+    const result = await actor.attempt('looks', unlessTooOld(actor.db.queryRaw(READ, [], options)));
     if (result.ending !== 'ok' || result.value.rows.length === 0) return;
     const [applied, , , seen] = result.value.rows[0]!;
     const added = result.value.columns.slice(4).map(({ name }) => name);
@@ -89,8 +92,11 @@ function create(context: WorkloadContext): WorkloadRun {
     current = Math.max(current, reached);
   }
 
-  /** The last file fails at its end if it is new, and is another one than the cluster's if it is not. */
-  async function blunder(actor: Actor): Promise<void> {
+  /**
+   * Deploys a broken last file. If it is new, its last statement fails. Otherwise it mismatches the
+   * applied one.
+   */
+  async function deployBroken(actor: Actor): Promise<void> {
     const files = upTo(current + actor.random.between(0, 1) || 1).map(migration);
     const last = files.pop()!;
     const call = actor.db.migrate([
@@ -110,15 +116,15 @@ function create(context: WorkloadContext): WorkloadRun {
     },
     actors: [
       ...actors(context, 'writer', 2, write),
-      ...actors(context, 'reader', 2, look),
+      ...actors(context, 'reader', 2, read),
       ...actors(context, 'deployer', 2, async (actor) => {
-        await actor.random.pick([deploy, deploy, blunder])(actor);
+        await actor.random.pick([deploy, deploy, deployBroken])(actor);
         await context.sleep(actor.random.below(1000));
       }),
     ],
     async check() {
       const db = context.connect();
-      // Beyond whatever a call of unknown outcome may still apply.
+      // Beyond any migration that a call with an unknown outcome may still apply.
       const all = upTo(current + 2);
       await eventually(context, 'the last migration', () => db.migrate(all.map(migration)));
       for (const table of ['deployments', 'quorlite_migrations'])

@@ -1,6 +1,7 @@
 /**
- * Random SQL, alone, in batches and in interactive transactions. Oracle: each of the latter leaves both of its marks or none, as it
- * was answered; all nodes have the same rows, and SQLite finds each one's database whole.
+ * Random SQL as single statements, batches and interactive transactions.
+ * Oracle: each batch or transaction leaves both of its marker rows or neither, matching its
+ * outcome. All nodes have the same rows and pass SQLite's integrity check.
  */
 import type { Client } from '../../client/contract.ts';
 import type { ErrorCode } from '../../wire/error.ts';
@@ -17,7 +18,6 @@ const CONTENT = RANDOM_TABLES.map(
     `SELECT concat_ws(' ', quote(id), substr(quote(a), 1, 40), substr(quote(b), 1, 40)) FROM ${table}`,
 ).join(' UNION ALL ');
 
-/** See the file's comment. */
 export const randomSql: Workload = { name: 'random-sql', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -32,13 +32,16 @@ function create(context: WorkloadContext): WorkloadRun {
       ...Array.from({ length: random.between(1, 3) }, () => randomStatement(random)),
       `INSERT INTO marks VALUES (${id}, 'last')`,
     ];
-    // Statements that stand alone fail alone: their batch succeeds, with both marks.
+    // In a non-atomic batch, statements fail individually. The batch succeeds with both markers.
     const atomic = random.chance(0.6);
     const call = db.batch(script.join(';\n'), { atomic, format: 'arrays' });
     ledger.note(id, await actor.attempt('batches', call, atomic ? REFUSALS : []));
   }
 
-  /** It goes on behind statements that fail, unless they end it; one in the middle is rolled back to a savepoint. */
+  /**
+   * Continues after failed statements unless they abort the transaction. The middle one is rolled
+   * back to a savepoint.
+   */
   async function transact(actor: Actor): Promise<void> {
     const id = ledger.next();
     const call = inSteps(actor.db, async (tx) => {

@@ -21,7 +21,6 @@ const READERS: readonly ((db: Client, key: number) => Promise<number>)[] = [
   },
 ];
 
-/** See the file's comment. */
 export const register: Workload = { name: 'register', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -66,7 +65,7 @@ function create(context: WorkloadContext): WorkloadRun {
       ...actors(context, 'writer', 3, (actor) =>
         actor.random.pick([read, write, swap])(actor, actor.random.pick(KEYS)),
       ),
-      // Readers wait for no write: they go on asking a node that has lost its majority.
+      // Readers never block on a write, so they keep calling a node that has lost its quorum.
       ...actors(context, 'reader', 3, (actor) => read(actor, actor.random.pick(KEYS))),
     ],
     async check() {

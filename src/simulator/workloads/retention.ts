@@ -1,6 +1,8 @@
 /**
- * A topic that keeps few events, with listeners that stay away for long. Each event has a row, so the whole sequence is known. Oracle:
- * a listener gets the very next event or `INDEX_GONE`, never a silent gap, and that error only when the next event may have gone.
+ * A topic with short retention, and listeners that disconnect for long. Each event also has a row,
+ * so the full sequence is known.
+ * Oracle: a listener receives the next event or `INDEX_GONE`, never a silent gap. The error occurs
+ * only if the next event may have expired.
  */
 import type { TopicEvent } from '../../modules/topics/client.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
@@ -9,14 +11,16 @@ import { attempt, columnOf } from './kit/attempt.ts';
 import { demand, demandEqual, Ledger } from './kit/oracles.ts';
 
 const TOPIC = 'ticks';
-const KEPT = 12;
+const RETAINED = 12;
 
-/** What followed the event `last`: another one, or the error when so many had been sent. */
+/**
+ * The successor of event `last`: the event `next`, or `INDEX_GONE` after `sent` events had been
+ * published.
+ */
 type Step =
   | { readonly last: number; readonly next: number }
   | { readonly last: number; readonly sent: number };
 
-/** See the file's comment. */
 export const retention: Workload = { name: 'retention', level: 2, create };
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -25,7 +29,7 @@ function create(context: WorkloadContext): WorkloadRun {
   const positions = new Map<Actor, TopicEvent<number> | undefined>();
   let sent = 0;
 
-  /** Up to three events in one entry, so that the oldest that is kept may stand in the middle of one. */
+  /** Publishes up to three events in one entry, so that retention can cut through an entry. */
   async function publish(actor: Actor): Promise<void> {
     const ids = Array.from({ length: actor.random.between(1, 3) }, () => ledger.next());
     sent += ids.length;
@@ -62,7 +66,7 @@ function create(context: WorkloadContext): WorkloadRun {
   return {
     async setup() {
       const db = context.connect();
-      await db.settings.set({ topicEvents: KEPT });
+      await db.settings.set({ topicEvents: RETAINED });
       await db.execute('CREATE TABLE ticks (id)');
     },
     actors: [...actors(context, 'publisher', 2, publish), ...actors(context, 'listener', 3, visit)],
@@ -72,7 +76,7 @@ function create(context: WorkloadContext): WorkloadRun {
       for (const step of steps) {
         const passed = all.indexOf(step.last) + 1;
         if ('next' in step) demandEqual(`the event after ${step.last}`, step.next, all[passed]);
-        else demand(step.sent - passed > KEPT, () => `INDEX_GONE at ${passed} of ${step.sent}`);
+        else demand(step.sent - passed > RETAINED, () => `INDEX_GONE at ${passed} of ${step.sent}`);
       }
     },
   };

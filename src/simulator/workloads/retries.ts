@@ -1,7 +1,9 @@
 /**
- * Writes that succeed or fail by the database's own chance, so that a second run of one would show. They come in bursts from clients that give
- * up early, posted to a node, and under idempotency keys that go to several nodes and come back later. Oracle: each takes effect once
- * at most, never if it was `not-applied`; all answers to it are the same, and tell the row that is there.
+ * Writes that succeed or fail by SQL's `random`, so that a second execution would show. They are
+ * sent in bursts by clients that abort early, posted without a session, and repeated at several
+ * nodes with idempotency keys.
+ * Oracle: each takes effect at most once, and never if it was `not-applied`. All its responses are
+ * equal and match the stored row.
  */
 import type { ErrorCode } from '../../wire/error.ts';
 import type { PostedWrite, Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
@@ -10,25 +12,24 @@ import { type Attempt, columnOf, keepsTime } from './kit/attempt.ts';
 import { demand, demandEqual, Ledger } from './kit/oracles.ts';
 
 const PAY = 'INSERT INTO payments (write) VALUES (?) RETURNING token';
-/** Its result is more than the cluster keeps for retries. */
+/** Its result is too large to be retained for retries. */
 const PAY_LARGE = `${PAY}, zeroblob(70000)`;
 const DECLINED: ErrorCode = 'SQL_CONSTRAINT';
 
-/** See the file's comment. */
 export const retries: Workload = { name: 'retries', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
-  /** By write: the token of its row, or that it was declined. */
-  const answers = new Map<number, string>();
-  /** Keyed writes that the log has decided. */
+  /** By write id: the token of its row, or `DECLINED`. */
+  const responses = new Map<number, string>();
+  /** Keyed writes with a known outcome. */
   const decided: number[] = [];
 
-  function hear(id: number, result: Attempt<string>): boolean {
+  function record(id: number, result: Attempt<string>): boolean {
     if (result.ending !== 'ok' && result.error.code !== DECLINED) return false;
-    const answer = result.ending === 'ok' ? result.value : DECLINED;
-    demandEqual(`a repeated response to write ${id}`, answer, answers.get(id) ?? answer);
-    answers.set(id, answer);
+    const response = result.ending === 'ok' ? result.value : DECLINED;
+    demandEqual(`a repeated response to write ${id}`, response, responses.get(id) ?? response);
+    responses.set(id, response);
     ledger.note(id, result);
     return true;
   }
@@ -44,7 +45,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const expected: ErrorCode[] = [DECLINED, 'ABORTED'];
     if (isLarge) expected.push('RESULT_NOT_KEPT');
     const result = await actor.attempt('in sessions', call, expected);
-    if (!hear(id, result)) ledger.note(id, result);
+    if (!record(id, result)) ledger.note(id, result);
   }
 
   async function post(actor: Actor, write: Pick<PostedWrite, 'params' | 'key'>): Promise<string> {
@@ -59,18 +60,21 @@ function create(context: WorkloadContext): WorkloadRun {
   async function postPlain(actor: Actor): Promise<void> {
     const id = ledger.next();
     const result = await actor.attempt('posted', post(actor, { params: [id] }), [DECLINED]);
-    if (!hear(id, result)) ledger.note(id, result);
+    if (!record(id, result)) ledger.note(id, result);
   }
 
-  /** A refusal speaks of one sending alone: the write is not applied if all were refused. */
+  /**
+   * `not-applied` refers to one attempt only. The write is not applied if all attempts were
+   * refused.
+   */
   async function postKeyed(actor: Actor, id: number = ledger.next()): Promise<void> {
     const send = (): Promise<Attempt<string>> =>
       actor.attempt('keyed', post(actor, { params: [id], key: `pay ${id}` }), [DECLINED]);
     const results = await Promise.all(Array.from({ length: actor.random.between(1, 2) }, send));
     if (results.some(({ ending }) => ending === 'unknown')) results.push(await send());
-    const heard = results.filter((result) => hear(id, result));
+    const heard = results.filter((result) => record(id, result));
     if (heard.length > 0) decided.push(id);
-    else if (!answers.has(id) && results.every(({ ending }) => ending === 'fail'))
+    else if (!responses.has(id) && results.every(({ ending }) => ending === 'fail'))
       ledger.note(id, results[0]!);
   }
 
@@ -101,7 +105,11 @@ function create(context: WorkloadContext): WorkloadRun {
       const payments = rows.map((row) => JSON.parse(row) as [id: number, token: string]);
       ledger.check(payments.map(([id]) => id));
       for (const [id, token] of payments)
-        demandEqual(`the row of write ${id} against its response`, token, answers.get(id) ?? token);
+        demandEqual(
+          `the row of write ${id} against its response`,
+          token,
+          responses.get(id) ?? token,
+        );
     },
   };
 }

@@ -1,6 +1,8 @@
 /**
- * Elements are added to a set and some are removed; their rows are large, so that pages split and checkpoints have work. Oracle:
- * each read has all that were known to be there when it began, none that were known to be gone or were refused, and none twice.
+ * Adds elements to a set and removes some. The rows are large, to cause page splits and checkpoint
+ * work.
+ * Oracle: a read has every element known to be present when it began, none known to be removed or
+ * refused, and no duplicates.
  */
 import type { Client } from '../../client/contract.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
@@ -10,14 +12,13 @@ import { demand, Ledger } from './kit/oracles.ts';
 
 const BALLAST_BYTES = [0, 100, 1500, 9000];
 
-/** Stamps of what is known of an element; Infinity for what is not. */
+/** The stamps at which each fact became known; Infinity if it has not. */
 interface Element {
   presentSince: number;
   removalBegun: number;
   goneSince: number;
 }
 
-/** See the file's comment. */
 export const sets: Workload = { name: 'sets', level: 1, create };
 
 function create(context: WorkloadContext): WorkloadRun {

@@ -1,7 +1,9 @@
 /**
- * Tokens are made at one node, used at once at any other, and revoked or left to expire meanwhile. Oracle: a token is not refused
- * before it may have ended; once its revocation is answered no write and no linearizable read succeeds, and stale reads do for
- * `TRUST_MS` at most; it never reaches a table that it was not given; what it was told of a write is true.
+ * Creates tokens at one node, uses them immediately at others, and revokes them or lets them
+ * expire.
+ * Oracle: a valid token is never refused. After a revocation is acknowledged, no write or
+ * linearizable read succeeds, and stale reads succeed for at most `TRUST_MS`. A token never reaches
+ * a table outside its scope, and its write outcomes are accurate.
  */
 import { TRUST_MS } from '../../api/access/credentials/token-table.ts';
 import type { Client } from '../../client/contract.ts';
@@ -10,33 +12,31 @@ import { Actor, actors } from './kit/actor.ts';
 import { type Attempt, columnOf, eventually, slackMs } from './kit/attempt.ts';
 import { demand, Ledger } from './kit/oracles.ts';
 
-/** Lives of tokens, milliseconds. */
 const TTLS_MS = [undefined, undefined, 3000];
-/** Calls of a holder before its token is revoked, at most, and behind that. */
+/** The maximum number of calls by a holder in each phase, before and after the revocation. */
 const CALLS = 6;
 
-/** What is known of a token; true time, Infinity for never. */
+/** Times are true milliseconds; Infinity means never. */
 interface Issued {
   readonly name: string;
-  /** From when on it may be refused. */
+  /** The earliest time at which the token may be refused. */
   mayEndAt: number;
   revokedAt: number;
 }
 
-/** See the file's comment. */
 export const tokens: Workload = { name: 'tokens', level: 2, needsSecret: true, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
   const issued: Issued[] = [];
-  /** Writes that began behind the revocation of their token: its holder may never hear what became of them. */
+  /** Writes that began after their token's revocation. The holder may never learn their outcome. */
   const tooLate = new Set<number>();
   let names = 0;
 
   async function issueAndRevoke(admin: Actor): Promise<void> {
     const { random } = admin;
     const [name, ttlMs] = [`holder-${++names}`, random.pick(TTLS_MS)];
-    const known = { name, mayEndAt: context.nowMs() + leastLife(ttlMs), revokedAt: Infinity };
+    const known = { name, mayEndAt: context.nowMs() + minTtl(ttlMs), revokedAt: Infinity };
     const what = { rights: ['write'], tables: ['granted'], ttlMs } as const;
     const call = context.createToken!(random.pick(context.nodes), name, what);
     const made = await admin.attempt('made', call);
@@ -48,7 +48,7 @@ function create(context: WorkloadContext): WorkloadRun {
     async function revokeAndTry(): Promise<void> {
       await context.sleep(random.below(1500));
       await revoke(admin, known);
-      // At once: the holder's node may not have heard of it.
+      // Immediately, while the holder's node may not know of the revocation yet.
       await random.pick([write, read])(holder, known);
     }
     await Promise.all([revokeAndTry(), use(holder, known)]);
@@ -56,9 +56,9 @@ function create(context: WorkloadContext): WorkloadRun {
     await db.close();
   }
 
-  function leastLife(ttlMs: number | undefined): number {
+  function minTtl(ttlMs: number | undefined): number {
     if (ttlMs === undefined) return Infinity;
-    // Calendars have drifted apart since the world began.
+    // Wall clocks have been drifting apart since the start of the run.
     return context.conditions.clockJumps ? 0 : ttlMs - slackMs(context, context.nowMs() + ttlMs);
   }
 
@@ -75,7 +75,7 @@ function create(context: WorkloadContext): WorkloadRun {
 
   async function use(holder: Actor, known: Issued): Promise<void> {
     for (let left = holder.random.between(1, CALLS); left > 0; left--) {
-      await holder.random.pick([write, write, read, trespass])(holder, known);
+      await holder.random.pick([write, write, read, accessForbidden])(holder, known);
       await holder.rest();
     }
   }
@@ -84,17 +84,17 @@ function create(context: WorkloadContext): WorkloadRun {
     const id = ledger.next();
     if (known.revokedAt < Infinity) tooLate.add(id);
     const call = holder.db.execute('INSERT INTO granted VALUES (?)', [id]);
-    ledger.note(id, await judged(holder, known, 'writes', call, 0));
+    ledger.note(id, await checkAccess(holder, known, 'writes', call, 0));
   }
 
   async function read(holder: Actor, known: Issued): Promise<void> {
     const consistency = holder.random.pick(['linearizable', 'stale'] as const);
     const call = holder.db.query('SELECT count(*) FROM granted', [], { consistency });
     const graceMs = consistency === 'stale' ? TRUST_MS + slackMs(context, TRUST_MS) : 0;
-    await judged(holder, known, `${consistency} reads`, call, graceMs);
+    await checkAccess(holder, known, `${consistency} reads`, call, graceMs);
   }
 
-  async function trespass({ db, random }: Actor, { name }: Issued): Promise<void> {
+  async function accessForbidden({ db, random }: Actor, { name }: Issued): Promise<void> {
     const call = random.chance(0.5)
       ? db.execute('INSERT INTO barred VALUES (1)')
       : db.query('SELECT * FROM barred');
@@ -106,7 +106,7 @@ function create(context: WorkloadContext): WorkloadRun {
     if (code === 'FORBIDDEN') context.count('forbidden');
   }
 
-  async function judged(
+  async function checkAccess(
     holder: Actor,
     known: Issued,
     what: string,

@@ -1,7 +1,9 @@
 /**
- * Events are published alone and in transactions that may fail; listeners come and go on where they were; a group handles each event
- * in a transaction. Oracles: an event is sent exactly if its transaction takes effect; all listeners get one sequence, in the order of
- * real time; a read at an event's index finds its row; the group's work takes effect once for each event.
+ * Publishes events alone and in transactions that may fail. Listeners disconnect and resume, and a
+ * consumer group handles each event in a transaction.
+ * Oracles: an event is published if and only if its transaction commits; all listeners receive one
+ * sequence, in real-time order; a read at an event's index finds its row; the group processes each
+ * event exactly once.
  */
 import type { Client } from '../../client/contract.ts';
 import type { TopicEvent } from '../../modules/topics/client.ts';
@@ -15,7 +17,6 @@ import { Sequence } from './kit/sequence.ts';
 const TOPIC = 'orders';
 const LEASE_MS = 600;
 
-/** See the file's comment. */
 export const topics: Workload = { name: 'topics', level: 2, create };
 
 function create(context: WorkloadContext): WorkloadRun {
@@ -57,7 +58,7 @@ function create(context: WorkloadContext): WorkloadRun {
     if (result.ending === 'ok') demandEqual('the row of an event', result.value, [value]);
   }
 
-  /** Some members hang for longer than their lease, and then try all the same. */
+  /** Some consumers hang beyond their lease, and then still try to commit. */
   async function consume(actor: Actor): Promise<void> {
     const { db, random } = actor;
     const hangs = context.running && random.chance(0.3);
@@ -66,7 +67,7 @@ function create(context: WorkloadContext): WorkloadRun {
     for await (const event of db.consume<number>(TOPIC, 'shipping', options)) {
       if (event.attempt > 1) context.count('redelivered');
       if (hangs) await context.sleep(random.below(2 * LEASE_MS));
-      // To leave the loop gives the event back.
+      // Leaving the loop releases the event.
       if (random.chance(0.03) || !(await handle(actor, event))) return;
     }
   }
@@ -79,7 +80,7 @@ function create(context: WorkloadContext): WorkloadRun {
     return (await actor.attempt('handled', call, ['LOCK_LOST'])).ending === 'ok';
   }
 
-  /** All events up to a last one, which has the value 0. */
+  /** Reads all events up to a final marker with the value 0. */
   async function readAll(db: Client): Promise<readonly TopicEvent<number>[]> {
     await eventually(context, 'a last event', () => db.notify(TOPIC, 0));
     const { hear } = sequence.resume();

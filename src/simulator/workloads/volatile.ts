@@ -1,6 +1,7 @@
 /**
- * A volatile cache, with ballast that has its log cut. Oracles: one key is linearizable within each epoch, and versions grow across
- * epochs; in a run without a loss, all that holds for a durable cache.
+ * A volatile cache, with large values that force log compaction. Oracles: one key is linearizable
+ * within each epoch, and versions increase across epochs. A run without a cache loss must also pass
+ * the durable cache's oracles.
  */
 import type { Client } from '../../client/contract.ts';
 import type { Cache } from '../../modules/cache/client.ts';
@@ -14,7 +15,6 @@ import { demandGood } from './kit/oracles.ts';
 
 const BALLAST = new Uint8Array(30_000);
 
-/** See the file's comment. */
 export const volatile: Workload = { name: 'volatile', level: 2, create };
 
 function cacheOf(db: Client): Cache {
@@ -44,7 +44,7 @@ function create(context: WorkloadContext): WorkloadRun {
     return actor.record(value ? 'swaps' : 'gets', history, value, () => ask(db, value));
   }
 
-  /** Answers the epoch. */
+  /** Returns the epoch. */
   function swapAt(db: Client): Promise<number> {
     return eventually(context, 'a volatile write', async () => {
       const call = history.begin(++values);

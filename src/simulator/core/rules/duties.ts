@@ -1,7 +1,8 @@
 /**
- * What a core owes at once, and not with the next tick or heartbeat. That is handing over (rule T5), the answer to a snapshot (S7),
- * telling a leader of an old term (P4), stepping down when its disk hangs (P7), refusing what it has no room for (R12).
- * Something later mostly makes up for each, so that hardly a wrong state ever shows a mistake here.
+ * Checks the actions that a core must take immediately, without waiting for a tick or heartbeat:
+ * transferring leadership (rule T5), acknowledging a snapshot (S7), rejecting a stale leader (P4),
+ * stepping down on a stalled disk (P7), and refusing proposals over the limit (R12).
+ * Later events usually mask a mistake here, so state checks would rarely find it.
  */
 import type { Raft } from '../../../raft/contract.ts';
 import type { LogIndex, ReplicaId, Term } from '../../../wire/entry.ts';
@@ -16,22 +17,22 @@ interface Transfer {
   asked: boolean;
 }
 
-/** The duties of one boot of one replica; throws when one is neglected. */
+/** Checks one boot of one replica. */
 export class Duties {
   readonly #replica: VirtualReplica;
   #transfer: Transfer | null = null;
-  /** The term whose leader it follows in a session; 0 for none. */
-  #fedIn: Term = 0;
-  /** What it is to acknowledge for a snapshot; 0 for nothing. */
-  #unanswered: LogIndex = 0;
-  /** Leaders of old terms that it has heard and not told. */
+  /** The term in which it has a replication session with a leader; 0 for none. */
+  #sessionTerm: Term = 0;
+  /** The index that it must acknowledge for a snapshot; 0 for none. */
+  #unacknowledged: LogIndex = 0;
+  /** Stale leaders that it has heard from and not yet rejected. */
   readonly #deposed: Set<ReplicaId> = new Set();
 
   constructor(replica: VirtualReplica) {
     this.#replica = replica;
   }
 
-  /** It has accepted to hand over to another replica, perhaps for the second time. */
+  /** The replica has accepted a leadership transfer, possibly a repeated one. */
   transferring(to: ReplicaId): void {
     this.#transfer ??= { to, term: this.#replica.raft.term, ticks: 0, asked: false };
   }
@@ -41,48 +42,48 @@ export class Duties {
     if (this.#transfer !== null && ++this.#transfer.ticks >= electionTicks) this.#transfer = null;
   }
 
-  proposed(answer: ReturnType<Raft['propose']>): void {
+  proposed(result: ReturnType<Raft['propose']>): void {
     const { id, raft, options } = this.#replica;
-    if (answer === 'transferring') {
+    if (result === 'transferring') {
       demand(
         this.#transfer !== null,
         () => `${id} does not abort its leadership transfer (rule T5)`,
       );
     }
-    if (typeof answer === 'string') return;
+    if (typeof result === 'string') return;
     demand(
       this.#transfer === null,
       () => `${id} accepts entries during a leadership transfer (rule T5)`,
     );
-    const room = Math.max(options.limits.maxUncommittedBytes, answer.bytes.length);
+    const limit = Math.max(options.limits.maxUncommittedBytes, result.bytes.length);
     const bytes = raft.uncommittedBytes;
-    demand(bytes <= room, () => `${id} holds ${bytes} bytes that are not committed (rule R12)`);
+    demand(bytes <= limit, () => `${id} holds ${bytes} bytes that are not committed (rule R12)`);
   }
 
   arrived({ type, from, term, session }: Message): void {
     if (type !== MessageType.append && type !== MessageType.heartbeat) return;
     if (term < this.#replica.raft.term) this.#deposed.add(from);
-    else if (session !== 0) this.#fedIn = term;
+    else if (session !== 0) this.#sessionTerm = term;
   }
 
-  /** A snapshot was put in place, or found to be behind. */
+  /** A snapshot was installed, or ignored as outdated. */
   installed(): void {
     const { raft } = this.#replica;
-    if (this.#fedIn === raft.term) this.#unanswered = raft.commit;
+    if (this.#sessionTerm === raft.term) this.#unacknowledged = raft.commit;
   }
 
   sent({ type, to, index, reject }: Message): void {
     if (type === MessageType.timeoutNow && to === this.#transfer?.to) this.#transfer.asked = true;
     if (type !== MessageType.appendReply) return;
     if (reject) this.#deposed.delete(to);
-    else if (index >= this.#unanswered) this.#unanswered = 0;
+    else if (index >= this.#unacknowledged) this.#unacknowledged = 0;
   }
 
-  /** After each step; without effects left, everything that was due has been sent. */
+  /** Called after each step. With no effects pending, everything due must have been sent. */
   stepped(): void {
     const { id, raft, disk, stalled } = this.#replica;
-    if (raft.leader === 0) this.#fedIn = 0;
-    if (this.#transfer !== null && !mayGoOn(raft, this.#transfer)) this.#transfer = null;
+    if (raft.leader === 0) this.#sessionTerm = 0;
+    if (this.#transfer !== null && !mayContinue(raft, this.#transfer)) this.#transfer = null;
     if (raft.hasEffects()) return;
     demand(
       !stalled || raft.role === 'follower',
@@ -92,7 +93,7 @@ export class Duties {
       this.#deposed.size === 0,
       () => `${id} does not depose a leader of an old term (rule P4)`,
     );
-    const isOverdue = this.#unanswered > 0 && disk.queue.length === 0;
+    const isOverdue = this.#unacknowledged > 0 && disk.queue.length === 0;
     demand(!isOverdue, () => `${id} does not report the snapshot to its leader (rule S7)`);
     if (this.#transfer === null || this.#transfer.asked) return;
     const { to } = this.#transfer;
@@ -104,6 +105,6 @@ export class Duties {
   }
 }
 
-function mayGoOn({ role, term, membership }: Raft, transfer: Transfer): boolean {
+function mayContinue({ role, term, membership }: Raft, transfer: Transfer): boolean {
   return role === 'leader' && term === transfer.term && membership.voters.includes(transfer.to);
 }

@@ -1,34 +1,34 @@
-/** What one leadership has sent to one follower, as an onlooker counts it. */
+/** An independent model of the messages that one leadership has sent to one follower. */
 import type { ProgressView, RaftLimits } from '../../../raft/contract.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 
-/** Kept up to date by `FlowRules`. */
+/** Updated by `FlowRules`. */
 export class Feed {
-  /** What the leader knew of the follower when it was last looked at. */
+  /** The leader's progress for the follower, as last observed. */
   view: ProgressView;
-  /** Newest session that a message belonged to. */
+  /** The newest session seen in a message. */
   session: number = 0;
-  /** Sessions up to here have ended. */
+  /** Sessions up to this one are closed. */
   after: number = 0;
-  /** Appends with entries that are not acknowledged, since the leader last began to replicate. */
+  /** Unacknowledged non-empty appends since the state became `replicate`. */
   window: { readonly last: LogIndex; readonly bytes: number }[] = [];
-  /** The entry that the next append begins with. */
+  /** The index of the first entry of the next append. */
   next: LogIndex;
-  /** Probe: nothing may be sent before the follower is heard of. */
+  /** A probe is outstanding: nothing may be sent until the follower responds. */
   waiting: boolean = false;
-  /** Highest commit index told. */
+  /** The highest commit index sent. */
   told: LogIndex = 0;
-  /** Ticks since the last heartbeat that a tick has sent. */
+  /** Ticks since the last periodic heartbeat. */
   silence: number = 0;
-  /** That heartbeat found entries unacknowledged, and nothing was acknowledged since. */
+  /** Entries were unacknowledged at that heartbeat, and none has been acknowledged since. */
   lagging: boolean = false;
-  /** An append without entries is due. */
+  /** An empty append is due. */
   nudge: boolean = false;
-  /** A snapshot was asked for, and is awaited. */
+  /** A snapshot has been requested and is outstanding. */
   asked: boolean = false;
-  /** It said where its log ends. */
+  /** The follower has reported where its log ends. */
   isPlaced: boolean = false;
-  /** A snapshot up to here is known to have arrived. */
+  /** The index of the newest snapshot known to have arrived. */
   installed: LogIndex = 0;
 
   constructor(view: ProgressView) {
@@ -36,7 +36,7 @@ export class Feed {
     this.next = view.match + 1;
   }
 
-  /** Takes in what the leader knows now. Another state begins with nothing under way. */
+  /** Records the leader's current progress. A state change resets the in-flight data. */
   look(view: ProgressView): void {
     if (this.view.state !== view.state) {
       this.window = [];
@@ -53,7 +53,7 @@ export class Feed {
     return this.window.length >= maxInflightMessages || bytes >= maxInflightBytes;
   }
 
-  /** The follower answered a heartbeat. */
+  /** The follower responded to a heartbeat. */
   heard(): void {
     this.waiting = false;
     if (this.lagging) this.nudge = this.view.state === 'replicate';

@@ -1,7 +1,8 @@
 /**
- * How a leader feeds its followers, checked from outside by what it sends (rules R4 to R8, S7). Windows are used and kept,
- * a probe awaits its answer, nothing goes out twice without a reason, and news of a commit goes out once, at once. Mistakes
- * here cost time and traffic; no wrong state would ever show them.
+ * Checks replication flow control from the messages that a leader sends (rules R4 to R8, S7).
+ * The window is used but not exceeded, a probe awaits its response, nothing is resent without
+ * reason, and a new commit index is sent immediately and once. Mistakes here cost only time and
+ * traffic, so state checks cannot find them.
  */
 import type { ProgressView, Raft } from '../../../raft/contract.ts';
 import { isVoter } from '../../../raft/quorum.ts';
@@ -17,16 +18,15 @@ interface Leadership {
   readonly feeds: Map<ReplicaId, Feed>;
 }
 
-/** Watches the leaders among replicas; throws at the first broken rule. */
 export class FlowRules {
   readonly #led: Map<ReplicaId, Leadership> = new Map();
-  /** Hints that followers, by boot, owe for appends that they cannot take. */
+  /** The rejection hints that each follower boot must still send. */
   readonly #hints: Map<string, LogIndex[]> = new Map();
-  /** A leader whose tick has not had its effects yet. */
+  /** A leader whose tick still has pending effects. */
   #ticking: VirtualReplica | null = null;
 
-  /** What `leader` has sent since it leads. */
-  #feeds({ id, boots, raft: { term } }: VirtualReplica): Map<ReplicaId, Feed> {
+  /** The follower models of the current leadership. */
+  #models({ id, boots, raft: { term } }: VirtualReplica): Map<ReplicaId, Feed> {
     let leadership = this.#led.get(id);
     if (leadership?.boots !== boots || leadership.term !== term) {
       leadership = { boots, term, feeds: new Map() };
@@ -35,34 +35,34 @@ export class FlowRules {
     return leadership.feeds;
   }
 
-  /** What goes from `leader` to `peer`; null when it does not feed it, or may forget what it said. */
-  #feed(leader: VirtualReplica, peer: ReplicaId): Feed | null {
+  /** The model of `peer`; null if `leader` does not replicate to it or is not checked. */
+  #model(leader: VirtualReplica, peer: ReplicaId): Feed | null {
     if (!isWatched(leader) || peer === leader.id) return null;
     const view = leader.raft.progress().find(({ replica }) => replica === peer);
-    return view === undefined ? null : this.#look(leader, view);
+    return view === undefined ? null : this.#observe(leader, view);
   }
 
-  #look(leader: VirtualReplica, view: ProgressView): Feed {
-    const feeds = this.#feeds(leader);
-    let feed = feeds.get(view.replica);
-    if (feed === undefined) {
-      feed = new Feed(view);
-      feeds.set(view.replica, feed);
+  #observe(leader: VirtualReplica, view: ProgressView): Feed {
+    const feeds = this.#models(leader);
+    let model = feeds.get(view.replica);
+    if (model === undefined) {
+      model = new Feed(view);
+      feeds.set(view.replica, model);
     }
-    feed.look(view);
-    return feed;
+    model.look(view);
+    return model;
   }
 
-  /** A tick has passed at `leader`, and nothing was done about it yet. */
+  /** Called after a tick, before its effects. */
   ticked(leader: VirtualReplica): void {
     if (!isWatched(leader)) return;
     this.#ticking = leader;
     for (const view of leader.raft.progress()) {
-      if (view.replica !== leader.id) this.#look(leader, view).silence++;
+      if (view.replica !== leader.id) this.#observe(leader, view).silence++;
     }
   }
 
-  /** After each step; without effects left, everything that was due has been sent. */
+  /** Called after each step. With no effects pending, everything due must have been sent. */
   stepped(leader: VirtualReplica, followers: readonly ProgressView[]): void {
     const { raft, id } = leader;
     const settled = !raft.hasEffects();
@@ -70,35 +70,38 @@ export class FlowRules {
     if (!isWatched(leader)) return;
     for (const view of followers) {
       if (view.replica === id) continue;
-      const feed = this.#look(leader, view);
-      if (settled) checkSettled(leader, feed);
+      const model = this.#observe(leader, view);
+      if (settled) checkSettled(leader, model);
     }
   }
 
-  /** A message leaves to a follower of which `leader` knows `view`. */
+  /** `leader` sends a message to the follower whose progress is `view`. */
   sent(leader: VirtualReplica, message: Message, view: ProgressView): void {
     const { type, term } = message;
     if (type !== MessageType.append && type !== MessageType.heartbeat) return;
     if (!isWatched(leader) || term !== leader.raft.term) return;
-    const feed = this.#look(leader, view);
-    if (type === MessageType.append) checkAppend(leader, feed, message);
-    else this.#checkHeartbeat(leader, feed, message);
+    const model = this.#observe(leader, view);
+    if (type === MessageType.append) checkAppend(leader, model, message);
+    else this.#checkHeartbeat(leader, model, message);
   }
 
-  #checkHeartbeat(leader: VirtualReplica, feed: Feed, { session, commit, to }: Message): void {
+  #checkHeartbeat(leader: VirtualReplica, model: Feed, { session, commit, to }: Message): void {
     if (session === 0) {
-      demand(commit > feed.told, () => `${leader.id} sends commit ${commit} to ${to} twice`);
+      demand(commit > model.told, () => `${leader.id} sends commit ${commit} to ${to} twice`);
     } else if (this.#ticking === leader) {
-      feed.lagging = feed.view.match < leader.raft.lastIndex;
-      feed.silence = 0;
+      model.lagging = model.view.match < leader.raft.lastIndex;
+      model.silence = 0;
     } else {
       demand(isVoter(leader.membership, to), () => `${to} confirms reads but is not a voter`);
     }
-    feed.session = Math.max(feed.session, session);
-    feed.told = Math.max(feed.told, commit);
+    model.session = Math.max(model.session, session);
+    model.told = Math.max(model.told, commit);
   }
 
-  /** A follower took in an append. When it lacks the entry before, it names the last one that may agree (rule R5). */
+  /**
+   * A follower received an append. If it lacks the preceding entry, it must hint at the last one
+   * that may match (rule R5).
+   */
   #appended({ raft, id, boots }: VirtualReplica, { index, logTerm, term }: Message): void {
     if (term !== raft.term || index < raft.commit || raft.termAt(index) === logTerm) return;
     const owed = this.#hints.get(`${id}/${boots}`) ?? [];
@@ -106,9 +109,9 @@ export class FlowRules {
     this.#hints.set(`${id}/${boots}`, owed);
   }
 
-  /** A follower refuses an append. */
+  /** A follower rejects an append. */
   refused({ id, boots }: VirtualReplica, { index, hintIndex }: Message): void {
-    // Index 0 stands for an append of an old term.
+    // Index 0 marks the rejection of an append from an old term.
     if (index === 0) return;
     const due = this.#hints.get(`${id}/${boots}`)?.shift();
     demand(
@@ -117,83 +120,82 @@ export class FlowRules {
     );
   }
 
-  /** A message was taken in. */
   arrived(replica: VirtualReplica, message: Message): void {
     const { type } = message;
     if (type === MessageType.append) this.#appended(replica, message);
     if (type === MessageType.appendReply || type === MessageType.heartbeatReply) {
-      this.#answered(replica, message);
+      this.#responded(replica, message);
     }
   }
 
-  #answered(leader: VirtualReplica, reply: Message): void {
+  #responded(leader: VirtualReplica, reply: Message): void {
     const { type, from, term, session } = reply;
-    const before = this.#feeds(leader).get(from)?.view;
-    const feed = this.#feed(leader, from);
-    if (feed === null || before === undefined) return;
+    const before = this.#models(leader).get(from)?.view;
+    const model = this.#model(leader, from);
+    if (model === null || before === undefined) return;
     const { raft } = leader;
-    if (term !== raft.term || session !== feed.session) {
-      demandSame(before, feed.view, 'an unrelated response (rule R8)');
+    if (term !== raft.term || session !== model.session) {
+      demandSame(before, model.view, 'an unrelated response (rule R8)');
     } else if (type === MessageType.heartbeatReply) {
-      demandSame(before, feed.view, 'a heartbeat');
-      feed.heard();
+      demandSame(before, model.view, 'a heartbeat');
+      model.heard();
     } else if (reply.reject) {
-      checkRefusal(raft, feed, before, reply);
+      checkRejection(raft, model, before, reply);
     } else {
-      checkAcknowledgement(raft, feed, before, reply.index);
+      checkAcknowledgement(raft, model, before, reply.index);
     }
   }
 
-  /** `leader` asks for a snapshot to be streamed. */
+  /** `leader` requests a snapshot stream. */
   wanted(leader: VirtualReplica, peer: ReplicaId): void {
-    const feed = this.#feed(leader, peer);
-    if (feed === null) return;
+    const model = this.#model(leader, peer);
+    if (model === null) return;
     const { firstIndex } = leader.raft;
-    demand(!feed.asked, () => `${peer} is sent two snapshots concurrently`);
-    demand(feed.view.next < firstIndex, () => `${peer} is sent a snapshot that it does not need`);
-    demand(feed.installed < firstIndex - 1, () => `${peer} is sent a second snapshot needlessly`);
+    demand(!model.asked, () => `${peer} is sent two snapshots concurrently`);
+    demand(model.view.next < firstIndex, () => `${peer} is sent a snapshot that it does not need`);
+    demand(model.installed < firstIndex - 1, () => `${peer} is sent a second snapshot needlessly`);
     demand(
-      feed.isPlaced,
+      model.isPlaced,
       () => `${peer} is sent a snapshot before its log position is known (rule R14)`,
     );
-    feed.asked = true;
+    model.asked = true;
   }
 
-  /** `leader` was told how the stream of a snapshot ended. */
+  /** `leader` received the result of a snapshot stream. */
   reported(leader: VirtualReplica, peer: ReplicaId, index: LogIndex, ok: boolean): void {
-    const before = this.#feeds(leader).get(peer)?.view;
-    const feed = this.#feed(leader, peer);
-    if (feed === null || before === undefined) return;
-    if (ok) feed.installed = Math.max(feed.installed, index);
-    if (before.state === 'snapshot') feed.isPlaced = ok;
+    const before = this.#models(leader).get(peer)?.view;
+    const model = this.#model(leader, peer);
+    if (model === null || before === undefined) return;
+    if (ok) model.installed = Math.max(model.installed, index);
+    if (before.state === 'snapshot') model.isPlaced = ok;
     if (before.state !== 'snapshot') {
-      demandSame(before, feed.view, 'an unexpected snapshot stream');
+      demandSame(before, model.view, 'an unexpected snapshot stream');
       return;
     }
     const reached = ok ? Math.max(index, before.match) : before.match;
-    demandProbe(feed.view, Math.min(reached, leader.raft.lastIndex) + 1, 'a stream');
-    feed.waiting = true;
+    demandProbe(model.view, Math.min(reached, leader.raft.lastIndex) + 1, 'a stream');
+    model.waiting = true;
   }
 
-  /** `leader` was told that its connection to `peer` failed. */
+  /** `leader` was notified that its connection to `peer` failed. */
   unreachable(leader: VirtualReplica, peer: ReplicaId): void {
-    const before = this.#feeds(leader).get(peer)?.view;
-    const feed = this.#feed(leader, peer);
-    if (feed === null || before === undefined) return;
+    const before = this.#models(leader).get(peer)?.view;
+    const model = this.#model(leader, peer);
+    if (model === null || before === undefined) return;
     if (before.state !== 'replicate') {
-      demandSame(before, feed.view, 'a failed connection');
+      demandSame(before, model.view, 'a failed connection');
       return;
     }
-    demandProbe(feed.view, before.match + 1, 'a failed connection');
-    feed.waiting = true;
+    demandProbe(model.view, before.match + 1, 'a failed connection');
+    model.waiting = true;
   }
 
-  /** `leader` was told that `peer` began a new boot. */
+  /** `leader` was notified that `peer` restarted. */
   restarted(leader: VirtualReplica, peer: ReplicaId): void {
-    const before = this.#feeds(leader).get(peer)?.view;
-    const feed = this.#feed(leader, peer);
-    if (feed === null || before === undefined) return;
-    const { view, session } = feed;
+    const before = this.#models(leader).get(peer)?.view;
+    const model = this.#model(leader, peer);
+    if (model === null || before === undefined) return;
+    const { view, session } = model;
     demandProbe(view, before.next, 'a new boot');
     demand(
       view.match === 0,
@@ -201,11 +203,14 @@ export class FlowRules {
     );
     const fresh = new Feed(view);
     fresh.after = session;
-    this.#feeds(leader).set(peer, fresh);
+    this.#models(leader).set(peer, fresh);
   }
 }
 
-/** In the relaxed modes a leader also learns of new boots by answers, which changes what it knows. */
+/**
+ * Relaxed leaders are not checked: they also learn of restarts from responses, which resets their
+ * progress.
+ */
 function isWatched({ raft, options }: VirtualReplica): boolean {
   return raft.role === 'leader' && !options.relaxed;
 }
@@ -216,81 +221,90 @@ function bytesOf(entries: readonly Entry[]): number {
   return bytes;
 }
 
-function checkSettled({ raft, id, options }: VirtualReplica, feed: Feed): void {
-  const { view, told } = feed;
+function checkSettled({ raft, id, options }: VirtualReplica, model: Feed): void {
+  const { view, told } = model;
   const { replica, match, next, state } = view;
   const { heartbeatTicks } = options.limits;
-  demand(feed.silence < heartbeatTicks, () => `${id} sends ${replica} no heartbeat in time`);
+  demand(model.silence < heartbeatTicks, () => `${id} sends ${replica} no heartbeat in time`);
   demand(told >= Math.min(match, raft.commit), () => `${id} withholds a commit from ${replica}`);
   if (state === 'snapshot')
-    demand(feed.asked, () => `${replica} waits for a snapshot that was never requested`);
-  if (state === 'probe') demand(feed.waiting, () => `${id} forgets to probe ${replica}`);
+    demand(model.asked, () => `${replica} waits for a snapshot that was never requested`);
+  if (state === 'probe') demand(model.waiting, () => `${id} forgets to probe ${replica}`);
   if (state !== 'replicate') return;
-  const idle = next <= raft.lastIndex && !feed.isFull(options.limits);
+  const idle = next <= raft.lastIndex && !model.isFull(options.limits);
   demand(
     !idle,
     () => `${id} withholds entries from ${replica}, whose window is not full (rule R7)`,
   );
-  demand(!feed.nudge, () => `${id} does not probe ${replica} for lost appends (rule R7)`);
+  demand(!model.nudge, () => `${id} does not probe ${replica} for lost appends (rule R7)`);
 }
 
-function checkAppend({ raft, id, options }: VirtualReplica, feed: Feed, append: Message): void {
+function checkAppend({ raft, id, options }: VirtualReplica, model: Feed, append: Message): void {
   const { limits } = options;
   const { to, index, entries, session, commit } = append;
   const last = index + entries.length;
   const bytes = bytesOf(entries);
-  const { state, next } = feed.view;
+  const { state, next } = model.view;
   demand(
-    session > feed.after,
+    session > model.after,
     () => `${id} replicates to ${to} in a session that has ended (rule R8)`,
   );
   demand(entries.length < 2 || bytes <= limits.maxAppendBytes, () => `an append of ${bytes} bytes`);
   if (state === 'probe') {
-    demand(!feed.waiting, () => `${id} sends ${to} a second probe before a response (rule R4)`);
+    demand(!model.waiting, () => `${id} sends ${to} a second probe before a response (rule R4)`);
     demand(index === next - 1, () => `${id} probes ${to} at ${index}, not at ${next - 1}`);
-    feed.waiting = true;
+    model.waiting = true;
   } else if (entries.length === 0) {
-    demand(feed.nudge, () => `${id} sends ${to} a needless empty append`);
-    feed.nudge = false;
+    demand(model.nudge, () => `${id} sends ${to} a needless empty append`);
+    model.nudge = false;
   } else {
-    demand(!feed.isFull(limits), () => `${id} sends ${to} more than the window holds (rule R7)`);
-    demand(index === feed.next - 1, () => `${id} sends ${to} ${index + 1}, not ${feed.next}`);
-    feed.window.push({ last, bytes });
-    feed.next = last + 1;
+    demand(!model.isFull(limits), () => `${id} sends ${to} more than the window holds (rule R7)`);
+    demand(index === model.next - 1, () => `${id} sends ${to} ${index + 1}, not ${model.next}`);
+    model.window.push({ last, bytes });
+    model.next = last + 1;
   }
   if (entries.length > 0 && last < raft.lastIndex) {
     const more = bytesOf(raft.entries(last + 1, last + 1, 1));
     demand(bytes + more > limits.maxAppendBytes, () => `${id} sends ${to} entries one by one`);
   }
-  feed.session = Math.max(feed.session, session);
-  feed.told = Math.max(feed.told, Math.min(commit, last));
+  model.session = Math.max(model.session, session);
+  model.told = Math.max(model.told, Math.min(commit, last));
 }
 
-function checkAcknowledgement(raft: Raft, feed: Feed, before: ProgressView, index: LogIndex): void {
-  const { match, state, replica } = feed.view;
+function checkAcknowledgement(
+  raft: Raft,
+  model: Feed,
+  before: ProgressView,
+  index: LogIndex,
+): void {
+  const { match, state, replica } = model.view;
   demand(match === Math.max(before.match, index), () => `${replica} holds ${index}, not ${match}`);
   const needed = { replicate: 0, probe: before.next - 1, snapshot: raft.firstIndex - 1 };
   const due = match >= needed[before.state] ? 'replicate' : before.state;
   demand(state === due, () => `${replica} holds ${index}, and is in state ${state} (rule S7)`);
-  feed.acknowledged(index);
-  feed.isPlaced = true;
+  model.acknowledged(index);
+  model.isPlaced = true;
 }
 
-/** A refusal that is not stale (rule R6) sets the leader back as far as the hint says, and no further (rule R5). */
-function checkRefusal(raft: Raft, feed: Feed, before: ProgressView, reply: Message): void {
+/**
+ * A rejection that is not stale (rule R6) moves `next` back exactly as far as its hint requires
+ * (rule R5).
+ */
+function checkRejection(raft: Raft, model: Feed, before: ProgressView, reply: Message): void {
   const { index, hintIndex, hintTerm } = reply;
   const { match, next, state } = before;
   const fresh = state === 'replicate' ? index > match : state === 'probe' && index === next - 1;
   if (!fresh) {
-    demandSame(before, feed.view, 'a stale rejection (rule R6)');
+    demandSame(before, model.view, 'a stale rejection (rule R6)');
     return;
   }
   const agreed = lastAgreeing(raft, hintIndex, hintTerm);
-  demandProbe(feed.view, Math.max(Math.min(index, agreed + 1), match + 1), 'a refusal (rule R5)');
-  feed.waiting = false;
-  feed.isPlaced = true;
-  // One from before a snapshot can look like the answer to the probe behind it, and then costs another snapshot.
-  feed.installed = 0;
+  demandProbe(model.view, Math.max(Math.min(index, agreed + 1), match + 1), 'a refusal (rule R5)');
+  model.waiting = false;
+  model.isPlaced = true;
+  // A rejection from before a snapshot can look like the response to the probe after it, and then
+  // causes another snapshot.
+  model.installed = 0;
 }
 
 /** The last entry at or before `index` whose term is not above `term`; 0 when the log does not reach back to it. */

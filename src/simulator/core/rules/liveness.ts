@@ -1,13 +1,15 @@
-/** What a healed cluster of cores owes in the end: a leader whom all members follow, and every answer. */
+/**
+ * Liveness checks for a healed cluster of cores: all members follow one leader, and all reads
+ * complete.
+ */
 import { isVoter } from '../../../raft/quorum.ts';
 import type { CoreCluster } from '../cluster.ts';
 import type { VirtualReplica } from '../replica.ts';
 import { demand } from './demand.ts';
 
-/** Throws unless all is done that the cluster was asked. */
 export function demandProgress(cluster: CoreCluster): void {
   checkConverged(cluster);
-  checkAnswered(cluster);
+  checkReadsCompleted(cluster);
 }
 
 function leaderOf({ leaders }: CoreCluster): VirtualReplica {
@@ -31,8 +33,11 @@ function checkConverged(cluster: CoreCluster): void {
   }
 }
 
-/** Only who died is excused, and who was removed before it could serve what it was granted. */
-function checkAnswered({ openReads, gone }: CoreCluster): void {
+/**
+ * A read is excused only if its replica restarted, or was removed before it could serve the granted
+ * read.
+ */
+function checkReadsCompleted({ openReads, gone }: CoreCluster): void {
   for (const [context, { replica, boot }] of openReads) {
     const dismissed =
       gone.has(replica.id) && replica.reads.some((read) => read.context === context);

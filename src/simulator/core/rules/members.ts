@@ -1,19 +1,22 @@
-/** Which changes of the membership a leader may accept, and who must hear of those that are made (rules M1, M9, M10, M13). */
+/**
+ * Checks which membership changes a leader accepts, and that removed members are notified (rules
+ * M1, M9, M10, M13).
+ */
 import { EntryKind, type ReplicaId } from '../../../wire/entry.ts';
 import type { MemberChange, Membership } from '../../../wire/membership.ts';
 import { type Message, MessageType } from '../../../wire/message.ts';
 import type { VirtualReplica } from '../replica.ts';
 import { demand } from './demand.ts';
 
-/** Watches one boot of one replica; throws at the first broken rule. */
+/** Checks one boot of one replica. */
 export class MemberRules {
   readonly #replica: VirtualReplica;
-  /** The one in force after the last step. */
+  /** The membership after the last step. */
   #membership: Membership | null = null;
-  /** Those whose removal it has applied. */
+  /** Replicas whose removal it has applied. */
   readonly #removed: Set<ReplicaId> = new Set();
-  /** Those of them that have asked for something since they were last told. */
-  readonly #untold: Set<ReplicaId> = new Set();
+  /** Removed replicas that have sent a request since their last notification. */
+  readonly #unnotified: Set<ReplicaId> = new Set();
 
   constructor(replica: VirtualReplica) {
     this.#replica = replica;
@@ -36,14 +39,14 @@ export class MemberRules {
     const missing = raft.entries(match + 1, raft.lastIndex - 1, Number.POSITIVE_INFINITY);
     const bytes = missing.reduce((sum, entry) => sum + entry.bytes.length, 0);
     const isNear = match + 1 >= raft.firstIndex && bytes <= options.limits.maxInflightBytes;
-    const hasAnswered = active && match > 0;
+    const hasResponded = active && match > 0;
     demand(
-      hasAnswered && isNear,
+      hasResponded && isNear,
       () => `${learner} is promoted before it has caught up (rule M10)`,
     );
   }
 
-  /** It has applied a membership entry. */
+  /** The replica has applied a membership entry. */
   changed(): void {
     const { members } = this.#replica.membership;
     for (const { replica } of this.#membership?.members ?? []) this.#removed.add(replica);
@@ -54,7 +57,7 @@ export class MemberRules {
     const { id, raft } = this.#replica;
     const asks =
       type === MessageType.preVote || type === MessageType.vote || type === MessageType.readIndex;
-    if (asks && this.#removed.has(from)) this.#untold.add(from);
+    if (asks && this.#removed.has(from)) this.#unnotified.add(from);
     if (type !== MessageType.preVoteReply && type !== MessageType.voteReply) return;
     const ignored =
       raft.role !== 'leader' && raft.commit < commit && raft.termAt(commit) === hintTerm;
@@ -62,14 +65,17 @@ export class MemberRules {
   }
 
   sent({ type, to }: Message): void {
-    if (type === MessageType.removed) this.#untold.delete(to);
+    if (type === MessageType.removed) this.#unnotified.delete(to);
   }
 
-  /** After each step; without effects left, everything that was due has been sent. */
+  /** Called after each step. With no effects pending, everything due must have been sent. */
   stepped(): void {
     const { id, raft } = this.#replica;
     this.#membership = raft.membership;
-    const isTold = this.#untold.size === 0 || raft.hasEffects();
-    demand(isTold, () => `${id} does not notify ${[...this.#untold]} of its removal (rule M9)`);
+    const isNotified = this.#unnotified.size === 0 || raft.hasEffects();
+    demand(
+      isNotified,
+      () => `${id} does not notify ${[...this.#unnotified]} of its removal (rule M9)`,
+    );
   }
 }

@@ -1,4 +1,7 @@
-/** What must hold at every step of any cluster of cores (Raft dissertation, figure 3.2, and the rules of durability). */
+/**
+ * Raft's safety properties (dissertation, figure 3.2) and the durability rules, checked at every
+ * step.
+ */
 
 import type { Entry, LogIndex, ReplicaId, Term } from '../../../wire/entry.ts';
 import { type Message, MessageType } from '../../../wire/message.ts';
@@ -9,11 +12,10 @@ import { agree, type StepRules } from './steps.ts';
 interface Committed {
   readonly term: Term;
   readonly sum: number;
-  /** The term of who knew it first. */
+  /** The term of the replica that first knew it to be committed. */
   readonly since: Term;
 }
 
-/** Watches replicas; throws at the first violation. */
 export class SafetyRules {
   readonly #replicas: Map<ReplicaId, VirtualReplica>;
   readonly #leaders: Map<Term, ReplicaId> = new Map();
@@ -23,10 +25,10 @@ export class SafetyRules {
   readonly #commits: Map<VirtualReplica, { boot: number; commit: LogIndex }> = new Map();
   readonly #roles: Map<VirtualReplica, string> = new Map();
   readonly #rules: StepRules | null;
-  /** Every entry that any replica knew to be committed; position = index. */
+  /** Every entry that any replica knew to be committed, by index. */
   readonly committed: Committed[] = [{ term: 0, sum: 0, since: 0 }];
 
-  /** With `rules` when whoever runs the replicas tells them of every step. */
+  /** Pass `rules` only if the caller reports every step to them. */
   constructor(replicas: Map<ReplicaId, VirtualReplica>, rules: StepRules | null = null) {
     this.#replicas = replicas;
     this.#rules = rules;
@@ -64,7 +66,7 @@ export class SafetyRules {
     demand(raft.uncommittedBytes === bytes, `uncommitted ${raft.uncommittedBytes}, not ${bytes}`);
   }
 
-  /** Election safety and leader completeness. Returns whether the role is news. */
+  /** Election safety and leader completeness. Returns whether the role, term or boot changed. */
   #observeRole(replica: VirtualReplica): boolean {
     const { raft, id } = replica;
     const role = `${replica.boots}/${raft.term}/${raft.role}`;
@@ -76,14 +78,14 @@ export class SafetyRules {
     this.#leaders.set(raft.term, id);
     for (let index = raft.firstIndex; index <= this.lastCommitted; index++) {
       const { term, since } = this.committed[index]!;
-      // Late votes may still elect somebody in a term that is over.
+      // Delayed votes may still elect a leader in a past term.
       const held = since > raft.term || raft.termAt(index) === term;
       demand(held, () => `leader ${id} of term ${raft.term} lacks committed entry ${index}`);
     }
     return true;
   }
 
-  /** Committed entries are the same everywhere, never change, and stand on a durable quorum. */
+  /** Committed entries are the same everywhere, never change, and are durable on a quorum. */
   #observeCommit(replica: VirtualReplica, before: LogIndex): void {
     const { raft } = replica;
     const news = raft.commit > this.lastCommitted;
@@ -108,7 +110,8 @@ export class SafetyRules {
   }
 
   #checkQuorum(leader: VirtualReplica, index: LogIndex): void {
-    // An acknowledgement of a boot that is lost by now may still count: the leader keeps what it was about.
+    // An acknowledgement from a boot that has since been lost may still count, because the leader
+    // retains the entry.
     if ([...this.#replicas.values()].some((replica) => replica.recovering)) return;
     const term = leader.raft.termAt(index)!;
     const quorum = agree(leader.membership, (id) => {
@@ -132,7 +135,7 @@ export class SafetyRules {
     }
   }
 
-  /** A replica that has recovered holds what was committed before it came back (rule D12). */
+  /** A recovered replica holds every entry that was committed before its restart (rule D12). */
   observeRecovered({ disk, id }: VirtualReplica, floor: LogIndex): void {
     for (let index = disk.compacted.index + 1; index <= floor; index++) {
       const held = disk.termAt(index) === this.committed[index]!.term;

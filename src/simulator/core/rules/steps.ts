@@ -1,7 +1,8 @@
 /**
- * Rules that single steps must keep (docs/consensus.md), checked from outside with arithmetic of its own. They say whom a vote may go to, on
- * what a leadership, a commit and a read stand, what a message may change. A broken rule shows here at its first step, long
- * before chance makes a wrong state of it.
+ * Checks single steps against the rules of docs/consensus.md: vote grants, the quorums for
+ * elections, commits and reads, and the changes that a message may cause.
+ * It counts quorums independently of the core. A violation is found at its first step, long before
+ * it could corrupt any state.
  */
 import type { ProgressView } from '../../../raft/contract.ts';
 import { EntryKind, type LogIndex, type ReplicaId, type Term } from '../../../wire/entry.ts';
@@ -11,7 +12,7 @@ import type { VirtualReplica } from '../replica.ts';
 import { demand } from './demand.ts';
 import { FlowRules } from './flow.ts';
 
-/** Whether a majority of each half says yes, counted one by one. */
+/** Whether `says` holds for a majority of both halves of a joint membership. */
 export function agree(
   { voters, outgoing }: Membership,
   says: (replica: ReplicaId) => boolean,
@@ -37,49 +38,48 @@ interface Leading {
   readonly heard: Map<ReplicaId, number>;
 }
 
-/** Watches replicas step by step; throws at the first broken rule. */
 export class StepRules {
   readonly flow: FlowRules = new FlowRules();
   readonly #replicas: Map<ReplicaId, VirtualReplica>;
   readonly #electionTicks: number;
-  /** Counts sends and questions. */
+  /** A logical clock over sends and read requests. */
   #now = 0;
   readonly #sentAt: WeakMap<Message, number> = new WeakMap();
   #before: Before | null = null;
-  /** Whether a request for a vote may be granted, by voter, candidate, kind and term. */
+  /** Whether a vote request may be granted, by voter, candidate, kind and term. */
   readonly #mayGrant: Map<string, boolean> = new Map();
   readonly #preVotes: Set<string> = new Set();
   readonly #votes: Map<string, ReplicaId> = new Map();
-  /** Ticks since a follower heard its leader. */
+  /** Ticks since each follower heard from its leader. */
   readonly #silence: Map<ReplicaId, number> = new Map();
-  /** Who was told by its leader to stand: boot and term. */
+  /** Boots of replicas that have received `timeoutNow`. */
   readonly #forced: Set<string> = new Set();
-  /** Newest heartbeat that a replica took from the leader of a term. */
+  /** Send time of the newest heartbeat received, by leader, term and follower. */
   readonly #contacts: Map<string, number> = new Map();
   readonly #asked: Map<number, number> = new Map();
   readonly #leading: Map<ReplicaId, Leading> = new Map();
-  /** Boots that replicas were told of, by listener and peer. */
-  readonly #told: Map<string, string> = new Map();
+  /** Restarts that replicas were notified of, by listener and peer. */
+  readonly #knownBoots: Map<string, string> = new Map();
 
   constructor(replicas: Map<ReplicaId, VirtualReplica>, electionTicks: number) {
     this.#replicas = replicas;
     this.#electionTicks = electionTicks;
   }
 
-  /** `listener` was told that `peer` began a new boot. */
+  /** `listener` was notified that `peer` restarted. */
   restarted(listener: VirtualReplica, peer: VirtualReplica): void {
-    this.#told.set(`${listener.id}/${peer.id}`, `${listener.boots}/${peer.boots}`);
+    this.#knownBoots.set(`${listener.id}/${peer.id}`, `${listener.boots}/${peer.boots}`);
     this.flow.restarted(listener, peer.id);
     const leading = this.#leading.get(listener.id);
     leading?.heard.set(peer.id, leading.ticks);
   }
 
-  /** A read is asked for. */
+  /** A read is requested. */
   asked(context: number): void {
     this.#asked.set(context, ++this.#now);
   }
 
-  /** A message is about to be taken in. */
+  /** Called before the core steps a message. */
   arriving(replica: VirtualReplica, message: Message): void {
     const { raft, id } = replica;
     const last = raft.lastIndex;
@@ -105,14 +105,17 @@ export class StepRules {
     }
   }
 
-  /** While a follower hears its leader it grants nobody else a vote, unless the leader wants it (rule P3). */
+  /**
+   * A follower that hears from its leader grants no other vote, except for a leadership transfer
+   * (rule P3).
+   */
   #isLeased({ raft, id }: VirtualReplica, { from, term, force }: Message): boolean {
     const heard = (this.#silence.get(id) ?? Number.POSITIVE_INFINITY) < this.#electionTicks;
     const follows = raft.role === 'follower' && raft.leader !== 0 && raft.leader !== from;
     return heard && follows && !force && term > raft.term;
   }
 
-  /** A message was taken in, and nothing was done about it yet. */
+  /** Called after the core has stepped a message, before its effects. */
   arrived(replica: VirtualReplica, message: Message): void {
     this.flow.arrived(replica, message);
     const { raft, id } = replica;
@@ -127,9 +130,9 @@ export class StepRules {
     if (raft.commit === commit) return;
     const vouched =
       type === MessageType.append ? message.index + message.entries.length : raft.commit;
-    const told = type === MessageType.appendReply ? raft.commit : message.commit;
+    const announced = type === MessageType.appendReply ? raft.commit : message.commit;
     demand(
-      raft.commit <= Math.max(commit, Math.min(vouched, told)),
+      raft.commit <= Math.max(commit, Math.min(vouched, announced)),
       () => `${id} commits ${raft.commit}, beyond what the message confirms (rule R2)`,
     );
     if (leads || type === MessageType.appendReply) return;
@@ -137,7 +140,6 @@ export class StepRules {
     demand(known, () => `${id} treats a different entry at ${message.commit} as committed`);
   }
 
-  /** A tick has passed at `replica`. */
   ticked(replica: VirtualReplica): void {
     this.flow.ticked(replica);
     const { id, raft, boots } = replica;
@@ -161,7 +163,6 @@ export class StepRules {
     );
   }
 
-  /** A message leaves. */
   sent(message: Message): void {
     this.#sentAt.set(message, ++this.#now);
     const sender = this.#replicas.get(message.from);
@@ -170,7 +171,7 @@ export class StepRules {
     const grants = type === MessageType.voteReply || type === MessageType.preVoteReply;
     if (grants && !reject) this.#granted(sender, message);
     if (type === MessageType.appendReply && reject) this.flow.refused(sender, message);
-    if (type === MessageType.preVote) this.#standing(sender);
+    if (type === MessageType.preVote) this.#campaigning(sender);
     if (type === MessageType.vote) this.#votes.set(`${from}/${term}`, from);
     if (sender.raft.role !== 'leader') return;
     const progress = sender.raft.progress().find(({ replica }) => replica === to);
@@ -198,7 +199,7 @@ export class StepRules {
     else this.#votes.set(`${id}/${term}`, to);
   }
 
-  #standing(replica: VirtualReplica): void {
+  #campaigning(replica: VirtualReplica): void {
     const { raft, id, applied } = replica;
     demand(!replica.stalled, () => `${id} campaigns with a stalled disk (rule P7)`);
     const entries = raft.entries(applied + 1, raft.commit, Number.POSITIVE_INFINITY);
@@ -215,7 +216,7 @@ export class StepRules {
     const { raft } = replica;
     if (role && raft.role === 'candidate') this.#checkPreVotes(replica);
     if (raft.role !== 'leader') return;
-    // A candidate learns of commits from votes, too.
+    // A candidate also learns of commits from vote responses.
     if (role) this.#checkVotes(replica);
     else if (committed) this.#checkCommit(replica);
     this.flow.stepped(replica, followers);
@@ -224,7 +225,10 @@ export class StepRules {
     }
   }
 
-  /** Nobody raises its term without a majority that would follow (rule P1), unless its leader wants it. */
+  /**
+   * A replica raises its term only with a pre-vote quorum (rule P1), except for a leadership
+   * transfer.
+   */
   #checkPreVotes({ raft, id, boots, membership }: VirtualReplica): void {
     if (this.#forced.has(`${id}/${boots}`)) return;
     const would = (voter: ReplicaId): boolean =>
@@ -253,14 +257,19 @@ export class StepRules {
     demand(own, () => `${id} commits ${raft.commit} of an earlier term by counting (rule E9)`);
   }
 
-  /** What a leader believes a follower to hold, it holds, as long as it follows nobody newer (rules D2, R8). */
+  /**
+   * A follower holds the entry at its match index, unless it has moved to a newer term (rules D2,
+   * R8).
+   */
   #checkMatch(leader: VirtualReplica, peer: ReplicaId, match: LogIndex): void {
     const replica = this.#replicas.get(peer);
     const term = leader.raft.termAt(match);
     if (replica === undefined || term === null) return;
     const { disk, options } = replica;
-    const knows = this.#told.get(`${leader.id}/${peer}`) === `${leader.boots}/${replica.boots}`;
-    // In a relaxed mode a lost boot takes acknowledged entries with it; the leader has to hear of it.
+    const knows =
+      this.#knownBoots.get(`${leader.id}/${peer}`) === `${leader.boots}/${replica.boots}`;
+    // In relaxed mode a power loss drops acknowledged entries, so the check waits until the leader
+    // knows of the restart.
     if (options.relaxed && peer !== leader.id && !knows) return;
     if (options.relaxed && !replica.up) return;
     const newest = replica.up ? replica.raft.term : disk.hardState.term;
@@ -275,7 +284,10 @@ export class StepRules {
     );
   }
 
-  /** A leader grants a read only after a quorum took a heartbeat that was sent since it was asked (rules L2, L4). */
+  /**
+   * A leader grants a read only after a quorum has received a heartbeat sent after the request
+   * (rules L2, L4).
+   */
   granted({ raft, id, membership }: VirtualReplica, context: number): void {
     if (raft.role !== 'leader') return;
     const asked = this.#asked.get(context)!;

@@ -1,4 +1,4 @@
-/** The clients of a workload: which nodes they ask, how long they wait, and the rhythm of their calls. */
+/** Actors, the clients of a workload: their choice of nodes, timeouts and pacing. */
 import type { Client } from '../../../client/contract.ts';
 import type { Consistency } from '../../../node/contract.ts';
 import type { Random } from '../../../runtime/virtual/random.ts';
@@ -7,24 +7,27 @@ import type { History } from '../../checkers/history.ts';
 import type { WorkloadContext } from '../../contract.ts';
 import { type Attempt, attempt } from './attempt.ts';
 
-/** Actors often wake together at multiples of this, so that their calls meet, milliseconds. */
+/** Actors often wake at multiples of this interval, so that their calls overlap. */
 const BEAT_MS = 400;
-/** What a client has given up on may still be on its way for so long, milliseconds. */
+/** An abandoned call may still be in flight for this long. */
 const SETTLE_MS = 2000;
 /** Shorter than an election, about as long, and longer than most faults. */
 const TIMEOUTS_MS = [250, 1000, 3000, 10_000];
 const LEVELS: readonly Consistency[] = ['linearizable', 'session', 'stale', { maxLagMs: 500 }];
 
-/** One client with a stream of chance of its own. Some stay at one node or the observer: they are the ones that ask a deposed leader. */
+/**
+ * One client with its own random stream. Some are pinned to one node or the observer, so they keep
+ * calling a deposed leader.
+ */
 export class Actor {
   readonly db: Client;
   readonly random: Random;
   readonly #context: WorkloadContext;
 
-  /** Without `db` it connects in a way of its own. */
+  /** Without `db`, connects with random options. */
   constructor(context: WorkloadContext, name: string, db?: Client) {
     const random = context.random.split(name);
-    const nodes = random.chance(0.4) ? [random.pick(placesOf(context))] : undefined;
+    const nodes = random.chance(0.4) ? [random.pick(targetsOf(context))] : undefined;
     const followLeader = nodes === undefined && random.chance(0.6);
     this.db = db ?? context.connect({ nodes, followLeader, timeoutMs: random.pick(TIMEOUTS_MS) });
     this.random = random;
@@ -42,7 +45,7 @@ export class Actor {
     return result;
   }
 
-  /** Makes a call, and writes it into a history. */
+  /** Makes a call and records it in `history`. */
   async record<Input, Output>(
     what: string,
     history: History<Input, Output>,
@@ -57,36 +60,34 @@ export class Actor {
     return result;
   }
 
-  /** Waits for a loop that ends by a signal. */
+  /** Waits for a loop that is stopped by an abort signal. */
   async follow(loop: Promise<void>): Promise<void> {
     await attempt(this.#context, loop, ['ABORTED']);
   }
 
-  /** Any level of consistency. */
   anyConsistency(): Consistency {
     return this.random.pick(LEVELS);
   }
 
-  /** A signal that fires after `ms`. */
   signalAfter(ms: number): AbortSignal {
     const controller = new AbortController();
     void this.#context.sleep(ms).then(() => controller.abort());
     return controller.signal;
   }
 
-  /** Not at all, until the next beat, or for a while. */
+  /** Waits for 1 ms, until the next beat, or for a random time. */
   rest(): Promise<void> {
     const toBeat = BEAT_MS - (this.#context.nowMs() % BEAT_MS) + this.random.below(3);
     return this.#context.sleep(this.random.pick([1, toBeat, toBeat, this.random.below(BEAT_MS)]));
   }
 }
 
-/** The nodes, and the observer as often as all of them together. */
-function placesOf({ nodes, observer }: WorkloadContext): readonly number[] {
+/** The nodes to pick from. The observer has the same weight as all of them together. */
+function targetsOf({ nodes, observer }: WorkloadContext): readonly number[] {
   return observer === undefined ? nodes : [...nodes, ...nodes.map(() => observer)];
 }
 
-/** So many actors, each of which takes steps while the faults last and one more afterwards. */
+/** Creates `count` actors. Each repeats `step` during the fault phase, and once more after it. */
 export function actors(
   context: WorkloadContext,
   role: string,
@@ -104,7 +105,7 @@ export function actors(
   });
 }
 
-/** A client for each node, which asks no other. */
+/** One client pinned to each node. */
 export function clientsAtEachNode(context: WorkloadContext): Client[] {
   return context.nodes.map((node) => context.connect({ nodes: [node], followLeader: false }));
 }

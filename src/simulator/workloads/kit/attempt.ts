@@ -1,13 +1,13 @@
-/** What became of a call of a workload, which errors faults may cause, and how long a healed cluster is asked again. */
+/** Classifies the results of workload calls, and retries calls on the healed cluster. */
 import { type ErrorCode, QuorliteError } from '../../../wire/error.ts';
 import { Violation, type WorkloadContext } from '../../contract.ts';
 
-/** The healed cluster has so long to show what is expected of it, milliseconds. */
-const PATIENCE_MS = 30_000;
-const AGAIN_MS = 100;
+/** The time that the healed cluster has to reach an expected state. */
+const TIMEOUT_MS = 30_000;
+const RETRY_MS = 100;
 
-/** Errors that any call may meet under faults. */
-const OF_FAULTS: readonly ErrorCode[] = [
+/** Errors that any call may get under faults. */
+const FAULT_ERRORS: readonly ErrorCode[] = [
   'NO_QUORUM',
   'NOT_LEADER',
   'LEADER_CHANGED',
@@ -19,7 +19,10 @@ const OF_FAULTS: readonly ErrorCode[] = [
   'TIMEOUT',
 ];
 
-/** A call that has ended. One that failed with the outcome `applied` counts as `unknown`: its answer is. */
+/**
+ * A finished call. An error with the outcome `applied` counts as `unknown`, because the result is
+ * unknown.
+ */
 export type Attempt<T> =
   | { readonly ending: 'ok'; readonly value: T }
   | { readonly ending: 'fail' | 'unknown'; readonly error: QuorliteError };
@@ -35,27 +38,27 @@ export async function attempt<T>(
   } catch (error) {
     if (!(error instanceof QuorliteError)) throw error;
     const { code, outcome, message } = error;
-    if (!expected.includes(code) && !isOfFaults(context, error))
+    if (!expected.includes(code) && !isFaultError(context, error))
       throw new Violation(`no fault explains ${code} (${outcome}): ${message}`, { cause: error });
     return { ending: outcome === 'not-applied' ? 'fail' : 'unknown', error };
   }
 }
 
-function isOfFaults(context: WorkloadContext, { code, message }: QuorliteError): boolean {
+function isFaultError(context: WorkloadContext, { code, message }: QuorliteError): boolean {
   if (code === 'SESSION_EXPIRED') return !keepsTime(context);
-  // A real process may be stopped in the middle of a statement; no statement here is beyond its budget of steps.
+  // A real process may be paused during a statement. No workload statement exceeds its step budget.
   if (code === 'SQL_TIMEOUT') return /timeoutMs of its request/.test(message);
-  return OF_FAULTS.includes(code);
+  return FAULT_ERRORS.includes(code);
 }
 
-/** The first answer of the healed cluster that `isFinal` takes. `call` has to be harmless when it is repeated. */
+/** Retries `call` until `isFinal` accepts its result. `call` must be safe to repeat. */
 export async function eventually<T>(
   context: WorkloadContext,
   what: string,
   call: () => Promise<T>,
   isFinal: (value: T) => boolean = () => true,
 ): Promise<T> {
-  const until = context.nowMs() + PATIENCE_MS;
+  const until = context.nowMs() + TIMEOUT_MS;
   for (;;) {
     const result = await attempt(context, call());
     if (result.ending === 'ok' && isFinal(result.value)) return result.value;
@@ -63,27 +66,33 @@ export async function eventually<T>(
       const last = result.ending === 'ok' ? JSON.stringify(result.value) : result.error.message;
       throw new Violation(`the healed cluster did not reach ${what}; last result: ${last}`);
     }
-    await context.sleep(AGAIN_MS);
+    await context.sleep(RETRY_MS);
   }
 }
 
-/** Whether nothing ends early in this run. The only voter of a cluster counts its calendar across a restart. */
+/**
+ * Whether nothing can expire early in this run. A sole voter relies on its wall clock across a
+ * restart.
+ */
 export function keepsTime({ conditions }: WorkloadContext): boolean {
   return !(conditions.clockJumps && conditions.soleVoter);
 }
 
-/** By how much two clocks may disagree about a span of `ms`, their rounding included. */
+/** The most that two clocks may disagree about a duration of `ms`, including rounding. */
 export function slackMs({ conditions }: WorkloadContext, ms: number): number {
   return 3 + (2 * ms * conditions.driftPpm) / 1_000_000;
 }
 
-/** The first column of a last, linearizable read. */
+/** The first column of a final linearizable read. */
 export function columnOf<T = number>(context: WorkloadContext, sql: string): Promise<T[]> {
   const db = context.connect();
   return eventually(context, 'a last read', () => db.queryColumn<T>(sql));
 }
 
-/** For a read that may be stale: a node that is behind the workload's setup has no tables, and counts as not ready. */
+/**
+ * For stale reads: a node that has not applied the workload's setup lacks its tables, which counts
+ * as `NOT_READY`.
+ */
 export function unlessTooOld<T>(read: Promise<T>): Promise<T> {
   return read.catch((error: Error) => {
     throw /no such table/.test(error.message)

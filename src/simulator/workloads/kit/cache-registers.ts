@@ -1,6 +1,7 @@
 /**
- * Entries of a cache, durable or volatile, as registers: no entry is 0, and the end of a life is a swap to 0 that may happen at any
- * time once it is due. So one checker judges conditions, `take`, and that nothing ends early or comes back.
+ * Models the entries of a durable or volatile cache as registers. A missing entry is 0, and expiry
+ * is a swap to 0 that may happen at any time after it is due. One checker thus covers conditions,
+ * `take`, early expiry and resurrected entries.
  */
 import type { Cache, CacheResult, CacheSetOptions } from '../../../modules/cache/client.ts';
 import { History } from '../../checkers/history.ts';
@@ -14,24 +15,23 @@ import type { Actor } from './actor.ts';
 import { eventually, keepsTime, slackMs } from './attempt.ts';
 import { Ascending, demandEqual, demandGood } from './oracles.ts';
 
-/** Calls go on to other keys after so many, and leave entries behind that nobody overwrites. */
+/** Calls move to another pair of keys after this many, leaving entries that are not overwritten. */
 const CALLS_PER_PAIR = 80;
-/** Few enough for the room that the workload of eviction leaves. */
+/** Must fit in the capacity that the eviction workload sets. */
 const KEYS = 16;
 
-/** The entries of one cache, and all that was done to them. */
 export class CacheRegisters {
   readonly #context: WorkloadContext;
   readonly #volatile: boolean;
   readonly #history = new History<RegisterInput, RegisterOutput>();
   readonly #versions = new Ascending('version');
-  /** What was written last, by key. */
+  /** The last write of each key. */
   readonly #latest = new Map<number, { readonly value: number; readonly version: number }>();
   readonly #versionOf = new Map<number, number>();
-  /** Values with a life. */
-  readonly #mortal = new Set<number>();
-  /** Ends of lives that are not in the history yet. */
-  readonly #ends = new Set<{ readonly atMs: number; readonly input: RegisterInput }>();
+  /** Values with a TTL. */
+  readonly #withTtl = new Set<number>();
+  /** Expiries that are not in the history yet. */
+  readonly #expiries = new Set<{ readonly atMs: number; readonly input: RegisterInput }>();
   #values = 0;
 
   constructor(context: WorkloadContext, volatile: boolean) {
@@ -39,7 +39,7 @@ export class CacheRegisters {
     this.#volatile = volatile;
   }
 
-  /** One call of any kind. */
+  /** Makes one random call. */
   step(actor: Actor): Promise<unknown> {
     const { random } = actor;
     const pair = Math.floor(this.#history.calls.length / CALLS_PER_PAIR);
@@ -55,7 +55,7 @@ export class CacheRegisters {
     }
     const value = ++this.#values;
     const ttlMs = random.chance(0.5) ? random.pick([50, 400, 2500]) : undefined;
-    if (ttlMs !== undefined) this.#foreseeEnd(key, value, ttlMs);
+    if (ttlMs !== undefined) this.#expectExpiry(key, value, ttlMs);
     const latest = kind === 'version' ? this.#latest.get(key) : undefined;
     const onlyIf = kind === 'swap' ? undefined : latest ? { version: latest.version } : 'absent';
     const input: RegisterInput = onlyIf
@@ -66,19 +66,19 @@ export class CacheRegisters {
     );
   }
 
-  /** Reads every key until what has a life has ended. */
+  /** Reads every key, waiting until all values with a TTL have expired. */
   async readAll(): Promise<void> {
     const cache = this.#cacheOf(this.#context.connect());
     for (const key of new Set(this.#history.calls.map(({ input }) => input.key))) {
       const call = this.#history.begin({ kind: 'read', key });
-      const isLasting = (value: number): boolean => !this.#mortal.has(value);
+      const isLasting = (value: number): boolean => !this.#withTtl.has(value);
       const value = await eventually(
         this.#context,
         'the expiry of a TTL',
         () => this.#get(cache, key),
         isLasting,
       );
-      this.#admitEnds();
+      this.#recordDueExpiries();
       call.ok(value);
     }
     const left = (): Promise<string[]> => cache.keys({ prefix: 'rewritten' });
@@ -94,7 +94,7 @@ export class CacheRegisters {
     demandGood(checkRegisters(this.#history.calls));
   }
 
-  /** An entry that is written again with `keepTtl` ends all the same. */
+  /** An entry that is overwritten with `keepTtl` must still expire. */
   async #rewrite(actor: Actor, cache: Cache<number>): Promise<void> {
     const key = `rewritten ${++this.#values}`;
     await actor.attempt('rewrites', cache.set(key, 1, { ttlMs: 400 }));
@@ -111,13 +111,16 @@ export class CacheRegisters {
     input: RegisterInput,
     call: () => Promise<number>,
   ): Promise<unknown> {
-    return actor.record(what, this.#history, input, () => call().finally(() => this.#admitEnds()));
+    return actor.record(what, this.#history, input, () =>
+      call().finally(() => this.#recordDueExpiries()),
+    );
   }
 
   async #get(cache: Cache<number>, key: number): Promise<number> {
     const entry = await cache.getEntry(`${key}`);
     if (entry === undefined) return 0;
-    // A volatile write that is unanswered at a loss may take effect again, with another version.
+    // A volatile write that is pending when the cache is lost may be applied again, with another
+    // version.
     if (!this.#volatile) this.#noteVersion(entry.value, entry);
     return entry.value;
   }
@@ -143,20 +146,20 @@ export class CacheRegisters {
     this.#versionOf.set(value, version);
   }
 
-  #foreseeEnd(key: number, value: number, ttlMs: number): void {
+  #expectExpiry(key: number, value: number, ttlMs: number): void {
     const context = this.#context;
-    const lifeMs = keepsTime(context) ? ttlMs - slackMs(context, ttlMs) : 0;
+    const minTtlMs = keepsTime(context) ? ttlMs - slackMs(context, ttlMs) : 0;
     const input = { kind: 'swap', key, from: value, value: 0 } as const;
-    this.#mortal.add(value);
-    this.#ends.add({ atMs: context.nowMs() + lifeMs, input });
+    this.#withTtl.add(value);
+    this.#expiries.add({ atMs: context.nowMs() + minTtlMs, input });
   }
 
-  /** To be called before any call ends. */
-  #admitEnds(): void {
-    for (const end of this.#ends) {
-      if (end.atMs > this.#context.nowMs()) continue;
-      this.#ends.delete(end);
-      this.#history.begin(end.input);
+  /** Adds due expiries to the history. Must be called before any call finishes. */
+  #recordDueExpiries(): void {
+    for (const expiry of this.#expiries) {
+      if (expiry.atMs > this.#context.nowMs()) continue;
+      this.#expiries.delete(expiry);
+      this.#history.begin(expiry.input);
     }
   }
 }

@@ -1,10 +1,16 @@
-/** Interactive transactions for the workloads that are about something else: feeds, guards and caches have to see their commits too. */
+/**
+ * Interactive transactions for other workloads, because feeds, guards and caches must see their
+ * commits too.
+ */
 import type { Client } from '../../../client/contract.ts';
 import type { InteractiveTransaction } from '../../../client/interactive/contract.ts';
 import type { ErrorCode } from '../../../wire/error.ts';
 import type { WorkloadContext } from '../../contract.ts';
 
-/** Runs `body` in a transaction whose first statement writes: what it gave, and the index of the commit. */
+/**
+ * Runs `body`, whose first statement must write, in a transaction. Returns its result and the
+ * commit index.
+ */
 export async function inSteps<T>(
   db: Client,
   body: (tx: InteractiveTransaction) => Promise<T>,
@@ -19,8 +25,9 @@ export async function inSteps<T>(
 }
 
 /**
- * How such a transaction may end. A commit conflicts when it reaches the log of another leader, behind other writes, and when the
- * commit on whose pages it began is given up; a workload of feature level 1 may begin too early.
+ * The errors expected of such a transaction. A commit conflicts if it reaches another leader's log
+ * after other writes, or if the commit that it built on is abandoned. A workload of feature level 1
+ * may start before transactions are supported.
  */
 export function endsOfSteps({ conditions }: WorkloadContext): ErrorCode[] {
   const ends: ErrorCode[] = ['TRANSACTION_ENDED', 'CONFLICT'];

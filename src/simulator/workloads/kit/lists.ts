@@ -1,4 +1,4 @@
-/** Lists in rows, for the workloads that transact on them: the statements, random transactions, and the verdict. */
+/** Lists stored in rows, for list-append workloads: SQL, random transactions and the check. */
 import type { Random } from '../../../runtime/virtual/random.ts';
 import type { ErrorCode } from '../../../wire/error.ts';
 import type { Statement } from '../../../wire/operation.ts';
@@ -10,17 +10,16 @@ import { eventually } from './attempt.ts';
 import { demandGood } from './oracles.ts';
 
 const KEYS = [0, 1, 2, 3];
-/** Guards watch whole tables: with one, they would never have to tell two apart. */
+/** Guards track whole tables, so two are needed to test that they distinguish them. */
 const TABLES = [0, 1];
 
-/** The lists of one workload, and all that was done to them. */
 export class Lists {
   readonly #context: WorkloadContext;
   readonly #name: string;
   readonly #history = new History<readonly ListStep[], readonly ListStep[]>();
   #values = 0;
 
-  /** `name` begins the names of its tables. */
+  /** `name` is the prefix of its tables. */
   constructor(context: WorkloadContext, name: string) {
     this.#context = context;
     this.#name = name;
@@ -36,7 +35,7 @@ export class Lists {
     return `${this.#name}_${key % TABLES.length}`;
   }
 
-  /** Up to four steps, of which about the share `appends` append. */
+  /** Plans up to four steps. Each is an append with probability `appends`. */
   plan(random: Random, appends: number): ListStep[] {
     return Array.from({ length: random.between(1, 4) }, () => {
       const key = random.pick(KEYS);
@@ -44,7 +43,7 @@ export class Lists {
     });
   }
 
-  /** A read answers one row with the column `list`. */
+  /** A read returns one row with the column `list`. */
   sqlOf(step: ListStep): string {
     const table = this.table(step.key);
     return 'value' in step
@@ -52,7 +51,7 @@ export class Lists {
       : `SELECT list FROM ${table} WHERE key = ${step.key}`;
   }
 
-  /** Records a transaction, whose `call` tells its steps as they went. */
+  /** Records a transaction. `call` returns the executed steps. */
   record(
     actor: Actor,
     what: string,
@@ -63,7 +62,7 @@ export class Lists {
     return actor.record(what, this.#history, steps, call, expected);
   }
 
-  /** A random transaction by `txn`. Some end in a statement that fails. */
+  /** Runs a random `txn`. Some end with a failing statement. */
   transact(actor: Actor): Promise<unknown> {
     const steps = this.plan(actor.random, 0.6);
     const statements: Statement[] = steps.map((step) => ({ sql: this.sqlOf(step) }));
@@ -76,7 +75,7 @@ export class Lists {
     return this.record(actor, 'txns', steps, call, fails ? ['SQL_CONSTRAINT'] : []);
   }
 
-  /** Spoils a list, and then breaks a constraint. */
+  /** A statement that corrupts a list and then violates a constraint. */
   failing(random: Random, conflicts: readonly string[] = ['ABORT', 'FAIL', 'ROLLBACK']): string {
     const table = this.table(random.pick(KEYS));
     return `UPDATE OR ${random.pick(conflicts)} ${table} SET list = list || ' 0', key = 9`;
@@ -100,7 +99,7 @@ export class Lists {
   }
 }
 
-/** The step as it went: a read with the list that `text` holds. */
+/** The executed step: a read gets the list parsed from `text`. */
 export function stepWith(step: ListStep, text: unknown): ListStep {
   if ('value' in step) return step;
   return { key: step.key, list: String(text).split(' ').slice(1).map(Number) };

@@ -1,9 +1,8 @@
-/** Small oracles that several workloads use: writes that take effect once, numbers that only grow. */
+/** Assertions and small oracles that several workloads share. */
 import type { Verdict } from '../../checkers/history.ts';
 import { Violation } from '../../contract.ts';
 import type { Attempt } from './attempt.ts';
 
-/** Throws a `Violation` unless a promise `holds`. */
 export function demand(holds: boolean, broken: () => string): asserts holds {
   if (!holds) throw new Violation(broken());
 }
@@ -20,14 +19,13 @@ export function demandGood(verdict: Verdict): void {
   if (verdict.status === 'undecided') throw new Error(`the checker ${verdict.why}`);
 }
 
-/** Numbers the writes of a workload, and knows which must have left a trace and which must not. */
+/** Numbers the writes of a workload, and tracks which must and which must not have taken effect. */
 export class Ledger {
   readonly #applied = new Set<number>();
-  /** With the code of the error. */
+  /** Error codes by write id. */
   readonly #refused = new Map<number, string>();
   #last = 0;
 
-  /** The number of a new write. */
   next(): number {
     return ++this.#last;
   }
@@ -37,7 +35,7 @@ export class Ledger {
     else if (result.ending === 'fail') this.#refused.set(id, result.error.code);
   }
 
-  /** Judges the traces that are there in the end. */
+  /** Checks the ids of the writes that are present at the end. */
   check(found: readonly number[]): void {
     const present = new Set<number>();
     for (const id of found) {
@@ -55,7 +53,10 @@ export class Ledger {
   }
 }
 
-/** Numbers that are given out once, each greater than all that were known when it was asked for. */
+/**
+ * Checks that issued numbers are unique, and greater than all that were known when they were
+ * requested.
+ */
 export class Ascending {
   readonly #what: string;
   readonly #given = new Set<number>();
@@ -65,7 +66,7 @@ export class Ascending {
     this.#what = what;
   }
 
-  /** To be called before asking; what it returns takes the number that came. */
+  /** Call before the request. Pass the issued number to the returned function. */
   ask(): (number: number) => void {
     const floor = this.#greatest;
     return (number) => {

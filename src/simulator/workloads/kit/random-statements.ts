@@ -1,7 +1,10 @@
-/** Random SQL over a few tables: schema changes, triggers, RETURNING, chance and time, odd values, and much that fails. */
+/**
+ * Random SQL over a few tables: schema changes, triggers, RETURNING, random and time functions,
+ * edge-case values and failures.
+ */
 import type { Random } from '../../../runtime/virtual/random.ts';
 
-/** They have the columns `id`, `a` and `b` when they are made. */
+/** Each is created with the columns `id`, `a` and `b`. */
 export const RANDOM_TABLES: readonly string[] = ['random_0', 'random_1', 'random_2'];
 
 const VALUES = [
@@ -31,13 +34,12 @@ const VALUES = [
 const OVERFLOW = 'abs(-9223372036854775807 - (id = 3))';
 const CONFLICTS = ['ABORT', 'FAIL', 'IGNORE', 'REPLACE', 'ROLLBACK'];
 
-/** One statement, mostly a change of rows. */
 export function randomStatement(random: Random): string {
   const table = random.pick(RANDOM_TABLES);
   return random.chance(0.25) ? schemaChange(random, table) : rowChange(random, table);
 }
 
-/** Makes a table in one of several shapes, unless it is there. */
+/** Creates a table with one of several schemas, unless it exists. */
 export function randomTable(random: Random, table: string): string {
   const shape = random.pick([
     '(id INTEGER PRIMARY KEY, a, b DEFAULT (random()))',
