@@ -1,7 +1,3 @@
-/**
- * What a downloaded backup is: a tar file of its newest copy and the log behind it, as they are stored, so still encrypted.
- * Unpacked, it is a folder of backups.
- */
 import { QuorliteError } from '../wire/error.ts';
 import { storedBase } from './format/base.ts';
 import { readChain } from './format/catalog.ts';
@@ -12,7 +8,11 @@ import type { BackupStore } from './stores/contract.ts';
 
 const BLOCK_BYTES = 512;
 
-/** The file, chunk by chunk. Throws `NOT_FOUND`, and `CORRUPT` at an object that is damaged. */
+/**
+ * Yields a tar file of a chain's newest base and the log after it. Objects are copied as stored, so
+ * they stay encrypted, and the unpacked file is a valid backup directory.
+ * Throws `NOT_FOUND`, or `CORRUPT` at a damaged object.
+ */
 export async function* archiveOf(
   store: BackupStore,
   name: string,
@@ -29,7 +29,7 @@ export async function* archiveOf(
   }
   const { writtenAt, tail, end } = chain;
   const base = chain.bases.at(-1)!;
-  // First, so that a file that was cut off is known to lack pieces.
+  // The head comes first, so that a truncated file is recognized as missing log pieces.
   const head: HeadHeader = { base: base.name, piece: tail?.first ?? 0 };
   yield* member(headKey(name), await encodeObject(headKey(name), head), writtenAt);
   for await (const { key, bytes } of storedBase(store, base)) yield* member(key, bytes, writtenAt);
@@ -40,7 +40,7 @@ export async function* archiveOf(
   yield new Uint8Array(2 * BLOCK_BYTES);
 }
 
-/** A file in POSIX ustar; keys are ASCII, and shorter than its 100 bytes. */
+/** One POSIX ustar member. Keys are ASCII and fit its 100-byte name field. */
 function member(key: string, bytes: Uint8Array, wallMs: number): Uint8Array[] {
   const header = new Uint8Array(BLOCK_BYTES);
   const write = (at: number, text: string): void => header.set(new TextEncoder().encode(text), at);

@@ -1,11 +1,13 @@
-/** Joins and hashes the bytes of a backup. */
+/** Byte helpers for backup objects. */
 import { hexOf } from '../wire/hex.ts';
 import type { Bytes } from './stores/contract.ts';
 
-/** No object of a backup is larger, stored or unpacked: above the largest entry that settings allow. */
+/**
+ * Size limit of a backup object, stored or decompressed. It exceeds the largest entry that the
+ * settings allow.
+ */
 export const MAX_OBJECT_BYTES: number = 512 * 1024 * 1024;
 
-/** The chunks as one. */
 export function join(chunks: readonly Uint8Array[]): Bytes {
   const whole = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
@@ -16,12 +18,12 @@ export function join(chunks: readonly Uint8Array[]): Bytes {
   return whole;
 }
 
-/** SHA-256 in hexadecimal digits. */
+/** Returns the digest in hexadecimal. */
 export async function sha256(bytes: Bytes): Promise<string> {
   return hexOf(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)));
 }
 
-/** Hands each chunk of a stream to `take`, up to `MAX_OBJECT_BYTES`. */
+/** Passes each chunk of a stream to `take`. Throws beyond `MAX_OBJECT_BYTES`. */
 export async function drain(
   stream: ReadableStream<Uint8Array>,
   take: (chunk: Uint8Array) => void,

@@ -1,4 +1,6 @@
-/** How many downloads of backups a node serves at a time, in pages of which size, and when it forgets one that nobody reads. */
+/**
+ * Backup downloads: serves a backup as a tar file, one cursor-addressed result page per request.
+ */
 import type { ArchivePage } from '../node/backup-contract.ts';
 import { encodeBase64 } from '../wire/base64.ts';
 import { QuorliteError } from '../wire/error.ts';
@@ -7,7 +9,7 @@ import { join } from './bytes.ts';
 import type { BackupStore } from './stores/contract.ts';
 
 const MAX_DOWNLOADS = 4;
-/** Small enough for a frame between nodes to hold up no other. */
+/** Small enough that a frame between nodes does not delay other frames. */
 const PAGE_BYTES = 192 * 1024;
 const IDLE_MS = 60_000;
 
@@ -16,12 +18,14 @@ interface Download {
   readonly readAt: number;
 }
 
-/** The downloads that are under way. A cursor is good for one page, so that none is skipped unnoticed. */
+/**
+ * The downloads in progress. A cursor is single-use, so that no result page is skipped unnoticed.
+ */
 export class Downloads {
   readonly #waiting = new Map<string, Download>();
   #reading = 0;
 
-  /** The first page of the backup `name`, or the one at `cursor`. */
+  /** Returns the first result page of the backup `name`, or the one at `cursor`. */
   async read(store: BackupStore, name: string, cursor: string | undefined): Promise<ArchivePage> {
     const pages = cursor === undefined ? this.#begin(store, name) : this.#resume(cursor);
     this.#reading++;
@@ -58,16 +62,16 @@ export class Downloads {
 
 async function* inPages(chunks: AsyncIterable<Uint8Array>): Download['pages'] {
   let page: Uint8Array[] = [];
-  let room = PAGE_BYTES;
+  let remaining = PAGE_BYTES;
   for await (let chunk of chunks) {
-    while (chunk.length >= room) {
-      yield join([...page, chunk.subarray(0, room)]);
-      chunk = chunk.subarray(room);
+    while (chunk.length >= remaining) {
+      yield join([...page, chunk.subarray(0, remaining)]);
+      chunk = chunk.subarray(remaining);
       page = [];
-      room = PAGE_BYTES;
+      remaining = PAGE_BYTES;
     }
     page.push(chunk);
-    room -= chunk.length;
+    remaining -= chunk.length;
   }
   yield join(page);
 }

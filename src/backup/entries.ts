@@ -1,8 +1,7 @@
-/** What a list of backups says of each. */
 import type { BackupEntry, BackupMoment } from '../node/backup-contract.ts';
 import type { Chain } from './format/catalog.ts';
 
-/** A chain as users see it. */
+/** Converts a chain to its entry in the public backup list. */
 export function describeChain({ name, cluster, bases, end, writtenAt }: Chain): BackupEntry {
   const { index, takenAt, keys } = bases[0]!;
   const copies = bases.map((base) => ({

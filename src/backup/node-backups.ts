@@ -1,6 +1,6 @@
 /**
- * Which node writes backups (the leader), how often the others ask it how far it is, and when lagging behind is an alarm. How
- * long a node that stops waits for its last entries to be shipped.
+ * The backup service of a node. The leader writes backups; followers poll its progress and spool
+ * the log in case they take over. Also reports backup status and serves backup requests.
  */
 import type { BackupPart, BackupRequest, BackupStatus } from '../node/backup-contract.ts';
 import type { NodeParts } from '../node/parts.ts';
@@ -22,17 +22,16 @@ import { Standby } from './shipping/standby.ts';
 import type { BackupStore } from './stores/contract.ts';
 import { within } from './waiting.ts';
 
-/** How often it is looked what is due, and a follower asks the leader, milliseconds. */
+/** Intervals of the check for due work, and of a follower's status request to the leader. */
 const STEP_MS = 100;
-const ASK_MS = 1000;
-/** A store that fails for so long is a problem in the status; it is tried again all the same. */
-const PATIENCE_MS = 3000;
-/** So is a log that is this much later than `backup.interval`. */
+const POLL_MS = 1000;
+/** A store that fails for this long is reported as a problem in the status. Retries continue. */
+const STORE_RETRY_MS = 3000;
+/** Backup lag beyond `backup.interval` that is reported as a problem. */
 const ALARM_MS = 60_000;
-const LAST_MS = 5000;
+const FINAL_FLUSH_MS = 5000;
 const CATCH_UP_MS = 10_000;
 
-/** The backups of one node, from its start to its end. */
 export class NodeBackups implements BackupPart {
   readonly #node: NodeParts;
   readonly #setup: BackupSetup;
@@ -47,10 +46,10 @@ export class NodeBackups implements BackupPart {
   #timer: TimerHandle;
   #codec: Codec | null = null;
   #leading: { term: number; shipper: Shipper; stop: AbortController } | null = null;
-  /** What the leader said last. */
-  #heard: BackupStatus | null = null;
-  #askAt = 0;
-  /** What keeps backups from being written at all. */
+  /** The last status received from the leader. */
+  #leaderStatus: BackupStatus | null = null;
+  #pollAt = 0;
+  /** A problem that prevents all backups; '' if there is none. */
   #problem = '';
   #failures = 0;
 
@@ -59,14 +58,14 @@ export class NodeBackups implements BackupPart {
     this.#node = node;
     this.#setup = setup;
     this.#timers = node.options.platform.timers;
-    this.#store = setup.openStore({ signal: this.#stop.signal, patienceMs: PATIENCE_MS });
+    this.#store = setup.openStore({ signal: this.#stop.signal, patienceMs: STORE_RETRY_MS });
     this.#spool = new Spool(setup.config.spoolBytes, raft, stateMachine.applied.index);
     this.#standby = new Standby(this.#store, node.options.platform.clock);
     const ask = this.ask.bind(this);
-    const writing = this.#writing.bind(this);
+    const writing = this.#fetchLeaderStatus.bind(this);
     this.#restores = new NodeRestores({ node, setup, signal: this.#stop.signal, ask, writing });
-    this.#timer = this.#stepLater();
-    node.watchers.watch(() => (node.replica.stopped ? this.#end() : this.#record()));
+    this.#timer = this.#scheduleStep();
+    node.watchers.watch(() => (node.replica.stopped ? this.#close() : this.#record()));
     setup.codec.then(
       (codec) => (this.#codec = codec),
       (error: QuorliteError) => {
@@ -76,7 +75,9 @@ export class NodeBackups implements BackupPart {
     );
   }
 
-  /** Called behind each entry: all that a write pays for continuous backups. */
+  /**
+   * Runs after each applied entry. This is the only cost of continuous backup on the write path.
+   */
   #record(): void {
     const { raft, stateMachine } = this.#node.replica;
     const { index } = stateMachine.applied;
@@ -88,9 +89,9 @@ export class NodeBackups implements BackupPart {
     } else spool.skipTo(index);
   }
 
-  #stepLater(): TimerHandle {
+  #scheduleStep(): TimerHandle {
     return this.#timers.after(Math.min(STEP_MS, this.#setup.config.interval), () => {
-      this.#timer = this.#stepLater();
+      this.#timer = this.#scheduleStep();
       this.#step();
     });
   }
@@ -102,11 +103,14 @@ export class NodeBackups implements BackupPart {
     if (this.#codec === null || node.shuttingDown) return;
     const shipper = this.#shipper();
     if (node.replica.raft.role === 'leader') shipper?.step();
-    else if (node.now() >= this.#askAt) void this.#hearLeader();
-    if (this.#safe > 0) this.#restores.step();
+    else if (node.now() >= this.#pollAt) void this.#pollLeader();
+    if (this.#backedUpIndex > 0) this.#restores.step();
   }
 
-  /** Of this term, while this node leads. One that has handed over in order to stop keeps it for its last entries. */
+  /**
+   * Returns the current term's shipper while this node is the leader. A node that transferred
+   * leadership to shut down retains its shipper, to upload the last entries.
+   */
   #shipper(): Shipper | null {
     const { role, term, ready } = this.#node.replica.raft;
     const leads = role === 'leader' && ready;
@@ -127,14 +131,14 @@ export class NodeBackups implements BackupPart {
       ...this.#setup,
       node: this.#node,
       spool: this.#spool,
-      store: this.#setup.openStore({ signal, patienceMs: PATIENCE_MS }),
+      store: this.#setup.openStore({ signal, patienceMs: STORE_RETRY_MS }),
       codec,
       signal,
       catchUp: () => this.#catchUp(),
       failed: (...failure) => signal.aborted || this.#failed(...failure),
     });
     this.#leading = { term, shipper, stop };
-    this.#heard = null;
+    this.#leaderStatus = null;
     this.#problem = '';
   }
 
@@ -150,38 +154,40 @@ export class NodeBackups implements BackupPart {
     if (isFirst) this.#node.options.logger.error('backup failed', { job, error: message });
   }
 
-  async #hearLeader(): Promise<void> {
-    this.#askAt = this.#node.now() + ASK_MS;
+  async #pollLeader(): Promise<void> {
+    this.#pollAt = this.#node.now() + POLL_MS;
     try {
-      this.#heard = await leaderBackups(this.#node);
-      this.#spool.forgetBefore(this.#heard.index);
-      this.#noteProblem(this.#standby.problemWith(this.#heard, must(this.#codec).sealsFor));
+      this.#leaderStatus = await leaderBackups(this.#node);
+      this.#spool.forgetBefore(this.#leaderStatus.index);
+      this.#setProblem(this.#standby.problemWith(this.#leaderStatus, must(this.#codec).sealsFor));
     } catch (thrown) {
       const error = asQuorliteError(thrown);
-      if (error.code === 'NOT_SUPPORTED') this.#noteProblem(error.message);
+      if (error.code === 'NOT_SUPPORTED') this.#setProblem(error.message);
     }
   }
 
-  /** An answer may come when this node has begun to lead, and nothing would clear it then. */
-  #noteProblem(message: string): void {
+  /**
+   * Ignored on the leader: a response may arrive after the election, and nothing would clear it.
+   */
+  #setProblem(message: string): void {
     if (this.#leading !== null) return;
     if (message !== '') this.#failed('leader', { message }, this.#problem === '');
     this.#problem = message;
   }
 
-  async #writing(): Promise<BackupStatus | null> {
+  async #fetchLeaderStatus(): Promise<BackupStatus | null> {
     const { role, leader } = this.#node.replica.raft;
     if (role === 'leader') return this.status();
     return leader === 0 ? null : leaderBackups(this.#node).catch(() => null);
   }
 
-  /** The last entry that a restore reaches. */
-  get #safe(): LogIndex {
-    return this.#leading?.shipper.newest?.end.index ?? this.#heard?.index ?? 0;
+  /** The last index that can be restored. */
+  get #backedUpIndex(): LogIndex {
+    return this.#leading?.shipper.newest?.end.index ?? this.#leaderStatus?.index ?? 0;
   }
 
   #lagMs(): number {
-    return this.#lag.measure(this.#node.now(), this.#spool.last, this.#safe);
+    return this.#lag.measure(this.#node.now(), this.#spool.last, this.#backedUpIndex);
   }
 
   get isReplaying(): boolean {
@@ -191,21 +197,26 @@ export class NodeBackups implements BackupPart {
   status(): BackupStatus {
     const { continuous, interval } = this.#setup.config;
     const shipper = this.#leading?.shipper;
-    const known = shipper === undefined && this.#heard !== null ? this.#heard : this.#own(shipper);
+    const known =
+      shipper === undefined && this.#leaderStatus !== null
+        ? this.#leaderStatus
+        : this.#localStatus(shipper);
     const lagMs = this.#lagMs();
-    const isLate = continuous && lagMs > interval + ALARM_MS;
-    const late = isLate ? `writes of the last ${Math.round(lagMs / 1000)} s are not backed up` : '';
-    return { ...known, lagMs, problem: this.#problem || known.problem || late };
+    const isLagging = continuous && lagMs > interval + ALARM_MS;
+    const lagProblem = isLagging
+      ? `writes of the last ${Math.round(lagMs / 1000)} s are not backed up`
+      : '';
+    return { ...known, lagMs, problem: this.#problem || known.problem || lagProblem };
   }
 
-  #own(shipper: Shipper | undefined): Omit<BackupStatus, 'lagMs'> {
+  #localStatus(shipper: Shipper | undefined): Omit<BackupStatus, 'lagMs'> {
     return {
       to: this.#store.label,
       node: shipper ? this.#node.options.node : null,
       continuous: this.#setup.config.continuous,
       keys: this.#codec?.sealsFor ?? [],
       name: shipper?.newest?.name ?? null,
-      index: this.#safe,
+      index: this.#backedUpIndex,
       copiedAt: timeOf(shipper?.newest?.base?.takenAt),
       nextCopyAt: timeOf(shipper?.copyAt),
       copying: Boolean(shipper?.copy.running),
@@ -222,7 +233,7 @@ export class NodeBackups implements BackupPart {
       backup_index: index,
       backup_lag_ms: lagMs,
       backup_copy_age_ms: copiedAt === null ? -1 : Math.max(0, wallMs - Date.parse(copiedAt)),
-      // Proving an outdated backup again makes it no younger.
+      // Verifying an outdated backup again must not lower the age.
       backup_verified_age_ms: provenAgeMs < 0 ? -1 : Math.max(provenAgeMs, lagMs),
       backup_spool_bytes: this.#spool.bytes,
       backup_failures_total: this.#failures,
@@ -230,7 +241,7 @@ export class NodeBackups implements BackupPart {
   }
 
   async ask(request: BackupRequest, timeoutMs: number, isForwarded = false): Promise<unknown> {
-    const late = (): Error =>
+    const timeoutError = (): Error =>
       new QuorliteError('TIMEOUT', `the backup request timed out after ${timeoutMs} ms`, {
         outcome: 'unknown',
         hint: /restore|verify/.test(request.op)
@@ -243,7 +254,7 @@ export class NodeBackups implements BackupPart {
         this.#timers,
         timeoutMs,
         this.#route(request, timeoutMs, isForwarded),
-        late,
+        timeoutError,
       );
     } catch (error) {
       throw asQuorliteError(error);
@@ -260,10 +271,10 @@ export class NodeBackups implements BackupPart {
     if (request.op === 'create' || request.op === 'flush') await this.#catchUp();
     const { role, leader } = this.#node.replica.raft;
     const isOurs = role === 'leader' || leader === 0 || isForwarded;
-    return isOurs ? this.#answer(request) : forward(this.#node, request, timeoutMs);
+    return isOurs ? this.#handle(request) : forward(this.#node, request, timeoutMs);
   }
 
-  async #answer(request: Exclude<BackupRequest, { op: 'restore' | 'verify' }>): Promise<unknown> {
+  async #handle(request: Exclude<BackupRequest, { op: 'restore' | 'verify' }>): Promise<unknown> {
     switch (request.op) {
       case 'list':
         return (await listChains(this.#store)).map(describeChain);
@@ -295,21 +306,27 @@ export class NodeBackups implements BackupPart {
 
   last(done: () => void): void {
     const shipper = this.#setup.config.continuous ? this.#shipper() : null;
-    // Else the next leader begins a chain of its own, which this one would overlap.
+    // A former leader must not finish a chain without a base: its successor starts a new chain,
+    // which would overlap.
     const isDue = shipper?.isFound || this.#node.replica.raft.role === 'leader';
     if (shipper === null || !isDue || this.#stop.signal.aborted) {
       done();
       return;
     }
-    within(this.#timers, LAST_MS, shipper.flush(), () => new Error(`not finished in ${LAST_MS} ms`))
+    within(
+      this.#timers,
+      FINAL_FLUSH_MS,
+      shipper.flush(),
+      () => new Error(`not finished in ${FINAL_FLUSH_MS} ms`),
+    )
       .catch(({ message }: Error) => {
-        const fields = { shippedTo: this.#safe, error: message };
+        const fields = { shippedTo: this.#backedUpIndex, error: message };
         this.#node.options.logger.warn('the last log entries are not backed up yet', fields);
       })
       .finally(done);
   }
 
-  #end(): void {
+  #close(): void {
     const reason = new QuorliteError('SHUTTING_DOWN', 'this node has stopped');
     this.#timers.cancel(this.#timer);
     this.#stop.abort(reason);

@@ -1,4 +1,4 @@
-/** Which requests about backups are well-formed, and how they reach the leader. */
+/** Validates backup requests and forwards them to the leader. */
 import type { BackupRequest, BackupStatus } from '../node/backup-contract.ts';
 import type { ClusterStatus } from '../node/contract.ts';
 import type { NodeInside } from '../node/inside.ts';
@@ -6,15 +6,20 @@ import type { PeerRequest } from '../node/peers/frames.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
 
 const STATUS_MS = 5000;
-const TEXT = 'string or undefined';
-const POINT = { at: TEXT, index: 'number or undefined', cluster: TEXT, key: TEXT };
+const OPTIONAL_STRING = 'string or undefined';
+const POINT = {
+  at: OPTIONAL_STRING,
+  index: 'number or undefined',
+  cluster: OPTIONAL_STRING,
+  key: OPTIONAL_STRING,
+};
 
-/** The members of each request, with the types that they may have. */
-const MEMBERS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]: string } } = {
+/** The fields of each request, with their allowed types. */
+const FIELDS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]: string } } = {
   create: {},
   flush: {},
   list: {},
-  read: { name: 'string', cursor: TEXT },
+  read: { name: 'string', cursor: OPTIONAL_STRING },
   restore: { ...POINT, dryRun: 'boolean or undefined' },
   verify: POINT,
   close: { cursor: 'string' },
@@ -22,8 +27,8 @@ const MEMBERS: { readonly [Op in BackupRequest['op']]: { readonly [name: string]
 
 /** Throws `BAD_REQUEST`. */
 export function checkRequest({ op, ...rest }: BackupRequest): void {
-  if (!Object.hasOwn(MEMBERS, op)) throw badRequest(`unknown backup operation '${op}'`);
-  const types = new Map(Object.entries(MEMBERS[op]));
+  if (!Object.hasOwn(FIELDS, op)) throw badRequest(`unknown backup operation '${op}'`);
+  const types = new Map(Object.entries(FIELDS[op]));
   const given = new Map(Object.entries(rest));
   for (const name of [...given.keys(), ...types.keys()]) {
     const type = types.get(name);
@@ -32,7 +37,10 @@ export function checkRequest({ op, ...rest }: BackupRequest): void {
   }
 }
 
-/** What the leader, which is another node, says of backups. Throws `NOT_SUPPORTED` when it writes none. */
+/**
+ * Fetches the backup status from the leader. Throws `NOT_SUPPORTED` if it has no backups
+ * configured.
+ */
 export async function leaderBackups(node: NodeInside): Promise<BackupStatus> {
   const status = (await askLeader(node, { op: 'status' }, STATUS_MS)) as ClusterStatus;
   if (status.backup !== undefined) return status.backup;
@@ -40,13 +48,12 @@ export async function leaderBackups(node: NodeInside): Promise<BackupStatus> {
   throw new QuorliteError('NOT_SUPPORTED', problem);
 }
 
-/** Its answer. */
 export async function forward(
   node: NodeInside,
   request: BackupRequest,
   timeoutMs: number,
 ): Promise<unknown> {
-  // One that has no backups would never answer.
+  // A leader without backups would never respond.
   await leaderBackups(node);
   return askLeader(node, { op: 'backup', request, timeoutMs }, timeoutMs);
 }
@@ -57,8 +64,8 @@ function askLeader(
   timeoutMs: number,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    requests.ask(replica.raft.leader, request, timeoutMs, (error, answer) =>
-      error ? reject(error) : resolve(answer),
+    requests.ask(replica.raft.leader, request, timeoutMs, (error, response) =>
+      error ? reject(error) : resolve(response),
     );
   });
 }

@@ -1,8 +1,8 @@
-/** How backups wait: pauses that end with a signal, a few things at a time, and reading ahead. */
+/** Async helpers for backups: abortable delays, a semaphore, read-ahead and timeouts. */
 
 import type { Timers } from '../platform/contract.ts';
 
-/** For what belongs to no node. */
+/** Timers for use outside a node. */
 const SYSTEM: Pick<Timers, 'after' | 'cancel'> = {
   after: (ms, callback) => setTimeout(callback, ms) as unknown as number,
   cancel: (timer) => clearTimeout(timer as number),
@@ -10,7 +10,10 @@ const SYSTEM: Pick<Timers, 'after' | 'cancel'> = {
 
 const listeners = new WeakMap<AbortSignal, Set<() => void>>();
 
-/** Calls `run` when the signal fires, and throws if it has; returns how to withdraw. Node warns of more than ten listeners, so they share one. */
+/**
+ * Calls `run` on abort, or throws if the signal is already aborted. Returns an unsubscribe
+ * function. Callbacks share one listener, because Node.js warns about more than ten.
+ */
 export function whenAborted(signal: AbortSignal | undefined, run: () => void): () => void {
   if (signal === undefined) return () => {};
   signal.throwIfAborted();
@@ -31,18 +34,18 @@ export function pause(
   timers: typeof SYSTEM = SYSTEM,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const withdraw = whenAborted(signal, () => {
+    const unsubscribe = whenAborted(signal, () => {
       timers.cancel(timer);
       reject(signal?.reason);
     });
     const timer = timers.after(ms, () => {
-      withdraw();
+      unsubscribe();
       resolve();
     });
   });
 }
 
-/** Runs at most `count` pieces of work at a time, in the order in which they came. */
+/** Limits concurrency to `count`, in FIFO order. */
 export function semaphore(count: number): <T>(work: () => Promise<T>) => Promise<T> {
   const waiting: (() => void)[] = [];
   let free = count;
@@ -58,7 +61,10 @@ export function semaphore(count: number): <T>(work: () => Promise<T>) => Promise
   };
 }
 
-/** What `load` gives for each item, in order, with `width` under way. A failure is thrown when its turn has come. */
+/**
+ * Maps items in order, with up to `width` concurrent loads. A failure is thrown when its item is
+ * reached.
+ */
 export async function* readAhead<T, R>(
   items: Iterable<T> | AsyncIterable<T>,
   width: number,
@@ -73,22 +79,21 @@ export async function* readAhead<T, R>(
   while (loading.length > 0) yield await loading.shift()!;
 }
 
-/** Everything that `items` gives. */
 export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   const all: T[] = [];
   for await (const item of items) all.push(item);
   return all;
 }
 
-/** What `work` gives, unless it takes longer than `ms`: then it goes on, and `late` is thrown. */
+/** Rejects with `timeoutError()` after `ms`. The work is not cancelled. */
 export function within<T>(
   timers: Timers,
   ms: number,
   work: Promise<T>,
-  late: () => Error,
+  timeoutError: () => Error,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = timers.after(ms, () => reject(late()));
+    const timer = timers.after(ms, () => reject(timeoutError()));
     work.then(resolve, reject).finally(() => timers.cancel(timer));
   });
 }

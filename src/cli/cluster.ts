@@ -1,4 +1,4 @@
-/** `quorlite cluster`: show and change the members, and ask again while another change is under way. */
+/** `quorlite cluster`: shows the cluster's status and changes its membership. */
 import type { CallOptions, Client } from '../client/contract.ts';
 import { readNodes } from '../config/key-texts.ts';
 import { checkNodes } from '../config/values.ts';
@@ -12,9 +12,9 @@ import { settingsCommand } from './settings.ts';
 import { renderTable } from './table.ts';
 import { UsageError } from './usage.ts';
 
-const MANY = 100;
+const MAX_WORDS = 100;
 
-/** Pause before a change that was refused as busy is asked for again, milliseconds. */
+/** Retry delay after `MEMBERSHIP_BUSY`. */
 const BUSY_PAUSE_MS = 100;
 
 const COMMANDS: readonly Command[] = [
@@ -22,7 +22,7 @@ const COMMANDS: readonly Command[] = [
     name: 'status',
     summary: 'Show the leader and the state of every member',
     words: '[URL…]',
-    maxWords: MANY,
+    maxWords: MAX_WORDS,
     flags: CONNECTION_FLAGS,
     details: `${URL_DETAILS}\nExits with code 3 if no leader is known.`,
     examples: ['quorlite cluster status', 'quorlite cluster status http://10.0.0.1:4001 --json'],
@@ -32,7 +32,7 @@ const COMMANDS: readonly Command[] = [
     name: 'add',
     summary: 'Add a member; it joins as a learner and becomes a voter once it has caught up',
     words: 'N=URL [URL…]',
-    maxWords: MANY,
+    maxWords: MAX_WORDS,
     flags: {
       ...CONNECTION_FLAGS,
       learner: { type: 'boolean', help: 'Keep the new member a learner, which does not vote' },
@@ -51,7 +51,7 @@ const COMMANDS: readonly Command[] = [
     name: 'transfer',
     summary: 'Transfer leadership to member N, or to the most up-to-date voter',
     words: '[N] [URL…]',
-    maxWords: MANY,
+    maxWords: MAX_WORDS,
     flags: CONNECTION_FLAGS,
     details: URL_DETAILS,
     examples: ['quorlite cluster transfer', 'quorlite cluster transfer 2 http://10.0.0.1:4001'],
@@ -59,7 +59,6 @@ const COMMANDS: readonly Command[] = [
   },
 ];
 
-/** `quorlite cluster status|add|remove|promote|transfer|recover|settings`. */
 export const clusterCommand: Command = {
   name: 'cluster',
   summary: 'Show cluster status and manage members',
@@ -87,7 +86,7 @@ function memberCommand(
     name,
     summary,
     words: 'N [URL…]',
-    maxWords: MANY,
+    maxWords: MAX_WORDS,
     flags: CONNECTION_FLAGS,
     details: `N is the member's node ID, as shown by quorlite cluster status. ${URL_DETAILS}`,
     examples: [`quorlite cluster ${name} 3 http://10.0.0.1:4001`],
@@ -106,9 +105,11 @@ function memberCommand(
 
 async function status(invocation: Invocation): Promise<number> {
   const target = targetOf(invocation, invocation.words);
-  const found = await withClient(target, (client) => client.cluster.status(options(target)));
-  printStatus(found, invocation.output);
-  return found.leader === null ? ExitCode.noQuorum : ExitCode.ok;
+  const clusterStatus = await withClient(target, (client) =>
+    client.cluster.status(options(target)),
+  );
+  printStatus(clusterStatus, invocation.output);
+  return clusterStatus.leader === null ? ExitCode.noQuorum : ExitCode.ok;
 }
 
 async function add(invocation: Invocation): Promise<number> {
@@ -141,7 +142,7 @@ async function transfer(invocation: Invocation): Promise<number> {
   return ExitCode.ok;
 }
 
-/** Makes a change; one that must wait for another, or for a member to catch up, is asked for again until the timeout. */
+/** Retries until the timeout while another change is in progress or a member is catching up. */
 function changeCluster(
   target: Target,
   change: (client: Client) => Promise<ClusterStatus>,
@@ -168,17 +169,18 @@ function memberNumber(word: string | undefined): number | null {
   return word !== undefined && /^[1-9]\d{0,8}$/.test(word) ? Number(word) : null;
 }
 
-function printStatus(found: ClusterStatus, output: Output): void {
-  output.result(found, () => {
-    const leader = found.leader === null ? output.paint('bad', 'none') : `node ${found.leader}`;
+function printStatus(clusterStatus: ClusterStatus, output: Output): void {
+  output.result(clusterStatus, () => {
+    const leader =
+      clusterStatus.leader === null ? output.paint('bad', 'none') : `node ${clusterStatus.leader}`;
     output.line(
-      `cluster ${found.clusterId || '(not bootstrapped)'}  leader ${leader}  term ${found.term}  index ${found.index}  seen by node ${found.node}`,
+      `cluster ${clusterStatus.clusterId || '(not bootstrapped)'}  leader ${leader}  term ${clusterStatus.term}  index ${clusterStatus.index}  seen by node ${clusterStatus.node}`,
     );
-    if (found.waiting !== '') output.line(output.paint('warn', found.waiting));
-    const features = featureLine(found);
+    if (clusterStatus.waiting !== '') output.line(output.paint('warn', clusterStatus.waiting));
+    const features = featureLine(clusterStatus);
     if (features !== '') output.line(features);
-    if (found.backup !== undefined) output.line(healthLine(found.backup, output));
-    const rows = found.members.map((member) => memberRow(member, output));
+    if (clusterStatus.backup !== undefined) output.line(healthLine(clusterStatus.backup, output));
+    const rows = clusterStatus.members.map((member) => memberRow(member, output));
     const columns = [
       { title: 'id', align: 'right' as const },
       { title: 'url' },
@@ -192,13 +194,13 @@ function printStatus(found: ClusterStatus, output: Output): void {
     for (const line of renderTable(columns, rows, (text) => output.paint('strong', text))) {
       output.line(line);
     }
-    for (const { id, note } of found.members) {
+    for (const { id, note } of clusterStatus.members) {
       if (note !== undefined) output.line(output.paint('warn', `node ${id} ${note}`));
     }
   });
 }
 
-/** The level in force, and what the newest one waits for. */
+/** Describes the current feature level, and what blocks the newest one. */
 function featureLine({ features }: ClusterStatus): string {
   if (features === undefined) return '';
   const { level, newest, waiting } = features;

@@ -1,17 +1,16 @@
-/** What a command consists of, which flags all of them have, and which exit codes there are. */
+/** Command definitions: flags, invocations and exit codes. */
 import type { Output } from './output.ts';
 
-/** One flag. */
 export interface FlagSpec {
   readonly type: 'text' | 'boolean' | 'integer';
   /** One letter. */
   readonly short?: string;
   /** A second long name, without dashes. Help shows it first; commands read the flag by its key. */
   readonly alias?: string | undefined;
-  /** How the value is written, for the help text. */
+  /** Placeholder for the value in the help text. */
   readonly shape?: string;
   readonly help: string;
-  /** What holds when it is not given, for the help text only. */
+  /** The default, for the help text only. */
   readonly fallback?: string;
   /** Accepted values of a text flag. */
   readonly choices?: readonly string[];
@@ -28,17 +27,16 @@ export const COMMON_FLAGS: FlagSpecs = {
   help: { type: 'boolean', short: 'h', help: 'Show help' },
 };
 
-/** The flags that were given. */
+/** The parsed flags. */
 export interface Flags {
   text(name: string): string | undefined;
   integer(name: string): number | undefined;
   on(name: string): boolean;
 }
 
-/** What a command gets. */
 export interface Invocation {
   readonly flags: Flags;
-  /** Words that are no flags. */
+  /** Positional arguments. */
   readonly words: readonly string[];
   readonly output: Output;
   readonly env: { readonly [name: string]: string | undefined };
@@ -49,28 +47,28 @@ export interface Command {
   readonly name: string;
   /** One line for the list of commands. */
   readonly summary: string;
-  /** How its words are written, such as `[URL…]`. */
+  /** Syntax of the positional arguments, such as `[URL…]`. */
   readonly words?: string;
-  /** Most words that it takes; default 0. */
+  /** Maximum number of positional arguments; default 0. */
   readonly maxWords?: number;
   readonly flags?: FlagSpecs;
   /** Further paragraphs of the help text. */
   readonly details?: string;
-  /** Lines that work as they stand. */
+  /** Command lines that work verbatim. */
   readonly examples?: readonly string[];
   readonly commands?: readonly CommandEntry[];
-  /** Resolves to the exit code; nothing means 0. */
+  /** Resolves to the exit code; undefined means 0. */
   run?(invocation: Invocation): Promise<number | undefined>;
 }
 
-/** A command in a list; loaded when it is needed, so that help is instant. */
+/** A subcommand. It is loaded lazily, so that help prints quickly. */
 export interface CommandEntry {
   readonly name: string;
   readonly summary: string;
   load(): Promise<Command>;
 }
 
-/** The entry of a command that is loaded already. */
+/** Wraps a command that is already loaded. */
 export function entryOf(command: Command): CommandEntry {
   return {
     name: command.name,
@@ -79,14 +77,14 @@ export function entryOf(command: Command): CommandEntry {
   };
 }
 
-/** Exit codes, part of the public surface. */
+/** Exit codes. They are public API. */
 export const ExitCode = {
   ok: 0,
   failed: 1,
   usage: 2,
   noQuorum: 3,
   unknown: 4,
-  /** Of `quorlite sim`: how a run failed. */
+  /** Failure kinds of `quorlite sim`. */
   crash: 5,
   safety: 6,
   liveness: 7,

@@ -1,11 +1,9 @@
-/** `quorlite config reload`: lets running nodes read their configuration again, one after the other. */
 import type { Reloaded } from '../config/reloadable.ts';
 import { amendError, type QuorliteError } from '../wire/error.ts';
 import type { Command, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf } from './connection.ts';
 import { openAsking } from './survey/ask.ts';
 
-/** `quorlite config reload`. */
 export const reloadCommand: Command = {
   name: 'reload',
   summary: 'Reload the configuration of running nodes',
@@ -27,12 +25,12 @@ async function reload(invocation: Invocation): Promise<undefined> {
   const target = targetOf(invocation, words);
   const ask = await openAsking(target);
   for (const url of target.urls) {
-    const answer = await ask(url, '/v1/config/reload', 'POST').catch((error: QuorliteError) => {
+    const response = await ask(url, '/v1/config/reload', 'POST').catch((error: QuorliteError) => {
       throw error.code === 'NO_QUORUM'
         ? error
         : amendError(error, { message: `${url} was not reloaded: ${error.message}` });
     });
-    const { applied, needRestart } = JSON.parse(answer) as Reloaded;
+    const { applied, needRestart } = JSON.parse(response) as Reloaded;
     const waiting =
       needRestart.length > 0 ? `; restart required for: ${needRestart.join(', ')}` : '';
     const text = `${url}: applied ${applied.join(', ') || 'no changes'}${waiting}`;

@@ -1,4 +1,4 @@
-/** `quorlite config`: write, check and show the configuration of a node. */
+/** `quorlite config`: creates, validates, shows and reloads a node's configuration. */
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, statSync, writeFileSync } from 'node:fs';
@@ -60,7 +60,6 @@ const showCommand: Command = {
   run: show,
 };
 
-/** `quorlite config init|check|show|reload`. */
 export const configCommand: Command = {
   name: 'config',
   summary: 'Create, validate, show and reload node configuration',
@@ -100,7 +99,10 @@ async function init({ flags, words, output }: Invocation): Promise<undefined> {
   });
 }
 
-/** What an encrypted node sets beside: with secrets and TLS it may listen where others reach it. Throws `CONFIG_INVALID`. */
+/**
+ * Extra keys for `--tls auto`. With secrets and TLS, a node may listen on all interfaces. Throws
+ * `CONFIG_INVALID`.
+ */
 async function withAutoTls(
   values: TemplateValues,
 ): Promise<Pick<TemplateValues, 'tls' | 'listen'> & { readonly fingerprint: string }> {
@@ -172,17 +174,17 @@ async function show(invocation: Invocation): Promise<undefined> {
   });
 }
 
-/** `file quorlite.toml:12`; the others say what they are. */
+/** Adds "file" to origins such as `quorlite.toml:12`. Other origins already name their kind. */
 function kindOfOrigin(origin: string): string {
   return /^(default$|flag --|environment QUORLITE_)/.test(origin) ? origin : `file ${origin}`;
 }
 
-/** Where a secret is when the configuration only says where to look. */
+/** Shows the `file:` or `env:` reference of a secret. */
 function referenceOf(given: unknown): string {
   return typeof given === 'string' && /^(file|env):/.test(given) ? `, ${given}` : '';
 }
 
-/** The file may be named as a word too. */
+/** Also accepts the file as a positional argument. */
 function load({ flags, words, env, output }: Invocation): ReturnType<typeof loadConfig> {
   const file = words[0];
   if (file === undefined) {

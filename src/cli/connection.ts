@@ -1,4 +1,4 @@
-/** Which URL and token commands use when none is given, and how long they wait for an answer. */
+/** Connection flags and client setup shared by the commands that talk to a cluster. */
 import type { Client } from '../client/contract.ts';
 import { parseNodeUrl } from '../config/address.ts';
 import { KEY_TEXTS } from '../config/key-texts.ts';
@@ -9,7 +9,6 @@ import type { Tls } from '../runtime/tls/tls.ts';
 import type { FlagSpecs, Invocation } from './command.ts';
 import { UsageError } from './usage.ts';
 
-/** Flags of every command that talks to a cluster. */
 export const CONNECTION_FLAGS: FlagSpecs = {
   token: {
     type: 'text',
@@ -24,20 +23,22 @@ export const CONNECTION_FLAGS: FlagSpecs = {
   timeout: { type: 'integer', shape: 'MS', help: 'Timeout of each request', fallback: '10000' },
 };
 
-/** Help on the words that follow. */
+/** Help text for the URL arguments. */
 export const URL_DETAILS = `URL… is one or more nodes of the cluster. It defaults to QUORLITE_URL (comma-separated), then to
 http://127.0.0.1:4001.`;
 
-/** Where to connect. */
 export interface Target {
   readonly urls: readonly string[];
   readonly token: string | undefined;
   readonly timeoutMs: number;
-  /** Absent: the runtime's own authorities. */
+  /** Absent: trust the runtime's certificate authorities. */
   readonly tls?: TlsConfig | undefined;
 }
 
-/** URLs and token of an invocation. Throws `UsageError` for what is no URL. */
+/**
+ * Resolves URLs, token and TLS from arguments and environment. Throws `UsageError` for an invalid
+ * URL.
+ */
 export function targetOf({ flags, env }: Invocation, words: readonly string[]): Target {
   const given = words.length > 0 ? words : (env['QUORLITE_URL'] ?? '').split(',');
   const urls = given.map((url) => url.trim()).filter((url) => url !== '');
@@ -57,7 +58,7 @@ export function targetOf({ flags, env }: Invocation, words: readonly string[]): 
   };
 }
 
-/** It is read as a node reads it, so that commands work in the environment of one. */
+/** Parses the value as a node does, so that commands work in a node's environment. */
 function tlsOf(flags: Invocation['flags'], env: Invocation['env']): TlsConfig | undefined {
   const text = flags.text('tls') ?? (env['QUORLITE_TLS'] || undefined);
   if (text === undefined) return undefined;
@@ -68,17 +69,16 @@ function tlsOf(flags: Invocation['flags'], env: Invocation['env']): TlsConfig | 
   return tls;
 }
 
-/** The TLS of a target, where it has any. */
 export async function trustOf(tls: Target['tls']): Promise<Tls | undefined> {
   return tls && (await import('../runtime/tls/tls.ts')).openTls(resolveTls(tls));
 }
 
-/** `fetch` under the trust of a target. */
+/** Returns a `fetch` that uses the target's TLS configuration. */
 export async function fetchOf(tls: Target['tls']): Promise<typeof fetch> {
   return (await trustOf(tls))?.fetch ?? fetch;
 }
 
-/** Opens a client; connecting happens with its first call. */
+/** The client connects on its first call. */
 export async function openClient(target: Target): Promise<Client> {
   const { connect } = await import('../runtime/servers/connect.ts');
   return connect(target.urls, {

@@ -1,19 +1,21 @@
-/** The environment on Deno, which may let a program read some variables only. */
+/** Reads the environment on Deno, where permissions may allow only some variables. */
 import { environmentName } from '../config/key-texts.ts';
 import { CONFIG_KEY_NAMES } from '../config/keys.ts';
 import { OTHER_VARIABLES } from '../config/layers.ts';
 
 type Environment = { readonly [name: string]: string | undefined };
 
-/** As much of Deno as tells what it allows. */
 interface DenoPermissions {
   querySync(what: { readonly name: 'env'; readonly variable?: string }): { readonly state: string };
 }
 
-/** What decides about colors. */
-const OF_TERMINALS = ['NO_COLOR', 'FORCE_COLOR', 'TERM'];
+/** Variables that control colours. */
+const COLOUR_VARIABLES = ['NO_COLOR', 'FORCE_COLOR', 'TERM'];
 
-/** All variables, or those that have a meaning here and may be read: nobody is asked for more. */
+/**
+ * Returns all variables if permitted, otherwise the relevant ones that are. Never prompts for
+ * permission.
+ */
 export function denoEnvironment(): Environment {
   const { Deno } = globalThis as unknown as { readonly Deno: { permissions: DenoPermissions } };
   function allowed(variable?: string): boolean {
@@ -21,7 +23,7 @@ export function denoEnvironment(): Environment {
     return Deno.permissions.querySync({ name: 'env', ...what }).state === 'granted';
   }
   if (allowed()) return process.env;
-  const known = [...CONFIG_KEY_NAMES.map(environmentName), ...OTHER_VARIABLES, ...OF_TERMINALS];
+  const known = [...CONFIG_KEY_NAMES.map(environmentName), ...OTHER_VARIABLES, ...COLOUR_VARIABLES];
   return Object.fromEntries(
     known.filter((name) => allowed(name)).map((name) => [name, process.env[name]]),
   );

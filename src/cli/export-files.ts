@@ -1,6 +1,6 @@
 /**
- * How an export reaches the disk or the terminal. It is written under another name, synced and then renamed, so what has
- * the name is whole; only its owner may read it.
+ * Writes an export to disk or standard output. Files are written under a temporary name, synced and
+ * renamed, so the final name is always complete. Only the owner can read them.
  */
 import { randomBytes } from 'node:crypto';
 import { lstatSync, readdirSync, rmSync } from 'node:fs';
@@ -13,17 +13,16 @@ import { UsageError } from './usage.ts';
 
 type Chunks = AsyncIterable<Uint8Array>;
 
-/** Where an export goes. */
 export interface Destination {
   readonly path: string;
   readonly folder?: boolean | undefined;
-  /** Whether a file that is there may be replaced; a folder never is. */
+  /** Whether an existing file may be replaced. A directory never is. */
   readonly replace: boolean;
 }
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
-/** Writes an export to standard output; for a terminal without the characters that would control it. */
+/** Writes an export to standard output. On a terminal, control characters are replaced. */
 export async function printExport(chunks: Chunks, output: Output): Promise<void> {
   const decoder = new TextDecoder();
   for await (const chunk of chunks) {
@@ -35,7 +34,7 @@ export async function printExport(chunks: Chunks, output: Output): Promise<void>
   }
 }
 
-/** Writes an export whole or not at all, and says so. */
+/** Writes an export atomically and prints a summary. */
 export async function saveExport(chunks: Chunks, to: Destination, output: Output): Promise<void> {
   const path = resolve(to.path);
   const partial = `${path}.${randomBytes(4).toString('hex')}.partial`;
@@ -95,7 +94,7 @@ async function writeFile(chunks: Chunks, path: string, files: Files): Promise<vo
 
 async function writeFolder(chunks: Chunks, path: string, files: Files): Promise<void> {
   await mkdir(path, { mode: 0o700 });
-  /** Between two marks. */
+  /** The file name being read between two marks; null inside a file's content. */
   let name: Uint8Array[] | null = null;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length; ) {
@@ -113,7 +112,7 @@ async function writeFolder(chunks: Chunks, path: string, files: Files): Promise<
   await syncFolder(path);
 }
 
-/** New files, one after the other. */
+/** Writes a sequence of new files. */
 class Files {
   count = 0;
   bytes = 0;
@@ -139,7 +138,7 @@ class Files {
   }
 }
 
-/** As far as the system can: Windows syncs no folder. */
+/** Best effort: Windows cannot sync a directory. */
 async function syncFolder(path: string): Promise<void> {
   await open(path, 'r')
     .then((folder) => folder.sync().finally(() => folder.close()))

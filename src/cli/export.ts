@@ -1,4 +1,4 @@
-/** `quorlite export`: its flags, and which format the name of a file stands for. */
+/** `quorlite export`: exports the database, in a format inferred from the file name. */
 import { extname } from 'node:path';
 import { readForm } from '../export/form.ts';
 import {
@@ -13,7 +13,7 @@ import { printExport, saveExport } from './export-files.ts';
 import { CONSISTENCY_SHAPE, parseConsistency } from './shell/consistency.ts';
 import { UsageError } from './usage.ts';
 
-const ENDINGS: { readonly [ending: string]: ExportFormat } = {
+const EXTENSIONS: { readonly [ending: string]: ExportFormat } = {
   '.db': 'sqlite',
   '.sqlite': 'sqlite',
   '.sqlite3': 'sqlite',
@@ -25,7 +25,6 @@ const ENDINGS: { readonly [ending: string]: ExportFormat } = {
   '.ndjson': 'jsonl',
 };
 
-/** `quorlite export`. */
 export const exportCommand: Command = {
   name: 'export',
   summary: 'Export the database or selected tables as a SQLite file, SQL, CSV, TSV or JSON Lines',
@@ -91,7 +90,7 @@ async function runExport(invocation: Invocation): Promise<undefined> {
 
 function formOf(path: string, flags: Flags): ExportForm {
   const folder = /[\\/]$/.test(path);
-  const byName = folder ? 'csv' : path === '-' ? 'sql' : ENDINGS[extname(path).toLowerCase()];
+  const byName = folder ? 'csv' : path === '-' ? 'sql' : EXTENSIONS[extname(path).toLowerCase()];
   const format = (flags.text('format') as ExportFormat | undefined) ?? byName;
   if (format === undefined) {
     throw new UsageError(
@@ -115,7 +114,7 @@ function formOf(path: string, flags: Flags): ExportForm {
   }
 }
 
-/** Quotes keep a comma. */
+/** Splits at commas, except inside double quotes. */
 function splitNames(names: string): string[] {
   return Array.from(names.matchAll(/\s*"((?:[^"]|"")*)"\s*(?=,|$)|[^,]+/g), ([plain, quoted]) =>
     quoted === undefined ? plain.trim() : quoted.replaceAll('""', '"'),

@@ -1,10 +1,10 @@
-/** How errors end a command: what is printed and which exit code. */
+/** Prints the error of a failed command and maps it to an exit code. */
 import { type ErrorCode, QuorliteError } from '../wire/error.ts';
 import { ExitCode } from './command.ts';
 import type { Output } from './output.ts';
 import { UsageError } from './usage.ts';
 
-/** What to do about an error when it does not say so itself. */
+/** Fallback hints for errors that have none. */
 const HINTS: { readonly [code in ErrorCode]?: string } = {
   NO_QUORUM:
     'a majority of the voters must be running and connected: check with quorlite cluster status',
@@ -15,12 +15,12 @@ const HINTS: { readonly [code in ErrorCode]?: string } = {
   SHUTTING_DOWN: 'the node is stopping: try another one',
 };
 
-/** The same, where what the error says itself is meant for programs. */
-const OWN_HINTS: { readonly [code in ErrorCode]?: string } = {
+/** Hints that override an error's own, which is written for API users. */
+const OVERRIDING_HINTS: { readonly [code in ErrorCode]?: string } = {
   UNAUTHENTICATED: 'pass the API secret or a token with --token or QUORLITE_TOKEN',
 };
 
-/** The exit code of an error: 2 wrong usage, 3 no quorum or leader, 4 outcome unknown, else 1. */
+/** 2 for usage errors, 3 for no quorum or leader, 4 for an unknown outcome, otherwise 1. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof UsageError) return ExitCode.usage;
   if (!(error instanceof QuorliteError)) return ExitCode.failed;
@@ -39,19 +39,18 @@ export function exitCodeOf(error: unknown): number {
   }
 }
 
-/** Where in a script an error is. */
 export interface Place {
   readonly file: string;
-  /** From 1. */
+  /** 1-based. */
   readonly line: number;
 }
 
-/** Prints an error on stderr: code, place, sentence, what to do. A stack trace only with `--debug`. */
-export function printError(error: unknown, output: Output, place: Place | null = null): void {
+/** Prints code, location, message and hint on stderr, and the stack trace with `--debug`. */
+export function printError(error: unknown, output: Output, location: Place | null = null): void {
   if (output.json) {
-    output.note(JSON.stringify({ error: { ...describe(error), ...place } }));
+    output.note(JSON.stringify({ error: { ...describe(error), ...location } }));
   } else {
-    const where = place === null ? '' : `${place.file}:${place.line}: `;
+    const where = location === null ? '' : `${location.file}:${location.line}: `;
     for (const line of explain(error, output, where)) output.note(line);
   }
   if (output.debug && error instanceof Error) {
@@ -59,7 +58,7 @@ export function printError(error: unknown, output: Output, place: Place | null =
   }
 }
 
-/** An error as JSON. */
+/** Converts an error to its JSON form. */
 export function describe(error: unknown): { readonly [name: string]: unknown } {
   if (error instanceof QuorliteError) {
     const { code, message, outcome, retryable, statement, offset, leader } = error;
@@ -105,7 +104,7 @@ function explain(error: unknown, output: Output, where: string): string[] {
 }
 
 function hintOf({ code, hint }: QuorliteError): string | undefined {
-  return OWN_HINTS[code] ?? hint ?? HINTS[code];
+  return OVERRIDING_HINTS[code] ?? hint ?? HINTS[code];
 }
 
 function indent(text: string | undefined): string[] {

@@ -1,13 +1,13 @@
-/** Ends HTTP requests of the command line that take too long. */
+/** HTTP requests with a timeout, for the command line. */
 
 /**
- * `fetch` that is aborted after `ms` milliseconds, its body included. Unlike `AbortSignal.timeout` the timer keeps the
- * process alive: a connection that hangs must end in an error, not in a silent exit.
+ * The timeout includes reading the body. Unlike with `AbortSignal.timeout`, the timer keeps the
+ * process alive, so a hung connection produces an error and not a silent exit.
  */
 export async function fetchWithin<T>(
   url: string,
   ms: number,
-  read: (answer: Response) => Promise<T>,
+  read: (response: Response) => Promise<T>,
   init: RequestInit = {},
   send: typeof fetch = fetch,
 ): Promise<T> {

@@ -1,10 +1,10 @@
-/** How the help of a command is laid out (`--help`). */
+/** Formats the output of `--help`. */
 import { COMMON_FLAGS, type Command, type FlagSpec, type FlagSpecs } from './command.ts';
 import type { Output } from './output.ts';
 import { shapeOf } from './parse-flags.ts';
 import { pad } from './table.ts';
 
-/** Prints the help of a command; `path` is how it was reached, such as `quorlite cluster`. */
+/** `path` is the full command name, such as `quorlite cluster`. */
 export function printHelp(command: Command, path: string, output: Output): void {
   const heading = (text: string): void => output.line(`\n${output.paint('strong', text)}`);
   output.line(`${output.paint('strong', path)}: ${command.summary}`);
@@ -31,7 +31,7 @@ export function printHelp(command: Command, path: string, output: Output): void 
   }
 }
 
-/** `quorlite sql [flags] [URL…]`. */
+/** Returns a line such as `quorlite sql [flags] [URL…]`. */
 export function usageLine(command: Command, path: string): string {
   const parts = [path];
   if (command.commands !== undefined) parts.push('COMMAND');
@@ -40,7 +40,7 @@ export function usageLine(command: Command, path: string): string {
   return parts.join(' ');
 }
 
-/** Lines of at most `width` columns; an empty line separates paragraphs. */
+/** Wraps to `width` columns. An empty line separates paragraphs. */
 export function wrap(text: string, width: number): string[] {
   return text
     .trim()
@@ -75,7 +75,7 @@ function printFlags(specs: FlagSpecs, output: Output): void {
   }
 }
 
-/** The help of a flag, with its default and its other name. */
+/** Returns a flag's help text with its default and its other name. */
 export function flagDescription(name: string, spec: FlagSpec): string {
   const fallback = spec.fallback === undefined ? '' : ` (default: ${spec.fallback})`;
   const otherName = spec.alias === undefined ? '' : ` (same as --${name})`;

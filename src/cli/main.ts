@@ -1,11 +1,11 @@
 #!/usr/bin/env node
-/** The `quorlite` command. */
+/** Entry point of the `quorlite` command. */
 import { packageVersion } from './package-info.ts';
 import { quorliteCommand } from './quorlite.ts';
 import { runCommandLine } from './run.ts';
 
 const args = process.argv.slice(2);
-// A reader that went away (`quorlite … | head`) is no failure.
+// A closed pipe (`quorlite … | head`) is not a failure.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit(0);
 });
@@ -18,6 +18,6 @@ if ((first === '--version' || first === '-v') && others.length === 0) {
   const deno = 'Deno' in globalThis;
   const env = deno ? (await import('./environment.ts')).denoEnvironment() : process.env;
   process.exitCode = await runCommandLine(quorliteCommand, args, { stdout, stderr, env });
-  // Deno waits for a read of standard input that was withdrawn, and for peers that do not close.
+  // Deno would wait for a cancelled stdin read, and for peers that do not close their connections.
   if (deno) process.stdout.write('', () => process.exit());
 }

@@ -1,4 +1,4 @@
-/** The flags that describe a node, and how a command line becomes a checked configuration. */
+/** Node configuration flags, and loading a configuration from flags, environment and file. */
 import { flagName, KEY_TEXTS } from '../config/key-texts.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from '../config/keys.ts';
 import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from '../config/layers.ts';
@@ -20,7 +20,7 @@ export interface LoadedConfig {
   readonly members: Origins;
   /** The TOML file that was read, or null. */
   readonly file: string | null;
-  /** A sentence about a file that sets nothing, as an interrupted copy does; else null. */
+  /** A warning if the file sets no keys, as after an interrupted copy; otherwise null. */
   readonly blank: string | null;
 }
 
@@ -35,7 +35,7 @@ export const NODE_FLAGS: FlagSpecs = {
 };
 
 /**
- * Reads flags, environment and the TOML file, in this order of precedence. Throws `CONFIG_INVALID`.
+ * Reads flags, environment and the TOML file, in that order of precedence. Throws `CONFIG_INVALID`.
  */
 export function loadConfig(
   flags: Flags,
@@ -62,14 +62,14 @@ export function loadConfig(
   };
 }
 
-/** `--tls` of the commands that set a cluster up. */
+/** The `--tls` flag of the commands that set up a cluster. */
 export const AUTO_TLS_FLAG: FlagSpec = {
   type: 'text',
   shape: 'auto',
   help: "Enable TLS with the cluster's own certificate authority and print its fingerprint",
 };
 
-/** Whether that flag is given. Throws `UsageError`. */
+/** Throws `UsageError` for any value other than `auto`. */
 export function wantsAutoTls(flags: Flags): boolean {
   const given = flags.text('tls');
   if (given === undefined || given === 'auto') return given === 'auto';

@@ -1,29 +1,28 @@
-/** Where a command writes: results on stdout, everything else on stderr; colours only where they are wanted. */
+/** Command output: results go to stdout and everything else to stderr, with optional colours. */
 
 /** Text styles by meaning. */
 export type Tone = 'strong' | 'dim' | 'good' | 'warn' | 'bad' | 'accent';
 
-/** The two streams of a command. */
 export interface Output {
   /** Whether results are JSON. */
   readonly json: boolean;
-  /** Whether stack traces are wanted. */
+  /** Whether to print stack traces. */
   readonly debug: boolean;
-  /** Whether a person watches stdout. */
+  /** Whether stdout is a terminal. */
   readonly terminal: boolean;
   /** Columns of the terminal; 0 when unknown. */
   readonly columns: number;
-  /** A result line. */
+  /** Writes a line to stdout. */
   line(text?: string): void;
-  /** Result text without a line end; resolves when the stream takes more. */
+  /** Writes to stdout without a newline. Resolves when the stream can accept more. */
   write(text: string | Uint8Array): Promise<void>;
-  /** A message line on stderr. */
+  /** Writes a line to stderr. */
   note(text: string): void;
-  /** `value` as JSON when that is wanted, else what `human` prints. */
+  /** Prints `value` in JSON mode, and otherwise calls `human`. */
   result(value: unknown, human: () => void): void;
-  /** `text` in a tone, when stdout shows colours. */
+  /** Styles `text` for stdout. */
   paint(tone: Tone, text: string): string;
-  /** `text` in a tone, when stderr shows colours. */
+  /** Styles `text` for stderr. */
   paintNote(tone: Tone, text: string): string;
 }
 
@@ -36,23 +35,25 @@ const CODES: { readonly [T in Tone]: string } = {
   accent: '36',
 };
 
-/** As much of a stream as a command writes to. */
+/** The subset of a writable stream that commands use. */
 export interface TextStream {
   readonly isTTY?: boolean | undefined;
   readonly columns?: number | undefined;
-  /** Whether it takes more at once. */
+  /** Returns false to signal backpressure. */
   write(text: string | Uint8Array): boolean;
   once(event: 'drain', listener: () => void): unknown;
 }
 
-/** What a command line runs in: `process`, unless a test looks at what it writes. */
+/** The streams and environment of a command: `process`, or a substitute in tests. */
 export interface Surroundings {
   readonly stdout: TextStream;
   readonly stderr: TextStream;
   readonly env: { readonly [name: string]: string | undefined };
 }
 
-/** Output to these streams. `NO_COLOR` (any value) wins over `FORCE_COLOR`, that over what the stream is. */
+/**
+ * `NO_COLOR` takes precedence over `FORCE_COLOR`, which takes precedence over terminal detection.
+ */
 export function outputTo(
   { stdout, stderr, env }: Surroundings,
   options: { readonly json: boolean; readonly debug: boolean },

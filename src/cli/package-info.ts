@@ -1,9 +1,8 @@
-/** What `quorlite` knows of its package, such as its version. */
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The version in the package.json above this file, whether it runs from sources or from a build. */
+/** Reads the version from the nearest Quorlite package.json, for both source and built layouts. */
 export function packageVersion(): string {
   for (let folder = dirname(fileURLToPath(import.meta.url)); ; folder = dirname(folder)) {
     try {
@@ -11,7 +10,7 @@ export function packageVersion(): string {
       const info = JSON.parse(text) as { readonly name?: string; readonly version?: string };
       if (info.name === 'quorlite' && info.version !== undefined) return info.version;
     } catch {
-      // Not in this folder.
+      // Try the parent directory.
     }
     if (folder === dirname(folder)) return 'unknown';
   }

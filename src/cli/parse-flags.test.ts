@@ -10,7 +10,7 @@ const SPECS: FlagSpecs = {
 };
 
 describe('parseFlags', () => {
-  test('all ways to write a flag', () => {
+  test('accepts every flag syntax', () => {
     const { flags, words } = parseFlags(
       ['a', '--id', '3', '--data-dir=x=y', '--no-json', '-', '--', '--id'],
       SPECS,
@@ -42,7 +42,7 @@ describe('parseFlags', () => {
     [['-x'], 'unknown flag -x'],
     [['--format', 'tabel'], 'did you mean table?'],
     [['--__proto__', 'x'], 'unknown flag'],
-  ])('%j is refused', (args, message) => {
+  ])('rejects %j', (args, message) => {
     expect(() => parseFlags(args, SPECS)).toThrow(message);
   });
 });

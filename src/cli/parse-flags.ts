@@ -1,12 +1,8 @@
-/**
- * How the arguments of a command are read, and what is said of unknown flags. Strict: an unknown flag is an error that
- * names the nearest known one.
- */
+/** Strict argument parser. An unknown flag is an error that suggests the nearest known one. */
 import { didYouMean } from '../wire/nearest.ts';
 import type { FlagSpec, FlagSpecs, Flags } from './command.ts';
 import { UsageError } from './usage.ts';
 
-/** Flags and words of a command line. */
 export interface ParsedArguments {
   readonly flags: Flags;
   readonly words: readonly string[];
@@ -36,7 +32,7 @@ export function parseFlags(args: readonly string[], specs: FlagSpecs): ParsedArg
       continue;
     }
     const value = given.value ?? args[++i];
-    // A following flag is no value: `--id --nodes …` misses one.
+    // A following flag is not a value: in `--id --nodes …`, the value is missing.
     if (value === undefined || (given.value === undefined && /^--?[a-z]/i.test(value))) {
       throw new UsageError(
         `${given.written} needs a value: ${given.written} ${shapeOf(given.spec)}`,
@@ -47,7 +43,7 @@ export function parseFlags(args: readonly string[], specs: FlagSpecs): ParsedArg
   return { words, flags: accessors(values, specs) };
 }
 
-/** How the value of a flag is written. */
+/** Returns the placeholder for a flag's value. */
 export function shapeOf(spec: FlagSpec): string {
   return spec.choices?.join('|') ?? spec.shape ?? (spec.type === 'integer' ? 'N' : 'TEXT');
 }
@@ -55,7 +51,7 @@ export function shapeOf(spec: FlagSpec): string {
 interface GivenFlag {
   readonly name: string;
   readonly spec: FlagSpec;
-  /** As it was typed, without its value. */
+  /** The flag as typed, without its value. */
   readonly written: string;
   readonly value: string | undefined;
   readonly negated: boolean;

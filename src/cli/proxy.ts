@@ -1,4 +1,4 @@
-/** `quorlite proxy`: its flags, where it listens by default, and what its own token is used for. */
+/** `quorlite proxy`: runs a proxy that gives a cluster a single address. */
 import { type HostPort, parseHostPort } from '../config/address.ts';
 import { KEY_TEXTS } from '../config/key-texts.ts';
 import { flagLayer } from '../config/layers.ts';
@@ -20,7 +20,6 @@ import { UsageError } from './usage.ts';
 
 const DEFAULT_LISTEN = '127.0.0.1:4000';
 
-/** `quorlite proxy`. */
 export const proxyCommand: Command = {
   name: 'proxy',
   summary: 'Run a proxy that gives a cluster a single address',
@@ -97,7 +96,7 @@ async function run(invocation: Invocation): Promise<number> {
   stop.onHangUp(() =>
     logger.info('nothing to reload: changed certificates are loaded automatically'),
   );
-  const place = flags.text('copy');
+  const location = flags.text('copy');
   const proxy = await startProxy({
     urls: target.urls,
     listen,
@@ -111,7 +110,8 @@ async function run(invocation: Invocation): Promise<number> {
         ? undefined
         : (url) =>
             withClient({ ...target, urls: [url] }, (db) => db.cluster.status({ timeoutMs: 1000 })),
-    startCopy: place === undefined ? undefined : copyAt(place, target, { ...config, log: logger }),
+    startCopy:
+      location === undefined ? undefined : copyAt(location, target, { ...config, log: logger }),
   });
   const { url } = proxy;
   logger.info('listening', { url });
@@ -130,11 +130,11 @@ function addressOf(flag: string, text: string): HostPort {
   return address;
 }
 
-function copyAt(place: string, { urls, token, tls }: Target, config: NodeConfig): StartObserver {
-  const storage: NodeConfig = place === 'memory' ? { storage: place } : { dataDir: place };
-  return async (doors) => {
+function copyAt(location: string, { urls, token, tls }: Target, config: NodeConfig): StartObserver {
+  const storage: NodeConfig = location === 'memory' ? { storage: location } : { dataDir: location };
+  return async (options) => {
     const startNode = await loadStartNode();
-    return startNode({ ...config, ...storage, ...doors, observe: urls, token, tls });
+    return startNode({ ...config, ...storage, ...options, observe: urls, token, tls });
   };
 }
 

@@ -1,11 +1,11 @@
-/** Standard error on Deno, whose `process.stderr` holds the whole process while a pipe is full. */
+/** Non-blocking stderr for Deno, whose `process.stderr` blocks the process while a pipe is full. */
 import type { WriteText } from '../runtime/servers/process-log.ts';
 
 interface DenoGlobal {
   readonly Deno?: { readonly stderr: { write(bytes: Uint8Array): Promise<number> } };
 }
 
-/** Writes in order, and never waits; undefined on other runtimes. */
+/** Returns a writer that preserves order and never blocks; undefined on other runtimes. */
 export function queuedStderr(): WriteText | undefined {
   const stderr = (globalThis as DenoGlobal).Deno?.stderr;
   if (!stderr) return undefined;

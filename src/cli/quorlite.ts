@@ -1,7 +1,6 @@
-/** The commands of `quorlite`; each is loaded when it is asked for. */
+/** The top-level command list. Each command is loaded lazily. */
 import type { Command } from './command.ts';
 
-/** `quorlite`. */
 export const quorliteCommand: Command = {
   name: 'quorlite',
   summary: 'A distributed SQL database: SQLite in WebAssembly, replicated by Raft',

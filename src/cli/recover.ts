@@ -1,4 +1,4 @@
-/** `quorlite cluster recover`: from the data folder of one survivor to a new cluster. */
+/** `quorlite cluster recover`: forces a new cluster from one surviving data directory. */
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { LostEntries } from '../node/recovery/salvage.ts';
 import type { Survivor, SurvivorReport } from '../node/recovery/survivor.ts';
@@ -8,7 +8,6 @@ import type { Output } from './output.ts';
 import { pad } from './table.ts';
 import { UsageError } from './usage.ts';
 
-/** `quorlite cluster recover`. */
 export const recoverCommand: Command = {
   name: 'recover',
   summary: 'Force a new cluster from one data directory after losing quorum; can lose writes',
@@ -56,7 +55,7 @@ async function recover({ flags, env, output }: Invocation): Promise<number> {
   try {
     if (!output.json) printReport(survivor.report, resolved.dataDir, output);
     if (flags.on('yes')) await restart(survivor, resolved, output);
-    else onlyLooked(survivor.report, output);
+    else reportUnchanged(survivor.report, output);
   } finally {
     await survivor.close();
   }
@@ -86,7 +85,7 @@ function lostRange({ from, to }: LostEntries): string {
   return from === to ? `index ${from}` : `index ${from} to ${to}`;
 }
 
-function onlyLooked(report: SurvivorReport, output: Output): void {
+function reportUnchanged(report: SurvivorReport, output: Output): void {
   output.result({ ...report, recovered: false }, () => {});
   throw new UsageError(
     'nothing was changed: this starts a NEW cluster, and writes that are not in this data directory are permanently lost',

@@ -1,4 +1,4 @@
-/** Finds the command that a line of arguments names, and runs it. */
+/** Dispatches a command line to its command. */
 import { didYouMean } from '../wire/nearest.ts';
 import { COMMON_FLAGS, type Command, ExitCode } from './command.ts';
 import { exitCodeOf, printError } from './failure.ts';
@@ -7,15 +7,15 @@ import { type Output, outputTo, type Surroundings } from './output.ts';
 import { parseFlags } from './parse-flags.ts';
 import { UsageError } from './usage.ts';
 
-/** Runs `args` (without program and script) below `root`, in `here`; resolves to the exit code. Never rejects. */
+/** Runs `args` (without program and script names) and resolves to the exit code. Never rejects. */
 export async function runCommandLine(
   root: Command,
   args: readonly string[],
-  here: Surroundings,
+  io: Surroundings,
 ): Promise<number> {
-  // Errors come in the wanted form even when the flags themselves are wrong.
-  const forms = { json: args.includes('--json'), debug: args.includes('--debug') };
-  const output = outputTo(here, forms);
+  // Read these first, so that flag errors are also printed in the requested format.
+  const modes = { json: args.includes('--json'), debug: args.includes('--debug') };
+  const output = outputTo(io, modes);
   let path = root.name;
   let command = root;
   try {
@@ -38,7 +38,7 @@ export async function runCommandLine(
       command = await entry.load();
       path = `${path} ${name}`;
     }
-    return await runLeaf(command, path, rest, output, here.env);
+    return await runLeaf(command, path, rest, output, io.env);
   } catch (error) {
     printError(error, output);
     if (error instanceof UsageError && !output.json) {

@@ -1,8 +1,7 @@
-/** Which runtime runs the command: Node.js, Deno or Bun. */
+/** Selects the runtime: Node.js, Deno or Bun. */
 import type { NodeConfig } from '../config/node-config.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';
 
-/** `startNode` of this runtime: of Deno, Bun or Node. */
 export async function loadStartNode(): Promise<(config?: NodeConfig) => Promise<RunningNode>> {
   if ('Deno' in globalThis) return (await import('../runtime/deno/start-node.ts')).startNode;
   if ('Bun' in globalThis) return (await import('../runtime/bun/start-node.ts')).startNode;

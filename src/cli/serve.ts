@@ -1,7 +1,4 @@
-/**
- * `quorlite serve`: runs one node, says when it is ready or what it waits for, and how long its end may take after a
- * signal.
- */
+/** `quorlite serve`: runs one node, reports when it is ready, and shuts it down on a signal. */
 
 import { existsSync } from 'node:fs';
 import { clearTimeout, setTimeout } from 'node:timers';
@@ -19,7 +16,6 @@ import { loadStartNode } from './runtime.ts';
 import { StopRequest } from './stop-request.ts';
 import { flushTracing, loadTracing, type TracingModule } from './tracing-module.ts';
 
-/** `quorlite serve`. */
 export const serveCommand: Command = {
   name: 'serve',
   summary: 'Run one node',
@@ -39,29 +35,28 @@ log. A second signal stops it immediately. SIGHUP reloads the configuration.`,
   run: (invocation) => serve(invocation).catch(rethrowWithoutOutcome),
 };
 
-/** How often a node that cannot serve yet says what it waits for, milliseconds. */
+/** Interval for logging why the node is not ready. */
 const WAITING_NOTICE_MS = 5000;
 
-/** How often it is asked, at least, milliseconds. */
 const READY_POLL_MS = 50;
 
-/** Time beyond draining for handing leadership over and flushing, milliseconds. */
+/** Shutdown time allowed beyond draining, for leadership transfer and flushing. */
 const FLUSH_MS = 10_000;
 
-/** What the log gets when the node has stopped, and then all else, milliseconds. */
+/** Time allowed for flushing the logger after the node stops, and again for the process to exit. */
 const LINGER_MS = 1000;
 
 async function serve(invocation: Invocation): Promise<number> {
   const { flags, env } = invocation;
   const loaded = loadConfig(flags, env);
   const logger = new ProcessLog(loaded.resolved, { node: loaded.resolved.id }, queuedStderr());
-  // Other commands end when their reader does.
+  // Unlike other commands, a server must survive a closed stdout.
   process.stdout.removeAllListeners('error').on('error', () => {});
   announce(loaded, logger);
   try {
     return await runUntilStopped(invocation, loaded, logger);
   } finally {
-    // Neither a reader of the log that is stuck nor an exporter keeps the process.
+    // Neither a stuck log reader nor a trace exporter may keep the process alive.
     await logger.flush(LINGER_MS);
     setTimeout(() => process.exit(), LINGER_MS).unref();
   }
@@ -78,13 +73,13 @@ async function runUntilStopped(
   stop.onSignals(logger);
   const module = loadTracing(loaded.config.tracing);
   const starting = start(invocation, loaded, logger, module);
-  // The node logs what comes of it.
+  // The node logs the result of the reload.
   stop.onHangUp(() => void starting.then((node) => node.reload()).catch(() => {}));
   const node = await Promise.race([starting, stop.wanted.then(() => null)]);
-  // Until it has started there is nothing to hand over or to drain.
+  // Before the node has started, there is nothing to transfer or drain.
   if (node === null) process.exit(ExitCode.ok);
   try {
-    const end = Promise.race([stop.wanted.then(() => ExitCode.ok), died(node, logger)]);
+    const end = Promise.race([stop.wanted.then(() => ExitCode.ok), waitForFailure(node, logger)]);
     await Promise.race([reportReady(node, output, logger, stop), end]);
     return await end;
   } finally {
@@ -94,7 +89,7 @@ async function runUntilStopped(
   }
 }
 
-/** Starts the node, which reads the same sources again for a reload. */
+/** Starts the node. A reload rereads the same configuration sources. */
 async function start(
   { flags, env }: Invocation,
   first: LoadedConfig,
@@ -109,21 +104,21 @@ async function start(
   const node = await startNode({ ...configOf(first), log });
   node.reloadFrom(() => {
     const loaded = loadConfig(flags, env);
-    // As a file is that is just being written.
+    // The file may be empty because it is being written.
     if (loaded.blank && !first.blank) throw new QuorliteError('CONFIG_INVALID', loaded.blank);
     return configOf(loaded);
   });
   return node;
 }
 
-/** An outcome is that of a write, and told to whoever wrote; the end of a process has none: it failed. */
+/** An outcome describes a write, so it would mislead in the error that stops the process. */
 function rethrowWithoutOutcome(error: unknown): never {
   if (!(error instanceof QuorliteError)) throw error;
   const { code, message, hint, cause } = error;
   throw new QuorliteError(code, message, { hint, cause });
 }
 
-/** A node that cannot end is ended: whoever supervises it waits. */
+/** Exits the process if the shutdown hangs, because a supervisor is waiting for it. */
 async function shutDown(node: RunningNode, ms: number, logger: Logger): Promise<void> {
   const timer = setTimeout(() => {
     logger.error('shutdown timed out', { afterMs: ms });
@@ -136,21 +131,24 @@ async function shutDown(node: RunningNode, ms: number, logger: Logger): Promise<
   }
 }
 
-/** What the command line decides differently from code: a server listens even when nobody says where. */
+/** Unlike an embedded node, a server listens even if no address is configured. */
 function serverListen({ config, resolved }: LoadedConfig): { readonly listen?: string } {
   if (config.listen !== undefined || config.nodes !== undefined || !resolved.listen) return {};
   return { listen: formatHostPort(resolved.listen) };
 }
 
-/** Resolves when the node stopped by itself: a failed disk, a broken invariant. */
-async function died(node: RunningNode, logger: Logger): Promise<number> {
+/** Resolves when the node stops by itself, such as after a disk failure or a failed assertion. */
+async function waitForFailure(node: RunningNode, logger: Logger): Promise<number> {
   const failure = await node.stopped;
   if (failure === null) return ExitCode.ok;
   logger.error('the node stopped', { reason: failure.message });
   return ExitCode.failed;
 }
 
-/** Waits until the node can serve, then prints the one line that scripts wait for. One that has stopped never will. */
+/**
+ * Waits until the node can serve, then prints the ready line that scripts wait for. Returns early
+ * if the node stops.
+ */
 async function reportReady(
   node: RunningNode,
   output: Output,

@@ -1,4 +1,4 @@
-/** `quorlite settings`: what all nodes of a cluster share. */
+/** `quorlite settings`: shows and changes cluster settings. */
 import { parseAmount } from '../config/units.ts';
 import { SETTINGS, type SettingName } from '../state-machine/settings.ts';
 import { didYouMean } from '../wire/nearest.ts';
@@ -7,7 +7,7 @@ import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connectio
 import { renderTable } from './table.ts';
 import { UsageError } from './usage.ts';
 
-/** `quorlite settings [NAME=VALUE…] [URL…]`, also `quorlite cluster settings`. */
+/** Also available as `quorlite cluster settings`. */
 export const settingsCommand: Command = {
   name: 'settings',
   summary: 'Show or change cluster settings',

@@ -1,4 +1,4 @@
-/** `quorlite sql`: the flags of the SQL shell, and whether it reads a terminal or a script. */
+/** `quorlite sql`: runs the interactive shell or a script. */
 import { existsSync } from 'node:fs';
 import { ConnectionState } from '../client/connection-state.ts';
 import type { Command, Invocation } from './command.ts';
@@ -11,7 +11,6 @@ import type { Shell } from './shell/runner.ts';
 import { runText } from './shell/script.ts';
 import { quoted, UsageError } from './usage.ts';
 
-/** `quorlite sql`. */
 export const sqlCommand: Command = {
   name: 'sql',
   summary: 'Open an interactive SQL shell, or run statements from -c, a file or a pipe',
@@ -90,7 +89,7 @@ async function sql(invocation: Invocation): Promise<number> {
   });
 }
 
-/** Also finds out at once whether anybody answers. */
+/** Also detects an unreachable cluster before the first prompt. */
 async function greet(shell: Shell, urls: readonly string[], output: Output): Promise<void> {
   const { leader, members } = await shell.client.cluster.status({ timeoutMs: shell.timeoutMs });
   const who = leader === null ? 'no leader yet' : `node ${leader} leads`;

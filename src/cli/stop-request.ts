@@ -1,8 +1,7 @@
-/** What ends a command that serves: a signal, or the end of its parent. */
+/** Shutdown triggers of a server command: a signal, or the exit of its parent. */
 import { isatty } from 'node:tty';
 import type { Logger } from '../telemetry/logger.ts';
 
-/** Somebody wants this process to end. */
 export class StopRequest {
   requested = false;
   readonly wanted: Promise<void>;
@@ -14,7 +13,7 @@ export class StopRequest {
     });
   }
 
-  /** The first signal asks, the second one insists. */
+  /** The first signal requests a graceful stop. The second exits immediately. */
   onSignals(logger: Logger): void {
     for (const [signal, number] of [
       ['SIGINT', 2],
@@ -28,19 +27,19 @@ export class StopRequest {
     }
   }
 
-  /** SIGHUP asks for a reload, unless it means that the terminal is gone. */
+  /** SIGHUP triggers a reload, or a stop if the terminal has closed. */
   onHangUp(reload: () => void): void {
     if (process.platform === 'win32') return;
     const terminals = [0, 1, 2].filter((fd) => isatty(fd));
     process.on('SIGHUP', () => (terminals.every((fd) => isatty(fd)) ? reload() : this.request()));
   }
 
-  /** A parent that dies, however, closes the pipe it holds. */
+  /** Stops when stdin closes, which happens however the parent exits. */
   onInputEnd(): void {
     process.stdin.on('end', () => this.request());
     process.stdin.on('error', () => this.request());
     process.stdin.resume();
-    // It must not keep a process that could not start from ending. What is no pipe has no such method.
+    // Stdin must not keep a process alive that failed to start. A file has no `unref`.
     if ('unref' in process.stdin) process.stdin.unref();
   }
 

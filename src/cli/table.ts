@@ -1,12 +1,10 @@
-/** How tables are laid out for a terminal. */
+/** Renders tables for a terminal. */
 
-/** One column: its heading and on which side its cells stand. */
 export interface TableColumn {
   readonly title: string;
   readonly align?: 'left' | 'right';
 }
 
-/** Lines of a table with a rule under its headings. */
 export function renderTable(
   columns: readonly TableColumn[],
   rows: readonly (readonly string[])[],
@@ -31,7 +29,7 @@ export function renderTable(
   ];
 }
 
-/** Fills `text` with spaces to `width` columns of a terminal. */
+/** Pads `text` to `width` terminal columns. */
 export function pad(text: string, width: number, align: 'left' | 'right' = 'left'): string {
   const space = ' '.repeat(Math.max(0, width - displayWidth(text)));
   return align === 'right' ? space + text : text + space;

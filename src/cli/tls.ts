@@ -1,4 +1,6 @@
-/** `quorlite tls`: what clients need to trust a cluster that makes its own certificates. */
+/**
+ * `quorlite tls`: prints the fingerprint or certificate of a cluster's own certificate authority.
+ */
 import { configError } from '../config/problem.ts';
 import { resolveTls } from '../config/tls.ts';
 import { type Authority, deriveAuthority } from '../runtime/tls/authority.ts';
@@ -49,7 +51,6 @@ const caCommand: Command = {
   },
 };
 
-/** `quorlite tls fingerprint|ca`. */
 export const tlsCommand: Command = {
   name: 'tls',
   summary: "Print the fingerprint or certificate of the cluster's certificate authority (CA)",

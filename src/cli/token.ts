@@ -1,4 +1,7 @@
-/** `quorlite token`: makes, lists and revokes tokens. A new token alone goes to standard output, so that scripts can take it. */
+/**
+ * `quorlite token`: creates, lists and revokes tokens. `create` prints only the token on stdout,
+ * for use in scripts.
+ */
 
 import { flagName } from '../config/key-texts.ts';
 import { parseAmount } from '../config/units.ts';
@@ -10,7 +13,7 @@ import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connectio
 import { renderTable } from './table.ts';
 import { UsageError } from './usage.ts';
 
-/** Tokens that are asked for at a time. */
+/** Tokens per list request. */
 const PAGE = 100;
 
 const GRANT_FLAGS: FlagSpecs = {
@@ -47,7 +50,6 @@ const COMMON = {
   details: URL_DETAILS,
 };
 
-/** `quorlite token`. */
 export const tokenCommand: Command = {
   name: 'token',
   summary: 'Create, list and revoke API tokens',
@@ -82,12 +84,14 @@ every name with that prefix. ${URL_DETAILS}`,
 
 async function create(invocation: Invocation): Promise<undefined> {
   const { flags, words, output } = invocation;
-  const [name, what] = [nameIn(words), optionsOf(flags)];
+  const [name, options] = [nameIn(words), optionsOf(flags)];
   const target = targetOf(invocation, words.slice(1));
   const { timeoutMs } = target;
-  const made = await withClient(target, ({ tokens }) => tokens.create(name, what, { timeoutMs }));
-  output.result(made, () => {
-    output.line(made.token);
+  const created = await withClient(target, ({ tokens }) =>
+    tokens.create(name, options, { timeoutMs }),
+  );
+  output.result(created, () => {
+    output.line(created.token);
     output.note('Save this token now. It will not be shown again.');
   });
   if (target.token === undefined) {
@@ -146,7 +150,7 @@ function optionsOf(flags: Flags): TokenOptions {
   };
 }
 
-/** Who writes 30 does not mean milliseconds. */
+/** Requires a unit: a bare 30 is unlikely to mean milliseconds. */
 function ttlIn(text: string): number {
   const ttlMs = Math.ceil(parseAmount(text, 'ms'));
   if (ttlMs > 0 && /[a-z]$/i.test(text)) return ttlMs;

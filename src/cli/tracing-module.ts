@@ -1,4 +1,4 @@
-/** Loads the module in which the user of `quorlite serve` sets up an SDK, and how long its last spans may take. */
+/** Loads and flushes the user's tracing module for `quorlite serve`. */
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import type { NodeConfig } from '../config/node-config.ts';
@@ -8,7 +8,7 @@ import type { Tracing } from '../telemetry/tracing/contract.ts';
 
 const FLUSH_MS = 5000;
 
-/** What that module exports. */
+/** The module's exports. */
 export interface TracingModule {
   readonly tracing?: Tracing | undefined;
   shutdown?(): unknown;
@@ -26,7 +26,7 @@ export async function loadTracing(path: NodeConfig['tracing']): Promise<TracingM
   });
 }
 
-/** Lets the SDK send what it still has. */
+/** Lets the SDK export its remaining spans. */
 export async function flushTracing({ shutdown }: TracingModule, logger: Logger): Promise<void> {
   if (!shutdown) return;
   const waiting = new AbortController();

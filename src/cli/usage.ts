@@ -1,6 +1,6 @@
-/** Wrong use of the command line: exit code 2. */
+/** Command-line usage errors, which exit with code 2. */
 
-/** Thrown for arguments that make no sense; `hint` says what would. */
+/** Thrown for invalid arguments. `hint` shows the correct usage. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
   readonly hint: string | undefined;
@@ -11,7 +11,7 @@ export class UsageError extends Error {
   }
 }
 
-/** A word that can be pasted into a command line. */
+/** Quotes a word if necessary, so that it can be pasted into a shell. */
 export function quoted(word: string): string {
   return /^[\w./\\:~-]+$/.test(word) ? word : `"${word}"`;
 }

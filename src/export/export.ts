@@ -1,4 +1,4 @@
-/** Opens an export in any format, all of one moment, and says why one ends before it is whole. */
+/** Opens an export of one consistent snapshot, in any format. */
 import type { Callback, NodeService } from '../node/contract.ts';
 import { type ExportRequest, openFreshExport } from '../node/reads/fresh-export.ts';
 import type { DatabaseExport } from '../state-machine/export.ts';
@@ -12,17 +12,20 @@ import { textChunks } from './text/files.ts';
 
 export { readForm } from './form.ts';
 
-/** An export that is open; whoever has it closes it. */
+/** An open export. The caller closes it. */
 export interface Export {
   readonly index: LogIndex;
-  /** Its length, where that is known beforehand. */
+  /** The length, if it is known in advance. */
   readonly bytes?: number;
-  /** Works for a few milliseconds, which may give no byte yet. Null at the end. */
+  /** Works for a few milliseconds and may return an empty chunk. Returns null at the end. */
   read(maxBytes: number): Uint8Array | null;
   close(): void;
 }
 
-/** Opens an export of a form that `readForm` has passed. Returns how to give up; nothing is open then. */
+/**
+ * `form` must have passed `readForm`. Returns a function that cancels the request and leaves
+ * nothing open.
+ */
 export function openExport(
   service: Pick<NodeService, 'whenFresh' | 'openExport'>,
   request: ExportRequest,
@@ -50,7 +53,7 @@ function convert(pages: DatabaseExport, form: ExportForm, done: Callback<Export>
   done(null, conversion);
 }
 
-/** An export that is made while it is read. */
+/** An export that is generated as it is read. */
 class Conversion implements Export {
   readonly index: LogIndex;
   readonly #pages: DatabaseExport;
@@ -58,7 +61,9 @@ class Conversion implements Export {
   readonly #chunks: Generator<Uint8Array> | undefined;
   #rest: Uint8Array = new Uint8Array(0);
 
-  /** In the turn in which `pages` were pinned: so the reader sees the same. */
+  /**
+   * Must run in the same tick in which `pages` were pinned, so that the reader sees the same state.
+   */
   constructor(pages: DatabaseExport, form: ExportForm) {
     this.index = pages.index;
     this.#pages = pages;

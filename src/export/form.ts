@@ -1,4 +1,4 @@
-/** Which options an export takes, which of them go together, and how many tables it may name. */
+/** Validates export options. */
 import { flag, list, object, oneOf, refuse, type Shape, text } from '../api/shape.ts';
 import { EXPORT_FORMATS, type ExportForm, holdsOneTable } from '../wire/export-form.ts';
 
@@ -14,7 +14,7 @@ const formShape: Shape<ExportForm> = object<ExportForm>(
   [],
 );
 
-/** The options, checked. Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST`. */
 export function readForm(options: object): ExportForm {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   const form = formShape.read(structuredClone(Object.fromEntries(given)), []);

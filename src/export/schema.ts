@@ -1,4 +1,7 @@
-/** What belongs to an export of some tables: their indexes, triggers, shadow tables and counters. */
+/**
+ * Reads the schema objects of an export: tables with their indexes, triggers, shadow tables and
+ * counters.
+ */
 
 import { QuorliteError } from '../wire/error.ts';
 import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
@@ -7,13 +10,13 @@ import { folded, quotedName } from '../wire/sql-names.ts';
 import type { Snapshot } from './snapshot.ts';
 import { quotedText } from './text/literals.ts';
 
-/** A row of `sqlite_schema`. A virtual table keeps its data in shadow tables. */
+/** A row of `sqlite_schema`. A virtual table stores its data in shadow tables. */
 export interface SchemaObject {
   readonly kind: 'table' | 'virtual' | 'shadow' | 'view' | 'index' | 'trigger';
   readonly name: string;
-  /** The table or view that it goes with; these go with themselves. */
+  /** The table or view that the object belongs to. A table or view owns itself. */
   readonly owner: string;
-  /** 0 for what has no pages. */
+  /** Root page; 0 if the object has no pages. */
   readonly root: number;
   /** Null for the index of a constraint. */
   readonly sql: string | null;
@@ -21,7 +24,10 @@ export interface SchemaObject {
 
 type SchemaRow = [SchemaObject['kind'], string, string, number, string | null];
 
-/** The objects of `tables`, or all, as they were created; without SQLite's own and an unfinished import's. Throws `NOT_FOUND`. */
+/**
+ * Returns the objects of `tables`, or all, in creation order. Omits SQLite's internal tables and
+ * those of an unfinished import. Throws `NOT_FOUND`.
+ */
 export function readSchema(snapshot: Snapshot, tables?: readonly string[]): SchemaObject[] {
   const rows = snapshot.all<SchemaRow>(
     `SELECT type, name, tbl_name, rootpage, sql FROM sqlite_schema
@@ -53,17 +59,16 @@ function chosen(objects: readonly SchemaObject[], tables: readonly string[]): Sc
   return objects.filter(({ owner }) => wanted.has(folded(owner)));
 }
 
-/** The columns of a table. */
 export interface Columns {
-  /** What `SELECT *` gives. */
+  /** The columns of `SELECT *`. */
   readonly shown: readonly string[];
-  /** Without generated ones. */
+  /** Excludes generated columns. */
   readonly stored: readonly string[];
-  /** `['rowid']` where a full-text index or a trigger among the objects refers to rows by a number that is no column. */
+  /** `['rowid']` if an exported full-text index or trigger uses a rowid that no column aliases. */
   readonly rowid: readonly string[];
 }
 
-/** The columns of `table`, which is exported with `objects`. */
+/** `objects` are those exported along with `table`. */
 export function columnsOf(
   snapshot: Snapshot,
   table: string,
@@ -76,17 +81,20 @@ export function columnsOf(
   const stored = columns.filter(([, hidden]) => hidden === 0).map(([name]) => name);
   const keepsRowid =
     objects.some((object) => usesRowid(object, table)) &&
-    // A table WITHOUT ROWID is its own index.
+    // A WITHOUT ROWID table is its own index.
     snapshot.all(`SELECT 1 FROM pragma_index_info(${quotedText(table)})`).length === 0;
   if (!keepsRowid) return { shown, stored, rowid: [] };
-  // SQLite names the rowid after the column that stands for it.
+  // SQLite reports the rowid under the name of its alias column, if there is one.
   for (const row of snapshot.scan(`SELECT rowid FROM ${quotedName(table)} LIMIT 1`)) {
     return { shown, stored, rowid: row.columnNames().filter((name) => !shown.includes(name)) };
   }
   return { shown, stored, rowid: [] };
 }
 
-/** Whether a trigger hands the rowids of `table` on, or a virtual table has it as its content by them. */
+/**
+ * Whether a trigger uses the rowids of `table`, or a virtual table uses it as external content by
+ * rowid.
+ */
 function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
   if (kind === 'trigger')
     return folded(owner) === folded(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!);
@@ -95,7 +103,7 @@ function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
   return /^(?:rowid|_rowid_|oid)$/i.test(key) && contentTableOf(sql!) === folded(table);
 }
 
-/** Statements that set what is neither schema nor rows: counters of AUTOINCREMENT, and the numbers in the file's header. */
+/** Returns statements that restore AUTOINCREMENT counters, `user_version` and `application_id`. */
 export function counterStatements(snapshot: Snapshot, objects: readonly SchemaObject[]): string[] {
   const tables = new Set(objects.filter(({ kind }) => kind === 'table').map(({ name }) => name));
   const counts = snapshot.all("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").length;

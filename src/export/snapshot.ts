@@ -1,11 +1,10 @@
-/** How an export reads schema and rows of one moment, and how long one row of a virtual table may take. */
+/** The read transaction from which an export reads schema and rows. */
 import type { SqlError, SqlValue, Statement } from '../../wasm/engine.ts';
 import type { TakenReader } from '../state-machine/reads/pool.ts';
 
-/** The content of a virtual table can be a view that never gives a row. */
+/** Time limit per row: a virtual table's content can be a view that never yields a row. */
 const VIRTUAL_ROW_MS = 1000;
 
-/** A read transaction that lasts as long as the export. */
 export class Snapshot {
   readonly #taken: TakenReader;
 
@@ -13,13 +12,13 @@ export class Snapshot {
     this.#taken = taken;
   }
 
-  /** From here on all statements see the newest commit of this moment. */
+  /** Pins the newest commit for all later statements. */
   begin(): void {
     this.#taken.reader.exec('BEGIN');
     this.#taken.reader.exec('SELECT 1 FROM sqlite_schema LIMIT 1');
   }
 
-  /** The statement, standing on each of its rows in turn. */
+  /** Yields the statement positioned on each row. */
   *scan(sql: string, isVirtual: boolean = false): Generator<Statement, void> {
     const { reader } = this.#taken;
     const deadline = isVirtual ? VIRTUAL_ROW_MS : Infinity;
@@ -35,7 +34,7 @@ export class Snapshot {
     }
   }
 
-  /** All rows of a question about the schema. */
+  /** For small results, such as schema queries. */
   all<Row extends SqlValue[]>(sql: string): Row[] {
     return Array.from(this.scan(sql), (statement) => statement.row() as Row);
   }
@@ -56,7 +55,7 @@ function finalize(statement: Statement): void {
   try {
     statement.finalize();
   } catch (error) {
-    // Another read has ended the instance, and the statement with it.
+    // Another read crashed the engine instance, which also freed the statement.
     if ((error as SqlError).kind !== 'crash') throw error;
   }
 }

@@ -1,18 +1,24 @@
-/** How many rows and bytes a block has. Rows are encoded once, where they are read, as the state machine binds them. */
+/**
+ * Encodes imported rows into blocks. Rows are encoded once, when they are read, in the form that
+ * the state machine binds.
+ */
 
 import { ByteWriter } from '../wire/bytes.ts';
 import { GROUP_ROWS } from '../wire/import-steps.ts';
 import { writeValue } from '../wire/value.ts';
 import type { SourceRows, SourceStatement } from './source.ts';
 
-/** From half of it on a block ends with a whole group of rows. */
+/** Beyond half this size, a block ends at the next full group of rows. */
 const BLOCK_BYTES = 28 * 1024;
 const BLOCK_ROWS = 16 * GROUP_ROWS;
 
-/** Whose rows they are. */
+/** The destination of a block's rows. */
 export interface RowsHead {
   readonly table: string;
-  /** None: all of the table. `stored`: as a SQLite file has them, behind the rowid if there is one. */
+  /**
+   * Empty for all of the table's columns. `stored`: in SQLite's record order, after the rowid if
+   * there is one.
+   */
   readonly columns: readonly string[] | 'stored';
   /** Position in `CONFLICTS`. */
   readonly conflict: number;
@@ -26,14 +32,13 @@ export interface RowBlock extends RowsHead {
   readonly width: number;
   readonly count: number;
   readonly bytes: Uint8Array;
-  /** Its largest row. */
   readonly largest: { readonly bytes: number; readonly line: number };
 }
 
-/** What an import goes through. */
+/** One unit of an import's input. */
 export type Part = SourceStatement | RowBlock;
 
-/** Gathers rows into blocks. The values of a row are written to `out`, between `beginRow` and `endRow`. */
+/** The caller writes a row's values to `out` between `beginRow` and `endRow`. */
 export class Blocks {
   readonly out: ByteWriter = new ByteWriter(2 * BLOCK_BYTES);
   #ready: RowBlock[] = [];
@@ -41,16 +46,15 @@ export class Blocks {
   #width = 0;
   #count = 0;
   #largest = { bytes: 0, line: 0 };
-  /** Behind the last whole row. */
+  /** Offset after the last complete row. */
   #end = 0;
   #line = 0;
 
-  /** Whether `take` has something. */
   get hasReady(): boolean {
     return this.#ready.length > 0;
   }
 
-  /** Forgets a row that was begun and not ended. */
+  /** Discards any row that was begun but not ended. */
   beginRow(line: number): void {
     const { out } = this;
     out.length = this.#end;
@@ -58,7 +62,7 @@ export class Blocks {
     this.#line = line;
   }
 
-  /** Rows go on in one block while `head` is the same object. */
+  /** Rows share a block only while `head` is the same object. */
   endRow(head: RowsHead, width: number): void {
     const { out } = this;
     if (head !== this.#head || width !== this.#width) this.#seal();
@@ -67,16 +71,16 @@ export class Blocks {
     const bytes = out.length - this.#end;
     if (bytes > this.#largest.bytes) this.#largest = { bytes, line: this.#line };
     this.#end = out.length;
-    const most = ++this.#count % GROUP_ROWS === 0 ? BLOCK_BYTES / 2 : BLOCK_BYTES;
-    if (this.#count === BLOCK_ROWS || out.length >= most) this.#seal();
+    const limit = ++this.#count % GROUP_ROWS === 0 ? BLOCK_BYTES / 2 : BLOCK_BYTES;
+    if (this.#count === BLOCK_ROWS || out.length >= limit) this.#seal();
   }
 
-  /** The blocks that are full. */
+  /** Returns the full blocks. */
   take(): RowBlock[] {
     return this.#ready.splice(0);
   }
 
-  /** All that were not taken. */
+  /** Returns all remaining blocks. */
   finish(): RowBlock[] {
     this.#seal();
     return this.take();
@@ -102,7 +106,6 @@ export class Blocks {
   }
 }
 
-/** Rows of values as blocks. */
 export function blocksOf({
   table,
   columns,

@@ -1,4 +1,4 @@
-/** What an import asks of the cluster, how long it waits for it, and which failures it outlasts. */
+/** The cluster operations that an import uses, with timeouts and retries. */
 import type { Client } from '../client/contract.ts';
 import type { Driver } from '../client/driver.ts';
 import { statementsOf } from '../client/results.ts';
@@ -20,14 +20,14 @@ import type { Target } from './source.ts';
 import { meaningOf } from './sql/statements.ts';
 
 const TIMEOUT_MS = 60_000;
-/** Publishing runs a whole script, if there is one. */
+/** Publishing gets a longer timeout, because it may run a whole script. */
 const PUBLISH_FACTOR = 10;
 const RETRY_MS = 200;
-/** Reading gives way to others after so long; where the clock stands still, after so many parts. */
-const TURN_MS = 10;
-const TURN_PARTS = 256;
+/** Reading yields after this time or, where the clock is frozen, after this many parts. */
+const SLICE_MS = 10;
+const SLICE_PARTS = 256;
 
-/** An import that has begun, and is not swept away. */
+/** An import that has started and has not been cleaned up. */
 export interface Unfinished {
   readonly id: string;
   readonly name: string;
@@ -36,13 +36,12 @@ export interface Unfinished {
   readonly checksum: number;
 }
 
-/** See the file's comment. */
 export class Cluster implements Target {
   readonly #client: Client;
   readonly #driver: Driver;
   readonly #limits: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number };
-  #turnEnds = 0;
-  #turnParts = 0;
+  #sliceEnd = 0;
+  #sliceParts = 0;
 
   constructor(client: Client, driver: Driver, { signal, timeoutMs = TIMEOUT_MS }: ImportOptions) {
     this.#client = client;
@@ -50,23 +49,24 @@ export class Cluster implements Target {
     this.#limits = { signal, timeoutMs };
   }
 
-  /** Lets the loop serve others now and then. Throws `ABORTED`. */
+  /** Yields to the event loop when the time slice is used up. Throws `ABORTED`. */
   async giveWay(): Promise<void> {
     const { signal } = this.#limits;
     if (
-      this.#driver.monotonicMs() < this.#turnEnds &&
-      ++this.#turnParts < TURN_PARTS &&
+      this.#driver.monotonicMs() < this.#sliceEnd &&
+      ++this.#sliceParts < SLICE_PARTS &&
       !signal?.aborted
     )
       return;
     await this.#driver.pause(0, signal);
-    this.#turnEnds = this.#driver.monotonicMs() + TURN_MS;
-    this.#turnParts = 0;
+    this.#sliceEnd = this.#driver.monotonicMs() + SLICE_MS;
+    this.#sliceParts = 0;
   }
 
   async rows<Row extends SqlValue[]>(sql: string, ...params: SqlValue[]): Promise<Row[]> {
     const options = { ...this.#limits, integers: 'auto' } as const;
-    return (await this.#patiently(() => this.#client.queryRaw(sql, params, options))).rows as Row[];
+    return (await this.#withRetries(() => this.#client.queryRaw(sql, params, options)))
+      .rows as Row[];
   }
 
   async number(sql: string, ...params: SqlValue[]): Promise<number> {
@@ -75,7 +75,7 @@ export class Cluster implements Target {
 
   settings(patch?: { readonly [name: string]: number }): Promise<{ [name: string]: number }> {
     const { settings } = this.#client;
-    return this.#patiently(() =>
+    return this.#withRetries(() =>
       patch ? settings.set(patch, this.#limits) : settings.get(this.#limits),
     );
   }
@@ -109,7 +109,7 @@ export class Cluster implements Target {
 
   async unfinished(): Promise<Unfinished | null> {
     if ((await this.columnsOf(JOURNAL)) === null) return null;
-    return this.#patiently(() =>
+    return this.#withRetries(() =>
       this.#client.queryOne<Unfinished>(`SELECT * FROM ${JOURNAL}`, [], {
         ...this.#limits,
         integers: 'auto',
@@ -127,7 +127,10 @@ export class Cluster implements Target {
     }
   }
 
-  /** Deletes all that is left of an import, and gives it up unless it is published. Resolves to the index behind that. */
+  /**
+   * Deletes an import's staging data, which aborts it unless it is published. Resolves to the log
+   * index of the last step.
+   */
   async sweep(id: string): Promise<number> {
     for (;;) {
       const { counts, index } = await this.send({ type: 'sweep', id });
@@ -135,7 +138,7 @@ export class Cluster implements Target {
     }
   }
 
-  /** Every request may come twice, so it is sent again whatever became of it. */
+  /** Requests are idempotent, so they are retried whatever their outcome. */
   send(request: ImportRequest): Promise<{ counts: Map<string, number>; index: number }> {
     const statements = [{ sql: `import.${request.type}`, params: [encodeImportRequest(request)] }];
     const operation = { op: 'txn', statements, slow: true, calls: true, imports: true } as const;
@@ -144,7 +147,7 @@ export class Cluster implements Target {
       ...this.#limits,
       timeoutMs: Math.min(2 ** 31 - 1, factor * this.#limits.timeoutMs),
     };
-    return this.#patiently(async () => {
+    return this.#withRetries(async () => {
       const outcome = await new Promise<CommandOutcome>((done) =>
         this.#driver.write((out) => writeOperation(out, operation), limits, done),
       );
@@ -154,7 +157,7 @@ export class Cluster implements Target {
     });
   }
 
-  async #patiently<T>(ask: () => Promise<T>): Promise<T> {
+  async #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
     const { signal, timeoutMs } = this.#limits;
     let isInDoubt = false;
     let reason: QuorliteError | undefined;
@@ -164,11 +167,11 @@ export class Cluster implements Target {
       await this.#driver.pause(RETRY_MS, signal)
     ) {
       try {
-        return await ask();
+        return await attempt();
       } catch (error) {
-        if (!mayPass(error)) throw error;
+        if (!isTransient(error)) throw error;
         isInDoubt ||= error.outcome !== 'not-applied';
-        // The next leader may have room; where there is none, this says why.
+        // The next leader may have disk space. If none has, this error is the most useful one.
         if (reason?.code !== 'STORAGE_FAILED') reason = error;
         if (this.#driver.monotonicMs() >= until)
           throw isInDoubt ? amendError(reason, { outcome: 'unknown' }) : reason;
@@ -177,14 +180,14 @@ export class Cluster implements Target {
   }
 }
 
-function mayPass(error: unknown): error is QuorliteError {
+function isTransient(error: unknown): error is QuorliteError {
   return (
     error instanceof QuorliteError &&
     (error.retryable || /^(SESSION_EXPIRED|RESULT_NOT_KEPT|STORAGE_FAILED)$/.test(error.code))
   );
 }
 
-/** Nodes of 0.1 do not tell their pages, and take a request for a statement of SQL. */
+/** Nodes of release 0.1 reject the page count PRAGMAs, and parse an import request as SQL. */
 function tooOld(): QuorliteError {
   return new QuorliteError('NOT_SUPPORTED', `import needs ${releaseOf(2)} on all nodes`);
 }

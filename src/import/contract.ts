@@ -1,4 +1,4 @@
-/** What an import is given, which options it has, and what it tells: before, while and after it loads. */
+/** Public types of `Client.import`: input, options, plan, progress and result. */
 
 /** A file with random access. An import reads it more than once. */
 export interface ImportFile {

@@ -1,4 +1,7 @@
-/** How an exported folder is imported: its `schema.sql`, and behind each CREATE TABLE the rows of that table's file. */
+/**
+ * Imports an exported directory: its `schema.sql`, with the rows of each table's file after the
+ * CREATE TABLE.
+ */
 import { QuorliteError } from '../wire/error.ts';
 import { fileNameOf } from '../wire/export-form.ts';
 import type { Part } from './blocks.ts';
@@ -13,15 +16,15 @@ import { openSql } from './sql/source.ts';
 import { meaningOf } from './sql/statements.ts';
 
 const EXPORTED: Notation = { null: '', decimal: undefined, quotesAll: false, exact: true };
-/** Ends the names of the tables that FTS5 and R-Tree keep. */
+/** Suffixes of the shadow tables of FTS5 and R-Tree. */
 const SHADOW = /_(?:data|idx|content|docsize|config|node|parent|rowid)$/;
 
-/** Its parts throw `BAD_REQUEST` unless tables and files match one to one. */
+/** Reading the parts throws `BAD_REQUEST` unless tables and files match one to one. */
 export function openFolder(
   schema: ImportFile,
   files: readonly ImportFile[],
 ): Source<Part | SourceRows> {
-  /** The lines of all files are counted through: for each file, those before it. */
+  /** Line numbers run on across files. This is each file's offset. */
   const starts = new Map([[schema.name, 0]]);
   async function* parts(): AsyncGenerator<Part | SourceRows> {
     let counted = schema.size;
@@ -62,7 +65,7 @@ export function openFolder(
   return { parts, placeOf };
 }
 
-/** Counts lines on from `start`, and returns the last. */
+/** Offsets line numbers by `start`, and returns the last one. */
 async function* tableRows(
   table: string,
   file: ImportFile,

@@ -1,4 +1,4 @@
-/** Format detection, and the rows that files of other programs give. */
+/** Tests format detection, and the rows read from files that other programs wrote. */
 import { readFileSync } from 'node:fs';
 import { TextReader, Uint8ArrayWriter, ZipWriter } from '@zip.js/zip.js';
 import fc from 'fast-check';
@@ -85,7 +85,7 @@ describe('detection', () => {
     [latin1('\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1'), /\.xls\b.*save it as \.xlsx/],
     [latin1('\x28\xb5\x2f\xfd'), /Zstandard.*unpack/],
     ['<?xml version="1.0"?>', /XML/],
-  ])('a foreign format is named: %#', async (input, message) => {
+  ])('the error names an unsupported format: %#', async (input, message) => {
     expect(await refusal(formatOf(fileOf('a.sql', input), {}))).toMatch(message);
   });
 
@@ -93,7 +93,7 @@ describe('detection', () => {
     expect(await formatOf(fileOf('a', '-- MySQL dump\n'), { format: 'sql' })).toBe('sql');
   });
 
-  test('other zip files are named', async () => {
+  test('the error describes a zip file that is not a workbook', async () => {
     const archive = await zipOf({ 'a.csv': 'a\n1' });
     expect(await refusal(read('a.csv', archive))).toMatch(
       /zip archive that contains a\.csv unpack/,
@@ -327,7 +327,7 @@ describe('CSV and TSV', () => {
       ],
       /^$/,
     ],
-  ])('%s', async (_, input, options, columns, rows, notes) => {
+  ])('reads a workbook written by %s', async (_, input, options, columns, rows, notes) => {
     expect(await read('t.csv', input, options)).toEqual({
       columns,
       rows,
@@ -349,7 +349,7 @@ describe('CSV and TSV', () => {
     [latin1('a\n\xcf\xf0\xe8\xe2\xe5\xf2\n'), /:2: .*`encoding`/],
     [latin1('a\nM\x9fller\n'), /:2: .*`encoding`/],
     [latin1('a\nM\xc3\xbcller\nM\xfcller\n'), /:3: .*`encoding`/],
-  ])('refused: %j', async (input, message, options) => {
+  ])('rejects %j', async (input, message, options) => {
     expect(await refusal(read('t.csv', input, options))).toMatch(message);
   });
 });
@@ -416,7 +416,7 @@ describe('JSON', () => {
     ['[]', /no keys/],
     [JSON.stringify(Array.from({ length: 501 }, (_, i) => ({ [i]: 1 }))), /500 different keys/],
     [`{"a":[${'{},'.repeat(600_000)}{}]}`, /1000000 values/],
-  ])('refused: %#', async (input, message) => {
+  ])('rejects invalid input: %#', async (input, message) => {
     expect(await refusal(read('t.json', input))).toMatch(message);
   });
 });
@@ -473,7 +473,7 @@ describe('Excel workbooks', () => {
     });
   });
 
-  test('another sheet, with a title and a formula that was never calculated', async () => {
+  test('selects another sheet, skips its title and reports an uncalculated formula', async () => {
     const book = saved('openpyxl');
     expect(await refusal(read('t.xlsx', book, { sheet: 'x' }))).toContain('"Sheet", "Report"');
     expect(await refusal(read('t.xlsx', book, { sheet: 'report' }))).toContain('`skipLines: 2`');
@@ -487,7 +487,7 @@ describe('Excel workbooks', () => {
     });
   });
 
-  test('rich text, escaped characters and the result of a formula', async () => {
+  test('reads rich text, escaped characters and formula results', async () => {
     const { rows } = await read('t.xlsx', saved('xlsxwriter'), { sheet: 'Hidden' });
     expect(rows).toEqual([
       ['a bold word', 3],
@@ -495,7 +495,7 @@ describe('Excel workbooks', () => {
     ]);
   });
 
-  test('cells without references, a phonetic guide and a value without a header', async () => {
+  test('handles cells without references, phonetic guides and values without a header', async () => {
     const book = await workbookOf(
       '<row><c t="s"><v>0</v></c></row><row><c t="e"><v>#N/A</v></c><c/><c><v>5</v></c></row>',
       '<si><t>名 </t><rPh><t>な</t></rPh></si>',
@@ -506,7 +506,7 @@ describe('Excel workbooks', () => {
     });
   });
 
-  test('a damaged file is refused', async () => {
+  test('rejects a damaged file', async () => {
     const book = Buffer.from(saved('xlsxwriter'));
     expect(await refusal(read('t.xlsx', book.subarray(0, 3000)))).toContain('truncated');
     const checksum = book.lastIndexOf('xl/worksheets/sheet3.xml') - 30;
@@ -527,7 +527,7 @@ describe('Excel workbooks', () => {
     ['<row><c t="s"><v>7</v></c></row>', '', /string 7 is missing/],
     ['<row r="2"/><row r="1"/>', '', /out of order/],
     ['<row><c t="str"><v>&own;</v></c></row>', '', /entity/],
-  ])('limits and malformed sheets: %#', async (rows, strings, message) => {
+  ])('rejects oversized and malformed sheets: %#', async (rows, strings, message) => {
     const book = await workbookOf(rows, strings);
     expect(await refusal(read('t.xlsx', book, { header: false }))).toMatch(message);
   });

@@ -1,4 +1,7 @@
-/** The way of an import: read, plan, stage, check, publish, sweep; and what is kept when it fails (decision 0030). */
+/**
+ * Entry point of an import (decision 0030). The phases are read, plan, stage, check, publish and
+ * sweep. After a transient failure, staged data is retained so that the import can resume.
+ */
 import type { ImportMeans } from '../client/importer.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../wire/error.ts';
 import { Cluster, type Unfinished } from './cluster.ts';
@@ -8,10 +11,10 @@ import { Job } from './job.ts';
 import { checkOptions } from './options.ts';
 import { identify, inTurns, openReading } from './reading.ts';
 
-/** After these the same input would fail again: what was staged is deleted. */
+/** The same input would fail again with these errors, so its staged data is deleted. */
 const FINAL = /^(BAD_REQUEST|SQL_ERROR|SQL_CONSTRAINT|SQL_NOT_ALLOWED)$/;
 
-/** `db.import`. */
+/** Implements `Client.import`. */
 export async function runImport(
   means: ImportMeans,
   input: ImportInput,
@@ -38,7 +41,7 @@ export async function runImport(
   }
 }
 
-/** `db.discardImport`. */
+/** Implements `Client.discardImport`. */
 export async function discardImport(
   means: ImportMeans,
   options: ImportOptions = {},
@@ -55,10 +58,10 @@ async function importFile(
   wal: ImportFile | undefined,
   options: ImportOptions,
 ): Promise<ImportResult> {
-  const found = await cluster.unfinished();
+  const unfinished = await cluster.unfinished();
   const id = await identify(wal ? [file, wal] : [file, ...(options.tableFiles ?? [])], options);
   const reading = await openReading(cluster, file, wal, options);
-  const earlier = options.dryRun ? null : await makeWay(cluster, found, id, options);
+  const earlier = options.dryRun ? null : await resumeOrSweep(cluster, unfinished, id, options);
   if (earlier?.state === 'published') {
     const notes = [`an earlier attempt imported all of ${file.name} before it was interrupted`];
     return {
@@ -89,30 +92,33 @@ async function importFile(
   return { ...result, notes: [...result.notes, ...notes] };
 }
 
-/** The earlier attempt at the same input, if there is one. Throws `CONFLICT` while another import is unfinished. */
-async function makeWay(
+/**
+ * Returns the earlier attempt at the same input, if any, and sweeps a stale one. Throws `CONFLICT`
+ * while another import is unfinished.
+ */
+async function resumeOrSweep(
   cluster: Cluster,
-  found: Unfinished | null,
+  unfinished: Unfinished | null,
   id: string,
   { restart }: ImportOptions,
 ): Promise<Unfinished | null> {
-  if (found === null) return null;
-  if (found.id === id && found.state !== 'discarded' && !restart) return found;
-  if (found.state === 'loading' && !restart) {
+  if (unfinished === null) return null;
+  if (unfinished.id === id && unfinished.state !== 'discarded' && !restart) return unfinished;
+  if (unfinished.state === 'loading' && !restart) {
     throw new QuorliteError(
       'CONFLICT',
-      `another import is unfinished: ${found.name}, with different content or options`,
+      `another import is unfinished: ${unfinished.name}, with different content or options`,
       {
         retryable: false,
         hint: 'wait for it to finish, run it again, or discard it with `restart`',
       },
     );
   }
-  await cluster.sweep(found.id);
+  await cluster.sweep(unfinished.id);
   return null;
 }
 
-/** Says what became of the import, and deletes it when it cannot go on. */
+/** Sets the error's outcome and hint, and deletes the import if it cannot be resumed. */
 async function afterFailure(
   cluster: Cluster,
   id: string,
@@ -126,7 +132,7 @@ async function afterFailure(
     });
   }
   const isFinal = FINAL.test(error.code);
-  // Whatever is left, the next import deletes it or says so.
+  // If this fails, the next import deletes or reports the leftovers.
   if (isFinal) await cluster.sweep(id).catch(() => {});
   const next =
     isFinal || error.code === 'CONFLICT' ? '' : ' yet: run the same import again to resume';

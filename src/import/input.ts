@@ -1,13 +1,16 @@
-/** How what is given to an import becomes a file that can be read twice, and how much of a stream memory holds where there are no files. */
+/**
+ * Converts an import's input to a file that can be read twice. Streams are spooled to disk or
+ * memory.
+ */
 import type { Spool } from '../client/importer.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { ImportFile, ImportInput } from './contract.ts';
 import { piecesOf } from './source.ts';
 
-/** A quarter of what a Durable Object has. */
+/** A quarter of a Durable Object's memory. */
 const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Opens inputs, and lets go of what they needed. */
+/** Opens inputs, and releases their spool files on close. */
 export class Inputs {
   readonly #spool: Spool;
   readonly #signal: AbortSignal | undefined;
@@ -18,7 +21,7 @@ export class Inputs {
     this.#signal = signal;
   }
 
-  /** Unpacks gzip. Throws `BAD_REQUEST`. */
+  /** Decompresses gzip. Throws `BAD_REQUEST`. */
   async open(input: ImportInput, name: string): Promise<ImportFile> {
     const file = await this.#fileOf(input, name);
     const [first, second] = await file.read(0, 2);
@@ -84,7 +87,7 @@ export class Inputs {
   }
 }
 
-/** Not every browser iterates over a stream. */
+/** Not every browser supports async iteration of a stream. */
 async function* chunksOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
   const reader = stream.getReader();
   try {
@@ -94,7 +97,6 @@ async function* chunksOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uin
   }
 }
 
-/** Bytes that are in memory, or that the platform reads for us. */
 export function fileOfBlob(blob: Blob, name: string): ImportFile {
   return {
     name,

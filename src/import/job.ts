@@ -1,4 +1,4 @@
-/** What each phase of one import does, and what people are told of it. */
+/** The phases of one import, and its progress reports. */
 import { crc32c } from '../wire/crc32c.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../wire/error.ts';
 import { type Begin, objectKey, STAGED } from '../wire/import-steps.ts';
@@ -13,20 +13,18 @@ import { Plan } from './plan/plan.ts';
 import { type LiveSchema, Survey } from './plan/survey.ts';
 import type { Reading } from './reading.ts';
 
-/** From so many appended rows on people are told that others will wait. */
+/** Appending this many rows adds a note that other writes will wait. */
 const MANY_APPENDED = 100_000;
 
-/** What an import is made of. */
 export interface JobParts {
   readonly cluster: Cluster;
   readonly reading: Reading;
   readonly options: ImportOptions;
   readonly id: string;
-  /** The attempt that it goes on with. */
+  /** The unfinished attempt to resume. */
   readonly earlier: Unfinished | null;
 }
 
-/** See the file's comment. */
 export class Job {
   readonly told: ImportPlan;
   isPublishing = false;
@@ -40,7 +38,7 @@ export class Job {
   #staged = new Map<string, number>();
   #checksKeysLater = false;
 
-  /** Reads all of the input, and writes nothing. */
+  /** Reads the whole input without writing anything. */
   static async plan(parts: JobParts): Promise<Job> {
     const { cluster, options, earlier } = parts;
     const live = await cluster.schema();
@@ -55,12 +53,12 @@ export class Job {
     });
   }
 
-  private constructor(parts: JobParts, plan: Plan, pragmas: readonly string[], room: Room) {
+  private constructor(parts: JobParts, plan: Plan, pragmas: readonly string[], capacity: Room) {
     const { name, format, preview, notes = [] } = parts.reading;
     this.#parts = parts;
     this.#plan = plan;
     this.#pragmas = pragmas;
-    this.#settings = room.settings;
+    this.#settings = capacity.settings;
     const schema = plan.schema.map(({ sql, line }) => ({ type: 'statement', sql, line }) as const);
     const checksum = crc32c(new TextEncoder().encode(JSON.stringify([schema, [...plan.withheld]])));
     this.#begin = {
@@ -83,11 +81,11 @@ export class Job {
         `${appended} rows are appended in one transaction at the end, and other writes wait for it`,
       );
     }
-    const limits = limitsOf(plan, room, (line) => this.#placeOf(line));
+    const limits = limitsOf(plan, capacity, (line) => this.#placeOf(line));
     this.told = { format, tables: plan.tables, limits, notes: [...notes, ...plan.notes], preview };
   }
 
-  /** A dry run: the cluster tries the schema, and undoes that. */
+  /** The cluster creates the schema and rolls it back. */
   async rehearse(): Promise<ImportResult> {
     if (this.told.limits.length === 0) await this.#create(true);
     return { ...this.told, resumedRows: 0, index: null };
@@ -112,14 +110,14 @@ export class Job {
     const steps = stepsOf(cluster, this.#plan, this.#pragmas, reading.parts());
     const slices = slicesOf(steps, id, checksum, this.#settings['entryBytes']!);
     this.#sent = await sendSlices(cluster, slices, earlier ?? { slices: 0, checksum }, (rows) =>
-      this.#tell('loading', rows),
+      this.#reportProgress('loading', rows),
     );
   }
 
   async check(): Promise<void> {
     const { cluster, options } = this.#parts;
     const plan = this.#plan;
-    this.#tell('checking');
+    this.#reportProgress('checking');
     this.#staged = await countStaged(cluster, plan);
     if (options.allowDangling) return;
     this.#checksKeysLater = plan.followsKeysPragma || (await refersToDeferred(cluster, plan));
@@ -129,7 +127,7 @@ export class Job {
   async publish(): Promise<ImportResult> {
     const { cluster, id, options } = this.#parts;
     const plan = this.#plan;
-    this.#tell('publishing');
+    this.#reportProgress('publishing');
     this.isPublishing = true;
     const { counts, index } = await cluster.send({
       type: 'publish',
@@ -150,21 +148,21 @@ export class Job {
     return { ...this.told, tables, resumedRows: this.#sent.resumedRows, index };
   }
 
-  /** Sweeps, and names the views and triggers that do not work here. */
+  /** Sweeps the staging data, and returns notes on views and triggers that do not work. */
   async finish(): Promise<string[]> {
     const { cluster, id } = this.#parts;
     const { schema, survey } = this.#plan;
-    const isKept = (type: string, name: string): boolean =>
+    const survives = (type: string, name: string): boolean =>
       !survey.droppedLater.has(objectKey(type, name));
     const notes = await probe(
       cluster,
-      schema.filter(({ type, name, table }) => isKept(type, name) && isKept('table', table)),
+      schema.filter(({ type, name, table }) => survives(type, name) && survives('table', table)),
     );
     await cluster.sweep(id);
     return notes;
   }
 
-  /** An error of the cluster, in the names and lines of the input. */
+  /** Rewrites an error from the cluster with the input's table names and line numbers. */
   located(thrown: unknown): QuorliteError {
     const error = asQuorliteError(thrown, 'not-applied');
     const place = error.offset === undefined ? '' : `${this.#placeOf(error.offset)}: `;
@@ -194,7 +192,7 @@ export class Job {
     return format === 'sqlite' ? `${name}, row ${line}` : `${name}:${line}`;
   }
 
-  #tell(phase: ImportProgress['phase'], rows: number = this.#totalRows): void {
+  #reportProgress(phase: ImportProgress['phase'], rows: number = this.#totalRows): void {
     this.#parts.options.onProgress?.({ phase, rows, totalRows: this.#totalRows });
   }
 }
@@ -213,7 +211,10 @@ async function surveyOf(
   return survey;
 }
 
-/** The PRAGMAs that take effect. Numbers of the whole database are kept where it has its own, unless tables are replaced. */
+/**
+ * Returns the PRAGMAs to apply. An existing `user_version` or `application_id` is preserved unless
+ * tables are replaced.
+ */
 async function pragmasOf(
   { cluster, options }: JobParts,
   { survey, notes }: Plan,

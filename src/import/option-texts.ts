@@ -1,13 +1,16 @@
-/** The options of an import that can be written as text, as flags and behind the `?` of a URL: their kinds and what they mean. */
+/**
+ * The import options that can be given as strings, in flags and URL query parameters: their kinds
+ * and help text.
+ */
 import type { ImportFormat, ImportOptions } from './contract.ts';
 
-/** One option. `names` are separated by commas. */
+/** `names` is a comma-separated list. */
 export interface OptionText {
   readonly kind: 'text' | 'names' | 'count' | 'switch' | readonly string[];
   readonly help: string;
 }
 
-type OptionTexts = { readonly [name: string]: OptionText };
+type OptionSpecs = { readonly [name: string]: OptionText };
 
 /** How messages name each format. */
 export const FORMAT_NAMES: { readonly [F in ImportFormat]: string } = {
@@ -21,7 +24,7 @@ export const FORMAT_NAMES: { readonly [F in ImportFormat]: string } = {
 };
 
 /** The options for files that hold the rows of one table. */
-export const ROW_OPTIONS: OptionTexts = {
+export const ROW_OPTIONS: OptionSpecs = {
   table: { kind: 'text', help: 'CSV, JSON, Excel: target table (default: the file name)' },
   types: {
     kind: 'text',
@@ -45,7 +48,7 @@ export const ROW_OPTIONS: OptionTexts = {
 const CSV = Object.keys(ROW_OPTIONS).filter((name) => name !== 'sheet');
 const JSON_ROWS = ['table', 'types', 'encoding'];
 
-/** Which of them apply to each format. */
+/** The row options that apply to each format. */
 export const FORMAT_OPTIONS: { readonly [F in ImportFormat]: readonly string[] } = {
   sqlite: [],
   sql: [],
@@ -56,8 +59,7 @@ export const FORMAT_OPTIONS: { readonly [F in ImportFormat]: readonly string[] }
   xlsx: ['table', 'types', 'sheet', 'header', 'skipLines', 'null'],
 };
 
-/** All of them. */
-export const TEXT_OPTIONS: OptionTexts = {
+export const TEXT_OPTIONS: OptionSpecs = {
   dryRun: { kind: 'switch', help: 'Check the input and report the plan without writing' },
   existing: {
     kind: ['refuse', 'replace', 'append'],
@@ -81,7 +83,7 @@ const SWITCHES = new Map([
   ['false', false],
 ]);
 
-/** What makes no sense stays a text, which the import refuses. */
+/** An unparsable value stays a string, which `checkOptions` rejects. */
 export function optionsOfTexts(textOf: (name: string) => string | null | undefined): ImportOptions {
   const options: { [name: string]: unknown } = {};
   for (const [name, { kind }] of Object.entries(TEXT_OPTIONS)) {

@@ -1,10 +1,12 @@
-/** Which options of an import are refused: one that did nothing would be found out when the rows are wrong. */
+/**
+ * Validates import options. An ignored option would be noticed only after wrong rows were loaded.
+ */
 import { badRequest } from '../wire/error.ts';
 import { didYouMean } from '../wire/nearest.ts';
 import type { ImportFormat, ImportOptions } from './contract.ts';
 import { FORMAT_OPTIONS, type OptionText, ROW_OPTIONS, TEXT_OPTIONS } from './option-texts.ts';
 
-/** The other options, with what `typeof` says of them. */
+/** The options that have no string form, with their `typeof`. */
 const OTHERS: { readonly [name: string]: string } = {
   name: 'string',
   wal: 'object',
@@ -42,7 +44,7 @@ export function misplacedOption(options: ImportOptions, format: ImportFormat): s
   );
 }
 
-/** Null when the value will do. */
+/** Describes the expected value; null if `value` is valid. */
 function wantedFor({ kind }: OptionText, value: unknown): string | null {
   switch (kind) {
     case 'text':

@@ -1,4 +1,7 @@
-/** Which format an input is taken for, what it is known by when an import goes on, and how a change between two readings is noticed. */
+/**
+ * Opens an input with the reader for its format, identifies it for resuming, and detects changes
+ * between passes.
+ */
 
 import { crc32c } from '../wire/crc32c.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';
@@ -16,13 +19,12 @@ import { openSql } from './sql/source.ts';
 import { openSqlite } from './sqlite/source.ts';
 import { openXlsx } from './xlsx/source.ts';
 
-/** An input that is open. */
 export interface Reading extends Source<Part> {
   readonly name: string;
   readonly format: ImportFormat;
 }
 
-/** Whoever reads it gives way to others, also when its bytes are in memory. */
+/** Wraps a file so that reads yield to the event loop, even if its bytes are in memory. */
 export function inTurns(cluster: Cluster, { name, size, read }: ImportFile): ImportFile {
   return {
     name,
@@ -31,7 +33,7 @@ export function inTurns(cluster: Cluster, { name, size, read }: ImportFile): Imp
   };
 }
 
-/** The same for the same bytes that go into the same tables. */
+/** Returns an id that is stable for the same bytes and the same target tables. */
 export async function identify(
   files: readonly ImportFile[],
   options: ImportOptions,
@@ -93,12 +95,12 @@ async function openSource(
   wal: ImportFile | undefined,
   options: ImportOptions & { readonly format: ImportFormat },
 ): Promise<Source<Part | SourceRows>> {
-  const giveWay = (): Promise<void> => cluster.giveWay();
+  const yieldIfDue = (): Promise<void> => cluster.giveWay();
   switch (options.format) {
     case 'sqlite':
       return openSqlite(file, wal, options.skip);
     case 'sql':
-      return openSql(file, giveWay);
+      return openSql(file, yieldIfDue);
     case 'csv':
     case 'tsv':
       return openCsv(file, options, cluster);
@@ -106,7 +108,7 @@ async function openSource(
     case 'jsonl':
       return openJson(file, options, cluster);
     case 'xlsx':
-      return openXlsx(file, options, cluster, giveWay);
+      return openXlsx(file, options, cluster, yieldIfDue);
   }
 }
 

@@ -1,48 +1,55 @@
-/** What a format has to give to be imported: statements and rows, in order, the same each time that it is read. */
+/**
+ * The interface of an import format. A source yields statements and rows in order, identically on
+ * every pass.
+ */
 import type { BoundValue } from '../wire/value.ts';
 import type { ImportFile, ImportOptions, ImportPreview } from './contract.ts';
 
 const PIECE_BYTES = 65_536;
 
-/** One statement of SQL. */
 export interface SourceStatement {
   readonly kind: 'statement';
   readonly sql: string;
-  /** Where it begins in the file, from 1; 0 where there are no lines. */
+  /** First line, 1-based; 0 in a format without lines. */
   readonly line: number;
 }
 
-/** Some rows of equal width. They are appended to a table of the database unless a statement before them creates theirs. */
+/**
+ * Rows of equal width. They are appended to an existing table unless an earlier statement creates
+ * theirs.
+ */
 export interface SourceRows {
   readonly kind: 'rows';
   readonly table: string;
-  /** Null: all of the table, in its order. */
+  /** Null means all columns, in table order. */
   readonly columns: readonly string[] | null;
   /** Whether `columns` may include generated columns of a table that the input creates. Their values are ignored. */
   readonly hasGenerated?: boolean;
   readonly rows: readonly (readonly BoundValue[])[];
-  /** The line of each. */
+  /** The line of each row. */
   readonly lines: readonly number[];
 }
 
-/** What a source consists of. */
 export type SourcePart = SourceStatement | SourceRows;
 
 /** An open input. */
 export interface Source<Part = SourcePart> {
-  /** From the beginning. Throws `BAD_REQUEST`, with file and line, for what cannot be read. */
+  /**
+   * Each call starts from the beginning. Throws `BAD_REQUEST`, with file and line, for malformed
+   * input.
+   */
   parts(): AsyncIterable<Part>;
-  /** File and line, where the lines of several files are counted through. */
+  /** Formats a line number as file and line, if line numbers run on across several files. */
   readonly placeOf?: ((line: number) => string) | undefined;
   readonly notes?: readonly string[] | undefined;
   readonly preview?: ImportPreview | undefined;
 }
 
-/** What a source may ask of the database. */
+/** The schema queries that a source may make. */
 export interface Target {
-  /** The columns that can be written, null when there is no such table. */
+  /** Returns the writable columns; null if the table does not exist. */
   columnsOf(table: string): Promise<ImportPreview['columns'] | null>;
-  /** Names of its generated columns. */
+  /** Returns the names of the generated columns. */
   generatedOf(table: string): Promise<readonly string[]>;
 }
 
@@ -53,7 +60,7 @@ export type OpenSource = (
   target: Target,
 ) => Promise<Source>;
 
-/** The bytes of a file from its beginning. */
+/** Yields the file's bytes in chunks. */
 export async function* piecesOf(file: ImportFile): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < file.size; at += PIECE_BYTES) yield await file.read(at, PIECE_BYTES);
 }

@@ -1,2 +1,2 @@
-/** What backups use of the age library. */
+/** The parts of the age library that backups use. */
 export { Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';

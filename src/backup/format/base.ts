@@ -1,6 +1,7 @@
 /**
- * How a whole copy stands in a backup: the files of a checkpoint in parts of 8 MiB, each an object, and a manifest that is
- * written last. Its body is the hash of the state (text) and the checkpoint's own manifest (blob).
+ * Storage format of a base (a full backup). The checkpoint's files are split into 8 MiB parts, one
+ * object each. A manifest is written last; its body is the state hash (text) and the checkpoint's
+ * own manifest (blob).
  */
 import type { SnapshotReader } from '../../storage/contract.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -12,9 +13,9 @@ import { baseKey, partKey } from './names.ts';
 import { type BaseHeader, damaged, getObject, putObject, type StoredObject } from './object.ts';
 
 const PART_BYTES = 8 * 1024 * 1024;
-/** Bytes that are read from the disk and packed in one turn of the loop. */
+/** Bytes read from disk and compressed per event-loop tick. */
 const READ_BYTES = 128 * 1024;
-/** Parts that are fetched and unpacked at a time. */
+/** Parts fetched and decoded concurrently. */
 const PARTS_AHEAD = 3;
 
 /** A complete base in a store. */
@@ -23,29 +24,27 @@ export interface Base extends BaseHeader {
   readonly name: string;
 }
 
-/** Where a part belongs, as `SnapshotReceiver.write` takes it. */
+/** The position of a part, as passed to `SnapshotReceiver.write`. */
 export interface PartHeader {
   readonly file: number;
   readonly offset: number;
 }
 
-/** What a base is written from. */
 export interface BaseSource extends Pick<BaseHeader, 'takenAt' | 'crc' | 'piece'> {
   readonly snapshot: SnapshotReader;
-  /** `databaseHash()` at its index. */
+  /** `databaseHash()` at the snapshot's index. */
   readonly hash: string;
-  /** Smaller parts, where memory is scarce. */
+  /** Overrides the part size where memory is scarce. */
   readonly partBytes?: number | undefined;
-  /** Awaited between two reads: gives way to the node, and throws to end the writing. */
+  /** Awaited before each read. It yields to the node, and throws to abort the backup. */
   rest?(): Promise<void>;
 }
 
-/** A base that is being read. */
 export interface OpenBase {
   readonly hash: string;
   /** For `SnapshotStore.receive`. */
   readonly manifest: Uint8Array;
-  /** In order. Throws `CORRUPT`, which names the part. */
+  /** Yields the parts in order. Throws `CORRUPT` with the key of a damaged part. */
   parts(): AsyncIterable<PartHeader & { readonly bytes: Bytes }>;
 }
 
@@ -90,7 +89,7 @@ async function* readPart(
   }
 }
 
-/** Throws `FORBIDDEN` when the codec lacks the private key, `CORRUPT`. */
+/** Throws `FORBIDDEN` if the codec lacks the private key, or `CORRUPT`. */
 export async function openBase(store: BackupStore, codec: Codec, base: Base): Promise<OpenBase> {
   requireKey(codec, base);
   const { key, body } = await required(store, baseKey(base.chain, base.name));
@@ -113,7 +112,7 @@ function readManifest(key: string, bytes: Bytes): Pick<OpenBase, 'hash' | 'manif
   }
 }
 
-/** The parts and then the manifest as they are stored, which needs no key. Throws `CORRUPT`. */
+/** Yields the parts and then the manifest, without decrypting them. Throws `CORRUPT`. */
 export async function* storedBase(
   store: BackupStore,
   base: Base,
@@ -122,15 +121,14 @@ export async function* storedBase(
   yield await required(store, baseKey(base.chain, base.name));
 }
 
-/** The keys of its parts. */
 export function* partKeys({ chain, name, parts }: Base): Generator<string> {
   for (let part = 0; part < parts; part++) yield partKey(chain, name, part);
 }
 
 async function required<H>(store: BackupStore, key: string): Promise<StoredObject<H>> {
-  const found = await getObject<H>(store, key);
-  if (found === null) throw damaged(key, 'is missing');
-  return found;
+  const object = await getObject<H>(store, key);
+  if (object === null) throw damaged(key, 'is missing');
+  return object;
 }
 
 function requireKey({ opensFor }: Codec, { keys }: Base): void {

@@ -1,4 +1,7 @@
-/** Which backups a store holds, and how far each reaches. Pointers are followed beside listings, which may lag. Needs no key. */
+/**
+ * Backup catalog: lists the chains in a store and the range that each covers. Listings may be
+ * stale, so pointer objects are followed too. No private key is needed.
+ */
 import type { LogIndex } from '../../wire/entry.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { collect, readAhead } from '../waiting.ts';
@@ -15,25 +18,25 @@ import {
   unlessDamaged,
 } from './object.ts';
 
-/** Chains, and manifests of each, that are asked for at a time. */
-const WIDTH = 12;
+/** Concurrency for reading chains, and for reading the manifests of each. */
+const CONCURRENCY = 12;
 
-/** A log without gaps and its bases: any moment from the first base to `end` can be restored. */
+/** A gapless log and its bases. Any point from the first base to `end` can be restored. */
 export interface Chain {
   readonly name: string;
   readonly cluster: string;
   /** Oldest first, at least one. */
   readonly bases: readonly Base[];
   readonly end: Position;
-  /** The last piece, unless none was written since the newest base was begun. */
+  /** The last log piece; null if none was written since the newest base was started. */
   readonly tail: PieceHeader | null;
-  /** The latest time at which it is known to have been written. */
+  /** Time of the last known write to the chain. */
   readonly writtenAt: number;
 }
 
 /**
- * The chains that have a complete base, of one cluster or of all; the one that was written last comes last. `problems` gets a
- * sentence for each damaged object that was passed over.
+ * Lists the chains that have a complete base, for one cluster or all, most recently written last.
+ * Appends a message to `problems` for each damaged object that is skipped.
  */
 export async function listChains(
   store: BackupStore,
@@ -43,17 +46,19 @@ export async function listChains(
   return readChains(store, await chainNames(store, cluster), problems);
 }
 
-/** The same of those that are named. */
+/** Like `listChains`, for the given chain names. */
 export async function readChains(
   store: BackupStore,
   names: readonly string[],
   problems?: string[],
 ): Promise<Chain[]> {
-  const chains = await collect(readAhead(names, WIDTH, (name) => readChain(store, name, problems)));
+  const chains = await collect(
+    readAhead(names, CONCURRENCY, (name) => readChain(store, name, problems)),
+  );
   return chains.filter((chain) => chain !== null).sort((a, b) => a.writtenAt - b.writtenAt);
 }
 
-/** Their names, also of those without a base; ascending. */
+/** Returns the chain names in ascending order, including chains without a base. */
 export async function chainNames(store: BackupStore, cluster: string = ''): Promise<string[]> {
   const names = new Set(await store.folders());
   const newest = await unlessDamaged(getHeader<{ chain: string }>(store, NEWEST));
@@ -61,7 +66,7 @@ export async function chainNames(store: BackupStore, cluster: string = ''): Prom
   return [...names].filter((name) => parseChainName(name) && name.startsWith(cluster)).sort();
 }
 
-/** One of them; null when it has no complete base. */
+/** Returns null if the chain has no complete base. */
 export async function readChain(
   store: BackupStore,
   name: string,
@@ -89,11 +94,11 @@ async function readBases(
   const names = [...new Set([...listed, head?.base ?? ''])].filter(isBaseName);
   async function readManifest(name: string): Promise<BaseHeader | null> {
     const header = await getHeader<BaseHeader>(store, baseKey(chain, name));
-    // Retention may just have taken any other.
+    // Only the head's base must exist: retention may just have deleted any other.
     if (header === null && name === head?.base) throw damaged(baseKey(chain, name), 'is missing');
     return header;
   }
-  const bases = readAhead(names, WIDTH, async (name) => {
+  const bases = readAhead(names, CONCURRENCY, async (name) => {
     const header = await unlessDamaged(readManifest(name), problems);
     return header && { ...header, chain, name };
   });
@@ -108,7 +113,7 @@ async function lastPiece(
   from: LogIndex,
   problems: string[] | undefined,
 ): Promise<PieceHeader | null> {
-  // From the last but one, which is the end should the last be damaged.
+  // Start at the second-last piece, which is the chain's end if the last one is damaged.
   let next = (await collect(listedPieces(store, chain, from))).at(-2) ?? from;
   for (let last: PieceHeader | null = null; ; ) {
     const piece = await unlessDamaged(

@@ -1,4 +1,7 @@
-/** How the body of an object is packed: gzip, then age where there are public keys; in steps that leave a node's loop its turn. */
+/**
+ * Encoding of object bodies: gzip, then age encryption if public keys are configured. Works in
+ * small steps so as not to block the event loop.
+ */
 import { QuorliteError } from '../../wire/error.ts';
 import { drain, join } from '../bytes.ts';
 import type { Bytes } from '../stores/contract.ts';
@@ -7,19 +10,18 @@ import type { Decrypter, Encrypter } from './age.ts';
 import { fingerprintOf, loadAge, recipientOf } from './keys.ts';
 import { damaged } from './object.ts';
 
-/** Bytes of one step, which is one chunk of age. */
+/** Bytes per step, equal to age's chunk size. */
 const STEP_BYTES = 64 * 1024;
 const GZIP_MAGIC = 0x1f;
 
-/** What a runtime may do better than the web's own functions. */
+/** Operations for which a runtime may supply faster versions than the web APIs. */
 export interface CodecRuntime {
   gzip(): ReadableWritablePair<Bytes, Bytes>;
   gunzip(bytes: Bytes): Promise<Bytes>;
-  /** Lets the loop turn. */
+  /** Yields to the event loop. */
   turn(): Promise<void>;
 }
 
-/** The keys of a codec. */
 export interface CodecKeys {
   /** Public keys that `seal` encrypts to. */
   readonly recipients?: readonly string[] | undefined;
@@ -27,24 +29,24 @@ export interface CodecKeys {
   readonly identities?: readonly string[] | undefined;
 }
 
-/** Packs and unpacks bodies. */
+/** Compresses and encrypts object bodies, and the reverse. */
 export interface Codec {
-  /** Fingerprints of the public keys, sorted, and of the private ones. */
+  /** Fingerprints of the public keys (sorted) and of the private keys. */
   readonly sealsFor: readonly string[];
   readonly opensFor: readonly string[];
-  /** Chunks are packed as they come: who gives them sets the pace. */
+  /** Chunks are encoded as they arrive, so the producer sets the pace. */
   seal(content: Bytes | AsyncIterator<Bytes>): Promise<Bytes>;
-  /** Throws `CORRUPT`, which names `key`. */
+  /** Throws `CORRUPT` with `key` in the message. */
   open(key: string, body: Bytes): Promise<Bytes>;
 }
 
 const WEB: CodecRuntime = {
   gzip: () => new CompressionStream('gzip'),
-  gunzip: (bytes) => whole(inSteps(bytes, WEB).pipeThrough(new DecompressionStream('gzip'))),
+  gunzip: (bytes) => readAll(inSteps(bytes, WEB).pipeThrough(new DecompressionStream('gzip'))),
   turn: () => pause(0),
 };
 
-/** Throws `CONFIG_INVALID` for what is no key, and for keys that are no pair. */
+/** Throws `CONFIG_INVALID` for a malformed key, or if the private and public keys do not match. */
 export async function createCodec(
   { recipients = [], identities = [] }: CodecKeys,
   runtime: CodecRuntime = WEB,
@@ -63,13 +65,13 @@ export async function createCodec(
     async seal(content) {
       const chunks = content instanceof Uint8Array ? inSteps(content, runtime) : streamOf(content);
       const packed = chunks.pipeThrough(runtime.gzip());
-      return whole(encrypter === null ? packed : await encrypter.encrypt(packed));
+      return readAll(encrypter === null ? packed : await encrypter.encrypt(packed));
     },
     async open(key, body) {
       try {
         if (body[0] === GZIP_MAGIC) return await runtime.gunzip(body);
         if (decrypter === null) throw new Error('it is encrypted');
-        return await runtime.gunzip(await whole(await decrypter.decrypt(inSteps(body, runtime))));
+        return await runtime.gunzip(await readAll(await decrypter.decrypt(inSteps(body, runtime))));
       } catch (error) {
         throw damaged(key, `cannot be unpacked: ${(error as Error).message}`);
       }
@@ -84,7 +86,7 @@ async function encrypterTo(recipients: readonly string[]): Promise<Encrypter | n
     for (const recipient of recipients) encrypter.addRecipient(recipient);
     return encrypter;
   } catch {
-    // It is not repeated: it may be the private key.
+    // Do not echo the value: it may be the private key.
     throw new QuorliteError(
       'CONFIG_INVALID',
       'backup.publicKey is not a valid public key; it may be truncated or mistyped',
@@ -124,7 +126,7 @@ function streamOf(chunks: AsyncIterator<Bytes>): ReadableStream<Bytes> {
   });
 }
 
-async function whole(stream: ReadableStream<Uint8Array>): Promise<Bytes> {
+async function readAll(stream: ReadableStream<Uint8Array>): Promise<Bytes> {
   const chunks: Uint8Array[] = [];
   await drain(stream, (chunk) => chunks.push(chunk));
   return join(chunks);

@@ -1,13 +1,13 @@
-/** The keys of encrypted backups, which are age's: how they are made, read from a file's text, and told apart by fingerprint. */
+/** The age keys of encrypted backups: parsing, public key derivation and fingerprints. */
 import { QuorliteError } from '../../wire/error.ts';
 import { sha256 } from '../bytes.ts';
 
-/** The library, loaded when something is encrypted. */
+/** Loads the age library, which only encrypted backups need. */
 export function loadAge(): Promise<typeof import('./age.ts')> {
   return import('./age.ts');
 }
 
-/** The private keys in the text of a key file. Throws `CONFIG_INVALID`. */
+/** Extracts the private keys from the contents of a key file. Throws `CONFIG_INVALID`. */
 export function parseIdentities(text: string): string[] {
   const identities = text.match(/AGE-SECRET-KEY-[A-Z\d-]+/g);
   if (identities !== null) return identities;
@@ -16,18 +16,18 @@ export function parseIdentities(text: string): string[] {
   });
 }
 
-/** The public key of a private one. Throws `CONFIG_INVALID`. */
+/** Derives the public key from a private key. Throws `CONFIG_INVALID`. */
 export async function recipientOf(identity: string): Promise<string> {
   const { identityToRecipient } = await loadAge();
   try {
     return await identityToRecipient(identity);
   } catch {
-    // The library's message repeats the key.
+    // The library's message contains the key.
     throw new QuorliteError('CONFIG_INVALID', 'the private key is truncated or mistyped');
   }
 }
 
-/** 16 digits that name a public key. */
+/** Identifies a public key by 16 hexadecimal digits. */
 export async function fingerprintOf(recipient: string): Promise<string> {
   return (await sha256(new TextEncoder().encode(recipient))).slice(0, 16);
 }

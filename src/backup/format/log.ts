@@ -1,6 +1,8 @@
 /**
- * How the log stands in a backup, and how it is followed from piece to piece. A piece is a row of records: the entry as Raft has
- * it (blob), the log's clock behind it (f64), the hash of the state behind it (text). A listing only says what to fetch ahead.
+ * Storage format of the backed-up log. The log is a sequence of pieces, and a piece is a sequence
+ * of records: the Raft entry (blob), the log's clock after it (f64) and the state hash after it
+ * (text).
+ * Readers follow the indexes from piece to piece. Listings are used only for prefetching.
  */
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type Entry, type LogIndex, readEntry } from '../../wire/entry.ts';
@@ -20,44 +22,45 @@ import {
   unlessDamaged,
 } from './object.ts';
 
-/** Pieces that are fetched at a time. */
+/** Pieces fetched concurrently. */
 const PIECES_AHEAD = 8;
 
 /** An applied entry. */
 export interface LogRecord {
   readonly entry: Entry;
-  /** `StateMachine.wall` behind it. */
+  /** `StateMachine.wall` after the entry. */
   readonly wall: number;
-  /** `StateMachine.databaseHash()` behind it; '' when the writer had applied it before its last start. */
+  /**
+   * `StateMachine.databaseHash()` after the entry; '' if the writer applied it before its last
+   * restart.
+   */
   readonly hash: string;
 }
 
-/** Records in their bytes. */
+/** Encoded records. */
 export interface Piece {
   readonly header: PieceHeader;
   readonly bytes: Bytes;
 }
 
-/** Appends a record. */
 export function writeRecord(out: ByteWriter, { entry, wall, hash }: LogRecord): void {
   out.blob(entry.bytes);
   out.f64(wall);
   out.text(hash);
 }
 
-/** Goes past a record. */
 export function skipRecord(input: ByteReader): void {
   input.blob();
   input.f64();
   input.blob();
 }
 
-/** The checksum in the header of an entry, as `Position` has it. */
+/** Reads the checksum from an entry's header, for `Position.crc`. */
 export function crcOf(entry: Uint8Array): number {
   return new ByteReader(entry, 4).u32();
 }
 
-/** Stores a piece; false when there is one that begins at its index. */
+/** Stores a piece. Returns false if a piece with the same first index exists. */
 export async function writePiece(
   store: BackupStore,
   codec: Codec,
@@ -69,8 +72,8 @@ export async function writePiece(
 }
 
 /**
- * The records behind a base, piece by piece, to the end of its chain. Throws `CORRUPT`, which names the piece, when it comes to
- * one that is damaged or missing: all before it has been given.
+ * Yields the records after a base, piece by piece, to the end of its chain. At a damaged or missing
+ * piece it throws `CORRUPT` with the piece's key, after yielding all earlier records.
  */
 export async function* readLog(
   store: BackupStore,
@@ -101,7 +104,7 @@ function readRecords(key: string, { first, index }: PieceHeader, bytes: Bytes): 
   throw damaged(key, `does not contain the entries ${first} to ${index}`);
 }
 
-/** The same pieces as they are stored, which needs no key. */
+/** Yields the pieces after a base without decrypting them. */
 export async function* storedPieces(
   store: BackupStore,
   { chain, piece: from }: Base,
@@ -109,7 +112,7 @@ export async function* storedPieces(
   const head = await unlessDamaged(getHeader<HeadHeader>(store, headKey(chain)));
   const load = (first: LogIndex) => getObject<PieceHeader>(store, pieceKey(chain, first));
   let next = from;
-  /** What no listing has shown, before `until`; up to `known` it has to be there. */
+  /** Yields the pieces before `until` that the listing omitted. Pieces up to `known` must exist. */
   async function* unlisted(until: LogIndex, known: LogIndex) {
     while (next < until) {
       const piece = await load(next);
@@ -120,7 +123,7 @@ export async function* storedPieces(
       yield piece;
     }
   }
-  // What cannot be had ahead is asked for again in its turn, and fails then.
+  // A piece that fails to prefetch is requested again when it is reached, and fails then.
   const listed = readAhead(listedPieces(store, chain, from), PIECES_AHEAD, async (first) => ({
     first,
     piece: await unlessDamaged(load(first)),
@@ -134,7 +137,7 @@ export async function* storedPieces(
   yield* unlisted(Number.POSITIVE_INFINITY, head?.piece ?? 0);
 }
 
-/** First indexes of the pieces that a listing shows, from `from` on. */
+/** Yields the first index of each listed piece, starting at `from`. */
 export async function* listedPieces(
   store: BackupStore,
   chain: string,

@@ -1,9 +1,10 @@
 /**
- * How every object of a backup is laid out, and when it is refused as damaged or too new. One line of text, then the body:
+ * Format of every backup object: one header line, then the body.
  *
  *     quorlite-backup FORMAT CRC32C-OF-THE-JSON {"key":…,"sha256":…,…}
  *
- * The line is never encrypted, and holds nothing of the data: servers list, continue, prune and check backups that they cannot read.
+ * The header is never encrypted and contains no user data. Nodes can therefore list, continue,
+ * prune and check backups that they cannot decrypt.
  */
 import { crc32c } from '../../wire/crc32c.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -11,17 +12,17 @@ import { QuorliteError } from '../../wire/error.ts';
 import { join, sha256 } from '../bytes.ts';
 import type { BackupStore, Bytes } from '../stores/contract.ts';
 
-/** Number of the format that this release writes and reads. */
+/** The format version that this release writes and reads. */
 export const BACKUP_FORMAT = 1;
 const MAX_LINE_BYTES = 2048;
 
 type Fields = { readonly [name: string]: (value: unknown) => boolean };
 const isCount = Number.isSafeInteger;
 const isTime = Number.isFinite;
-const isText = (value: unknown): boolean => typeof value === 'string';
-const areTexts = (value: unknown): boolean => Array.isArray(value) && value.every(isText);
+const isString = (value: unknown): boolean => typeof value === 'string';
+const isStringArray = (value: unknown): boolean => Array.isArray(value) && value.every(isString);
 
-/** What readers go on with of a line, by the place of its object (`names.ts`). */
+/** The header fields that readers depend on, by key pattern (see `object-keys.ts`). */
 const FIELDS: readonly (readonly [RegExp, Fields])[] = [
   [
     /\/base\//,
@@ -31,61 +32,60 @@ const FIELDS: readonly (readonly [RegExp, Fields])[] = [
       parts: isCount,
       wall: isTime,
       takenAt: isTime,
-      keys: areTexts,
+      keys: isStringArray,
     },
   ],
   [/\/parts\//, { file: isCount, offset: isCount }],
   [/\/log\//, { first: isCount, index: isCount, wall: isTime }],
-  [/\/head$/, { base: isText, piece: isCount }],
-  [/^newest$/, { chain: isText }],
+  [/\/head$/, { base: isString, piece: isCount }],
+  [/^newest$/, { chain: isString }],
 ];
 
-/** A place in the log. */
+/** A position in the log. */
 export interface Position {
   readonly index: LogIndex;
-  /** The log's clock there, milliseconds since 1970. */
+  /** The log's clock at the entry, in milliseconds since 1970. */
   readonly wall: number;
-  /** The entry's checksum, which tells two histories apart; 0 when unknown. */
+  /** The entry's checksum, which distinguishes diverged histories; 0 if unknown. */
   readonly crc: number;
 }
 
-/** What the line of a piece says; the position is that of its last entry. */
+/** Header of a log piece. The position is that of its last entry. */
 export interface PieceHeader extends Position {
   readonly first: LogIndex;
 }
 
-/** What the line of a base's manifest says. */
+/** Header of a base's manifest. */
 export interface BaseHeader extends Position {
-  /** The writer's clock when it was cut. */
+  /** The writer's clock when the checkpoint was taken. */
   readonly takenAt: number;
-  /** First index of the piece from which the log behind it is followed: at most `index` + 1. */
+  /** First index of the piece where the log after this base starts; at most `index` + 1. */
   readonly piece: LogIndex;
   readonly parts: number;
-  /** Of its files, and of its parts as they are stored. */
+  /** Total size of the checkpoint's files, and of the stored parts. */
   readonly bytes: number;
   readonly storedBytes: number;
   readonly engine: string;
-  /** Fingerprints of the keys that open it; none: it is not encrypted. */
+  /** Fingerprints of the keys that decrypt the base; empty if it is not encrypted. */
   readonly keys: readonly string[];
 }
 
-/** What the head of a chain says. */
+/** Header of a chain's head object. */
 export interface HeadHeader {
   readonly base: string;
-  /** First index of a piece that is there; 0 when none is. */
+  /** First index of a piece that is known to exist; 0 if there is none. */
   readonly piece: LogIndex;
 }
 
-/** An object that has passed its checksums. */
+/** An object whose checksums have been verified. */
 export interface StoredObject<H> {
   readonly key: string;
   readonly header: H;
   readonly body: Bytes;
-  /** Line and body. */
+  /** Header line and body. */
   readonly bytes: Bytes;
 }
 
-/** The bytes to store under `key`. */
 export async function encodeObject(
   key: string,
   header: object,
@@ -97,7 +97,7 @@ export async function encodeObject(
   return join([new TextEncoder().encode(line), body]);
 }
 
-/** Writes an object, over whatever has its key. */
+/** Writes an object, overwriting any with the same key. */
 export async function putObject(
   store: Pick<BackupStore, 'put' | 'sha256'>,
   key: string,
@@ -107,7 +107,7 @@ export async function putObject(
   await store.put(key, await encodeObject(key, header, body, store.sha256));
 }
 
-/** Null when there is none. Throws `CORRUPT`, `NOT_SUPPORTED`. */
+/** Returns null if the object does not exist. Throws `CORRUPT`, `NOT_SUPPORTED`. */
 export async function getObject<H>(
   store: BackupStore,
   key: string,
@@ -120,7 +120,7 @@ export async function getObject<H>(
   return { key, header, body, bytes };
 }
 
-/** The same of its line alone. */
+/** Like `getObject`, but reads only the header. */
 export async function getHeader<H>(store: BackupStore, key: string): Promise<H | null> {
   const bytes = await store.get(key, MAX_LINE_BYTES);
   return bytes === null ? null : decodeLine<H>(key, bytes).header;
@@ -137,9 +137,9 @@ function decodeLine<H>(key: string, bytes: Bytes): { header: H; hash: string } {
   }
   const { key: own, sha256: hash, ...header } = fieldsOf(key, json);
   if (own !== key) throw damaged(key, 'was written under another name');
-  const fields = FIELDS.find(([place]) => place.test(key))?.[1] ?? {};
-  for (const [name, isRight] of Object.entries(fields))
-    if (!isRight(header[name])) throw damaged(key, `has no ${name} in its first line`);
+  const fields = FIELDS.find(([pattern]) => pattern.test(key))?.[1] ?? {};
+  for (const [name, isValid] of Object.entries(fields))
+    if (!isValid(header[name])) throw damaged(key, `has no ${name} in its first line`);
   return { header: header as H, hash: hash as string };
 }
 
@@ -155,12 +155,11 @@ function checksum(json: string): string {
   return crc32c(new TextEncoder().encode(json)).toString(16);
 }
 
-/** A `CORRUPT` that names the object. */
 export function damaged(key: string, problem: string): QuorliteError {
   return new QuorliteError('CORRUPT', `the backup is damaged: ${key} ${problem}`);
 }
 
-/** Null in the place of what is damaged; `problems` gets the sentence. */
+/** Resolves to null on `CORRUPT`, and appends the error's message to `problems`. */
 export async function unlessDamaged<T>(read: Promise<T>, problems?: string[]): Promise<T | null> {
   try {
     return await read;

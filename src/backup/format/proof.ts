@@ -1,24 +1,25 @@
-/** How a verification tells the cluster that it passed: by a note in the store, so that it may run wherever the private key is. */
+/**
+ * The record of a successful backup verification. It is written to the store and not to the
+ * cluster, so that verification can run on any machine that has the private key.
+ */
 import type { LogIndex } from '../../wire/entry.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { getHeader, putObject, unlessDamaged } from './object.ts';
 
-/** A backup that was restored, and had the recorded hash. */
 export interface Proof {
   readonly chain: string;
-  /** Up to which entry, and the log's clock there. */
+  /** The last verified entry, and the log's clock at that entry. */
   readonly index: LogIndex;
   readonly wall: number;
-  /** When, milliseconds since 1970. */
+  /** Time of the verification, in milliseconds since 1970. */
   readonly provenAt: number;
 }
 
-/** Takes the place of the cluster's last proof. */
+/** Replaces the cluster's previous record. */
 export function writeProof(store: BackupStore, cluster: string, proof: Proof): Promise<void> {
   return putObject(store, `proofs/${cluster}`, proof);
 }
 
-/** Null when there is none. */
 export function readProof(store: BackupStore, cluster: string): Promise<Proof | null> {
   return unlessDamaged(getHeader<Proof>(store, `proofs/${cluster}`));
 }

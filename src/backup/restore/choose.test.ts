@@ -5,7 +5,7 @@ import { boundOf, chooseChain } from './choose.ts';
 
 const NOW = Date.UTC(2027, 0, 31, 3);
 
-test('a time means the same in every zone', () => {
+test('an ISO time parses to the same instant in every time zone', () => {
   const random = new Random(1);
   for (let round = 0; round < 1000; round++) {
     const wall = NOW - random.below(2 ** 30) * 997;
@@ -17,7 +17,7 @@ test('a time means the same in every zone', () => {
   expect(boundOf({ at: '5m ago' }, NOW)).toEqual(boundOf({ at: '2027-01-31 02:55Z' }, NOW));
 });
 
-test('chains that follow each other, or overlap where the key changed, are one history', () => {
+test('consecutive chains, and chains that overlap at a key change, count as one history', () => {
   const chain = (from: number, to: number, key: string) =>
     ({
       name: `c${from}`,
@@ -26,10 +26,10 @@ test('chains that follow each other, or overlap where the key changed, are one h
       end: { index: to, wall: to },
       writtenAt: to,
     }) as unknown as Chain;
-  const behind = (next: Chain) => chooseChain([chain(1, 10, 'a'), next], boundOf({}, NOW)).name;
-  expect(behind(chain(10, 20, 'a'))).toBe('c10');
-  expect(behind(chain(9, 20, 'b'))).toBe('c9');
-  expect(() => behind(chain(9, 20, 'a'))).toThrow('overlap');
+  const chosenWith = (next: Chain) => chooseChain([chain(1, 10, 'a'), next], boundOf({}, NOW)).name;
+  expect(chosenWith(chain(10, 20, 'a'))).toBe('c10');
+  expect(chosenWith(chain(9, 20, 'b'))).toBe('c9');
+  expect(() => chosenWith(chain(9, 20, 'a'))).toThrow('overlap');
 });
 
 test.each([

@@ -1,6 +1,6 @@
 /**
- * Which backup a time or an index means, how times are written, and when a restore refuses to guess: between clusters that share a path,
- * and for a moment that no backup holds.
+ * Resolves a restore point (a time or an index) to a backup chain. Fails rather than guess if
+ * several clusters share the store, or if no backup covers the point.
  */
 import { parseAmount } from '../../config/units.ts';
 import { areRelated } from '../../node/recovery/successor.ts';
@@ -10,11 +10,11 @@ import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Chain } from '../format/catalog.ts';
 import { parseChainName } from '../format/names.ts';
 
-/** By so much the clock of whoever names a time may be ahead, milliseconds. */
+/** How far the caller's clock may be ahead. */
 const SKEW_MS = 60_000;
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:\d\d)$/;
 
-/** Where a replay ends, at the latest; `Infinity` for what was not said. */
+/** Inclusive upper limit of a replay. An unspecified field is `Infinity`. */
 export interface Bound {
   readonly index: LogIndex;
   readonly wall: number;
@@ -55,23 +55,23 @@ function timeOf(at: string | Date, now: number): number {
 function parseTime(text: string, now: number): number {
   if (/[a-z] ago$/.test(text)) return now - parseAmount(text.slice(0, -' ago'.length), 'ms');
   const [, day = '', time, zone] = ISO_TIME.exec(text) ?? [];
-  // Some runtimes take the 30th of February.
+  // Some runtimes accept dates such as 30 February.
   return new Date(day).toJSON()?.startsWith(day) ? Date.parse(`${day}T${time}${zone}`) : Number.NaN;
 }
 
-/** Whether a position is not beyond the bound. */
 export function isWithin({ index, wall }: Bound, bound: Bound): boolean {
   return index <= bound.index && wall <= bound.wall;
 }
 
-/** A position for people. */
 export function positionText({ index, wall }: Bound): string {
   return `index ${index} (${new Date(wall).toISOString()})`;
 }
 
 /**
- * The chain to replay, out of at least one in the order of `listChains`. `own` is the cluster that asks: it means itself, or those that it
- * was restored from, and `current` is the chain that it writes. Throws `NOT_FOUND`, `BAD_REQUEST`.
+ * Chooses the chain to replay from a non-empty list in `listChains` order. `own` is the requesting
+ * cluster, and limits the choice to itself and the clusters that it was restored from. `current` is
+ * the chain that it is writing.
+ * Throws `NOT_FOUND`, `BAD_REQUEST`.
  */
 export function chooseChain(
   all: readonly Chain[],
@@ -80,19 +80,19 @@ export function chooseChain(
   current?: string | null,
 ): Chain {
   const related = all.filter(({ cluster }) => own === undefined || areRelated(cluster, own));
-  if (related.length === 0) throw whichCluster('this cluster has no backup yet', all);
+  if (related.length === 0) throw ambiguousCluster('this cluster has no backup yet', all);
   const begun = related.filter(({ bases }) => isWithin(bases[0]!, bound));
   if (begun.length === 0) {
     const [oldest] = related.map(({ bases }) => bases[0]!).sort((a, b) => a.wall - b.wall);
     throw notHeld(`the oldest is ${positionText(oldest!)}`);
   }
   const cluster = begun.some((chain) => chain.cluster === own) ? own : lastCluster(begun);
-  const mine = begun.filter((chain) => chain.cluster === cluster);
-  const written = mine.find(({ name }) => name === current);
+  const candidates = begun.filter((chain) => chain.cluster === cluster);
+  const written = candidates.find(({ name }) => name === current);
   if (written !== undefined) return written;
-  const chain = mine.findLast((one) => reaches(one, bound)) ?? mine.at(-1)!;
-  const rivals = mine.filter((one) => one === chain || overlap(one, chain));
-  if (rivals.length > 1) throw whichHistory(rivals);
+  const chain = candidates.findLast((one) => reaches(one, bound)) ?? candidates.at(-1)!;
+  const overlapping = candidates.filter((one) => one === chain || overlap(one, chain));
+  if (overlapping.length > 1) throw ambiguousHistory(overlapping);
   const next = related.find((one) => one.cluster === cluster && !begun.includes(one))?.bases[0];
   if (next === undefined || reaches(chain, bound) || next.index <= chain.end.index + 1)
     return chain;
@@ -103,7 +103,10 @@ function reaches({ end, writtenAt }: Chain, bound: Bound): boolean {
   return end.index >= bound.index || writtenAt >= bound.wall;
 }
 
-/** One history begins a chain where the one before has ended, or later; unless keys change, when two leaders may ship the same entries. */
+/**
+ * Within one history, a chain starts at or after the end of the previous one. The exception is a
+ * key change, when two leaders may upload the same entries.
+ */
 function overlap(a: Chain, b: Chain): boolean {
   const [fromA, fromB] = [a.bases[0]!, b.bases[0]!];
   return (
@@ -113,7 +116,7 @@ function overlap(a: Chain, b: Chain): boolean {
   );
 }
 
-function whichHistory(chains: readonly Chain[]): QuorliteError {
+function ambiguousHistory(chains: readonly Chain[]): QuorliteError {
   const listed = chains.map(({ name, end }) => `${name} up to ${positionText(end)}`).join(', ');
   const problem = 'backups of this cluster overlap, as when a disk was cloned or rolled back';
   return new QuorliteError('BAD_REQUEST', `${problem}: ${listed}`, {
@@ -121,17 +124,17 @@ function whichHistory(chains: readonly Chain[]): QuorliteError {
   });
 }
 
-/** The cluster that wrote last, if each of the others is one that it has succeeded. */
+/** Returns the cluster that wrote last. Throws unless all other clusters are its predecessors. */
 function lastCluster(chains: readonly Chain[]): string {
   const { cluster } = chains.at(-1)!;
   const since = chains.find((chain) => chain.cluster === cluster)!.bases[0]!.takenAt;
   const isEarlier = (other: Chain): boolean =>
     areRelated(other.cluster, cluster) && other.writtenAt <= since;
   if (chains.every((chain) => chain.cluster === cluster || isEarlier(chain))) return cluster;
-  throw whichCluster('the store contains backups of several clusters', chains);
+  throw ambiguousCluster('the store contains backups of several clusters', chains);
 }
 
-function whichCluster(problem: string, chains: readonly Chain[]): QuorliteError {
+function ambiguousCluster(problem: string, chains: readonly Chain[]): QuorliteError {
   const newest = new Map(chains.map((chain) => [chain.cluster, chain]));
   const listed = Array.from(
     newest.values(),
@@ -142,7 +145,7 @@ function whichCluster(problem: string, chains: readonly Chain[]): QuorliteError 
   });
 }
 
-/** No backup has the state that was asked for. */
+/** The error for a restore point that no backup covers. */
 export function notHeld(instead: string): QuorliteError {
   return new QuorliteError('NOT_FOUND', `no backup covers that point in time: ${instead}`, {
     hint: 'select an available point with --index; quorlite backup list shows the ranges',

@@ -1,4 +1,7 @@
-/** Makes a replayed state the storage of the only voter of a new cluster, which refuses the members of the old one. */
+/**
+ * Bootstraps a new single-voter cluster from a replayed backup. The new cluster rejects members of
+ * the old one.
+ */
 
 import { type RecordsOf, raiseFences, restartFeed } from '../../modules/restore/fences.ts';
 import { tokens } from '../../modules/tokens/state.ts';
@@ -17,38 +20,38 @@ import { bringToPresent, indexFloor, recordsIn, versionFloor } from './present.t
 import { orphanLocks, renewVersions } from './records.ts';
 import type { Replayed } from './replay.ts';
 
-/** Reservations of volatile caches that the lost seconds may have seen. */
+/** Version reservations of volatile caches that may have been made after the backup's end. */
 const LOST_RESERVATIONS = 16;
 
-/** The node that the new cluster begins with. Its checkpoints are those of the replay. */
+/** The first node of the new cluster. It uses the replay's checkpoint store. */
 export interface Founder {
   readonly node: number;
   readonly url: string;
   readonly platform: Platform;
   readonly identity: IdentityStore;
   readonly log: LogStore;
-  /** A copy must not tell the receivers of the original. */
+  /** Drops webhooks, so that a clone does not notify the original's receivers. */
   readonly withoutWebhooks?: boolean | undefined;
-  /** Tokens stay, though some may have been revoked since. */
+  /** Retains tokens, although some may have been revoked since the backup. */
   readonly withTokens?: boolean | undefined;
 }
 
 /** Resolves to the id of the new cluster. */
-export async function foundCluster(replayed: Replayed, founder: Founder): Promise<string> {
+export async function foundCluster(replayed: Replayed, options: Founder): Promise<string> {
   const { machine, snapshots, report } = replayed;
-  const { node, url, platform, log } = founder;
+  const { node, url, platform, log } = options;
   await bringToPresent(machine, platform.clock.wallMs());
   const first = { index: indexFloor(machine), term: machine.applied.term + 1 };
   if (machine.level > 1) renewModules(machine, first.index);
-  if (founder.withoutWebhooks) dropAll(machine, webhooks);
-  if (!founder.withTokens) dropAll(machine, tokens);
+  if (options.withoutWebhooks) dropAll(machine, webhooks);
+  if (!options.withTokens) dropAll(machine, tokens);
   const identity = successorIdentity({ cluster: Number.parseInt(report.cluster, 16) }, platform);
   const membership = soleVoter({ replica: identity.replica, node, url });
   const cut = machine.cut(snapshots.newest!.index, membership);
   Object.assign(cut.meta, first);
   await settled((done) => snapshots.write(cut, (work) => platform.timers.soon(work), done, 0));
   await beginLog(log, first);
-  founder.identity.save(identity);
+  options.identity.save(identity);
   return idText(identity.cluster);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Restores and verifications on a running node: one of each at a time, in files beside its own. When the leader verifies by itself, how
- * soon it tries again, and how often nodes look in the store for the newest proof.
+ * Runs restores and verifications on a running node, at most one of each, using temporary files in
+ * its data directory. Also schedules the leader's periodic verification.
  */
 import { anotherRestore } from '../../modules/restore/state.ts';
 import type { BackupStatus } from '../../node/backup-contract.ts';
@@ -24,46 +24,47 @@ import { boundOf, notHeld } from './choose.ts';
 import { clearReplay, type ReplayPlace } from './replay.ts';
 import { restoreRunning } from './running-cluster.ts';
 import { verifyBackup } from './verify.ts';
-import { checkWayBack, type Flushed } from './way-back.ts';
+import { checkUndoPoint, type Flushed } from './way-back.ts';
 
-/** How often the proof is read, and the longest wait after a verification has failed, milliseconds. */
-const PROOF_MS = 60_000;
-const AGAIN_MS = 3_600_000;
+/**
+ * Poll interval for the verification record, and the longest retry delay after a failed
+ * verification.
+ */
+const POLL_MS = 60_000;
+const RETRY_MS = 3_600_000;
 
-/** How the files of each kind of work begin. */
+/** File name prefix for each kind of work. */
 const WORK = ['restoring', 'verifying'] as const;
 type Work = (typeof WORK)[number];
 
-/** What they need of the node's backups. */
 export interface RestoreTools {
   readonly node: NodeParts;
   readonly setup: BackupSetup;
-  /** The node has stopped. */
+  /** Aborted when the node stops. */
   readonly signal: AbortSignal;
-  /** Asks the leader. */
+  /** Sends a backup request to the leader. */
   ask(request: { readonly op: 'flush' | 'create' }, timeoutMs: number): Promise<unknown>;
-  /** What the leader says of its backup now; null when none answers. */
+  /** Fetches the leader's current backup status; null if no leader responds. */
   writing(): Promise<BackupStatus | null>;
 }
 
-/** See the file's comment. */
 export class NodeRestores {
-  /** Why the last verification by the timer failed; '' when it did not. */
+  /** Error of the last scheduled verification; '' if it succeeded. */
   problem = '';
-  readonly #tools: RestoreTools;
+  readonly #deps: RestoreTools;
   readonly #running = new Map<Work, AbortController>();
-  /** By the clock of the wall; 0 for never. */
-  #provenAt = 0;
+  /** Wall-clock time; 0 for never. */
+  #verifiedAt = 0;
   #triedAt = 0;
-  #lookAt = 0;
+  #pollAt = 0;
 
-  constructor(tools: RestoreTools) {
-    this.#tools = tools;
-    // A process that was killed leaves them.
+  constructor(deps: RestoreTools) {
+    this.#deps = deps;
+    // Remove the files that a killed process left.
     for (const prefix of WORK)
-      clearReplay({ folder: must(tools.node.options.storage.folder), prefix });
-    tools.signal.addEventListener('abort', () => {
-      for (const stop of this.#running.values()) stop.abort(tools.signal.reason);
+      clearReplay({ folder: must(deps.node.options.storage.folder), prefix });
+    deps.signal.addEventListener('abort', () => {
+      for (const stop of this.#running.values()) stop.abort(deps.signal.reason);
     });
   }
 
@@ -71,21 +72,21 @@ export class NodeRestores {
     return this.#running.size > 0;
   }
 
-  /** -1 when no proof is known. */
+  /** -1 if no verification is known. */
   get provenAgeMs(): number {
-    return this.#provenAt === 0 ? -1 : Math.max(0, Math.floor(this.#wallMs - this.#provenAt));
+    return this.#verifiedAt === 0 ? -1 : Math.max(0, Math.floor(this.#wallMs - this.#verifiedAt));
   }
 
   get #wallMs(): number {
-    return this.#tools.node.options.platform.clock.wallMs();
+    return this.#deps.node.options.platform.clock.wallMs();
   }
 
   get #cluster(): string {
-    return idText(this.#tools.node.identity.cluster);
+    return idText(this.#deps.node.identity.cluster);
   }
 
   async restore(request: RestoreRequest, timeoutMs: number): Promise<RestoreResult> {
-    const { node, setup, ask } = this.#tools;
+    const { node, setup, ask } = this.#deps;
     const { session, replica } = node;
     if (this.#running.has('restoring')) throw reword(anotherRestore());
     const { wall } = boundOf(request, this.#wallMs);
@@ -93,31 +94,33 @@ export class NodeRestores {
     const leftMs = (): number => Math.max(1, Math.ceil(until - node.now()));
     const flush = () => ask({ op: 'flush' }, leftMs()) as Promise<Flushed>;
     const secure = async (): Promise<LogIndex> => (await flush()).index;
-    const result = await this.#work('restoring', request, timeoutMs, async (place) => {
-      // The moment may be one of the last second. Without continuous backups the way back is a new copy.
+    const result = await this.#work('restoring', request, timeoutMs, async (options) => {
+      // Flush, because the restore point may be within the last second. Without continuous backup,
+      // the undo point is a new full backup.
       const flushed = setup.config.continuous ? await flush() : null;
       if (
         flushed &&
         !request.dryRun &&
-        (await unlessDamaged(checkWayBack(place.store, flushed))) === null
+        (await unlessDamaged(checkUndoPoint(options.store, flushed))) === null
       ) {
         await ask({ op: 'create' }, leftMs());
-        await checkWayBack(place.store, await flush());
+        await checkUndoPoint(options.store, await flush());
       }
-      const status = await this.#tools.writing();
+      const status = await this.#deps.writing();
       if (
         status?.continuous === false &&
         request.at !== undefined &&
         this.#cluster.startsWith(request.cluster ?? '')
       )
-        refuseUncopied(status, wall, replica.stateMachine.applied.index);
+        requireFullBackupCovers(status, wall, replica.stateMachine.applied.index);
       return restoreRunning(
-        { ...place, current: status?.name },
+        { ...options, current: status?.name },
         { session, replica, cluster: this.#cluster, secure },
         request,
       );
     });
-    // Until then the newest backup has what was replaced. The status of backups tells of a failure.
+    // Until this flush, the newest backup holds the replaced data. A failure shows in the backup
+    // status.
     if (!request.dryRun) secure().catch(() => {});
     return result;
   }
@@ -126,31 +129,32 @@ export class NodeRestores {
     if (this.#running.has('verifying')) {
       throw new QuorliteError('CONFLICT', 'this node is already verifying a backup');
     }
-    const report = await this.#work('verifying', request, timeoutMs, async (place) =>
+    const report = await this.#work('verifying', request, timeoutMs, async (options) =>
       verifyBackup(
-        { ...place, current: (await this.#tools.writing())?.name },
+        { ...options, current: (await this.#deps.writing())?.name },
         request,
         this.#cluster,
       ),
     );
-    await this.#readProof();
+    await this.#refreshVerifiedAt();
     return report;
   }
 
-  /** Work that nobody waits for any more is given up: a restore must not come as a surprise. */
+  /** Aborts the work on timeout: a restore must not take effect after its caller has given up. */
   async #work<T>(
     prefix: Work,
     { key }: VerifyRequest,
     timeoutMs: number | undefined,
-    run: (place: ReplayPlace) => Promise<T>,
+    run: (options: ReplayPlace) => Promise<T>,
   ): Promise<T> {
-    const { node, setup } = this.#tools;
-    this.#tools.signal.throwIfAborted();
+    const { node, setup } = this.#deps;
+    this.#deps.signal.throwIfAborted();
     const stop = new AbortController();
     const { signal } = stop;
-    const late = new QuorliteError('TIMEOUT', `${prefix} timed out after ${timeoutMs} ms`);
+    const timeout = new QuorliteError('TIMEOUT', `${prefix} timed out after ${timeoutMs} ms`);
     const { timers } = node.options.platform;
-    const timer = timeoutMs === undefined ? null : timers.after(timeoutMs, () => stop.abort(late));
+    const timer =
+      timeoutMs === undefined ? null : timers.after(timeoutMs, () => stop.abort(timeout));
     this.#running.set(prefix, stop);
     try {
       const codec = await (key === undefined ? setup.codec : this.#codecWith(key));
@@ -164,31 +168,31 @@ export class NodeRestores {
 
   async #codecWith(key: string): BackupSetup['codec'] {
     try {
-      return await this.#tools.setup.createCodec({ identities: parseIdentities(key) });
+      return await this.#deps.setup.createCodec({ identities: parseIdentities(key) });
     } catch (thrown) {
       const { message, hint } = asQuorliteError(thrown);
       throw new QuorliteError('BAD_REQUEST', message, { hint });
     }
   }
 
-  /** Called again and again, once the cluster has a backup. */
+  /** Called periodically once the cluster has a backup. */
   step(): void {
-    const { node, setup } = this.#tools;
-    if (node.now() < this.#lookAt) return;
-    this.#lookAt = Number.POSITIVE_INFINITY;
-    void this.#look().then(() => {
-      this.#lookAt = node.now() + Math.min(PROOF_MS, setup.config.verifyEvery || PROOF_MS);
+    const { node, setup } = this.#deps;
+    if (node.now() < this.#pollAt) return;
+    this.#pollAt = Number.POSITIVE_INFINITY;
+    void this.#verifyIfDue().then(() => {
+      this.#pollAt = node.now() + Math.min(POLL_MS, setup.config.verifyEvery || POLL_MS);
     });
   }
 
-  async #look(): Promise<void> {
-    const { node, setup, signal, ask } = this.#tools;
+  async #verifyIfDue(): Promise<void> {
+    const { node, setup, signal, ask } = this.#deps;
     const { verifyEvery } = setup.config;
-    await this.#readProof();
+    await this.#refreshVerifiedAt();
     if (verifyEvery === 0 || node.replica.raft.role !== 'leader' || this.isBusy) return;
     const dueAt = Math.max(
-      this.#provenAt + verifyEvery,
-      this.#triedAt + Math.min(verifyEvery, AGAIN_MS),
+      this.#verifiedAt + verifyEvery,
+      this.#triedAt + Math.min(verifyEvery, RETRY_MS),
     );
     if (this.#wallMs < dueAt) return;
     this.#triedAt = Math.floor(this.#wallMs);
@@ -200,24 +204,29 @@ export class NodeRestores {
       this.problem = `the last verification failed: ${message}`;
       if (!signal.aborted)
         node.options.logger.error('backup verification failed', { error: message, hint });
-      // Log behind damage is worthless until there is a new copy. The status tells of a failure.
-      if (code === 'CORRUPT') await ask({ op: 'create' }, AGAIN_MS).catch(() => {});
+      // The log after a damaged object is useless without a new full backup. A failure shows in the
+      // backup status.
+      if (code === 'CORRUPT') await ask({ op: 'create' }, RETRY_MS).catch(() => {});
     }
   }
 
-  /** While the store is away, the proof that is known grows older. */
-  async #readProof(): Promise<void> {
-    const { setup, signal } = this.#tools;
-    const proof = await readProof(setup.openStore({ signal, patienceMs: 0 }), this.#cluster).catch(
+  /** If the store is unreachable, the last known verification stays in effect and ages. */
+  async #refreshVerifiedAt(): Promise<void> {
+    const { setup, signal } = this.#deps;
+    const record = await readProof(setup.openStore({ signal, patienceMs: 0 }), this.#cluster).catch(
       () => null,
     );
-    this.#provenAt = proof?.provenAt ?? this.#provenAt;
-    if (this.#provenAt >= this.#triedAt) this.problem = '';
+    this.#verifiedAt = record?.provenAt ?? this.#verifiedAt;
+    if (this.#verifiedAt >= this.#triedAt) this.problem = '';
   }
 }
 
-/** Without the log, "ten minutes ago" must not come to mean last night. */
-function refuseUncopied({ index, copiedAt }: BackupStatus, wall: number, applied: LogIndex): void {
+/** Without continuous backup, "10m ago" must not silently resolve to last night's full backup. */
+function requireFullBackupCovers(
+  { index, copiedAt }: BackupStatus,
+  wall: number,
+  applied: LogIndex,
+): void {
   if (copiedAt !== null && wall > Date.parse(copiedAt) && index < applied)
     throw notHeld(`the newest full backup is at index ${index} (${copiedAt})`);
 }

@@ -1,6 +1,7 @@
 /**
- * Brings a replayed state to the present: what has expired since is gone, and indexes, fences and versions leap beyond all that may have been
- * given out in the lost seconds. They are taken from the calendar, so that a second restore of the same backup is beyond the first one, too.
+ * Advances a replayed state to the current time. Expired records are removed. Indexes, fencing
+ * tokens and versions jump past any that may have been issued after the backup's end. They derive
+ * from the wall clock, so a second restore of the same backup also exceeds the first.
  */
 import { CANCEL } from '../../modules/restore/operations.ts';
 import { restore } from '../../modules/restore/state.ts';
@@ -13,11 +14,14 @@ import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import { EntryKind, type LogIndex, stampEntry } from '../../wire/entry.ts';
 import { writeOperation } from '../../wire/operation.ts';
 
-/** More than a cluster gives out in a millisecond. Ids of events have room for 15 digits of an index. */
+/** More than a cluster issues per millisecond. Event ids allow 15 digits for an index. */
 const ENTRIES_PER_MS = 100;
 const VERSIONS_PER_MS = 1000;
 
-/** Applies an entry of the time `now`, which also ends a restore that was under way in the backup. */
+/**
+ * Applies an entry with the time `now`. It also cancels a restore that was in progress in the
+ * backup.
+ */
 export function bringToPresent(machine: StateMachine, now: number): Promise<void> {
   const since = machine.acting?.recordsIfAny(restore)?.get('')?.since ?? 0;
   const builder = new BatchBuilder();
@@ -35,17 +39,17 @@ export function bringToPresent(machine: StateMachine, now: number): Promise<void
   return settled((done) => machine.apply(entry, null, done));
 }
 
-/** The index that a new cluster begins with. */
+/** The first log index of a new cluster. */
 export function indexFloor({ wall, applied }: StateMachine): LogIndex {
   return Math.max(wall * ENTRIES_PER_MS, applied.index);
 }
 
-/** What fences and versions go on from. */
+/** The lower bound for new fencing tokens and versions. */
 export function versionFloor({ wall }: StateMachine): number {
   return wall * VERSIONS_PER_MS;
 }
 
-/** The records of a module, from feature level 2 on. */
+/** Requires feature level 2. */
 export function recordsIn<V>(machine: StateMachine, module: ActingModule<V>): ModuleRecords<V> {
   return must(machine.acting).section(module.section) as ModuleRecords<V>;
 }

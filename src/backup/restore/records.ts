@@ -1,4 +1,7 @@
-/** What the records of counters, caches, topics and locks become when they are restored: their times, versions, tokens and positions. */
+/**
+ * Adjusts the records of counters, caches, topics and locks for a restore: expiry times, versions,
+ * fencing tokens and event positions.
+ */
 import { cache, type DurableCaches } from '../../modules/cache/state.ts';
 import { readEntries, type WrittenEntry } from '../../modules/cache/store/frozen.ts';
 import type { Store } from '../../modules/cache/store/store.ts';
@@ -16,17 +19,17 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { recordsIn } from './present.ts';
 import { stagedRecords } from './staged-bytes.ts';
 
-/** The running cluster that takes the records. */
+/** The running cluster that receives the records. */
 export interface Destination {
-  /** By how much its replicated clock is ahead of the backup's, milliseconds. */
+  /** How far its replicated clock is ahead of the backup's. */
   readonly shiftMs: number;
   readonly index: LogIndex;
 }
 
-type Ending = { readonly endsAt: number };
+type Expiring = { readonly endsAt: number };
 type Pairs<V> = Iterable<readonly [key: string, record: V]>;
 
-/** An entry of a cache as it is staged, behind its key. */
+/** Encoding of a staged cache entry, which follows its key. */
 const STAGED_ENTRY = {
   section: cache.section,
   write(out: ByteWriter, { cache: name, value, endsAt }: WrittenEntry): void {
@@ -36,7 +39,7 @@ const STAGED_ENTRY = {
   },
 };
 
-/** What is staged of modules for a running cluster. */
+/** Yields the module records to stage in a running cluster. */
 export function* stagedModules(machine: StateMachine, to: Destination): Generator<Uint8Array> {
   if (machine.level < 2) return;
   yield* stagedRecords(counters, allShifted(recordsIn(machine, counters).all(), to));
@@ -44,7 +47,7 @@ export function* stagedModules(machine: StateMachine, to: Destination): Generato
   yield* stagedRecords(topics, restoredTopics(machine, to));
 }
 
-function* allShifted<T extends Ending>(records: Pairs<T>, { shiftMs }: Destination): Pairs<T> {
+function* allShifted<T extends Expiring>(records: Pairs<T>, { shiftMs }: Destination): Pairs<T> {
   for (const [key, record] of records) yield [key, shifted(record, shiftMs)];
 }
 
@@ -63,7 +66,7 @@ function* entriesOf(store: Store): Pairs<WrittenEntry> {
   }
 }
 
-/** For a new cluster: writes each entry of the caches anew, with a version above `floor`. */
+/** For a new cluster: rewrites each cache entry with a version above `floor`. */
 export function renewVersions(machine: StateMachine, floor: number): void {
   const store = cachesOf(machine);
   store.version = Math.max(store.version, floor);
@@ -77,11 +80,11 @@ function* restoredTopics(
 ): Pairs<TopicRecord> {
   const records = recordsIn(machine, topics);
   const isAhead = machine.applied.index > index;
-  for (const [key, kept] of records.all()) {
-    const record = isAhead ? movedTo(index, records, key, kept) : kept;
+  for (const [key, stored] of records.all()) {
+    const record = isAhead ? movedTo(index, records, key, stored) : stored;
     if (typeof record === 'number') yield [key, record];
     else if (!isGroup(record)) yield [key, shifted(record, shiftMs)];
-    // Receipts are void: events that were under way are handed out again.
+    // Invalidate receipts, so that in-flight events are delivered again.
     else
       yield [
         key,
@@ -93,7 +96,9 @@ function* restoredTopics(
   }
 }
 
-/** Events of another cluster, whose log was longer than this one is, all come to stand in the entry `index`. */
+/**
+ * Moves all events to the entry `index`. Needed when they come from a cluster with a longer log.
+ */
 function movedTo(
   index: LogIndex,
   records: ModuleRecords<TopicRecord>,
@@ -110,22 +115,22 @@ function movedTo(
   return { ...record, index, part: numberOfEvent(key), distance: 0 };
 }
 
-function shifted<T extends Ending>(record: T, ms: number): T {
+function shifted<T extends Expiring>(record: T, ms: number): T {
   return { ...record, endsAt: record.endsAt + ms };
 }
 
 /**
- * In a new cluster locks stay taken until their leases end, under tokens that nobody has: a holder may still be at work, or have been
- * followed by another in the lost seconds.
+ * In a new cluster, locks stay held until their leases expire, under fencing tokens that no client
+ * has. The holder may still be working, or may have changed after the backup's end.
  */
 export function orphanLocks(machine: StateMachine): void {
   const records = recordsIn(machine, locks);
   let token = records.get('') as number;
-  for (const [key, places] of [...records.all()]) {
-    if (typeof places === 'number') continue;
+  for (const [key, requests] of [...records.all()]) {
+    if (typeof requests === 'number') continue;
     records.put(
       key,
-      places.map((place) => ({ ...place, token: ++token })),
+      requests.map((request) => ({ ...request, token: ++token })),
     );
   }
   records.put('', token);

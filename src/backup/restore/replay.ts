@@ -1,6 +1,6 @@
 /**
- * Makes a state anew from a backup: a whole copy, then the log, each entry compared with the hash that was recorded behind it. Decides how
- * much memory that takes, what a damaged copy falls back to, and what is said of a damaged log.
+ * Rebuilds a state from a backup: loads a base, then replays the log and compares the state with
+ * the recorded hash after each entry. If a base is damaged, it falls back to an older one.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { formatBytes } from '../../config/units.ts';
@@ -26,56 +26,56 @@ import { notShared } from '../shipping/standby.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { type Bound, boundOf, chooseChain, isWithin, notHeld, positionText } from './choose.ts';
 
-/** Page memory of a replay, at most; the other pages are in its folder. */
+/** Page cache limit of a replay. Other pages stay on disk. */
 const CACHE_BYTES = 64 * 1024 * 1024;
-/** Bytes that go to the disk at a time. */
+/** Bytes per disk write. */
 const WRITE_BYTES = 1024 * 1024;
-/** Bytes of a file that are given back at a time. */
+/** Bytes freed per truncation. */
 const FREE_BYTES = 8 * 1024 * 1024;
-/** Others have their turn after so many milliseconds. */
+/** Time slice after which a replay yields to the event loop. */
 const SLICE_MS = 5;
 
-/** What a replay reads, and where it works. */
 export interface ReplayPlace extends Omit<MachinePlace, 'storage' | 'modules'> {
   readonly store: BackupStore;
   readonly codec: Codec;
-  /** The chain that the cluster which asks is writing. */
+  /** The chain that the requesting cluster is writing. */
   readonly current?: string | null | undefined;
-  /** Its files begin with `prefix`; those that do are removed first. */
+  /** Holds the replay's files, whose names start with `prefix`. Existing ones are removed first. */
   readonly folder: FileFolder;
   readonly prefix: string;
-  /** A node runs on that disk, and stops when it is full: half of its room is left alone. */
+  /**
+   * A node runs on this disk and would stop if it filled up, so use at most half the free space.
+   */
   readonly sharesDisk?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Hears now and then how far it is. */
   readonly progress?: ((text: string) => void) | undefined;
 }
 
-/** A state that has the recorded hash. The caller closes `machine`. */
+/** A replayed state that matches the recorded hash. The caller closes `machine`. */
 export interface Replayed {
   readonly machine: StateMachine;
-  /** Holds the whole copy that it began with. */
+  /** Holds the base that the replay started from. */
   readonly snapshots: SnapshotStore;
   readonly base: Base;
   readonly report: Verification;
 }
 
-/** Replays up to `point`; `own` as in `chooseChain`. Leaves no file when it rejects. */
+/** Replays up to `point`. For `own`, see `chooseChain`. Removes its files on failure. */
 export async function replay(
-  place: ReplayPlace,
+  options: ReplayPlace,
   point: RestorePoint,
   own?: string,
 ): Promise<Replayed> {
-  const bound = boundOf(point, place.platform.clock.wallMs());
+  const bound = boundOf(point, options.platform.clock.wallMs());
   const warnings: string[] = [];
-  const { store, current } = place;
+  const { store, current } = options;
   const chains = await listChains(store, point.cluster, warnings);
   const seen = [...chains.map(({ name }) => name), ...warnings];
   if (current?.startsWith(point.cluster ?? '') && !seen.some((text) => text.includes(current)))
     throw new QuorliteError('NOT_FOUND', notShared(current, store));
   if (chains.length === 0) throw noBackup(store, point, warnings);
   const chain = chooseChain(chains, bound, point.cluster === undefined ? own : undefined, current);
-  return new Replay(place, chain, bound, warnings).run();
+  return new Replay(options, chain, bound, warnings).run();
 }
 
 /** Removes the files of a replay. */
@@ -83,21 +83,24 @@ export function clearReplay({ folder, prefix }: Pick<ReplayPlace, 'folder' | 'pr
   for (const name of folder.list()) if (name.startsWith(prefix)) folder.remove(name);
 }
 
-/** The same beside a running node, bit by bit: a file system takes long to free a large file. */
+/**
+ * Like `clearReplay`, but truncates in steps, because freeing a large file would block a running
+ * node.
+ */
 export async function discardReplay({
   folder,
   prefix,
   platform,
   signal,
 }: ReplayPlace): Promise<void> {
-  const rest = pacer({ platform });
+  const pace = pacer({ platform });
   for (const name of folder.list().filter((one) => one.startsWith(prefix))) {
     if (signal?.aborted) break;
     const file = folder.open(name, { create: false });
     try {
       for (let size = file.size() - FREE_BYTES; size > 0; size -= FREE_BYTES) {
         file.truncate(size);
-        await rest();
+        await pace();
       }
     } finally {
       file.close();
@@ -106,7 +109,10 @@ export async function discardReplay({
   clearReplay({ folder, prefix });
 }
 
-/** Gives what long work awaits between its steps: it leaves others their turn, and rejects when the work is to end. */
+/**
+ * Returns a function to await between steps of long work. It yields after each time slice, and
+ * rejects on abort.
+ */
 export function pacer({
   platform,
   signal,
@@ -123,23 +129,23 @@ export function pacer({
 }
 
 class Replay {
-  readonly #place: ReplayPlace;
+  readonly #options: ReplayPlace;
   readonly #chain: Chain;
   readonly #bound: Bound;
   readonly #warnings: string[];
-  readonly #rest: () => Promise<void>;
+  readonly #pace: () => Promise<void>;
   readonly #begunAt: number;
   #snapshots: SnapshotStore | undefined;
   #machine: StateMachine | undefined;
   #verifiedIndex: LogIndex = 0;
 
-  constructor(place: ReplayPlace, chain: Chain, bound: Bound, warnings: string[]) {
-    this.#place = place;
+  constructor(options: ReplayPlace, chain: Chain, bound: Bound, warnings: string[]) {
+    this.#options = options;
     this.#chain = chain;
     this.#bound = bound;
     this.#warnings = warnings;
-    this.#rest = pacer(place);
-    this.#begunAt = place.platform.clock.wallMs();
+    this.#pace = pacer(options);
+    this.#begunAt = options.platform.clock.wallMs();
   }
 
   async run(): Promise<Replayed> {
@@ -158,7 +164,7 @@ class Replay {
     }
   }
 
-  /** An older copy and more of the log lead to the same state. */
+  /** Falls back to older bases, which reach the same state with more of the log. */
   async #openNewestBase(): Promise<Base> {
     const bases = this.#chain.bases.filter((base) => isWithin(base, this.#bound));
     for (;;) {
@@ -177,25 +183,25 @@ class Replay {
   }
 
   async #open(base: Base): Promise<void> {
-    const { engine, folder, prefix } = this.#place;
+    const { engine, folder, prefix } = this.#options;
     if (base.engine !== engineOf(engine)) throw otherEngine(base.engine, engineOf(engine));
     await this.#clear();
-    requireRoom(folder, base.bytes * (this.#place.sharesDisk ? 2 : 1));
+    requireFreeSpace(folder, base.bytes * (this.#options.sharesDisk ? 2 : 1));
     const snapshots = createSnapshotStore({ folder, prefix });
     snapshots.open();
     this.#snapshots = snapshots;
     const hash = await this.#download(base, snapshots);
-    const pageCacheBytes = Math.min(this.#place.limits.pageCacheBytes || Infinity, CACHE_BYTES);
-    const place: MachinePlace = {
-      ...this.#place,
-      limits: { ...this.#place.limits, pageCacheBytes },
+    const pageCacheBytes = Math.min(this.#options.limits.pageCacheBytes || Infinity, CACHE_BYTES);
+    const options: MachinePlace = {
+      ...this.#options,
+      limits: { ...this.#options.limits, pageCacheBytes },
       storage: { snapshots, openPages: () => openFileBacking(folder, `${prefix}.pages`) },
     };
-    await this.#rest();
+    await this.#pace();
     const { content } = must(snapshots.open());
     try {
-      await this.#rest();
-      this.#machine = openMachine(place, content, true);
+      await this.#pace();
+      this.#machine = openMachine(options, content, true);
     } finally {
       content.close();
     }
@@ -204,16 +210,16 @@ class Replay {
     this.#compare(this.#machine, hash, key);
   }
 
-  /** Resolves to the hash that was recorded. */
+  /** Resolves to the recorded state hash. */
   async #download(base: Base, snapshots: SnapshotStore): Promise<string> {
-    const { store, codec, progress } = this.#place;
+    const { store, codec, progress } = this.#options;
     const opened = await openBase(store, codec, base);
     const receiver = must(snapshots.receive(opened.manifest));
     try {
       let parts = 0;
       for await (const { file, offset, bytes } of opened.parts()) {
         for (let at = 0; at < bytes.length; at += WRITE_BYTES) {
-          await this.#rest();
+          await this.#pace();
           receiver.write(file, offset + at, bytes.subarray(at, at + WRITE_BYTES));
         }
         progress?.(`part ${++parts} of ${base.parts}`);
@@ -225,12 +231,15 @@ class Replay {
     }
   }
 
-  /** The state's hash sums up those that are noted of its pages. The page store compares each page that it reads with its own. */
+  /**
+   * Reads every page. The state hash covers only the stored page hashes; the page store verifies a
+   * page against its hash when it is read.
+   */
   async #checkPages(machine: StateMachine, key: string): Promise<void> {
     const state = machine.freeze!([]);
     try {
       for (let page = 1; page <= state.meta.pageCount; page++) {
-        if (page % 256 === 1) await this.#rest();
+        if (page % 256 === 1) await this.#pace();
         state.page(page);
       }
     } catch (error) {
@@ -241,7 +250,7 @@ class Replay {
   }
 
   async #applyLog(machine: StateMachine, base: Base): Promise<void> {
-    const { store, codec, progress } = this.#place;
+    const { store, codec, progress } = this.#options;
     const { end } = this.#chain;
     let good: Bound = base;
     if (base.index === this.#bound.index) return;
@@ -249,14 +258,14 @@ class Replay {
       for await (const { key, records } of readLog(store, codec, base)) {
         for (const { entry, wall, hash } of records) {
           if (wall > this.#bound.wall) return;
-          await this.#rest();
+          await this.#pace();
           await settled((done) => machine.apply(entry, null, done));
           this.#compare(machine, hash, key);
           if (entry.index === this.#bound.index) return;
           good = { index: entry.index, wall };
         }
         progress?.(`entry ${good.index - base.index} of ${end.index - base.index}`);
-        // The cluster lives, and may write faster than this reads.
+        // A live cluster may write faster than the replay reads.
         if (good.index > end.index && good.wall > this.#begunAt) return;
       }
       if (good.index < end.index)
@@ -297,15 +306,15 @@ class Replay {
   #clear(): Promise<void> {
     this.#machine?.close();
     this.#machine = undefined;
-    return discardReplay(this.#place);
+    return discardReplay(this.#options);
   }
 }
 
-function requireRoom(folder: FileFolder, bytes: number): void {
+function requireFreeSpace(folder: FileFolder, bytes: number): void {
   const free = folder.freeBytes?.() ?? Infinity;
   if (free >= bytes) return;
-  const what = `the backup needs ${formatBytes(bytes)}, but ${folder.label} has ${formatBytes(free)} free`;
-  throw new QuorliteError('STORAGE_FAILED', what, {
+  const message = `the backup needs ${formatBytes(bytes)}, but ${folder.label} has ${formatBytes(free)} free`;
+  throw new QuorliteError('STORAGE_FAILED', message, {
     hint: 'nothing was changed: free disk space and retry',
   });
 }

@@ -1,6 +1,6 @@
 /**
- * The steps of a restore into a running cluster, and when it is refused: replay and check the backup, pause writes, back up what is there,
- * stage what differs, switch. Until the last step nothing has changed.
+ * Restores a backup into a running cluster: replay and verify it, pause writes, back up the current
+ * state, stage the differences, and switch. The data is unchanged until the switch.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from '../../modules/restore/operations.ts';
@@ -23,94 +23,99 @@ import { stagedModules } from './records.ts';
 import { discardReplay, pacer, type Replayed, type ReplayPlace, replay } from './replay.ts';
 import { differingPages, stagedPages } from './staged-bytes.ts';
 
-/** Bytes that are staged by one entry, at most. */
+/** Maximum bytes staged per log entry. */
 const STAGE_BYTES = 1024 * 1024;
-/** The switch copies all that was staged, so it is waited for longer than the other steps, milliseconds. */
+/** The switch copies all staged data, so it has a longer timeout than the other steps. */
 const SWITCH_MS = 600_000;
 
-type Place = Pick<ReplayPlace, 'platform' | 'limits' | 'logger' | 'signal'>;
+type Options = Pick<ReplayPlace, 'platform' | 'limits' | 'logger' | 'signal'>;
 type State = Pick<Replayed, 'machine' | 'report'>;
 
-/** The node that restores. */
 export interface RestoringNode extends Pick<NodeParts, 'session' | 'replica'> {
   readonly cluster: string;
-  /** Resolves to an index from `index` on that can be restored from the store. */
+  /**
+   * Ensures that the store can restore an index at or after `index`, and resolves to that index.
+   */
   secure(index: LogIndex): Promise<LogIndex>;
 }
 
-/** See the file's comment. */
 export async function restoreRunning(
-  place: ReplayPlace,
+  options: ReplayPlace,
   node: RestoringNode,
   request: RestoreRequest,
 ): Promise<RestoreResult> {
-  const replayed = await replay(place, request, node.cluster);
+  const replayed = await replay(options, request, node.cluster);
   try {
-    refuseMisfit(replayed.machine, node.replica.stateMachine);
+    requireCompatible(replayed.machine, node.replica.stateMachine);
     if (request.dryRun) return { ...replayed.report, appliedIndex: null, undo: null };
-    return await replaceWith(place, node, replayed);
+    return await replaceWith(options, node, replayed);
   } finally {
     replayed.machine.close();
-    await discardReplay(place);
+    await discardReplay(options);
   }
 }
 
-/** Makes a replayed state the cluster's. */
+/** Replaces the cluster's state with a replayed one. */
 export async function replaceWith(
-  place: Place,
+  options: Options,
   node: RestoringNode,
   replayed: State,
 ): Promise<RestoreResult> {
-  await bringToPresent(replayed.machine, place.platform.clock.wallMs());
-  return new Replacement(place, node, replayed).run();
+  await bringToPresent(replayed.machine, options.platform.clock.wallMs());
+  return new Replacement(options, node, replayed).run();
 }
 
-function refuseMisfit(restored: StateMachine, current: StateMachine): void {
+function requireCompatible(restored: StateMachine, current: StateMachine): void {
   const hint = 'restore into a data directory instead';
   if (current.level < 2) {
-    const what = 'a restore into a running cluster needs Quorlite 0.2 or newer on all nodes';
-    throw new QuorliteError('NOT_SUPPORTED', what, { hint });
+    const message = 'a restore into a running cluster needs Quorlite 0.2 or newer on all nodes';
+    throw new QuorliteError('NOT_SUPPORTED', message, { hint });
   }
   if (restored.level > current.level) {
-    const what = `the backup has feature level ${restored.level}, but this cluster has ${current.level}`;
-    throw new QuorliteError('NOT_SUPPORTED', what, { hint: `upgrade all nodes first, or ${hint}` });
+    const message = `the backup has feature level ${restored.level}, but this cluster has ${current.level}`;
+    throw new QuorliteError('NOT_SUPPORTED', message, {
+      hint: `upgrade all nodes first, or ${hint}`,
+    });
   }
   const { dateForm, numberBinding, maxPageCount } = current.settings();
   if (restored.settings()['dateForm'] !== dateForm) {
-    const what = 'the backup and this cluster have different dateForm settings';
-    throw new QuorliteError('NOT_SUPPORTED', what, { hint });
+    const message = 'the backup and this cluster have different dateForm settings';
+    throw new QuorliteError('NOT_SUPPORTED', message, { hint });
   }
   const binding = restored.settings()['numberBinding'];
   if (binding !== numberBinding) {
-    const what = 'the backup and this cluster have different numberBinding settings';
-    throw new QuorliteError('NOT_SUPPORTED', what, {
+    const message = 'the backup and this cluster have different numberBinding settings';
+    throw new QuorliteError('NOT_SUPPORTED', message, {
       hint: `run quorlite settings numberBinding=${binding} first, or ${hint}`,
     });
   }
   const pages = restored.stats()['pages']!;
-  if (pages > maxPageCount!) throw noRoom(pages, 'the cluster setting maxPageCount');
+  if (pages > maxPageCount!) throw tooLarge(pages, 'the cluster setting maxPageCount');
 }
 
-function noRoom(pages: number, limit: string): QuorliteError {
-  const what = `the restore needs at least ${pages} pages of ${PAGE_SIZE} bytes`;
-  return new QuorliteError('TRANSACTION_TOO_LARGE', what, {
+function tooLarge(pages: number, limit: string): QuorliteError {
+  const message = `the restore needs at least ${pages} pages of ${PAGE_SIZE} bytes`;
+  return new QuorliteError('TRANSACTION_TOO_LARGE', message, {
     hint: `raise ${limit}, or restore into a data directory`,
   });
 }
 
-/** From the pause to the switch. */
+/** The steps from pausing writes to the switch. */
 class Replacement {
-  readonly #place: Place;
+  readonly #options: Options;
   readonly #node: RestoringNode;
   readonly #replayed: State;
   readonly #restored: FrozenState;
-  /** The own cluster knows what it has given out since the backup; of another one nobody does. */
+  /**
+   * Lower bound for versions; 0 for the cluster's own backup, as it knows which ones it has issued
+   * since.
+   */
   readonly #floor: number;
   #since: LogIndex = 0;
   #renewal: TimerHandle | null = null;
 
-  constructor(place: Place, node: RestoringNode, replayed: State) {
-    this.#place = place;
+  constructor(options: Options, node: RestoringNode, replayed: State) {
+    this.#options = options;
     this.#node = node;
     this.#replayed = replayed;
     this.#restored = replayed.machine.freeze!([]);
@@ -121,8 +126,8 @@ class Replacement {
     const { report } = this.#replayed;
     const undo = { cluster: this.#node.cluster, index: await this.#prepare() };
     const { cluster, index } = report;
-    // Whoever asked may not get the answer.
-    this.#place.logger.warn('restoring a backup', { cluster, index, undoIndex: undo.index });
+    // Log the undo point, because the caller may never receive the response.
+    this.#options.logger.warn('restoring a backup', { cluster, index, undoIndex: undo.index });
     const { pageCount, pageHash } = this.#restored.meta;
     try {
       const appliedIndex = await this.#call(SWITCH, [pageCount, pageHash, this.#floor], SWITCH_MS);
@@ -133,10 +138,10 @@ class Replacement {
     }
   }
 
-  /** Resolves to the index of the way back. */
+  /** Resolves to the index of the undo point. */
   async #prepare(): Promise<LogIndex> {
     try {
-      // A database without pages gets its header, which says where it ends.
+      // An empty database needs a header, which records where the database ends.
       if (this.#node.replica.stateMachine.stats()['pages'] === 0)
         await this.#write({ op: 'execute', sql: 'VACUUM' });
       this.#since = await this.#write({ op: 'call', code: PAUSE.code, params: [] });
@@ -147,44 +152,44 @@ class Replacement {
       await this.#stageAll();
       return undo;
     } catch (error) {
-      // If that fails too, the pause ends by itself.
+      // If this fails too, the pause expires by itself.
       if (this.#since > 0) await this.#call(CANCEL, []).catch(() => {});
       throw amendError(asQuorliteError(error), { outcome: 'not-applied' });
     } finally {
-      if (this.#renewal !== null) this.#place.platform.timers.cancel(this.#renewal);
+      if (this.#renewal !== null) this.#options.platform.timers.cancel(this.#renewal);
     }
   }
 
   #renewLater(): void {
-    this.#renewal = this.#place.platform.timers.after(PAUSE_MS / 6, () => {
+    this.#renewal = this.#options.platform.timers.after(PAUSE_MS / 6, () => {
       this.#renewLater();
-      // The next step hears of a pause that has ended.
+      // The next step detects an expired pause.
       this.#call(STAGE, [1, new Uint8Array(0)]).catch(() => {});
     });
   }
 
   async #stageAll(): Promise<void> {
     const current = await this.#freezeCurrent();
-    const differing = await differingPages(this.#restored, current, pacer(this.#place)).finally(
+    const differing = await differingPages(this.#restored, current, pacer(this.#options)).finally(
       () => current.release(),
     );
-    const most = Math.min(
+    const limit = Math.min(
       STAGE_BYTES,
       this.#node.replica.stateMachine.settings()['entryBytes']! / 2,
     );
-    const out = new ByteWriter(most + PAGE_SIZE);
+    const out = new ByteWriter(limit + PAGE_SIZE);
     let end = current.meta.pageCount;
     const flush = async (): Promise<void> => {
       const first = end + 1;
       end += out.length / PAGE_SIZE;
-      this.#requireRoom(end, current.meta.pageCount, differing.length);
+      this.#requireCapacity(end, current.meta.pageCount, differing.length);
       await this.#call(STAGE, [first, out.view()]);
       out.length = 0;
-      this.#place.signal?.throwIfAborted();
+      this.#options.signal?.throwIfAborted();
     };
     for (const page of this.#staged(current.meta, differing)) {
       out.raw(page);
-      if (out.length >= most) await flush();
+      if (out.length >= limit) await flush();
     }
     await flush();
   }
@@ -206,17 +211,20 @@ class Replacement {
     yield* stagedModules(machine, { shiftMs, index: this.#since });
   }
 
-  /** A node that keeps all pages in memory would stop. A page that is replaced or cut off is there twice until its entry ends. */
-  #requireRoom(end: number, before: number, replaced: number): void {
+  /**
+   * Rejects a restore that would stop a node with all pages in memory. A replaced or truncated page
+   * exists twice until its entry is applied.
+   */
+  #requireCapacity(end: number, before: number, replaced: number): void {
     const peak = 2 * end - Math.min(before, this.#restored.meta.pageCount - replaced);
-    const { pageCacheBytes, maxPageBytes } = this.#place.limits;
+    const { pageCacheBytes, maxPageBytes } = this.#options.limits;
     if (pageCacheBytes === 0 && peak * PAGE_SIZE > maxPageBytes)
-      throw noRoom(peak, 'limits.maxPageBytes');
-    const most = Math.max(
+      throw tooLarge(peak, 'limits.maxPageBytes');
+    const limit = Math.max(
       this.#node.replica.stateMachine.settings()['maxPageCount']!,
       DEFAULT_SETTINGS.maxPageCount,
     );
-    if (peak > most) throw noRoom(peak, 'the cluster setting maxPageCount');
+    if (peak > limit) throw tooLarge(peak, 'the cluster setting maxPageCount');
   }
 
   #call({ code }: ModuleOperation, args: SqlInput[], timeoutMs?: number): Promise<LogIndex> {

@@ -1,30 +1,39 @@
-/** What a restore sends into a running cluster: the pages that differ, and the records, laid out as `modules/restore/staging.ts` reads them. */
+/**
+ * Encodes the data that a restore stages in a running cluster: changed pages and module records.
+ * `modules/restore/staging.ts` decodes it.
+ */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
 import type { ActingModule } from '../../state-machine/module.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 
-/** A frame is applied without a break: it names so many pages, or ends with the record that reaches so many bytes. */
+/**
+ * A frame is applied without yielding, so it is limited in pages or bytes. The last record may
+ * exceed the limit.
+ */
 const FRAME_PAGES = 512;
 const FRAME_BYTES = 64 * 1024;
 const ZERO_PAGE = new Uint8Array(PAGE_SIZE);
 
-/** The pages that both have, with other contents. */
+/** Returns the pages that exist in both states and differ. */
 export async function differingPages(
   restored: FrozenState,
   current: FrozenState,
-  rest: () => Promise<void>,
+  pace: () => Promise<void>,
 ): Promise<number[]> {
   const pages: number[] = [];
   for (let page = 1; page <= Math.min(restored.meta.pageCount, current.meta.pageCount); page++) {
-    if (page % 4096 === 0) await rest();
+    if (page % 4096 === 0) await pace();
     const [a, b] = [restored.pageHash(page), current.pageHash(page)];
     if (a.lo !== b.lo || a.hi !== b.hi) pages.push(page);
   }
   return pages;
 }
 
-/** What is staged of pages behind a database of `pageCount` pages. Each is valid until the next one is asked for. */
+/**
+ * Yields the pages to stage after a database of `pageCount` pages. Each is valid only until the
+ * next is requested.
+ */
 export function* stagedPages(
   restored: FrozenState,
   pageCount: number,
@@ -42,7 +51,7 @@ export function* stagedPages(
   }
 }
 
-/** The same of a module's records. */
+/** Like `stagedPages`, for a module's records. */
 export function* stagedRecords<V>(
   module: Pick<ActingModule<V>, 'section' | 'write'>,
   records: Iterable<readonly [string, V]>,

@@ -1,4 +1,7 @@
-/** When a backup counts as proven: it was replayed to its end, had the recorded hash, and nothing on the way was damaged. */
+/**
+ * Backup verification. A backup passes if it replays to its end, matches the recorded hashes and
+ * has no damaged object.
+ */
 
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -7,17 +10,20 @@ import { baseKey } from '../format/names.ts';
 import { writeProof } from '../format/proof.ts';
 import { discardReplay, type ReplayPlace, replay } from './replay.ts';
 
-/** Replays a backup and throws the result away. The proof of the newest one is noted in the store, where the cluster's metric finds it. */
+/**
+ * Replays a backup and discards the result. Verifying the latest point is recorded in the store,
+ * which feeds the cluster's metric.
+ */
 export async function verifyBackup(
-  place: ReplayPlace,
+  options: ReplayPlace,
   point: RestorePoint,
   own?: string,
 ): Promise<Verification> {
-  const provenAt = Math.floor(place.platform.clock.wallMs());
-  const { machine, base, report } = await replay(place, point, own);
+  const provenAt = Math.floor(options.platform.clock.wallMs());
+  const { machine, base, report } = await replay(options, point, own);
   const { wall } = machine;
   machine.close();
-  await discardReplay(place);
+  await discardReplay(options);
   if (report.warnings.some((warning) => concerns(warning, report.cluster, base))) {
     throw new QuorliteError('CORRUPT', report.warnings.join('; '), {
       hint: `index ${report.index} can still be restored; take a new backup: quorlite backup create`,
@@ -26,10 +32,10 @@ export async function verifyBackup(
   if (point.at !== undefined || point.index !== undefined) return report;
   try {
     const index = report.verifiedIndex;
-    await writeProof(place.store, report.cluster, { chain: base.chain, index, wall, provenAt });
+    await writeProof(options.store, report.cluster, { chain: base.chain, index, wall, provenAt });
     return report;
   } catch (error) {
-    // Whoever may only read the store has verified it nevertheless.
+    // With read-only access to the store, the verification still succeeds.
     return {
       ...report,
       warnings: [
@@ -40,7 +46,10 @@ export async function verifyBackup(
   }
 }
 
-/** Damage that is older than a good copy stays a warning, else no new copy would ever pass. A cluster's keys sort by age. */
+/**
+ * Damage older than a good base is only a warning, or no later backup could pass. A cluster's keys
+ * sort by age.
+ */
 function concerns(warning: string, cluster: string, { chain, name }: Base): boolean {
   const at = warning.indexOf(cluster);
   return at >= 0 && warning.slice(at) > baseKey(chain, name);

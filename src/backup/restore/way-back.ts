@@ -1,4 +1,3 @@
-/** Whether what a restore is about to replace can be had back: the store is read, for its writer does not know what has rotted there. */
 import type { LogIndex } from '../../wire/entry.ts';
 import { storedBase } from '../format/base.ts';
 import { readChain } from '../format/catalog.ts';
@@ -6,14 +5,17 @@ import { storedPieces } from '../format/log.ts';
 import { damaged } from '../format/object.ts';
 import type { BackupStore } from '../stores/contract.ts';
 
-/** A chain, and how far its writer has come. */
+/** A chain and the index up to which it has been written. */
 export interface Flushed {
   readonly name: string;
   readonly index: LogIndex;
 }
 
-/** Reads the newest copy and the log up to `index`. Throws `CORRUPT`. */
-export async function checkWayBack(store: BackupStore, { name, index }: Flushed): Promise<void> {
+/**
+ * Checks that the undo point can be restored, by reading the newest base and the log up to `index`.
+ * The writer cannot know about corruption in the store. Throws `CORRUPT`.
+ */
+export async function checkUndoPoint(store: BackupStore, { name, index }: Flushed): Promise<void> {
   const base = (await readChain(store, name))?.bases.at(-1);
   if (base === undefined) throw damaged(name, 'has no full backup');
   for await (const _ of storedBase(store, base));

@@ -1,6 +1,7 @@
 /**
- * How a chain grows, and when it cannot: its log was dropped, another history has written its next piece, or somebody removed
- * or replaced a part of it. Its head is written every so many pieces, so that nobody has to list them all.
+ * Appends to a backup chain. A chain breaks if unshipped log was dropped, another history wrote its
+ * next piece, or one of its objects was removed or replaced. The head is updated periodically, so
+ * that readers need not list all pieces.
  */
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Base } from '../format/base.ts';
@@ -20,38 +21,42 @@ import type { BackupStore } from '../stores/contract.ts';
 import type { Spool } from './spool.ts';
 
 const PIECES_PER_HEAD = 60;
-const KEPT_STARTS = 1024;
+const MAX_STARTS = 1024;
 
-/** What a chain is written with. */
 export interface ChainTools {
   readonly store: BackupStore;
   readonly codec: Codec;
   readonly spool: Spool;
-  /** Resolves when all that the cluster has committed by now is applied here. */
+  /** Resolves when this node has applied everything that is committed now. */
   catchUp(): Promise<void>;
 }
 
-/** The writing end of one chain. Its calls must not overlap. */
+/** Calls must not overlap. */
 export class ChainWriter {
   readonly name: string;
-  /** The last entry that is stored. */
+  /** The last stored entry. */
   end: Position;
-  /** The newest one; null until the first is complete. */
+  /** The newest base; null until the first is complete. */
   base: Base | null;
-  /** Bytes of log that this node has shipped behind it, before compression. */
+  /** Uncompressed log bytes that this node has shipped since `base`. */
   logBytes = 0;
-  /** Why it cannot go on; '' while it can. */
+  /** Why the chain cannot be continued; '' while it can. */
   broken = '';
-  readonly #tools: ChainTools;
+  readonly #deps: ChainTools;
   #tail: PieceHeader | null;
-  /** Our first piece: where a store has no conditional writes, a late upload of the last leader may replace it. */
+  /**
+   * This writer's first piece. Without conditional writes, a delayed upload from the previous
+   * leader may replace it.
+   */
   #contested: PieceHeader | null = null;
   #pieces = 0;
-  /** Where the newest pieces begin, and the next one. The first is kept for want of a better one. */
+  /**
+   * First indexes of the newest pieces and of the next one. The oldest is retained as a fallback.
+   */
   #starts: LogIndex[];
 
-  constructor(tools: ChainTools, chain: Pick<Chain, 'name' | 'end' | 'bases' | 'tail'>) {
-    this.#tools = tools;
+  constructor(deps: ChainTools, chain: Pick<Chain, 'name' | 'end' | 'bases' | 'tail'>) {
+    this.#deps = deps;
     this.name = chain.name;
     this.end = chain.end;
     this.base = chain.bases.at(-1) ?? null;
@@ -61,59 +66,63 @@ export class ChainWriter {
 
   /** Ships the log up to `index` at least, unless the chain breaks. */
   async shipTo(index: LogIndex): Promise<void> {
-    const { store, codec, spool } = this.#tools;
+    const { store, codec, spool } = this.#deps;
     while (this.end.index < index && this.broken === '') {
       const piece = spool.pieceBehind(this.end);
       if (piece === null) this.broken = 'the log waiting for upload exceeded backup.spoolBytes';
       else if (await writePiece(store, codec, this.name, piece)) {
         this.#contested ??= piece.header;
         this.logBytes += piece.bytes.length;
-        await this.#reached(piece.header);
-      } else await this.#passOver(piece.header.first);
+        await this.#advanceTo(piece.header);
+      } else await this.#adoptExisting(piece.header.first);
     }
   }
 
-  /** The piece is there: of an attempt whose answer was lost, of the last leader, or of a copy of this cluster. */
-  async #passOver(first: LogIndex): Promise<void> {
-    const { spool, catchUp } = this.#tools;
-    const found = await this.#header(pieceKey(this.name, first));
-    if (found !== null && found.index > spool.last) await catchUp();
-    if (found !== null && spool.crcAt(found.index) === found.crc) await this.#reached(found);
+  /**
+   * Handles a piece that already exists. It comes from an attempt whose response was lost, the
+   * previous leader, or a clone of this cluster.
+   */
+  async #adoptExisting(first: LogIndex): Promise<void> {
+    const { spool, catchUp } = this.#deps;
+    const stored = await this.#header(pieceKey(this.name, first));
+    if (stored !== null && stored.index > spool.last) await catchUp();
+    if (stored !== null && spool.crcAt(stored.index) === stored.crc) await this.#advanceTo(stored);
     else this.broken = 'another writer has continued it, such as a clone of this cluster';
   }
 
-  async #reached(piece: PieceHeader): Promise<void> {
+  async #advanceTo(piece: PieceHeader): Promise<void> {
     this.end = piece;
     this.#tail = piece;
-    if (this.#starts.push(piece.index + 1) > KEPT_STARTS) this.#starts.splice(1, 1);
-    this.#tools.spool.forgetBefore(piece.index);
+    if (this.#starts.push(piece.index + 1) > MAX_STARTS) this.#starts.splice(1, 1);
+    this.#deps.spool.forgetBefore(piece.index);
     if (++this.#pieces % PIECES_PER_HEAD !== 0) return;
     await this.check();
     await this.#writeHead(this.base);
   }
 
-  /** The piece from which the log behind a base at `index` is followed. */
+  /** Returns the first index of the piece where the log after a base at `index` starts. */
   pieceBehind(index: LogIndex): LogIndex {
     this.#starts = this.#starts.slice(this.#starts.findLastIndex((first) => first <= index + 1));
     return this.#starts[0]!;
   }
 
-  /** Looks whether what the chain builds on is still there. */
+  /** Checks that the objects that the chain depends on are still in the store. */
   async check(): Promise<void> {
     if (this.base === null) return;
     if ((await this.#header(baseKey(this.name, this.base.name))) === null) {
       this.broken ||= 'its newest full backup is missing from the store';
       this.base = null;
     } else if (this.#contested !== null && this.#contested.first >= this.base.piece) {
-      const found = await this.#header(pieceKey(this.name, this.#contested.first));
-      if (found?.crc !== this.#contested.crc) this.broken ||= 'one of its log objects was replaced';
+      const stored = await this.#header(pieceKey(this.name, this.#contested.first));
+      if (stored?.crc !== this.#contested.crc)
+        this.broken ||= 'one of its log objects was replaced';
     }
   }
 
-  /** Points to a base that is complete. */
+  /** Updates the pointers to a completed base. */
   async addBase(base: Base): Promise<void> {
     await this.#writeHead(base);
-    await putObject(this.#tools.store, NEWEST, { chain: this.name });
+    await putObject(this.#deps.store, NEWEST, { chain: this.name });
     this.base = base;
     this.logBytes = 0;
   }
@@ -121,10 +130,10 @@ export class ChainWriter {
   async #writeHead(base: Base | null): Promise<void> {
     if (base === null) return;
     const head: HeadHeader = { base: base.name, piece: this.#tail?.first ?? 0 };
-    await putObject(this.#tools.store, headKey(this.name), head);
+    await putObject(this.#deps.store, headKey(this.name), head);
   }
 
   #header(key: string): Promise<PieceHeader | null> {
-    return unlessDamaged(getHeader<PieceHeader>(this.#tools.store, key));
+    return unlessDamaged(getHeader<PieceHeader>(this.#deps.store, key));
   }
 }

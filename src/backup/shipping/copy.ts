@@ -1,6 +1,6 @@
 /**
- * How a full copy is taken without writes feeling it: from the files of a checkpoint, with pauses while the node is written to.
- * How long it outlasts a store that is away; what a copy that failed has written is removed.
+ * Writes a full backup from a checkpoint's files. Reads are throttled while the node serves writes,
+ * uploads are retried, and a failed backup is deleted.
  */
 import type { NodeParts } from '../../node/parts.ts';
 import { must } from '../../wire/assert.ts';
@@ -13,17 +13,16 @@ import type { BackupStore } from '../stores/contract.ts';
 import { pause } from '../waiting.ts';
 import { deleteBase } from './retention.ts';
 
-/** Pause before each read from the disk, which makes about 7 MB/s, while an entry was committed within `BUSY_MS`. */
-const REST_MS = 16;
+/** Delay before each disk read (about 7 MB/s) if an entry was committed within `BUSY_MS`. */
+const THROTTLE_MS = 16;
 const BUSY_MS = 100;
-/** Times that a part is uploaded before the copy is given up, and the pause between them. */
+/** Upload attempts per part, and the delay between them. */
 const ATTEMPTS = 60;
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
-/** A checkpoint that is held; the caller closes it. */
+/** A pinned checkpoint. The caller closes it. */
 export type Cut = Pick<BaseSource, 'snapshot' | 'hash' | 'takenAt'>;
 
-/** What a copy is written with. */
 export interface CopyTools {
   readonly node: NodeParts;
   readonly store: BackupStore;
@@ -32,31 +31,32 @@ export interface CopyTools {
   readonly partBytes?: number;
 }
 
-/** Takes a checkpoint that holds all that is applied now. */
+/** Takes a checkpoint that includes everything applied so far. */
 export function cutCheckpoint({
   replica,
   watchers,
   checkpointer,
   options,
 }: NodeParts): Promise<Cut> {
-  // It is cut at one of the entries to come, behind a checkpoint that may be under way.
-  const moments = new Map<LogIndex, Omit<Cut, 'snapshot'>>();
+  // Another checkpoint may be in progress, so this one may be taken at a later entry. Record the
+  // hash at each.
+  const states = new Map<LogIndex, Omit<Cut, 'snapshot'>>();
   function note(): void {
     const { stateMachine, applying, stopped } = replica;
     if (applying || stopped) return;
     const takenAt = options.platform.clock.wallMs();
-    moments.set(stateMachine.applied.index, { hash: stateMachine.databaseHash(), takenAt });
+    states.set(stateMachine.applied.index, { hash: stateMachine.databaseHash(), takenAt });
   }
   return new Promise((resolve, reject) => {
     const unwatch = watchers.watch(note);
     note();
     watchers.until(
-      () => (moments.size > 0 || replica.stopped ? true : undefined),
+      () => (states.size > 0 || replica.stopped ? true : undefined),
       () =>
         checkpointer.take((error, taken) => {
           unwatch();
-          const moment = taken && moments.get(taken.index);
-          // Nobody checks a copy on its arrival.
+          const moment = taken && states.get(taken.index);
+          // Verify while reading, because no receiver verifies a backup.
           if (moment) resolve({ ...moment, snapshot: must(options.storage.snapshots.read(true)) });
           else
             reject(
@@ -67,7 +67,10 @@ export function cutCheckpoint({
   });
 }
 
-/** Stores a base in `chain`; `stalled` hears of failures that are outlasted, and null when they are. */
+/**
+ * Stores a base in `chain`. Calls `stalled` with each failure that is retried, and with null on
+ * recovery.
+ */
 export async function writeCopy(
   { node, store, codec, signal, partBytes }: CopyTools,
   chain: string,
@@ -86,7 +89,7 @@ export async function writeCopy(
           throw error;
         const message = `${error.message}; the full backup is being retried`;
         stalled(amendError(error, { message, outcome: 'unknown' }));
-        await pause(AGAIN_MS, signal, timers);
+        await pause(RETRY_MS, signal, timers);
       }
     }
   };
@@ -96,19 +99,19 @@ export async function writeCopy(
       { put, sha256: store.sha256 },
       codec,
       chain,
-      { ...source, partBytes, rest: resting(node, signal) },
+      { ...source, partBytes, rest: throttle(node, signal) },
       name,
     );
   } catch (error) {
-    // On a full disk the log needs the room. What stays is removed with old backups.
+    // On a full disk, the log needs the space. Retention removes any leftovers.
     await deleteBase(store, chain, name).catch(() => {});
-    // The next leader copies a checkpoint of its own (rule S12).
+    // The next leader backs up its own checkpoint (rule S12).
     if ((error as QuorliteError).code === 'CORRUPT') node.company?.sender.handOver();
     throw error;
   }
 }
 
-function resting(node: NodeParts, signal: AbortSignal): () => Promise<void> {
+function throttle(node: NodeParts, signal: AbortSignal): () => Promise<void> {
   const { timers } = node.options.platform;
   let seen = node.replica.raft.commit;
   let busyUntil = 0;
@@ -116,7 +119,7 @@ function resting(node: NodeParts, signal: AbortSignal): () => Promise<void> {
     const { commit } = node.replica.raft;
     if (commit !== seen) busyUntil = node.now() + BUSY_MS;
     seen = commit;
-    if (node.now() < busyUntil) await pause(REST_MS, signal, timers);
+    if (node.now() < busyUntil) await pause(THROTTLE_MS, signal, timers);
     else await new Promise<void>((resolve) => timers.soon(resolve));
     signal.throwIfAborted();
   };

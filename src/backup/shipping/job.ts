@@ -1,14 +1,14 @@
-/** How work on backups is repeated after a failure: one run at a time, with pauses that double up to a limit. */
+/**
+ * A recurring backup task. Runs never overlap, and failures are retried with exponential backoff.
+ */
 import type { Clock } from '../../platform/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 
 const FIRST_PAUSE_MS = 250;
 
-/** Work that recurs. */
 export class Job {
-  /** Why the last run failed; null when it did not. */
+  /** Error of the last run; null if it succeeded. */
   failure: QuorliteError | null = null;
-  /** The run that is under way. */
   running: Promise<void> | null = null;
   readonly #clock: Clock;
   readonly #work: () => Promise<void>;
@@ -31,12 +31,15 @@ export class Job {
     this.#failed = failed;
   }
 
-  /** Begins a run, unless one is under way or has failed a moment ago. */
+  /** Starts a run, unless one is in progress or the backoff has not elapsed. */
   nudge(): void {
     if (this.running === null && this.#clock.monotonicMs() >= this.#notBefore) void this.#begin();
   }
 
-  /** Waits for a run that begins from now on, which those who ask meanwhile share; rejects at the next failure. */
+  /**
+   * Waits for a run that starts after this call; concurrent callers share it. Rejects at the next
+   * failure.
+   */
   run(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject);
@@ -51,7 +54,7 @@ export class Job {
     });
   }
 
-  /** Tells of a failure, also of one that the run outlasts; null when it has. */
+  /** Reports a failure, even one that the current run retries. Null reports recovery. */
   report(error: QuorliteError | null): void {
     const isFirst = this.failure === null;
     this.failure = error;

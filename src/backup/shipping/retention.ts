@@ -1,6 +1,8 @@
 /**
- * Which backups are deleted: only this cluster's own, only what no moment within `backup.keep` needs, never the two newest copies.
- * The copy that takes their place is read back whole before. A manifest goes first, so what is listed is always complete.
+ * Backup retention. Deletes only this cluster's objects, only those that no point within
+ * `backup.keep` needs, and never the two newest bases.
+ * The base that supersedes them is first read back in full. Manifests are deleted before parts, so
+ * a listed base is always complete.
  */
 import { type Base, storedBase } from '../format/base.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
@@ -8,12 +10,15 @@ import { baseKey, headKey, isBaseName, parseChainName, pieceKey } from '../forma
 import type { BackupStore } from '../stores/contract.ts';
 import { readAhead } from '../waiting.ts';
 
-/** Deletes at a time. */
-const WIDTH = 4;
-/** No first copy of a chain takes longer, milliseconds. */
+/** Concurrent deletes. */
+const CONCURRENCY = 4;
+/** A chain that has no base after this long is considered abandoned. */
 const ABANDONED_MS = 86_400_000;
 
-/** Deletes what no moment from `cutoff` on needs; `current` is the chain that is being written. Throws `CORRUPT` rather than rely on damage. */
+/**
+ * Deletes the objects that no point from `cutoff` on needs. `current` is the chain being written.
+ * Throws `CORRUPT` rather than rely on a damaged base.
+ */
 export async function prune(store: BackupStore, current: string, cutoff: number): Promise<void> {
   const { cluster } = parseChainName(current)!;
   const problems: string[] = [];
@@ -26,7 +31,7 @@ export async function prune(store: BackupStore, current: string, cutoff: number)
     .sort((a, b) => a.takenAt - b.takenAt)
     .slice(0, -1)
     .filter(({ takenAt }) => takenAt <= cutoff);
-  const heir = aged.at(-1);
+  const successor = aged.at(-1);
   const checked = new Set<Base>();
   async function relyOn(base: Base): Promise<void> {
     if (!checked.has(base)) await exhaust(storedBase(store, base));
@@ -36,8 +41,8 @@ export async function prune(store: BackupStore, current: string, cutoff: number)
     const oldest = chain.bases.findLast((base) => aged.includes(base));
     const isOver =
       chain.name !== current && chain.writtenAt <= cutoff && oldest === chain.bases.at(-1);
-    if (isOver && oldest !== heir) {
-      await relyOn(heir!);
+    if (isOver && oldest !== successor) {
+      await relyOn(successor!);
       await deleteChain(store, chain.name);
       continue;
     }
@@ -45,7 +50,7 @@ export async function prune(store: BackupStore, current: string, cutoff: number)
     if (oldest !== undefined) await deleteBefore(store, chain, oldest);
     await deleteUnfinished(store, chain);
   }
-  // A chain whose manifest is damaged only looks as if it never had a base.
+  // A chain with a damaged manifest looks like one that never had a base.
   if (problems.length > 0) return;
   for (const name of names) {
     if (name === current || chains.some((chain) => chain.name === name)) continue;
@@ -60,7 +65,7 @@ export async function deleteBase(store: BackupStore, chain: string, name: string
 }
 
 async function deleteChain(store: BackupStore, chain: string): Promise<void> {
-  // A head without its base is damage.
+  // Delete the head first: a head without its base counts as corruption.
   await store.delete(headKey(chain));
   await deleteAll(store, store.list(`${chain}/base`));
   await deleteAll(store, store.list(chain));
@@ -76,7 +81,7 @@ async function deleteBefore(
   await deleteAll(store, keysBefore(store, `${name}/log`, pieceKey(name, oldest.piece)));
 }
 
-/** Parts without a manifest that a later base has overtaken: their writer died. */
+/** Deletes parts that have no manifest and are older than the newest base. Their writer crashed. */
 async function deleteUnfinished(store: BackupStore, { name, bases }: Chain): Promise<void> {
   const seen = new Set(bases.map((base) => base.name));
   const newest = `${name}/parts/${bases.at(-1)!.name.split('-')[0]}`;
@@ -100,7 +105,7 @@ async function* keysBefore(
 }
 
 function deleteAll(store: BackupStore, keys: AsyncIterable<string>): Promise<void> {
-  return exhaust(readAhead(keys, WIDTH, (key) => store.delete(key)));
+  return exhaust(readAhead(keys, CONCURRENCY, (key) => store.delete(key)));
 }
 
 async function exhaust(steps: AsyncIterable<unknown>): Promise<void> {

@@ -1,11 +1,14 @@
-/** When `backup.cron` makes a base due. Schedules are in UTC, so that all nodes agree; a time that was missed is made up for once. */
+/**
+ * The `backup.cron` schedule. It uses UTC so that all nodes agree. Missed runs are made up by one
+ * backup.
+ */
 import { Cron } from 'croner';
 import { configError } from '../../config/problem.ts';
 
-/** The first time that is due behind `wallMs`; Infinity when none is. */
+/** Returns the first scheduled time after `wallMs`; Infinity if there is none. */
 export type Schedule = (wallMs: number) => number;
 
-/** Reads a cron expression, or `off`. Throws `CONFIG_INVALID`. */
+/** Parses a cron expression or `off`. Throws `CONFIG_INVALID`. */
 export function parseSchedule(text: string): Schedule {
   if (text === 'off') return () => Number.POSITIVE_INFINITY;
   try {

@@ -1,6 +1,7 @@
 /**
- * When a leader continues a backup or begins a new one, ships the log, takes a full copy and prunes, and how soon each is tried
- * again. It continues the chain whose end is in its own log; a copy is due by the schedule, or by the length of the log.
+ * The leader's backup work: ships the log, takes full backups and prunes old ones. A new leader
+ * continues the chain whose end is in its own log, or starts a new chain. A full backup is due by
+ * the schedule or by the size of the log.
  */
 import type { ResolvedBackup } from '../../config/backup-config.ts';
 import { areRelated } from '../../node/recovery/successor.ts';
@@ -17,58 +18,60 @@ import { prune } from './retention.ts';
 import type { Schedule } from './schedule.ts';
 import { PIECE_BYTES } from './spool.ts';
 
-/** The newest chains of the cluster that a new leader looks at. */
+/** Number of recent chains that a new leader considers continuing. */
 const CANDIDATES = 4;
-/** A log that is longer than this and than the last copy makes a copy due: it bounds what a restore replays. */
+/**
+ * A log larger than both this and the last base triggers a full backup, which bounds replay time.
+ */
 const LONG_LOG_BYTES = 256 * 1024 * 1024;
 const PRUNE_MS = 3_600_000;
-/** How often it is looked whether the newest copy is still in the store; a flush always looks. */
+/** Interval for checking that the newest base is still in the store. A flush always checks. */
 const CHECK_MS = 60_000;
-/** The longest pauses after failures, milliseconds. */
+/** Maximum backoff after failures. */
 const LOG_PAUSE_MS = 5000;
 const COPY_PAUSE_MS = 60_000;
 
-/** What a shipper works with; the signal ends it. */
+/** Aborting the signal stops the shipper. */
 export interface ShipperTools extends ChainTools, CopyTools {
   readonly config: ResolvedBackup;
   readonly schedule: Schedule;
   failed(job: string, error: QuorliteError, isFirst: boolean): void;
 }
 
-/** The backups of one term of leadership. */
+/** Writes the backups during one term of leadership. */
 export class Shipper {
   readonly log: Job;
   readonly copy: Job;
   readonly #pruning: Job;
-  readonly #tools: ShipperTools;
+  readonly #deps: ShipperTools;
   readonly #exclusively = semaphore(1);
-  #hasLooked = false;
-  /** The chain that is written, and the one that counts until that has a base. */
+  #hasTakenOver = false;
+  /** The chain being written, and the previous one, which is used until the new one has a base. */
   #chain: ChainWriter | null = null;
-  #before: ChainWriter | null = null;
+  #previous: ChainWriter | null = null;
   #shipAt = 0;
   #checkAt = 0;
   #pruneAt: number;
-  /** When the schedule asks for the next copy, by the clock of the wall. */
+  /** Wall-clock time of the next scheduled full backup. */
   copyAt: number = Number.POSITIVE_INFINITY;
 
-  constructor(tools: ShipperTools) {
-    this.#tools = tools;
-    const { clock } = tools.node.options.platform;
+  constructor(deps: ShipperTools) {
+    this.#deps = deps;
+    const { clock } = deps.node.options.platform;
     const job = (name: string, pauseMs: number, work: () => Promise<void>): Job =>
-      new Job(clock, work, pauseMs, (error, isFirst) => tools.failed(name, error, isFirst));
+      new Job(clock, work, pauseMs, (error, isFirst) => deps.failed(name, error, isFirst));
     this.log = job('log', LOG_PAUSE_MS, () => this.#exclusively(() => this.#ship()));
     this.copy = job('copy', COPY_PAUSE_MS, () => this.#copy());
     this.#pruning = job('prune', PRUNE_MS, () => this.#prune());
-    this.#pruneAt = tools.node.now() + PRUNE_MS;
+    this.#pruneAt = deps.node.now() + PRUNE_MS;
   }
 
   /** The newest chain that can be restored. */
   get newest(): ChainWriter | null {
-    return this.isFound ? this.#chain : this.#before;
+    return this.isFound ? this.#chain : this.#previous;
   }
 
-  /** Whether the next leader finds the chain that is written, and goes on with it. */
+  /** Whether the current chain has a base, so that the next leader can find and continue it. */
   get isFound(): boolean {
     return this.#chain?.base != null;
   }
@@ -77,34 +80,36 @@ export class Shipper {
     return this.log.failure ?? this.copy.failure ?? this.#pruning.failure;
   }
 
-  /** Begins what is due. */
+  /** Starts the jobs that are due. */
   step(): void {
-    const { node, config, spool } = this.#tools;
+    const { node, config, spool } = this.#deps;
     const now = node.now();
     const isFilling = spool.bytes >= Math.min(PIECE_BYTES, config.spoolBytes / 4);
     if (now >= this.#shipAt || isFilling) this.log.nudge();
-    if (this.#hasLooked && this.#isCopyDue()) this.copy.nudge();
-    // Damage does not pass, and finding it takes a download.
+    if (this.#hasTakenOver && this.#isCopyDue()) this.copy.nudge();
+    // Retry only storage failures: corruption is permanent, and detecting it costs a download.
     if (now >= this.#pruneAt || this.#pruning.failure?.code === 'STORAGE_FAILED')
       this.#pruning.nudge();
   }
 
-  /** Resolves when a restore reaches all that is applied now: by the log where that will do. */
+  /**
+   * Resolves when everything applied so far can be restored. Ships only the log if that suffices.
+   */
   async flush(): Promise<void> {
-    const index = this.#tools.spool.last;
-    const isSafe = (): boolean =>
+    const index = this.#deps.spool.last;
+    const isBackedUp = (): boolean =>
       this.#chain?.base != null && this.#chain.broken === '' && this.#chain.end.index >= index;
     this.#checkAt = 0;
     await this.log.run();
-    if (!isSafe() && this.copy.failure === null) {
+    if (!isBackedUp() && this.copy.failure === null) {
       await this.copy.running;
       await this.log.run();
     }
-    if (!isSafe()) await this.copy.run();
+    if (!isBackedUp()) await this.copy.run();
   }
 
   #isCopyDue(): boolean {
-    const { node, config, spool, schedule } = this.#tools;
+    const { node, config, spool, schedule } = this.#deps;
     const chain = this.#chain;
     if (!config.continuous && config.cron === 'off') return false;
     if (chain?.base == null || chain.broken !== '') return true;
@@ -115,7 +120,7 @@ export class Shipper {
   }
 
   async #ship(): Promise<void> {
-    const { node, config, spool } = this.#tools;
+    const { node, config, spool } = this.#deps;
     this.#shipAt = node.now() + config.interval;
     await this.#takeOver();
     if (config.continuous) await this.#chain?.shipTo(spool.last);
@@ -125,8 +130,8 @@ export class Shipper {
   }
 
   async #takeOver(): Promise<void> {
-    if (this.#hasLooked) return;
-    const { node, store, schedule, catchUp } = this.#tools;
+    if (this.#hasTakenOver) return;
+    const { node, store, schedule, catchUp } = this.#deps;
     const names = await chainNames(store);
     const cluster = idText(node.identity.cluster);
     const own = names.filter((name) => name.startsWith(cluster));
@@ -135,10 +140,10 @@ export class Shipper {
     await catchUp();
     const found = chains
       .sort((a, b) => a.end.index - b.end.index)
-      .findLast((chain) => this.#isOurs(chain));
-    this.#hasLooked = true;
+      .findLast((chain) => this.#canContinue(chain));
+    this.#hasTakenOver = true;
     if (found !== undefined) {
-      this.#chain = new ChainWriter(this.#tools, found);
+      this.#chain = new ChainWriter(this.#deps, found);
       this.copyAt = schedule(found.bases.at(-1)!.takenAt);
     } else if (own.length === 0 && foreign.length > 0) {
       const fields = { to: store.label, backups: foreign.length };
@@ -149,27 +154,28 @@ export class Shipper {
     }
   }
 
-  /** A chain has one history, and one set of keys. */
-  #isOurs({ bases, end }: Chain): boolean {
-    const { config, codec, spool } = this.#tools;
+  /** A chain can be continued only with the same history and the same keys. */
+  #canContinue({ bases, end }: Chain): boolean {
+    const { config, codec, spool } = this.#deps;
     if (bases.at(-1)!.keys.join() !== codec.sealsFor.join() || end.index > spool.last) return false;
     const crc = spool.crcAt(end.index);
     return crc === end.crc || (crc === null && !config.continuous);
   }
 
   async #copy(): Promise<void> {
-    const { node, config, store, codec, schedule } = this.#tools;
+    const { node, config, store, codec, schedule } = this.#deps;
     await this.#exclusively(async () => {
       await this.#takeOver();
-      // Before the cut: this waits for a store that is away, and the log behind an older cut may be gone by then.
+      // Check before the checkpoint: this waits for an unreachable store, and the log after an
+      // older checkpoint may be gone by then.
       if (config.continuous) await this.#chain?.check();
     });
     const cut = await cutCheckpoint(node);
     try {
-      const crc = this.#tools.spool.crcAt(cut.snapshot.meta.index) ?? 0;
-      const { chain, piece } = await this.#exclusively(() => this.#placeFor(cut, crc));
+      const crc = this.#deps.spool.crcAt(cut.snapshot.meta.index) ?? 0;
+      const { chain, piece } = await this.#exclusively(() => this.#chainFor(cut, crc));
       const stalled = (error: QuorliteError | null): void => this.copy.report(error);
-      const base = await writeCopy(this.#tools, chain.name, { ...cut, crc, piece }, stalled);
+      const base = await writeCopy(this.#deps, chain.name, { ...cut, crc, piece }, stalled);
       await this.#exclusively(() => chain.addBase(base));
       this.copyAt = schedule(base.takenAt);
       this.#pruneAt = 0;
@@ -181,12 +187,12 @@ export class Shipper {
     }
   }
 
-  /** A base joins a chain only when the log has reached it: so a chain has no gap. */
-  async #placeFor(
+  /** A base joins a chain only after the chain's log has reached it, so a chain has no gaps. */
+  async #chainFor(
     { snapshot, takenAt }: Cut,
     crc: number,
   ): Promise<{ chain: ChainWriter; piece: LogIndex }> {
-    const { node, config } = this.#tools;
+    const { node, config } = this.#deps;
     const { index, wall } = snapshot.meta;
     const chain = this.#chain;
     if (chain !== null && config.continuous) {
@@ -200,8 +206,8 @@ export class Shipper {
       takenAt,
       node.options.platform.entropy,
     );
-    this.#before = this.newest;
-    this.#chain = new ChainWriter(this.#tools, {
+    this.#previous = this.newest;
+    this.#chain = new ChainWriter(this.#deps, {
       name,
       end: { index, wall, crc },
       bases: [],
@@ -211,7 +217,7 @@ export class Shipper {
   }
 
   async #prune(): Promise<void> {
-    const { node, store, config } = this.#tools;
+    const { node, store, config } = this.#deps;
     const chain = this.#chain;
     this.#pruneAt = node.now() + PRUNE_MS;
     if (chain === null) return;

@@ -1,6 +1,7 @@
 /**
- * What becomes of the log that is not shipped yet, and how large a piece gets. Every voter keeps it in memory with its hashes, so
- * that the next leader goes on without a gap. Beyond `backup.spoolBytes` the oldest is dropped: writes never wait for a backup.
+ * In-memory buffer of applied entries that are not yet backed up, with their state hashes. Every
+ * voter has one, so that a new leader can continue without a gap. Beyond `backup.spoolBytes` the
+ * oldest entries are dropped: writes never wait for a backup.
  */
 import type { Raft } from '../../raft/contract.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -10,20 +11,20 @@ import { crcOf, type LogRecord, type Piece, skipRecord, writeRecord } from '../f
 import type { Position } from '../format/object.ts';
 import type { Bytes } from '../stores/contract.ts';
 
-/** Bytes of a piece before compression, unless it is a single entry. */
+/** Maximum uncompressed size of a piece, unless it is a single entry. */
 export const PIECE_BYTES: number = 2 * 1024 * 1024;
 const CHUNK_BYTES = 64 * 1024;
-/** More than a record has beside its entry and hash. */
+/** Upper bound on a record's size apart from its entry and hash. */
 const FRAMING_BYTES = 24;
 
-/** Records that follow each other, copied: an entry may be a view of a much larger buffer. */
+/** Consecutive records. They are copied, because an entry may be a view of a much larger buffer. */
 interface Chunk {
   readonly first: LogIndex;
   readonly out: ByteWriter;
   end: Position;
 }
 
-/** Raft's own log, which may reach back before a start. */
+/** The Raft log, which may contain entries from before the last restart. */
 export type OwnLog = Pick<Raft, 'firstIndex' | 'entries'>;
 
 /** The newest applied entries, without a gap. */
@@ -33,7 +34,7 @@ export class Spool {
   readonly #chunks: Chunk[] = [];
   /** The last applied entry. */
   last: LogIndex;
-  /** Memory that is held. */
+  /** Allocated memory. */
   bytes = 0;
 
   constructor(maxBytes: number, log: OwnLog, applied: LogIndex) {
@@ -42,7 +43,7 @@ export class Spool {
     this.last = applied;
   }
 
-  /** Takes the entry behind `last`. */
+  /** Appends the entry that follows `last`. */
   add(record: LogRecord): void {
     const { entry, wall, hash } = record;
     const end = { index: entry.index, wall, crc: crcOf(entry.bytes) };
@@ -59,13 +60,16 @@ export class Spool {
     this.last = entry.index;
   }
 
-  /** Goes on at `index` without the entries that led there. */
+  /** Empties the spool and continues from `index`. */
   skipTo(index: LogIndex): void {
     this.forgetBefore(Number.POSITIVE_INFINITY);
     this.last = index;
   }
 
-  /** `index` is shipped; it stays, to tell whether a chain's end is of this history. */
+  /**
+   * Drops shipped entries. `index` itself stays, to check whether a chain's end belongs to this
+   * history.
+   */
   forgetBefore(index: LogIndex): void {
     while (this.#chunks.length > 0 && this.#chunks[0]!.end.index < index) this.#dropOldest();
   }
@@ -74,7 +78,7 @@ export class Spool {
     this.bytes -= this.#chunks.shift()!.out.bytes.length;
   }
 
-  /** The checksum of an applied entry; null when it is not here. */
+  /** Returns the checksum of an applied entry; null if the entry is not available. */
   crcAt(index: LogIndex): number | null {
     if (index > this.last) return null;
     if (index >= this.#first) {
@@ -84,7 +88,10 @@ export class Spool {
     return entry === undefined ? null : crcOf(entry.bytes);
   }
 
-  /** The piece behind `end`, which is before `last`; null when its first entry is gone. */
+  /**
+   * Builds the piece after `end`, which must precede `last`. Returns null if its first entry is
+   * gone.
+   */
   pieceBehind(end: Position): Piece | null {
     const first = end.index + 1;
     if (first < this.#first) return pieceOf(this.#logged(first, this.#first - 1), end.wall);
@@ -122,7 +129,9 @@ function recordsFrom({ first, out }: Chunk, index: LogIndex): Uint8Array {
   return input.raw(input.remaining);
 }
 
-/** Entries whose hashes are no longer known; the next hash that is vouches for them. */
+/**
+ * Builds a piece from entries whose hashes are no longer known. The next known hash covers them.
+ */
 function pieceOf(entries: readonly Entry[], wallBefore: number): Piece | null {
   const last = entries.at(-1);
   if (last === undefined) return null;

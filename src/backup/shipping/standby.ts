@@ -1,6 +1,7 @@
 /**
- * Whether a node that does not lead could continue the leader's backup: it has the same keys, and finds it in its own store. With a
- * folder on each machine, every folder looks like a good backup and all but one are outdated.
+ * Checks that a follower could continue the leader's backup: it has the same keys and finds the
+ * backup in its own store. With a local directory on each machine, every directory would look valid
+ * but only one would be current.
  */
 import type { BackupStatus } from '../../node/backup-contract.ts';
 import type { Clock } from '../../platform/contract.ts';
@@ -8,15 +9,14 @@ import { asQuorliteError } from '../../wire/error.ts';
 import { headKey } from '../format/names.ts';
 import type { BackupStore } from '../stores/contract.ts';
 
-/** How soon the store is asked again for a backup that was not found, milliseconds. */
-const AGAIN_MS = 5000;
+/** Retry delay for a backup that was not found in the store. */
+const RETRY_MS = 5000;
 
-/** See the file's comment. */
 export class Standby {
   readonly #store: BackupStore;
   readonly #clock: Clock;
   #found: string | null = null;
-  #lookAt = 0;
+  #checkAt = 0;
   #problem = '';
 
   constructor(store: BackupStore, clock: Clock) {
@@ -24,27 +24,30 @@ export class Standby {
     this.#store = store;
   }
 
-  /** What is known to be wrong, or ''. Each backup is looked for in the background, until it is found. */
+  /**
+   * Returns the known problem, or ''. Looks for each new backup in the background until it is
+   * found.
+   */
   problemWith({ name, node, keys }: BackupStatus, ownKeys: readonly string[]): string {
     if (name === null) return '';
     if (keys.join() !== ownKeys.join())
       return `node ${node} is the leader and has a different backup.publicKey: use the same key on every voter`;
-    if (name !== this.#found && this.#clock.monotonicMs() >= this.#lookAt) void this.#look(name);
+    if (name !== this.#found && this.#clock.monotonicMs() >= this.#checkAt) void this.#check(name);
     return name === this.#found ? '' : this.#problem;
   }
 
-  async #look(name: string): Promise<void> {
-    this.#lookAt = Number.POSITIVE_INFINITY;
+  async #check(name: string): Promise<void> {
+    this.#checkAt = Number.POSITIVE_INFINITY;
     this.#problem = await this.#store.get(headKey(name), 1).then(
       (head) => (head === null ? notShared(name, this.#store) : ''),
       (error) => asQuorliteError(error).message,
     );
     if (this.#problem === '') this.#found = name;
-    this.#lookAt = this.#clock.monotonicMs() + AGAIN_MS;
+    this.#checkAt = this.#clock.monotonicMs() + RETRY_MS;
   }
 }
 
-/** What is said when a node does not find the backup that is being written. */
+/** The message for a node that cannot find the leader's current backup. */
 export function notShared(name: string, { label }: BackupStore): string {
   return `the leader's backup ${name} is not in ${label}: it was deleted, or the voters do not share that store`;
 }

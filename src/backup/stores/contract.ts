@@ -1,24 +1,32 @@
-/** What backups need of the place where they are kept: whole objects under keys such as `chain/log/0001`. */
+/** The interface of a backup store: whole objects under keys such as `chain/log/0001`. */
 
-/** Bytes that the web's own functions take. */
+/** Bytes that web APIs accept. */
 export type Bytes = Uint8Array<ArrayBuffer>;
 
-/** A folder, a path in a bucket, or a binding. Failures are `STORAGE_FAILED`, after the retries that make sense. */
+/**
+ * A directory, a path in a bucket, or a binding. Methods throw `STORAGE_FAILED` after any retries.
+ */
 export interface BackupStore {
-  /** Where it is, for messages; holds no secret. */
+  /** The location, for messages. Contains no secret. */
   readonly label: string;
-  /** SHA-256 of a body in hexadecimal digits, where WebCrypto's will not do: that takes real time. */
+  /**
+   * Replaces WebCrypto's SHA-256, which runs in real time, for virtual time. Returns hexadecimal.
+   */
   readonly sha256?: ((bytes: Bytes) => Promise<string>) | undefined;
-  /** Writes an object as a whole or not at all, durably. */
+  /** Writes an object atomically and durably. */
   put(key: string, bytes: Bytes): Promise<void>;
-  /** The same unless the key is taken: false then, perhaps by an earlier attempt of this call. */
+  /**
+   * Like `put`, but returns false if the key exists, possibly from an earlier attempt of this call.
+   */
   create(key: string, bytes: Bytes): Promise<boolean>;
-  /** An object, or its first `maxBytes`; null when there is none. */
+  /** Reads an object or its first `maxBytes`. Returns null if it does not exist. */
   get(key: string, maxBytes?: number): Promise<Bytes | null>;
-  /** Keys below `folder` that sort behind `after`, ascending. What was just written may be missing. */
+  /**
+   * Lists the keys under `folder` that sort after `after`, ascending. Recent writes may be missing.
+   */
   list(folder: string, after?: string): AsyncIterable<string>;
-  /** Names of the folders at the top, ascending. */
+  /** Lists the top-level folders, ascending. */
   folders(): Promise<string[]>;
-  /** Nothing happens when there is no such object. */
+  /** Does nothing if the object does not exist. */
   delete(key: string): Promise<void>;
 }

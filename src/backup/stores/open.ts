@@ -1,26 +1,28 @@
-/** Which store an address stands for. */
+/** Opens a backup store by its URL. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { BackupStore } from './contract.ts';
 import { findCredentials, S3Store } from './s3.ts';
 import { parseS3Address, type Variables } from './s3-address.ts';
 
-/** What a store is opened with, beside its address. */
 export interface StoreOptions {
   readonly accessKeyId?: string | undefined;
   readonly secretAccessKey?: string | undefined;
-  /** Ends what is under way. */
+  /** Aborts requests in progress. */
   readonly signal?: AbortSignal | undefined;
-  /** How long a request that fails is tried again. */
+  /** How long a failing request is retried. */
   readonly patienceMs?: number | undefined;
 }
 
-/** The store behind `s3://…`; null for what is no URL. Asks nothing of it yet. Throws `CONFIG_INVALID`. */
+/**
+ * Opens the store at `s3://…` without sending a request. Returns null if `to` is not a URL. Throws
+ * `CONFIG_INVALID`.
+ */
 export function openByUrl(
   to: string,
   options: StoreOptions,
   variables: Variables,
 ): BackupStore | null {
-  // One letter is a drive.
+  // A single letter is a Windows drive, not a scheme.
   const scheme = /^([a-z][a-z\d+]+):/i.exec(to)?.[1];
   if (scheme === undefined) return null;
   if (scheme !== 's3') {

@@ -1,4 +1,4 @@
-/** How backups are kept in a bucket of R2 that is bound to a Worker. */
+/** Backup store on an R2 bucket that is bound to a Worker. */
 import { QuorliteError } from '../../wire/error.ts';
 import { collect } from '../waiting.ts';
 import type { BackupStore, Bytes } from './contract.ts';
@@ -27,7 +27,7 @@ export interface BackupBucket {
   delete(key: string): Promise<void>;
 }
 
-/** A path in such a bucket; its objects are those that `s3://` finds there. */
+/** A path in the bucket. The objects are the same as those accessed through `s3://`. */
 export class R2Store implements BackupStore {
   readonly label: string;
   readonly #bucket: BackupBucket;

@@ -1,20 +1,23 @@
-/** How `s3://bucket/path?endpoint=…` is read: the scheme of an endpoint, the region that its name tells, path or host style. */
+/**
+ * Parses `s3://bucket/path?endpoint=…`, and infers the endpoint's scheme, the region and the
+ * addressing style.
+ */
 import { QuorliteError } from '../../wire/error.ts';
 import { didYouMean } from '../../wire/nearest.ts';
 
 /** A path in a bucket. */
 export interface S3Address {
-  /** `s3://bucket/path at https://host (region …)`: what was understood. */
+  /** The parsed address, for messages: `s3://bucket/path at https://host (region …)`. */
   readonly label: string;
   /** URL of the bucket, without a trailing slash. */
   readonly url: string;
-  /** What keys begin with: '' or a path that ends in a slash. */
+  /** Key prefix: '' or a path that ends in a slash. */
   readonly prefix: string;
   readonly region: string;
   readonly storageClass: string | null;
 }
 
-/** Looks up a variable of the environment. */
+/** Looks up an environment variable. */
 export type Variables = (name: string) => string | undefined;
 
 const OPTIONS = ['endpoint', 'region', 'style', 'storageClass'];
@@ -22,9 +25,9 @@ const AUTO_REGION = /\.(r2\.cloudflarestorage\.com|tigris\.dev|storage\.dev|goog
 const NAMED_REGION =
   /(?:^|\.)(?:s3-)?([a-z][a-z\d-]{2,})\.(?:amazonaws\.com|backblazeb2\.com|wasabisys\.com|scw\.cloud|digitaloceanspaces\.com|your-objectstorage\.com|oraclecloud\.com)$/;
 
-/** Reads an address; what it leaves out comes from `AWS_ENDPOINT_URL` and `AWS_REGION`. Throws `CONFIG_INVALID`. */
+/** Defaults come from `AWS_ENDPOINT_URL` and `AWS_REGION`. Throws `CONFIG_INVALID`. */
 export function parseS3Address(text: string, variables: Variables): S3Address {
-  // The text is not repeated in messages: people put keys into it.
+  // Messages never echo the URL, because users put credentials in it.
   const [, bucket, path = '', query] =
     /^s3:\/\/(\w[\w.-]*)(\/[^?#]*)?(?:\?([^#]*))?$/.exec(text) ?? [];
   if (bucket === undefined) throw invalid('must be s3://BUCKET/PATH, without credentials');
@@ -41,7 +44,7 @@ export function parseS3Address(text: string, variables: Variables): S3Address {
     (regionOf(own?.hostname ?? '') || variables('AWS_REGION') || 'us-east-1');
   if (!/^[\w-]+$/.test(region)) throw invalid('needs a region such as eu-central-1');
   const { protocol, host, pathname, origin } = own ?? new URL(`https://s3.${region}.amazonaws.com`);
-  // No certificate covers a bucket with a dot as a host.
+  // The wildcard certificate does not cover a bucket name that contains a dot.
   const style = options.get('style') ?? (own !== null || bucket.includes('.') ? 'path' : 'host');
   if (style !== 'path' && style !== 'host') throw invalid('takes style=path or style=host');
   const base = pathname.replace(/\/+$/, '');

@@ -1,6 +1,6 @@
 /**
- * How a request to S3 is signed, how long it may take, which failures are tried again and for how long, and what a refusal
- * says: a wrong key, a wrong region, a clock that is off. A download that breaks goes on by range.
+ * S3 requests: signing, timeouts, retries, and hints for common errors (wrong key, wrong region,
+ * clock skew). An interrupted download resumes with a range request.
  */
 import { AwsV4Signer } from 'aws4fetch';
 import { QuorliteError } from '../../wire/error.ts';
@@ -9,57 +9,53 @@ import { pause, whenAborted } from '../waiting.ts';
 import type { Bytes } from './contract.ts';
 import type { S3Address } from './s3-address.ts';
 
-/** A request is tried again for so long, milliseconds. */
-const PATIENCE_MS = 60_000;
-/** An attempt ends after so much silence, plus what its body takes at the slowest rate. */
-const SILENCE_MS = 20_000;
+/** How long a request is retried by default. */
+const RETRY_MS = 60_000;
+/** Idle timeout of an attempt. An upload gets extra time for its body at the slowest rate. */
+const IDLE_MS = 20_000;
 const SLOWEST_BYTES_PER_MS = 32;
-/** The pause between attempts doubles from the first to the second, with jitter. */
+/** Bounds of the exponential backoff, before jitter. */
 const FIRST_PAUSE_MS = 100;
 const LAST_PAUSE_MS = 5000;
-/** A refusal whose `Date` is so far from ours is blamed on the clock. */
+/** A rejection whose `Date` differs this much from the local clock is attributed to clock skew. */
 const SKEW_MS = 240_000;
-const PASSING_CODES =
+const TRANSIENT_CODES =
   /^(SlowDown|RequestTimeout|RequestTimeTooSkewed|IncompleteBody|XAmzContentSHA256Mismatch|ConditionalRequestConflict|OperationAborted)$/;
 
-/** Who asks. */
 export interface S3Credentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string;
 }
 
-/** Where, as whom, and how patiently. */
 export interface S3Options {
   readonly address: S3Address;
   readonly credentials: S3Credentials;
-  /** Ends all requests. */
+  /** Aborts all requests. */
   readonly signal?: AbortSignal | undefined;
   readonly patienceMs?: number | undefined;
   readonly silenceMs?: number | undefined;
 }
 
-/** One request. */
 export interface S3Request {
   readonly method: 'GET' | 'PUT' | 'DELETE';
-  /** Absent: the bucket is asked. */
+  /** Absent for a request to the bucket itself. */
   readonly key?: string;
   readonly query?: { readonly [name: string]: string };
-  /** They are not signed. */
+  /** These headers are not signed. */
   readonly headers?: { readonly [name: string]: string };
   readonly body?: Bytes;
-  /** Statuses beside success that are answers. */
+  /** Error statuses to return as a response instead of throwing. */
   readonly expects?: readonly number[];
 }
 
-/** Its answer. */
 export interface S3Answer {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Bytes;
 }
 
-/** What has come of an object, over all attempts. */
+/** The data received so far, across attempts. */
 interface Download {
   chunks: Uint8Array[];
   etag: string | null;
@@ -69,7 +65,7 @@ interface Download {
 export class S3Requests {
   readonly #options: S3Options;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
-  /** The service's clock less ours. */
+  /** The service's clock minus the local clock. */
   #skewMs = 0;
 
   constructor(options: S3Options) {
@@ -78,7 +74,7 @@ export class S3Requests {
 
   /** Throws `STORAGE_FAILED`, or the signal's reason. */
   async send(request: S3Request): Promise<S3Answer> {
-    const { signal, patienceMs = PATIENCE_MS } = this.#options;
+    const { signal, patienceMs = RETRY_MS } = this.#options;
     const hash = await sha256(request.body ?? new Uint8Array(0));
     const download: Download = { chunks: [], etag: null };
     let deadline: number | undefined;
@@ -86,9 +82,9 @@ export class S3Requests {
       const skewMs = this.#skewMs;
       let failure: QuorliteError;
       try {
-        const answer = await this.#attempt(request, hash, download);
-        if (isAnswer(request, answer)) return answer;
-        failure = this.#refusal(request, answer, skewMs);
+        const response = await this.#attempt(request, hash, download);
+        if (isExpected(request, response)) return response;
+        failure = this.#errorFor(request, response, skewMs);
       } catch (error) {
         signal?.throwIfAborted();
         const { message, cause } = error as Error & { cause?: Error };
@@ -124,10 +120,10 @@ export class S3Requests {
   }
 
   #watchdog(extraMs: number): { signal: AbortSignal; feed(): void; end(): void } {
-    const { signal, silenceMs = SILENCE_MS } = this.#options;
+    const { signal, silenceMs = IDLE_MS } = this.#options;
     const controller = new AbortController();
     const abort = (): void => controller.abort(new Error('the request timed out'));
-    const withdraw = whenAborted(signal, abort);
+    const unsubscribe = whenAborted(signal, abort);
     let timer = setTimeout(abort, silenceMs + extraMs);
     return {
       signal: controller.signal,
@@ -137,7 +133,7 @@ export class S3Requests {
       },
       end() {
         clearTimeout(timer);
-        withdraw();
+        unsubscribe();
       },
     };
   }
@@ -168,20 +164,23 @@ export class S3Requests {
     return { url, headers };
   }
 
-  #refusal(request: S3Request, answer: S3Answer, signedSkewMs: number): QuorliteError {
-    const { status, headers } = answer;
-    const code = wordIn(answer, 'Code');
+  #errorFor(request: S3Request, response: S3Answer, signedSkewMs: number): QuorliteError {
+    const { status, headers } = response;
+    const code = wordIn(response, 'Code');
     const skewMs = Date.parse(headers.get('date') ?? '') - Date.now();
     const isSkewed =
       Math.abs(skewMs - signedSkewMs) > SKEW_MS && (status === 400 || status === 403);
     if (isSkewed) this.#skewMs = skewMs;
     const isBusy = (status >= 500 && status !== 501) || status === 429 || status === 408;
-    const passes = isSkewed || isBusy || PASSING_CODES.test(code);
-    const advice = passes ? '' : adviceFor(answer, this.#options.address.region);
-    return this.failure(request, `${status} ${code}`.trim() + (advice && `: ${advice}`), passes);
+    const isTransient = isSkewed || isBusy || TRANSIENT_CODES.test(code);
+    const advice = isTransient ? '' : adviceFor(response, this.#options.address.region);
+    return this.failure(
+      request,
+      `${status} ${code}`.trim() + (advice && `: ${advice}`),
+      isTransient,
+    );
   }
 
-  /** The error of a request that failed for `reason`. */
   failure({ method, key }: S3Request, reason: string, retryable: boolean): QuorliteError {
     const what = key === undefined ? 'listing' : `${method} ${key}`;
     const message = `${this.#options.address.label}: ${what} failed: ${reason}`;
@@ -189,7 +188,7 @@ export class S3Requests {
   }
 }
 
-/** What the body of `response` is appended to. */
+/** Returns the chunk list to which the body of `response` is appended. */
 function chunksBefore(response: Response, download: Download, resumes: boolean): Uint8Array[] {
   const { status, ok, headers } = response;
   const etag = headers.get('etag');
@@ -202,30 +201,32 @@ function chunksBefore(response: Response, download: Download, resumes: boolean):
   throw new Error('the object changed while it was read');
 }
 
-function isAnswer({ expects = [] }: S3Request, answer: S3Answer): boolean {
-  if (answer.status >= 200 && answer.status < 300) return true;
-  return expects.includes(answer.status) && wordIn(answer, 'Code') !== 'NoSuchBucket';
+function isExpected({ expects = [] }: S3Request, response: S3Answer): boolean {
+  if (response.status >= 200 && response.status < 300) return true;
+  return expects.includes(response.status) && wordIn(response, 'Code') !== 'NoSuchBucket';
 }
 
-function adviceFor(answer: S3Answer, signed: string): string {
-  const code = wordIn(answer, 'Code');
-  const region = answer.headers.get('x-amz-bucket-region') ?? wordIn(answer, 'Region');
+function adviceFor(response: S3Answer, signed: string): string {
+  const code = wordIn(response, 'Code');
+  const region = response.headers.get('x-amz-bucket-region') ?? wordIn(response, 'Region');
   if (/^[\w-]+$/.test(region) && region !== signed) return `add region=${region} to the backup URL`;
   if (code === 'NoSuchBucket') return 'create the bucket';
   if (code === 'InvalidAccessKeyId') return 'the service does not know this access key id';
   if (code === 'SignatureDoesNotMatch') return `the secret key or the region ${signed} is wrong`;
   if (code === 'AccessDenied')
     return 'the access key needs permission to get, put, delete and list objects';
-  return answer.status < 400 ? 'redirects are not followed: check endpoint and region' : '';
+  return response.status < 400 ? 'redirects are not followed: check endpoint and region' : '';
 }
 
-/** Nothing but words is taken from a refusal: the rest may repeat the signed request. */
+/**
+ * Extracts only a single word from an error response, because the rest may echo the signed request.
+ */
 function wordIn({ body }: S3Answer, element: string): string {
   const text = new TextDecoder().decode(body.subarray(0, 4096));
   return new RegExp(`<${element}>([\\w.-]{1,64})</`).exec(text)?.[1] ?? '';
 }
 
-/** As RFC 3986 has it, and the signature. */
+/** Percent-encodes as RFC 3986 specifies, which the signature requires. */
 function encode(text: string): string {
   return encodeURIComponent(text).replace(
     /[!'()*]/g,

@@ -1,6 +1,7 @@
 /**
- * Which requests backups make of S3 and the services that resemble it: plain `PUT`s, two at a time, no multipart, one delete for
- * each object. Whether a service honours `If-None-Match` is found out; where it does not, a key is looked at before it is written.
+ * Backup store on S3 and compatible services. It uses plain `PUT`s (two concurrently, no multipart)
+ * and one `DELETE` per object. It probes whether the service honours `If-None-Match`; if not, it
+ * reads a key before creating it.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { collect, semaphore } from '../waiting.ts';
@@ -11,7 +12,10 @@ import { type S3Credentials, type S3Options, type S3Request, S3Requests } from '
 const UPLOADS = 2;
 const IF_ABSENT = { headers: { 'if-none-match': '*' }, expects: [412] };
 
-/** The keys that were given, else those of the usual variables; they are looked for nowhere else. Throws `CONFIG_INVALID`. */
+/**
+ * Returns the given credentials, or those in the `AWS_*` variables. No other source is used. Throws
+ * `CONFIG_INVALID`.
+ */
 export function findCredentials(
   given: { readonly [name in 'accessKeyId' | 'secretAccessKey']?: string | undefined },
   variables: Variables,
@@ -31,13 +35,12 @@ export function findCredentials(
   return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
 }
 
-/** A path in a bucket. */
 export class S3Store implements BackupStore {
   readonly label: string;
   readonly #prefix: string;
   readonly #requests: S3Requests;
   readonly #uploads = semaphore(UPLOADS);
-  /** Null until it was tried. */
+  /** Whether the service supports conditional writes; null until probed. */
   #hasConditions: boolean | null = null;
 
   constructor(options: S3Options) {
@@ -57,7 +60,7 @@ export class S3Store implements BackupStore {
     if (this.#hasConditions === null) {
       const trial = { ...plain, ...IF_ABSENT, expects: [400, 412, 501] };
       const status = await this.#upload(trial);
-      // Some services ignore the header: the same bytes once more tell, and do no harm.
+      // Some services ignore the header. Uploading the same bytes again detects that harmlessly.
       this.#hasConditions = (status < 300 ? await this.#upload(trial) : status) === 412;
       if (status < 300 || status === 412) return status < 300;
     }
@@ -65,7 +68,10 @@ export class S3Store implements BackupStore {
     return true;
   }
 
-  /** The service has compared the signed SHA-256; an answer without ETag may not be the service's, so the key is read back. */
+  /**
+   * The service verifies the signed SHA-256. A response without an ETag may not come from the
+   * service, so the object is then read back.
+   */
   async #upload(request: S3Request & { readonly key: string }): Promise<number> {
     const { status, headers } = await this.#uploads(() => this.#requests.send(request));
     if (status >= 300 || headers.has('etag')) return status;
@@ -93,7 +99,7 @@ export class S3Store implements BackupStore {
       ...(after && { 'start-after': prefix + after }),
     };
     for await (const key of this.#listed(query, /<Key>([^<]*)</g)) {
-      // What is listed may be deleted, and a URL takes `..` for the folder above.
+      // Listed keys may be deleted later, and a URL resolves `..` to the parent folder.
       if (key.startsWith(`${folder}/`) && !key.split('/').includes('..')) yield key;
     }
   }
@@ -104,7 +110,8 @@ export class S3Store implements BackupStore {
   }
 
   async *#listed(query: { [name: string]: string }, element: RegExp): AsyncGenerator<string> {
-    // The user's path may be escaped in any way; what stands behind it is ours, and plain.
+    // The user's prefix may be escaped in any way, so strip it by depth. The rest of a key needs no
+    // escaping.
     const depth = this.#prefix.split('/').length - 1;
     const tokens = new Set<string | undefined>([undefined]);
     let token: string | undefined;
@@ -121,8 +128,8 @@ export class S3Store implements BackupStore {
       }
       for (const [, key] of xml.matchAll(element)) yield key!.split('/').slice(depth).join('/');
       token = /<NextContinuationToken>([^<]+)</.exec(xml)?.[1];
-      const goesOn = token !== undefined || xml.includes('<IsTruncated>true<');
-      if (goesOn && tokens.has(token)) {
+      const hasMore = token !== undefined || xml.includes('<IsTruncated>true<');
+      if (hasMore && tokens.has(token)) {
         const reason =
           'the response has no new continuation token: the service must support ListObjectsV2';
         throw this.#requests.failure(request, reason, false);

@@ -1,4 +1,6 @@
-/** `quorlite backup`: take, list and download backups, see how they are doing, make their key. */
+/**
+ * `quorlite backup`: creates, lists and downloads backups, shows their status, and generates keys.
+ */
 import { describeChain } from '../../backup/entries.ts';
 import { listChains } from '../../backup/format/catalog.ts';
 import { fingerprintOf, loadAge, recipientOf } from '../../backup/format/keys.ts';
@@ -14,7 +16,7 @@ import { UsageError } from '../usage.ts';
 import { writeNewFile } from './new-file.ts';
 import { printBackups, printStatus } from './report.ts';
 
-const ASKS_CLUSTER = {
+const CLUSTER_COMMAND = {
   words: '[URL…]',
   maxWords: 100,
   flags: CONNECTION_FLAGS,
@@ -23,7 +25,7 @@ const ASKS_CLUSTER = {
 
 const COMMANDS: readonly Command[] = [
   {
-    ...ASKS_CLUSTER,
+    ...CLUSTER_COMMAND,
     name: 'create',
     summary: 'Take a full backup now, to the configured destination',
     flags: {
@@ -34,7 +36,7 @@ const COMMANDS: readonly Command[] = [
     run: create,
   },
   {
-    ...ASKS_CLUSTER,
+    ...CLUSTER_COMMAND,
     name: 'list',
     summary: 'List backups and the time range that each can restore',
     flags: {
@@ -49,7 +51,7 @@ const COMMANDS: readonly Command[] = [
     run: list,
   },
   {
-    ...ASKS_CLUSTER,
+    ...CLUSTER_COMMAND,
     name: 'status',
     summary: 'Show backup progress and problems',
     details: `${URL_DETAILS}\nExits with code 1 if backups have a problem.`,
@@ -57,7 +59,7 @@ const COMMANDS: readonly Command[] = [
     run: status,
   },
   {
-    ...ASKS_CLUSTER,
+    ...CLUSTER_COMMAND,
     name: 'download',
     summary: 'Download the latest full backup and the log entries after it as a tar file',
     words: 'FILE [URL…]',
@@ -84,7 +86,6 @@ const COMMANDS: readonly Command[] = [
   },
 ];
 
-/** `quorlite backup …`. */
 export const backupCommand: Command = {
   name: 'backup',
   summary: 'Create, list, verify and download backups',
@@ -96,7 +97,7 @@ async function create(invocation: Invocation): Promise<undefined> {
   const target = targetOf(invocation, words);
   const { timeoutMs } = target;
   const backup = await withClient(target, async (client) => {
-    // A cluster that is not there is not waited for as long as a copy.
+    // An unreachable cluster should fail sooner than the long timeout of a backup.
     await client.ready({ timeoutMs });
     return client.backups.create(flags.integer('timeout') === undefined ? {} : { timeoutMs });
   });

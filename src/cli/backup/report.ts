@@ -1,4 +1,4 @@
-/** How backups and their status are printed. */
+/** Prints backup lists and backup status. */
 import { formatBytes } from '../../config/units.ts';
 import type { BackupEntry, BackupMoment, BackupStatus } from '../../node/backup-contract.ts';
 import type { Output } from '../output.ts';
@@ -6,7 +6,6 @@ import { renderTable } from '../table.ts';
 
 const TITLES = ['name', 'restores from', 'to', 'full backups', 'latest size', 'key'];
 
-/** A table of backups. */
 export function printBackups(backups: readonly BackupEntry[], output: Output): void {
   const rows = backups.map(({ name, from, to, copies, keys }) => [
     name,
@@ -14,7 +13,7 @@ export function printBackups(backups: readonly BackupEntry[], output: Output): v
     momentText(to),
     String(copies.length),
     formatBytes(copies.at(-1)!.bytes),
-    // Whoever writes to the store chooses them.
+    // Sanitize the fingerprints: anyone with write access to the store controls them.
     keys.join(' ').replace(/[^\w ]/g, '?') || 'not encrypted',
   ]);
   const columns = TITLES.map((title) => ({ title }));
@@ -26,14 +25,13 @@ function momentText({ index, time }: BackupMoment): string {
   return `${time} #${Number(index)}`;
 }
 
-/** One line, which `cluster status` has too. */
+/** One-line summary, also shown by `cluster status`. */
 export function healthLine({ name, index, lagMs, problem }: BackupStatus, output: Output): string {
   const lag = lagMs === 0 ? 'up to date' : `${(lagMs / 1000).toFixed(1)} s behind`;
   const reach = name === null ? 'no backup yet' : `backed up to index ${index}, ${lag}`;
   return problem === '' ? reach : output.paint('bad', `${reach}: ${problem}`);
 }
 
-/** All of a status. */
 export function printStatus(status: BackupStatus, output: Output): void {
   const { to, node, name, continuous, keys, copiedAt, nextCopyAt, copying } = status;
   output.line(healthLine(status, output));

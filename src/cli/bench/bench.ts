@@ -1,7 +1,4 @@
-/**
- * `quorlite bench`: its flags and their defaults (callers, seconds, rows), how long it warms up, and the table that it
- * prints.
- */
+/** `quorlite bench`: runs workloads against a cluster and prints a table of results. */
 import type { Client } from '../../client/contract.ts';
 import { KEY_TEXTS } from '../../config/key-texts.ts';
 import { KEY_CHECKS } from '../../config/keys.ts';
@@ -24,7 +21,6 @@ import { closedLoop, type LoopResult } from './loop.ts';
 import type { Traffic } from './traffic.ts';
 import { BENCH_TABLE, rows, SEED_ROWS, type Workload, workloads } from './workload.ts';
 
-/** `quorlite bench`. */
 export const benchCommand: Command = {
   name: 'bench',
   summary: 'Benchmark a cluster: throughput, latency, CPU time and network traffic',
@@ -79,20 +75,19 @@ export const benchCommand: Command = {
   run: bench,
 };
 
-/** A shorter run measures its own start. */
+/** A shorter run would mostly measure its own startup. */
 const SHORTEST_SECONDS = 0.1;
 
-/** How long each workload runs before anything is measured, at most, and with how many callers. */
+/** Maximum duration and concurrency of the warm-up before each workload. */
 const WARM_UP_SECONDS = 2;
 const WARM_UP_CALLERS = 64;
 
-/** One line of the table. */
 interface BenchRow extends Omit<LoopResult, 'firstError'> {
   readonly workload: string;
   readonly transport: Transport;
   readonly concurrency: number;
   readonly rowsPerSecond: number;
-  /** Per operation; null when they cannot be counted. */
+  /** Per operation; null if traffic cannot be counted. */
   readonly bytesSent: number | null;
   readonly bytesReceived: number | null;
 }
@@ -155,7 +150,7 @@ async function open(invocation: Invocation): Promise<BenchConnection> {
   return openEmbeddedConnection(cluster, target.timeoutMs);
 }
 
-/** Compilers and caches of all processes, the cluster's above all, are no part of what is measured. */
+/** Warms up the JIT compilers and caches of the client and the cluster. */
 async function warmUp(
   connection: BenchConnection,
   workload: Workload,
@@ -176,7 +171,7 @@ async function measure(
   const ms = 1000 * seconds;
   let n = 0;
   const operation = (): Promise<void> => workload.run(connection, n++);
-  // What the run before left behind, and connections for more callers, are no part of this one.
+  // An unmeasured run absorbs leftovers of the previous run and opens any additional connections.
   if (!workload.alone) await closedLoop(concurrency, Math.min(300, ms / 4), operation);
   const before = await connection.traffic();
   const { firstError, ...measured } = await closedLoop(concurrency, ms, operation);
@@ -261,8 +256,8 @@ function benchLine(row: BenchRow): string {
   return row.errors > 0 ? `${line}  ${row.errors} errors` : line;
 }
 
-function cells(texts: readonly string[]): string {
-  return texts.map((text, i) => pad(text, COLUMNS[i]![1], i === 0 ? 'left' : 'right')).join('  ');
+function cells(values: readonly string[]): string {
+  return values.map((text, i) => pad(text, COLUMNS[i]![1], i === 0 ? 'left' : 'right')).join('  ');
 }
 
 function legend(transport: Transport): string {

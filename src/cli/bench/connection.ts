@@ -1,33 +1,34 @@
-/** How `quorlite bench` reaches the cluster: inside a node, through the client protocol, or by plain HTTP requests. */
+/** Transports of `quorlite bench`: embedded, the WebSocket client protocol, or HTTP. */
 import type { Client } from '../../client/contract.ts';
 import { openClient, type Target, trustOf } from '../connection.ts';
 import type { EmbeddedCluster } from './embedded.ts';
 import { createHttpAgent } from './http-agent.ts';
 import { countTraffic, type Traffic } from './traffic.ts';
 
-/** What is measured. */
 export type Transport = 'embedded' | 'websocket' | 'http';
 
-/** The few operations that workloads use. */
+/** The operations that workloads use. */
 export interface BenchConnection {
   readonly transport: Transport;
-  /** For what is not measured: making and dropping the table. */
+  /** For unmeasured work: creating and dropping the table. */
   readonly client: Client;
   execute(sql: string, params: readonly (number | string)[]): Promise<void>;
-  /** One transaction: the statement once per list. */
+  /** Runs the statement once per parameter list, in one transaction. */
   many(sql: string, lists: readonly (readonly (number | string)[])[]): Promise<void>;
-  /** Number of rows found. */
+  /** Resolves to the number of rows. */
   query(
     sql: string,
     params: readonly (number | string)[],
     consistency: 'stale' | 'linearizable',
   ): Promise<number>;
-  /** Bytes so far: to and from the cluster, or, inside a node, its peers. Null when they cannot be counted. */
+  /**
+   * Bytes exchanged so far with the cluster or, if embedded, with peers. Null if they cannot be
+   * counted.
+   */
   traffic(): Promise<Traffic | null>;
   close(): Promise<void>;
 }
 
-/** Over the client protocol. */
 export async function openSocketConnection(target: Target): Promise<BenchConnection> {
   const counter = countTraffic();
   const client = await openClient(target);
@@ -42,7 +43,6 @@ export async function openSocketConnection(target: Target): Promise<BenchConnect
   };
 }
 
-/** Inside the leader. */
 export function openEmbeddedConnection(
   { node, close }: EmbeddedCluster,
   timeoutMs: number,
@@ -76,10 +76,10 @@ function clientOperations(
   };
 }
 
-/** Over HTTP, one request per operation, over connections that stay open. */
+/** Sends one HTTP request per operation, over keep-alive connections. */
 export async function openHttpConnection(target: Target): Promise<BenchConnection> {
   const client = await openClient(target);
-  // Its own connection is no part of what is measured.
+  // Connect first, so that the client's own traffic is not counted.
   await client.ready();
   const counter = countTraffic();
   const token = target.token;

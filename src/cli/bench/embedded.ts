@@ -1,6 +1,6 @@
 /**
- * The cluster of `quorlite bench --embedded`: how many nodes, the leader in this process, its followers in processes of
- * their own.
+ * The cluster of `quorlite bench --embedded`. The leader runs in this process, and the followers in
+ * child processes.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -13,26 +13,24 @@ import { freePorts } from '../dev/ports.ts';
 import type { Output } from '../output.ts';
 import { loadStartNode } from '../runtime.ts';
 
-/** The node whose client is measured. */
-const OWN = 1;
+/** Id of the node whose client is measured. */
+const EMBEDDED_ID = 1;
 const NODES = 3;
 
-/** A cluster that ends with this process. */
 export interface EmbeddedCluster {
   readonly node: RunningNode;
   /** Stops everything and removes the data. */
   close(): Promise<void>;
 }
 
-/** How it is started. */
 export interface EmbeddedOptions {
   readonly sync: NodeConfig['sync'];
-  /** Where a folder for the data is made; default: that of temporary files. */
+  /** Parent of the data directory. Default: the system's temporary directory. */
   readonly parent: string | undefined;
   readonly output: Output;
 }
 
-/** Starts the cluster; resolves when the node of this process leads. */
+/** Resolves when the node in this process is the leader. */
 export async function startEmbedded(options: EmbeddedOptions): Promise<EmbeddedCluster> {
   const { sync = 'durable', parent = tmpdir(), output } = options;
   const folder = await mkdtemp(join(parent, 'quorlite-bench-'));
@@ -54,8 +52,14 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<EmbeddedC
     await rm(folder, { recursive: true, force: true });
   }
   try {
-    node = await startNode({ id: OWN, nodes, sync, dataDir: join(folder, 'node-1'), log: 'warn' });
-    await Promise.race([lead(node), ...children.map(died)]);
+    node = await startNode({
+      id: EMBEDDED_ID,
+      nodes,
+      sync,
+      dataDir: join(folder, 'node-1'),
+      log: 'warn',
+    });
+    await Promise.race([becomeLeader(node), ...children.map(rejectOnExit)]);
     return { node, close };
   } catch (error) {
     await close();
@@ -63,12 +67,13 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<EmbeddedC
   }
 }
 
-async function lead({ client }: RunningNode): Promise<void> {
+async function becomeLeader({ client }: RunningNode): Promise<void> {
   await client.ready();
-  if ((await client.cluster.status()).leader !== OWN) await client.cluster.transfer(OWN);
+  if ((await client.cluster.status()).leader !== EMBEDDED_ID)
+    await client.cluster.transfer(EMBEDDED_ID);
 }
 
-async function died(child: ChildNode): Promise<never> {
+async function rejectOnExit(child: ChildNode): Promise<never> {
   const end = await child.ended;
   throw new QuorliteError('NOT_READY', `node ${child.id} exited (${end})`);
 }

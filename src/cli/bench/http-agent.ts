@@ -1,20 +1,18 @@
 /**
- * How `quorlite bench --http` sends requests: over connections that stay open, through Node's own HTTP client. `fetch`
- * costs four times as much processor time, and a benchmark that measures its client says little about the server.
+ * HTTP client of `quorlite bench --http`, using `node:http` with keep-alive. `fetch` needs four
+ * times the CPU time, so the benchmark would measure the client instead of the server.
  */
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { type AgentOptions, Agent as TlsAgent, request as tlsRequest } from 'node:https';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 
-/** Requests to one server. */
 export interface HttpAgent {
-  /** The JSON that answers `body`. Throws what a problem says, and `TIMEOUT`. */
+  /** Resolves to the parsed JSON response. Throws the server's error, or `TIMEOUT`. */
   post(path: string, body: unknown): Promise<unknown>;
-  /** Closes its connections. */
   close(): void;
 }
 
-/** Requests to `url`, each answered within `timeoutMs`, with `headers` beside those of JSON. */
+/** `timeoutMs` applies to each request. `headers` are added to the JSON content headers. */
 export function createHttpAgent(
   url: string,
   timeoutMs: number,
@@ -32,7 +30,7 @@ export function createHttpAgent(
     post: (path, body) =>
       new Promise((resolve, reject) => {
         const bytes = Buffer.from(JSON.stringify(body));
-        const sent = start({
+        const outgoing = start({
           agent,
           host: base.hostname.replace(/^\[|\]$/g, ''),
           port: base.port,
@@ -44,28 +42,28 @@ export function createHttpAgent(
             'content-length': bytes.length,
           },
         });
-        sent.setTimeout(timeoutMs, () => sent.destroy(tooLate(timeoutMs)));
-        sent.on('error', reject);
-        sent.on('response', (answer) => read(answer, sent, resolve, reject));
-        sent.end(bytes);
+        outgoing.setTimeout(timeoutMs, () => outgoing.destroy(timeoutError(timeoutMs)));
+        outgoing.on('error', reject);
+        outgoing.on('response', (response) => read(response, outgoing, resolve, reject));
+        outgoing.end(bytes);
       }),
     close: () => agent.destroy(),
   };
 }
 
 function read(
-  answer: IncomingMessage,
-  sent: ClientRequest,
+  response: IncomingMessage,
+  outgoing: ClientRequest,
   resolve: (json: unknown) => void,
   reject: (error: Error) => void,
 ): void {
   const chunks: Buffer[] = [];
-  answer.on('data', (chunk: Buffer) => chunks.push(chunk));
-  answer.on('error', reject);
-  answer.on('end', () => {
-    sent.setTimeout(0);
+  response.on('data', (chunk: Buffer) => chunks.push(chunk));
+  response.on('error', reject);
+  response.on('end', () => {
+    outgoing.setTimeout(0);
     try {
-      resolve(checked(answer.statusCode!, JSON.parse(Buffer.concat(chunks).toString())));
+      resolve(checked(response.statusCode!, JSON.parse(Buffer.concat(chunks).toString())));
     } catch (error) {
       reject(error as Error);
     }
@@ -78,6 +76,6 @@ function checked(status: number, json: unknown): unknown {
   throw new QuorliteError(problem.code ?? 'CORRUPT', problem.detail ?? `HTTP ${status}`);
 }
 
-function tooLate(timeoutMs: number): QuorliteError {
+function timeoutError(timeoutMs: number): QuorliteError {
   return new QuorliteError('TIMEOUT', `no response within ${timeoutMs} ms`, { outcome: 'unknown' });
 }

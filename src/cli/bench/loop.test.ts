@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { closedLoop, percentile } from './loop.ts';
 
-test('percentiles are those of a naive count', () => {
+test('percentile agrees with a naive count', () => {
   const share = fc.double({ min: 0.01, max: 1, noNaN: true });
   const values = fc.array(fc.integer({ min: 0, max: 50 }), { minLength: 1, maxLength: 60 });
   fc.assert(
@@ -18,7 +18,7 @@ test('percentiles are those of a naive count', () => {
   expect(percentile(new Float64Array(0), 0.5)).toBe(0);
 });
 
-test('never more outstanding than asked for, and errors are counted', async () => {
+test('closedLoop limits concurrency and counts errors', async () => {
   let outstanding = 0;
   let most = 0;
   let calls = 0;
@@ -37,7 +37,7 @@ test('never more outstanding than asked for, and errors are counted', async () =
   expect(result.maxMs).toBeGreaterThanOrEqual(result.p99Ms);
 });
 
-test('a cluster that only fails ends the loop', async () => {
+test('closedLoop stops early when every operation fails', async () => {
   const result = await closedLoop(2, 60_000, () => Promise.reject(new Error('no')));
   expect(result.errors).toBeGreaterThanOrEqual(100);
   expect(result.errors).toBeLessThan(103);

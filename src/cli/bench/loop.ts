@@ -1,28 +1,26 @@
 /**
- * How `quorlite bench` measures rates, errors and percentiles: a fixed number of callers, each with one operation
- * outstanding.
+ * Closed-loop load generator of `quorlite bench`: a fixed number of callers, each with one
+ * operation in flight.
  */
 
-/** What one run measured. */
 export interface LoopResult {
   readonly operations: number;
   readonly errors: number;
-  /** Wall time of the run, seconds. */
+  /** Elapsed time of the run. */
   readonly seconds: number;
-  /** Operations that succeeded per second. */
+  /** Successful operations per second. */
   readonly rate: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
-  /** Processor time that this process spent per operation, microseconds. */
+  /** CPU time of this process per operation, in microseconds. */
   readonly cpuUs: number;
-  /** The first error, when there was one. */
   readonly firstError: unknown;
 }
 
 /**
- * Runs `operation` from `concurrency` callers until `ms` have passed, then lets what is outstanding finish. Ends early at
- * the hundredth error.
+ * Runs `operation` from `concurrency` callers for `ms`, then waits for the operations in flight.
+ * Stops early after 100 errors.
  */
 export async function closedLoop(
   concurrency: number,
@@ -65,7 +63,7 @@ export async function closedLoop(
   };
 }
 
-/** The smallest value that at least `share` of the sorted values do not exceed (nearest rank); 0 of none. */
+/** Nearest-rank percentile; 0 for an empty array. */
 export function percentile(sorted: Float64Array, share: number): number {
   if (sorted.length === 0) return 0;
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)]!;

@@ -1,30 +1,28 @@
-/** How `quorlite bench` counts bytes: those that this process sends and receives over the connections that it opens. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 
-/** Bytes since something began. */
+/** Cumulative byte counts. */
 export interface Traffic {
   readonly sent: number;
   readonly received: number;
 }
 
-/** Counts until it is closed. */
 export interface TrafficCounter {
-  /** So far; null when no connection was seen, as over TLS. */
+  /** Returns null if no connection was observed, as happens with TLS. */
   read(): Traffic | null;
   close(): void;
 }
 
-/** Node.js tells here of every TCP connection that is dialled, by whatever library. */
+/** Node.js publishes every outgoing TCP connection on this diagnostics channel. */
 const CHANNEL = 'net.client.socket';
 
-/** Starts counting: connections opened from now on, WebSocket and HTTP alike. */
+/** Counts the bytes of all connections that this process opens from now on. */
 export function countTraffic(): TrafficCounter {
   const open = new Set<Socket>();
   let seen = false;
   let sent = 0;
   let received = 0;
-  function note(message: unknown): void {
+  function onSocket(message: unknown): void {
     const { socket } = message as { readonly socket: Socket };
     seen = true;
     open.add(socket);
@@ -34,7 +32,7 @@ export function countTraffic(): TrafficCounter {
       received += socket.bytesRead;
     });
   }
-  subscribe(CHANNEL, note);
+  subscribe(CHANNEL, onSocket);
   return {
     read() {
       if (!seen) return null;
@@ -45,6 +43,6 @@ export function countTraffic(): TrafficCounter {
       }
       return now;
     },
-    close: () => void unsubscribe(CHANNEL, note),
+    close: () => void unsubscribe(CHANNEL, onSocket),
   };
 }

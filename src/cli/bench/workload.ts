@@ -1,23 +1,18 @@
-/**
- * What `quorlite bench` does over and over: the statements of each workload, their table, and how many rows it has
- * before the first read.
- */
+/** Workloads of `quorlite bench`, and their table. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { BenchConnection } from './connection.ts';
 
-/** One kind of work. */
 export interface Workload {
   readonly name: string;
   readonly help: string;
   /** Rows that one operation writes or reads. */
   readonly rows: number;
-  /** Runs alone, whatever concurrency is asked for. */
+  /** Always runs with concurrency 1. */
   readonly alone: boolean;
-  /** One operation; `n` counts up from 0 over all runs. */
+  /** Runs one operation. `n` is its sequence number. */
   run(connection: BenchConnection, n: number): Promise<void>;
 }
 
-/** The table that is written to and read from. */
 export const BENCH_TABLE =
   'CREATE TABLE _bench(id INTEGER PRIMARY KEY, ts INTEGER NOT NULL, name TEXT NOT NULL)';
 
@@ -27,7 +22,7 @@ export const SEED_ROWS = 10_000;
 const INSERT = 'INSERT INTO _bench (ts, name) VALUES (?, ?)';
 const SELECT = 'SELECT id, ts, name FROM _bench WHERE id = ?';
 
-/** All workloads, in the order in which they run. `txnRows` is the size of the big transaction. */
+/** Returns all workloads in run order. `txnRows` is the size of the large transaction. */
 export function workloads(txnRows: number): readonly Workload[] {
   return [
     {
@@ -49,7 +44,7 @@ export function workloads(txnRows: number): readonly Workload[] {
   ];
 }
 
-/** `count` parameter lists. */
+/** Returns `count` parameter lists. */
 export function rows(n: number, count: number): (readonly (number | string)[])[] {
   return Array.from({ length: count }, (_, i) => row(n * count + i));
 }
@@ -65,7 +60,7 @@ function select(name: string, consistency: 'stale' | 'linearizable'): Workload {
     rows: 1,
     alone: false,
     run: async (connection, n) => {
-      // A stride that is prime to the number of rows visits all of them out of order.
+      // A stride that is coprime to the row count visits every row, out of order.
       const found = await connection.query(SELECT, [1 + ((n * 7919) % SEED_ROWS)], consistency);
       if (found !== 1) throw new QuorliteError('CORRUPT', `${name} found ${found} rows, not 1`);
     },

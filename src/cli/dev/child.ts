@@ -1,40 +1,42 @@
 /**
- * One node of `quorlite dev`: a child process that runs `quorlite serve`, and how its log lines are shown behind its
- * number.
+ * A child process that runs `quorlite serve`, for `quorlite dev` and `quorlite bench --embedded`.
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Output, Tone } from '../output.ts';
 
-/** What the ready line of a node says. */
+/** The fields of a node's ready line. */
 export interface ReadyNode {
   readonly id: number;
   readonly url: string;
   readonly role: string;
 }
 
-/** A running child. */
 export interface ChildNode {
   readonly id: number;
-  /** Resolves when it can serve; never, when it ends before. */
+  /** Resolves when the node can serve. Never settles if it exits first. */
   readonly ready: Promise<ReadyNode>;
-  /** Resolves with the way in which it ended. */
+  /** Resolves to the exit code, signal or spawn error, as a string. */
   readonly ended: Promise<string>;
-  /** Starts it again, by hand. */
+  /** The command that restarts the node manually. */
   readonly commandLine: string;
   stop(signal: 'SIGTERM' | 'SIGKILL'): void;
 }
 
 const TONES: readonly Tone[] = ['accent', 'good', 'warn', 'strong', 'dim'];
 
-/** Starts a node; its lines go to stderr behind its number. It ends when this process does, however that happens. */
+/**
+ * Starts a node, and copies its output to stderr with a prefix. The node exits when this process
+ * does, even if this one is killed.
+ */
 export function startChild(args: readonly string[], id: number, output: Output): ChildNode {
   const script = process.argv[1]!;
   const child = spawn(
     process.execPath,
     [...process.execArgv, script, ...args, '--exit-with-parent'],
     {
-      // Its standard input is a pipe that closes with this process; its own group keeps Ctrl-C away from it.
+      // The stdin pipe closes when this process exits. A separate process group shields the child
+      // from Ctrl-C.
       stdio: ['pipe', 'pipe', 'pipe'],
       detached: true,
       env: childEnvironment(process.env),
@@ -53,7 +55,7 @@ export function startChild(args: readonly string[], id: number, output: Output):
     child.on('error', (error) => resolve(error.message));
     child.on('close', (code, signal) => resolve(signal ?? `exit code ${code}`));
   });
-  // A child that is gone closes the pipe: nothing to report beyond its end.
+  // The pipe breaks when the child exits, which is reported separately.
   child.stdin.on('error', () => {});
   return {
     id,
@@ -66,10 +68,10 @@ export function startChild(args: readonly string[], id: number, output: Output):
   };
 }
 
-/** Settings of a node in the environment must not reach all nodes at once. */
+/** Removes `QUORLITE_*` variables: one node's settings must not apply to all nodes. */
 function childEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const kept = Object.entries(env).filter(([name]) => !name.startsWith('QUORLITE_'));
-  return Object.fromEntries(kept);
+  const inherited = Object.entries(env).filter(([name]) => !name.startsWith('QUORLITE_'));
+  return Object.fromEntries(inherited);
 }
 
 function quote(word: string): string {

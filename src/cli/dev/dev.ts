@@ -1,7 +1,4 @@
-/**
- * `quorlite dev`, a whole cluster on this machine: Number of nodes, from which port on, in which folder, and what
- * happens when one dies.
- */
+/** `quorlite dev`: runs a local cluster with one process per node. */
 import { join } from 'node:path';
 import { integerWithin } from '../../config/values.ts';
 import { requireNode } from '../../runtime/node/node-version.ts';
@@ -14,7 +11,6 @@ import { busyPort } from './ports.ts';
 import { SHARED_FLAGS, sharedArguments, unusedVariables } from './shared-settings.ts';
 import { type DevPlan, printWelcome } from './welcome.ts';
 
-/** `quorlite dev`. */
 export const devCommand: Command = {
   name: 'dev',
   summary: 'Run a local development cluster, one process per node',
@@ -75,7 +71,7 @@ async function dev({ flags, output, env }: Invocation): Promise<number> {
   return await supervise(plan, children, output);
 }
 
-/** Reports readiness and deaths; resolves when no child is left. */
+/** Reports readiness and exits. Resolves when all children have exited. */
 async function supervise(
   plan: DevPlan,
   children: readonly ChildNode[],
@@ -88,7 +84,7 @@ async function supervise(
     // The children are in process groups of their own, so each gets exactly the signals sent here.
     for (const child of children) child.stop(stopping ? 'SIGKILL' : 'SIGTERM');
     if (!stopping)
-      output.note(output.paintNote('dim', `${signal}: ${stoppingWhat(running, plan.count)}`));
+      output.note(output.paintNote('dim', `${signal}: ${stoppingMessage(running, plan.count)}`));
     stopping = true;
   }
   process.on('SIGINT', () => stop('SIGINT'));
@@ -111,8 +107,7 @@ async function supervise(
   return failed > 0 ? ExitCode.failed : ExitCode.ok;
 }
 
-/** Nodes that died before are not stopped now. */
-function stoppingWhat(running: number, count: number): string {
+function stoppingMessage(running: number, count: number): string {
   const nodes = count === 1 ? 'node' : 'nodes';
   return running === count
     ? `stopping ${count} ${nodes}`

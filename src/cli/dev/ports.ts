@@ -1,8 +1,8 @@
-/** Which ports of this machine are free, for `quorlite dev`, `doctor` and `bench`. */
+/** Finds free TCP ports, for `quorlite dev`, `doctor` and `bench`. */
 import { type AddressInfo, createServer } from 'node:net';
 import { UsageError } from '../usage.ts';
 
-/** The first of `count` ports from `port` on that something listens at on 127.0.0.1, or null. */
+/** Returns the first port in the range that is in use on 127.0.0.1, or null. */
 export async function busyPort(port: number, count: number): Promise<number | null> {
   for (let candidate = port; candidate < port + count; candidate++) {
     if (!(await isFree(candidate))) return candidate;
@@ -10,7 +10,7 @@ export async function busyPort(port: number, count: number): Promise<number | nu
   return null;
 }
 
-/** Whether `port` can be bound at `host`. Throws `UsageError` when it may never be. */
+/** Returns false if the port is in use. Throws `UsageError` if binding fails for another reason. */
 export function isFree(port: number, host = '127.0.0.1'): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const server = createServer();
@@ -22,7 +22,7 @@ export function isFree(port: number, host = '127.0.0.1'): Promise<boolean> {
   });
 }
 
-/** Ports of this machine that were free a moment ago. */
+/** The ports are not reserved, so another process may take them. */
 export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer());
   await Promise.all(

@@ -1,11 +1,10 @@
-/** Which settings of a node `quorlite dev` hands to all of its nodes, and which variables it says are not used. */
 import { environmentName, flagName } from '../../config/key-texts.ts';
 import type { ConfigKey } from '../../config/keys.ts';
 import { flagLayer } from '../../config/layers.ts';
 import type { FlagSpecs, Flags } from '../command.ts';
 import { NODE_FLAGS } from '../node-flags.ts';
 
-/** What is not each node's own, such as its port, and makes sense on one machine. */
+/** Keys that can have the same value on all nodes of a local cluster. */
 const SHARED: readonly ConfigKey[] = [
   'sync',
   'engine',
@@ -20,15 +19,17 @@ const SHARED: readonly ConfigKey[] = [
   'slowQueryMs',
 ];
 
-/** Variables for clients, and what Kubernetes sets for a service called quorlite. */
-const NOT_OF_NODES = /^QUORLITE_(URL|TOKEN|HISTORY|.*SERVICE_.*|PORT.*)$/;
+/** Variables for clients, and those that Kubernetes sets for a service named quorlite. */
+const NON_NODE_VARIABLES = /^QUORLITE_(URL|TOKEN|HISTORY|.*SERVICE_.*|PORT.*)$/;
 
-/** Their flags. */
 export const SHARED_FLAGS: FlagSpecs = Object.fromEntries(
   SHARED.map((key) => [flagName(key), NODE_FLAGS[flagName(key)]!]),
 );
 
-/** Those that were given, as arguments of `quorlite serve`. Throws `CONFIG_INVALID` before any node is started. */
+/**
+ * Converts the shared flags to arguments of `quorlite serve`. Throws `CONFIG_INVALID` before any
+ * node is started.
+ */
 export function sharedArguments(flags: Flags): string[] {
   const given = SHARED.flatMap((key) => {
     const value = flags.text(flagName(key));
@@ -39,14 +40,14 @@ export function sharedArguments(flags: Flags): string[] {
 }
 
 /**
- * What to say of variables that would configure a node: those of a single one must not reach all of them, so none does. Null
- * when there is none.
+ * Returns a warning about node variables in the environment, which `quorlite dev` ignores; null if
+ * there are none.
  */
 export function unusedVariables(env: {
   readonly [name: string]: string | undefined;
 }): string | null {
   const names = Object.keys(env).filter(
-    (name) => name.startsWith('QUORLITE_') && env[name] !== '' && !NOT_OF_NODES.test(name),
+    (name) => name.startsWith('QUORLITE_') && env[name] !== '' && !NON_NODE_VARIABLES.test(name),
   );
   if (names.length === 0) return null;
   const flags = SHARED.filter((key) => names.includes(environmentName(key))).map(

@@ -1,19 +1,21 @@
-/** `quorlite dev --tls auto`: where its secret and `ca.pem` are kept, so that the fingerprint stays from one start to the next. */
+/**
+ * `quorlite dev --tls auto`: stores the secret and `ca.pem`, so that the fingerprint is stable
+ * across restarts.
+ */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readSecret } from '../../runtime/servers/config.ts';
 import { deriveAuthority } from '../../runtime/tls/authority.ts';
 
-/** What the nodes and their users need. */
 export interface DevTls {
-  /** For `quorlite serve`. */
+  /** Arguments for `quorlite serve`. */
   readonly args: readonly string[];
   readonly fingerprint: string;
   readonly caFile: string;
 }
 
-/** Makes the files that are missing. */
+/** Creates the secret if it is missing, and writes `ca.pem`. */
 export async function prepareTls(dataDir: string): Promise<DevTls> {
   const [secretFile, caFile] = [join(dataDir, 'secret-raft'), join(dataDir, 'ca.pem')];
   mkdirSync(dataDir, { recursive: true });

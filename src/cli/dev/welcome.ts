@@ -1,4 +1,3 @@
-/** What `quorlite dev` prints when its cluster stands: URLs, the console, and lines that work as pasted. */
 import { fetchOf } from '../connection.ts';
 import { fetchWithin } from '../fetch-within.ts';
 import type { Output } from '../output.ts';
@@ -7,7 +6,6 @@ import { quoted } from '../usage.ts';
 import type { ReadyNode } from './child.ts';
 import type { DevTls } from './tls.ts';
 
-/** What all nodes of the cluster share. */
 export interface DevPlan {
   readonly count: number;
   readonly port: number;
@@ -18,7 +16,7 @@ export interface DevPlan {
 
 const CONSOLE_TIMEOUT_MS = 2000;
 
-/** Prints the URLs and lines that work as pasted. */
+/** Prints the cluster's URLs and example commands. */
 export async function printWelcome(
   plan: DevPlan,
   nodes: readonly ReadyNode[],
@@ -51,22 +49,21 @@ export async function printWelcome(
   output.line();
 }
 
-/** A request that any node answers. */
 export function curlLine(url: string): string {
   const body = JSON.stringify({ sql: 'SELECT sqlite_version() AS version' });
   return `curl -s ${url}/v1/query -H 'content-type: application/json' -d '${body}'`;
 }
 
-/** The console's URL when this build of the node serves one. */
+/** Returns the console's URL, or null if the node does not serve one. */
 async function consoleUrl(url: string, send: typeof fetch): Promise<string | null> {
   try {
     return await fetchWithin(
       `${url}/`,
       CONSOLE_TIMEOUT_MS,
-      async (answer) => {
-        await answer.body?.cancel();
-        const html = answer.headers.get('content-type')?.startsWith('text/html') === true;
-        return answer.ok && html ? `${url}/` : null;
+      async (response) => {
+        await response.body?.cancel();
+        const html = response.headers.get('content-type')?.startsWith('text/html') === true;
+        return response.ok && html ? `${url}/` : null;
       },
       { redirect: 'manual' },
       send,

@@ -1,4 +1,7 @@
-/** What `quorlite doctor` says of backups: whether their store takes objects, and whether they or their key would burn with the data. */
+/**
+ * `quorlite doctor` checks for backups: the store is writable, and neither the backups nor the only
+ * private key would be lost with the data disk.
+ */
 import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -11,18 +14,17 @@ import { setUpBackups } from '../../runtime/servers/backup-setup.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { type Finding, finding, reasonOf } from './check.ts';
 
-const PATIENCE_MS = 2000;
-/** No key file is larger. */
+const STORE_RETRY_MS = 2000;
+/** Upper bound on the size of a key file. */
 const KEY_FILE_BYTES = 4096;
 
-/** Nothing where no backups are configured. */
 export async function checkBackups({ backup, dataDir }: ResolvedConfig): Promise<Finding[]> {
   if (backup === null) return [];
   try {
     const setup = await setUpBackups(backup);
-    const detail = await tryStore(setup.openStore({ patienceMs: PATIENCE_MS }));
-    const isNear = !backup.to.startsWith('s3://') && diskOf(backup.to) === diskOf(dataDir);
-    const place = isNear
+    const detail = await tryStore(setup.openStore({ patienceMs: STORE_RETRY_MS }));
+    const isSameDisk = !backup.to.startsWith('s3://') && diskOf(backup.to) === diskOf(dataDir);
+    const place = isSameDisk
       ? finding(
           'backups',
           'warn',
@@ -67,7 +69,7 @@ function checkKey(
   return finding(name, 'warn', `${detail}; the private key is on this machine (${place})`, fix);
 }
 
-/** Files with "key" in their names that `keygen` wrote for one of these public keys. */
+/** Finds files with "key" in their names that hold the private key for one of `publicKeys`. */
 function keyFiles(folder: string, publicKeys: readonly string[]): string[] {
   const names = orElse(() => readdirSync(folder), []).filter((name) => /key/i.test(name));
   return names
@@ -89,7 +91,7 @@ function orElse<T>(read: () => T, unreadable: T): T {
   }
 }
 
-/** The device that a path is on, or would be. */
+/** Returns the device of a path, or of its nearest existing ancestor. */
 function diskOf(path: string): number {
   const parent = dirname(resolve(path));
   return existsSync(path) || parent === path ? statSync(path).dev : diskOf(parent);

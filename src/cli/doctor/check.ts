@@ -1,19 +1,16 @@
-/** What a finding of `quorlite doctor` consists of: ok, a warning or a failure, and what to do about it. */
+/** The result of one `quorlite doctor` check. */
 
-/** How it went: a warning is worth knowing, a failure keeps a node from running well or at all. */
+/** `fail` means that a node cannot run, or cannot run well. */
 export type CheckStatus = 'ok' | 'warn' | 'fail';
 
-/** One finding. */
 export interface Finding {
   readonly name: string;
   readonly status: CheckStatus;
-  /** What was found, with numbers. */
   readonly detail: string;
-  /** What to do about it. */
+  /** The suggested remedy. */
   readonly fix?: string | undefined;
 }
 
-/** A finding in one call. */
 export function finding(
   name: string,
   status: CheckStatus,
@@ -23,7 +20,6 @@ export function finding(
   return { name, status, detail, ...(fix === undefined ? {} : { fix }) };
 }
 
-/** What an error says, in a line. */
 export function reasonOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,13 +1,16 @@
-/** What `quorlite doctor URL` finds wrong with a cluster as a whole: leader, voters, releases, size, backups; and what mends it. */
+/**
+ * `quorlite doctor URL` checks for the whole cluster: leader, voters, releases, database size and
+ * backups.
+ */
 import { total } from '../survey/scrape.ts';
 import { isView, type Survey, viewsOf } from '../survey/survey.ts';
 import { type Finding, finding } from './check.ts';
 import { checkMember } from './member.ts';
 
-/** From this share of `maxPageCount` on the database is nearly full. */
+/** Share of `maxPageCount` at which the database counts as nearly full. */
 const FULL_SHARE = 0.8;
 
-/** All findings: of the cluster, then of each member. */
+/** Returns the cluster's findings, followed by those of each member. */
 export function checkCluster(cluster: Survey): Finding[] {
   const { best, members, strangers } = cluster;
   if (members.length === 0) {
@@ -40,10 +43,10 @@ export function checkCluster(cluster: Survey): Finding[] {
 function checkLeader({ best, members }: Survey): Finding {
   const { leader, term, clusterId } = best.status;
   const voters = members.filter(({ member }) => member.voter);
-  const away = voters.filter(({ member, view }) => !member.reachable && !isView(view));
-  if (2 * away.length >= voters.length) {
-    const ids = away.map(({ member }) => member.id).join(' and ');
-    const detail = `no majority: ${away.length} of ${voters.length} voters are unreachable, so writes are unavailable`;
+  const unreachable = voters.filter(({ member, view }) => !member.reachable && !isView(view));
+  if (2 * unreachable.length >= voters.length) {
+    const ids = unreachable.map(({ member }) => member.id).join(' and ');
+    const detail = `no majority: ${unreachable.length} of ${voters.length} voters are unreachable, so writes are unavailable`;
     const fix = `start node ${ids}. Only if their data is permanently lost, stop all nodes and run on node ${best.status.node}: quorlite cluster recover --help`;
     return finding('leader', 'fail', detail, fix);
   }

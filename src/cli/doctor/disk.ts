@@ -1,6 +1,5 @@
 /**
- * From when on `quorlite doctor` warns of a disk: too little free space, slow syncs, missing rights, a folder that
- * another node uses.
+ * `quorlite doctor` checks for the data directory: permissions, lock, free space and sync latency.
  */
 import {
   accessSync,
@@ -22,26 +21,26 @@ import { type Finding, finding, reasonOf } from './check.ts';
 
 const SYNC_SAMPLES = 25;
 const SYNC_BYTES = 4096;
-/** A sync slower than this limits a cluster noticeably, milliseconds. */
+/** Slower syncs noticeably limit a cluster's throughput. */
 const SYNC_SLOW_MS = 10;
 const FREE_LOW = 1024 ** 3;
 const FREE_MIN = 64 * 1024 ** 2;
 
-/** All checks of the folder, which need not exist yet. */
+/** The directory need not exist yet. */
 export function checkDisk(dataDir: string, sync: string): Finding[] {
   const folder = resolve(dataDir);
-  const place = nearestFolder(folder);
-  const access = checkAccess(folder, place);
+  const existing = nearestFolder(folder);
+  const access = checkAccess(folder, existing);
   if (access.status === 'fail') return [access];
-  const findings = [access, checkSpace(place), checkSync(place, sync)];
+  const findings = [access, checkSpace(existing), checkSync(existing, sync)];
   if (existsSync(folder)) findings.splice(1, 0, checkLock(folder));
   return findings;
 }
 
-function checkAccess(folder: string, place: string): Finding {
+function checkAccess(folder: string, existing: string): Finding {
   try {
-    if (!statSync(place).isDirectory()) throw new Error(`${place} is not a directory`);
-    accessSync(place, constants.R_OK | constants.W_OK | constants.X_OK);
+    if (!statSync(existing).isDirectory()) throw new Error(`${existing} is not a directory`);
+    accessSync(existing, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     return finding(
       'data folder',
@@ -50,7 +49,7 @@ function checkAccess(folder: string, place: string): Finding {
       'grant this user access to the directory, or choose another with --data-dir',
     );
   }
-  if (place !== folder) return finding('data folder', 'ok', `${folder} (will be created)`);
+  if (existing !== folder) return finding('data folder', 'ok', `${folder} (will be created)`);
   const others = statSync(folder).mode & 0o002;
   return others === 0
     ? finding('data folder', 'ok', folder)
@@ -71,8 +70,8 @@ function checkLock(folder: string): Finding {
   }
 }
 
-function checkSpace(place: string): Finding {
-  const { bavail, bsize } = statfsSync(place);
+function checkSpace(existing: string): Finding {
+  const { bavail, bsize } = statfsSync(existing);
   const free = bavail * bsize;
   const detail = `${formatBytes(free)} free`;
   if (free < FREE_MIN)
@@ -82,10 +81,10 @@ function checkSpace(place: string): Finding {
     : finding('disk space', 'ok', detail);
 }
 
-function checkSync(place: string, sync: string): Finding {
+function checkSync(existing: string, sync: string): Finding {
   let folder: string | null = null;
   try {
-    folder = mkdtempSync(join(place, '.quorlite-doctor-'));
+    folder = mkdtempSync(join(existing, '.quorlite-doctor-'));
     const times = measureSyncs(join(folder, 'sync')).sort((a, b) => a - b);
     const median = times[times.length >> 1]!;
     const worst = times[times.length - 1]!;
@@ -110,7 +109,7 @@ function checkSync(place: string, sync: string): Finding {
   }
 }
 
-/** Milliseconds of each sync, into a preallocated file as the log does it. */
+/** Returns the duration of each sync in milliseconds. The file is preallocated, like the log. */
 function measureSyncs(file: string): number[] {
   const fd = openSync(file, 'w');
   try {
@@ -128,7 +127,7 @@ function measureSyncs(file: string): number[] {
 }
 
 function nearestFolder(folder: string): string {
-  let place = folder;
-  while (!existsSync(place) && place !== dirname(place)) place = dirname(place);
-  return place;
+  let existing = folder;
+  while (!existsSync(existing) && existing !== dirname(existing)) existing = dirname(existing);
+  return existing;
 }

@@ -1,4 +1,4 @@
-/** `quorlite doctor`: what is wrong with a cluster, or with this machine and its configuration, and which checks tell it. */
+/** `quorlite doctor`: diagnoses a running cluster, or this machine and its configuration. */
 
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { resolveNodeConfig } from '../../runtime/servers/config.ts';
@@ -19,7 +19,6 @@ import { checkDisk } from './disk.ts';
 import { checkClock, checkEngine, checkMemory, checkRuntime } from './machine.ts';
 import { checkPeers, checkPorts } from './network.ts';
 
-/** `quorlite doctor`. */
 export const doctorCommand: Command = {
   name: 'doctor',
   summary: 'Diagnose problems with a cluster or with this machine',
@@ -77,12 +76,12 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
     return checkCluster(await survey(await openAsking(target), target.urls));
   } catch (error) {
     if (!(error instanceof QuorliteError)) throw error;
-    return [finding('cluster', 'fail', error.message, wayIn(error))];
+    return [finding('cluster', 'fail', error.message, connectionFix(error))];
   }
 }
 
-/** What to do when no node that was named lets itself be examined. */
-function wayIn({ code, message }: QuorliteError): string {
+/** Suggests a fix when none of the given nodes can be examined. */
+function connectionFix({ code, message }: QuorliteError): string {
   if (code === 'NOT_READY')
     return 'start the other voters. To see which are unreachable, use secretApi: --token file:PATH';
   if (/certificate/.test(message))
@@ -102,7 +101,7 @@ async function examineMachine({ flags, env }: Invocation): Promise<Finding[]> {
   return findings;
 }
 
-/** A configuration that is wrong is a finding, not the end: the machine is checked nevertheless. */
+/** Reports an invalid configuration as a finding, and continues with the defaults. */
 function readConfig(load: () => ResolvedConfig, findings: Finding[]): ResolvedConfig {
   try {
     const config = load();

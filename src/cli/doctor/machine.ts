@@ -1,7 +1,4 @@
-/**
- * From when on `quorlite doctor` warns of a machine: an old Node.js, too little memory, a clock that jumps or was never
- * set, an engine that does not load.
- */
+/** `quorlite doctor` checks for the machine: Node.js version, memory, clock and SQL engine. */
 import { totalmem } from 'node:os';
 import type { Engine } from '../../../wasm/engine.ts';
 import { formatBytes } from '../../config/units.ts';
@@ -9,16 +6,15 @@ import { requireNode } from '../../runtime/node/node-version.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { type Finding, finding, reasonOf } from './check.ts';
 
-/** Oldest Node.js that its makers still support. */
+/** The oldest Node.js version that still receives upstream support. */
 const NODE_SUPPORTED = 22;
 
-/** Memory that a node needs besides the database: two instances of the engine under their limits. */
+/** Memory that a node needs apart from the database: two engine instances at their limits. */
 const MEMORY_MIN = 768 * 1024 * 1024;
 
-/** 2024-01-01, milliseconds since 1970: a clock before it was never set. */
+/** 2024-01-01. An earlier time means that the clock was never set. */
 const CLOCK_MIN = 1_704_067_200_000;
 
-/** The runtime's version. */
 export function checkRuntime(version: string = process.versions.node): Finding {
   const detail = `Node.js ${version}, ${process.platform} ${process.arch}`;
   try {
@@ -36,7 +32,6 @@ export function checkRuntime(version: string = process.versions.node): Finding {
       );
 }
 
-/** Memory of the machine. */
 export function checkMemory(): Finding {
   const bytes = totalmem();
   return bytes < MEMORY_MIN
@@ -49,7 +44,7 @@ export function checkMemory(): Finding {
     : finding('memory', 'ok', `${formatBytes(bytes)} in this machine`);
 }
 
-/** Whether the clock was ever set, and runs like the monotonic one. */
+/** Checks that the wall clock is set and advances with the monotonic clock. */
 export async function checkClock(): Promise<Finding> {
   const wall = Date.now();
   const monotonic = performance.now();
@@ -64,7 +59,6 @@ export async function checkClock(): Promise<Finding> {
     : finding('clock', 'ok', now);
 }
 
-/** Loads the SQL engine. */
 export async function checkEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<Finding> {
   try {
     const begin = performance.now();

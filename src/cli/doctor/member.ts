@@ -1,6 +1,6 @@
 /**
- * From when on `quorlite doctor URL` warns of one member, and what mends it. That is no answer, missing links, lag, a full or slow disk, its clock, its
- * certificate, a refused reload, lost log lines, slow queries.
+ * `quorlite doctor URL` checks for one member: reachability, peer connections, lag, disk, clock,
+ * certificate, configuration reloads, dropped log lines and slow queries.
  */
 
 import { formatBytes } from '../../config/units.ts';
@@ -12,12 +12,12 @@ import { type Finding, finding } from './check.ts';
 
 const LAG_MS = 10_000;
 const SKEW_MS = 2000;
-/** Of the slowest hundredth, when there were so many syncs. */
+/** Threshold for the 99th percentile, and the minimum number of syncs for it to count. */
 const SLOW_SYNC = { ms: 100, among: 100 };
 const STALLED_MS = 5000;
 const LOW_DISK = { share: 0.1, bytes: 64 * 1024 * 1024 };
 const CERTIFICATE_DAYS = 14;
-/** A query that was last slow longer ago is no finding. */
+/** Older slow queries are not reported. */
 const SLOW_WITHIN_MS = 3_600_000;
 
 type Problem = readonly [status: 'warn' | 'fail', detail: string, fix: string];
@@ -27,7 +27,7 @@ const CHECKS: readonly Check[] = [
   health,
   links,
   lag,
-  room,
+  diskSpace,
   syncs,
   damage,
   clock,
@@ -37,14 +37,14 @@ const CHECKS: readonly Check[] = [
   slowQueries,
 ];
 
-/** One finding for each problem, or one that all is well. */
+/** Returns one finding per problem, or a single `ok`. */
 export function checkMember({ member, view }: Surveyed, cluster: Survey): Finding[] {
   const name = `node ${member.id}`;
   if (!isView(view)) {
     return [
       member.asleep
         ? finding(name, 'ok', 'sleeps')
-        : finding(name, ...silence(member, view, cluster)),
+        : finding(name, ...unreachable(member, view, cluster)),
     ];
   }
   const wrong = identity(member, view, cluster);
@@ -55,7 +55,7 @@ export function checkMember({ member, view }: Surveyed, cluster: Survey): Findin
   return [finding(name, 'ok', `${view.url}, ${view.status.role}, at index ${view.status.index}`)];
 }
 
-function silence(
+function unreachable(
   { id, reachable }: MemberStatus,
   { code, message }: QuorliteError,
   { best }: Survey,
@@ -129,7 +129,7 @@ function lag({ samples, health }: NodeView, { best }: Survey): Problem | null {
       ];
 }
 
-function room({ samples }: NodeView): Problem | null {
+function diskSpace({ samples }: NodeView): Problem | null {
   const free = total(samples, 'disk_free_bytes') ?? Infinity;
   const size = total(samples, 'disk_size_bytes') ?? 0;
   if (free >= Math.max(LOW_DISK.share * size, LOW_DISK.bytes)) return null;
@@ -159,7 +159,7 @@ function damage({ status }: NodeView): Problem | null {
     : null;
 }
 
-/** Against the median, so that a wrong clock of this machine blames nobody. */
+/** Compares with the median, so that a wrong clock on this machine is not blamed on a node. */
 function clock({ skewMs }: NodeView, { members }: Survey): Problem | null {
   const skews = viewsOf(members).flatMap((view) => view.skewMs ?? []);
   if (skews.length % 2 === 0) skews.push(0);

@@ -1,6 +1,6 @@
 /**
- * From when on `quorlite doctor` warns of the network: a port in use, other nodes that do not answer in time, clocks
- * that differ.
+ * `quorlite doctor` checks for the network: the node's ports, and the reachability and clock skew
+ * of its peers.
  */
 import { formatHostPort, type HostPort } from '../../config/address.ts';
 import type { ConfiguredNode, ResolvedConfig } from '../../config/resolved-config.ts';
@@ -10,10 +10,9 @@ import { fetchWithin } from '../fetch-within.ts';
 import { type Finding, finding, reasonOf } from './check.ts';
 
 const PEER_TIMEOUT_MS = 2000;
-/** `Date` headers count seconds: less than this says nothing. */
+/** `Date` headers have a resolution of one second, so a smaller skew is not significant. */
 const SKEW_MS = 2500;
 
-/** Whether the node's own ports can be bound. */
 export async function checkPorts(config: ResolvedConfig): Promise<Finding[]> {
   const addresses = [config.listen, config.listenRaft].filter(
     (address): address is HostPort => address !== null && address.port !== 0,
@@ -21,7 +20,6 @@ export async function checkPorts(config: ResolvedConfig): Promise<Finding[]> {
   return Promise.all(addresses.map((address) => checkPort(address)));
 }
 
-/** Whether the other nodes answer, and what time they think it is. */
 export async function checkPeers(config: ResolvedConfig): Promise<Finding[]> {
   let send = fetch;
   try {
@@ -43,8 +41,8 @@ async function checkPort(address: HostPort): Promise<Finding> {
   } catch (error) {
     return finding('port', 'fail', reasonOf(error), 'listen on an address of this machine');
   }
-  const ours = await fetchWithin(`http://${text}/livez`, PEER_TIMEOUT_MS, async (answer) =>
-    answer.headers.get('content-type')?.includes('json'),
+  const ours = await fetchWithin(`http://${text}/livez`, PEER_TIMEOUT_MS, async (response) =>
+    response.headers.get('content-type')?.includes('json'),
   ).catch(() => false);
   return ours
     ? finding('port', 'warn', `${text} is in use, probably by a running Quorlite node`)
@@ -57,7 +55,7 @@ async function checkPeer(peer: ConfiguredNode, send: typeof fetch): Promise<Find
     return await fetchWithin(
       `${peer.url}/livez`,
       PEER_TIMEOUT_MS,
-      (answer) => judgeAnswer(peer, answer),
+      (response) => checkResponse(peer, response),
       {},
       send,
     );
@@ -71,13 +69,13 @@ async function checkPeer(peer: ConfiguredNode, send: typeof fetch): Promise<Find
   }
 }
 
-async function judgeAnswer(peer: ConfiguredNode, answer: Response): Promise<Finding> {
+async function checkResponse(peer: ConfiguredNode, response: Response): Promise<Finding> {
   const name = `node ${peer.id}`;
-  const health = (await answer.text()).slice(0, 200);
-  const date = Date.parse(answer.headers.get('date') ?? '');
+  const health = (await response.text()).slice(0, 200);
+  const date = Date.parse(response.headers.get('date') ?? '');
   const skew = Number.isNaN(date) ? 0 : Date.now() - date;
-  if (!answer.ok)
-    return finding(name, 'warn', `${peer.url} responds with HTTP ${answer.status}: ${health}`);
+  if (!response.ok)
+    return finding(name, 'warn', `${peer.url} responds with HTTP ${response.status}: ${health}`);
   if (Math.abs(skew) > SKEW_MS) {
     const detail = `${peer.url}: its clock differs by about ${Math.round(skew / 1000)} s`;
     return finding(name, 'warn', detail, 'run NTP on both machines');

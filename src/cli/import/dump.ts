@@ -1,6 +1,7 @@
 /**
- * Which scripts `quorlite sql` hands to an import: dumps that are too large for one transaction, or write to SQLite's own tables. All
- * others run statement by statement, and so does a dump that no import would take.
+ * Decides whether `quorlite sql` runs a script as an import. It does so for dumps that are too
+ * large for one transaction or that write to SQLite's internal tables. Everything else, including a
+ * dump that cannot be imported, runs statement by statement.
  */
 import { once } from 'node:events';
 import { fstatSync, read, statSync } from 'node:fs';
@@ -22,24 +23,30 @@ import { runFile } from '../shell/script.ts';
 import { nameOfInput } from '../shell/script-file.ts';
 import { importFile } from './run.ts';
 
-/** A smaller dump is one batch, which needs no more than the right to write. */
+/** A smaller dump runs as one batch, which needs only write permission. */
 const LARGE_BYTES = 1024 * 1024;
-/** What one entry holds by default. Up to here a pipe needs no disk, and programs that read JSON get a line for each statement. */
+/**
+ * The default entry size. Up to this size, piped input stays in memory, and JSON output has one
+ * line per statement.
+ */
 const BATCH_BYTES = 16 * 1024 * 1024;
 const HEAD_BYTES = 512;
-/** How sqlite3, rqlite and D1 begin a dump; Python begins with BEGIN, but so may a program that waits for answers on a pipe. */
+/**
+ * The start of a dump from sqlite3, rqlite or D1. Python's dumps start with BEGIN, but so may an
+ * interactive program on a pipe.
+ */
 const PIPED_HEAD =
   /^PRAGMA (foreign_keys=OFF;\s+BEGIN TRANSACTION|defer_foreign_keys=TRUE);\s+(CREATE|PRAGMA)/;
 const FILE_HEAD = /^(PRAGMA\s+(defer_)?foreign_keys|BEGIN)\b/i;
 
-/** Runs a file, or standard input for null. Resolves to the exit code. */
+/** Runs a file, or standard input if `path` is null. Resolves to the exit code. */
 export async function runDumpOrScript(shell: Shell, path: string | null): Promise<number> {
   const isPiped = path === null && !fstatSync(0).isFile();
   const file = await (isPiped ? pipedDump() : regularFile(path).catch(() => null));
   if (file === null) return runFile(shell, path);
   const largeBytes = shell.settings.format === 'json' ? BATCH_BYTES : LARGE_BYTES;
   try {
-    if ((await needsImport(file, largeBytes).catch(() => false)) && (await imported(shell, file)))
+    if ((await needsImport(file, largeBytes).catch(() => false)) && (await tryImport(shell, file)))
       return ExitCode.ok;
     return await runFile(shell, path, isPiped ? piecesOf(file) : undefined);
   } finally {
@@ -47,8 +54,10 @@ export async function runDumpOrScript(shell: Shell, path: string | null): Promis
   }
 }
 
-/** False when nothing has happened, for a reason that need not stop a script. */
-async function imported(shell: Shell, file: ImportFile): Promise<boolean> {
+/**
+ * Returns false if the import was rejected without changes and the file may still run as a script.
+ */
+async function tryImport(shell: Shell, file: ImportFile): Promise<boolean> {
   try {
     await shell.client.ready({ timeoutMs: shell.timeoutMs });
     await importFile(shell, file, { format: 'sql' });
@@ -79,7 +88,7 @@ async function needsImport(file: ImportFile, largeBytes: number): Promise<boolea
   const tables = [...survey.tallies.keys()];
   if (!tables.every((table) => isSystem(table) || survey.objects.has(objectKey('table', table))))
     return false;
-  // Between BEGIN and COMMIT the shell sets counters by itself.
+  // Between BEGIN and COMMIT, the shell can restore AUTOINCREMENT counters itself.
   const isBeyondShell = (table: string): boolean =>
     table === 'sqlite_sequence' ? !/^BEGIN/im.test(head) : isSystem(table);
   return (
@@ -101,7 +110,7 @@ function headOf(bytes: Uint8Array): string {
   }
 }
 
-/** Null, with all of it left to be read, unless what comes first begins a dump. */
+/** Buffers standard input if it starts like a dump. Otherwise returns null and leaves it unread. */
 async function pipedDump(): Promise<OpenFile | null> {
   const { stdin } = process;
   if (fstatSync(0).isDirectory()) return null;
@@ -110,11 +119,11 @@ async function pipedDump(): Promise<OpenFile | null> {
   if (first === null) return null;
   stdin.unshift(first);
   return PIPED_HEAD.test(headOf(first.subarray(0, HEAD_BYTES)))
-    ? putAside(stdin[Symbol.asyncIterator]())
+    ? bufferPipe(stdin[Symbol.asyncIterator]())
     : null;
 }
 
-async function putAside(pipe: AsyncIterableIterator<Uint8Array<ArrayBuffer>>): Promise<OpenFile> {
+async function bufferPipe(pipe: AsyncIterableIterator<Uint8Array<ArrayBuffer>>): Promise<OpenFile> {
   const held: Uint8Array<ArrayBuffer>[] = [];
   for (let size = 0; size <= BATCH_BYTES; ) {
     const { done, value } = await pipe.next();

@@ -1,4 +1,4 @@
-/** How the options of an import are written on the command line, also where its messages name them. */
+/** Maps import options to command-line flags, including option names in messages. */
 import type { ImportOptions } from '../../import/contract.ts';
 import { type OptionText, optionsOfTexts, TEXT_OPTIONS } from '../../import/option-texts.ts';
 import type { FlagSpec, FlagSpecs, Flags } from '../command.ts';
@@ -6,7 +6,6 @@ import { UsageError } from '../usage.ts';
 
 const SHAPES = { text: 'TEXT', names: 'NAME,…', count: 'N' } as const;
 
-/** One for each option. */
 export const IMPORT_FLAGS: FlagSpecs = {
   ...Object.fromEntries(
     Object.entries(TEXT_OPTIONS).map(([name, option]) => [flagOf(name), specOf(option)]),
@@ -16,7 +15,6 @@ export const IMPORT_FLAGS: FlagSpecs = {
   'no-escapes': { type: 'boolean', help: 'CSV: treat backslashes as ordinary characters' },
 };
 
-/** The options that were given. */
 export function optionsOfFlags(flags: Flags): ImportOptions {
   return optionsOfTexts((name) => {
     const flag = flagOf(name);
@@ -28,7 +26,7 @@ export function optionsOfFlags(flags: Flags): ImportOptions {
   });
 }
 
-/** A message with flags in the place of the options that it names. */
+/** Replaces option names in a message with their flags. */
 export function withFlags(message: string): string {
   return message.replace(/`(\w+)(?:: '?([\w.,]+)'?)?`/g, (whole, name: string, value = 'true') => {
     if (!Object.hasOwn(TEXT_OPTIONS, name)) return whole;

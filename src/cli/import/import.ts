@@ -1,11 +1,10 @@
-/** `quorlite import`: its words and flags. */
+/** `quorlite import`: imports a file, or discards an unfinished import. */
 import type { Command, Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
 import { UsageError } from '../usage.ts';
 import { IMPORT_FLAGS, optionsOfFlags } from './flags.ts';
 import { importPath } from './run.ts';
 
-/** `quorlite import`. */
 export const importCommand: Command = {
   name: 'import',
   summary: 'Import a SQLite file, a SQL dump or script, CSV, TSV, JSON or an Excel workbook',
@@ -57,7 +56,8 @@ async function run(invocation: Invocation): Promise<undefined> {
     );
   const target = targetOf(invocation, urls);
   await withClient(target, async (client) => {
-    // An import is patient with a cluster that goes away, not with one that is not there.
+    // Fail early if the cluster is unreachable. Once started, an import waits longer for it to
+    // recover.
     await client.ready({ timeoutMs: target.timeoutMs });
     await importPath({ client, output }, path, { ...options, timeoutMs });
   });

@@ -1,4 +1,4 @@
-/** What an import prints: plan and progress on stderr, and how often; rows per table on stdout. */
+/** Prints an import's plan and progress on stderr, and its row counts on stdout. */
 
 import type {
   ImportOptions,
@@ -14,7 +14,7 @@ import { visible } from '../shell/format.ts';
 import { renderTable, type TableColumn } from '../table.ts';
 import { withFlags } from './flags.ts';
 
-/** Between two lines of progress: on a terminal, where each takes the place of the last, and elsewhere. */
+/** Interval between progress lines. On a terminal, each overwrites the previous one. */
 const PROGRESS_MS = { terminal: 200, log: 5000 } as const;
 const ERASE_LINE = '\r\u001b[K';
 const COLUMNS: readonly TableColumn[] = [
@@ -24,12 +24,11 @@ const COLUMNS: readonly TableColumn[] = [
   { title: 'rows loaded', align: 'right' },
 ];
 
-/** A message of an import, which may quote the input. */
+/** Prepares an import message, which may quote the input, for display. */
 export function forTerminal(message: string): string {
   return visible(withFlags(message));
 }
 
-/** See the file's comment. */
 export class Report {
   readonly #output: Output;
   readonly #name: string;
@@ -62,8 +61,9 @@ export class Report {
 
   progress({ phase, rows, totalRows }: ImportProgress): void {
     const now = performance.now();
-    const isNews = this.#inPlace && phase !== this.#phase;
-    if (!isNews && now - this.#shownAt < PROGRESS_MS[this.#inPlace ? 'terminal' : 'log']) return;
+    const isNewPhase = this.#inPlace && phase !== this.#phase;
+    if (!isNewPhase && now - this.#shownAt < PROGRESS_MS[this.#inPlace ? 'terminal' : 'log'])
+      return;
     [this.#shownAt, this.#phase] = [now, phase];
     const share =
       phase === 'loading' && totalRows ? `, ${Math.floor((100 * rows) / totalRows)} %` : '';
@@ -72,12 +72,12 @@ export class Report {
     else this.#note(line);
   }
 
-  /** Takes the line of progress away. */
+  /** Erases the progress line. */
   clear(): void {
     if (this.#inPlace) process.stderr.write(ERASE_LINE);
   }
 
-  /** Throws after a dry run of what does not fit. */
+  /** Throws if a dry run found that the import exceeds the cluster's limits. */
   result(result: ImportResult): void {
     const output = this.#output;
     const { tables, limits, index } = result;
@@ -89,12 +89,12 @@ export class Report {
         [visible(name), action, grouped(rows), grouped(loaded)].slice(0, columns.length),
       );
       for (const line of tables.length > 0 ? renderTable(columns, cells) : []) output.line(line);
-      output.line(index === null ? 'dry run: nothing was changed' : this.#sum(result));
+      output.line(index === null ? 'dry run: nothing was changed' : this.#summary(result));
     });
     if (index === null && limits.length > 0 && !this.#options.raiseLimits) throw doesNotFit(limits);
   }
 
-  #sum(result: ImportResult): string {
+  #summary(result: ImportResult): string {
     const seconds = ((performance.now() - this.#began) / 1000).toFixed(1);
     const resumed =
       result.resumedRows > 0 ? ` (${grouped(result.resumedRows)} by an earlier attempt)` : '';

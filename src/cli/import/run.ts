@@ -1,4 +1,7 @@
-/** Imports a path for the command line and the shell: which files beside it count, and how failures are worded. */
+/**
+ * Imports a path for the command line and the shell. Handles standard input, export directories,
+ * and SQLite's WAL and journal files.
+ */
 
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -13,10 +16,9 @@ import type { Output } from '../output.ts';
 import { quoted, UsageError } from '../usage.ts';
 import { forTerminal, Report } from './report.ts';
 
-/** The first byte of a rollback journal that has to be played back. */
+/** First byte of a hot rollback journal. */
 const HOT_JOURNAL = 0xd9;
 
-/** Who imports. */
 export interface Importing {
   readonly client: Client;
   readonly output: Output;
@@ -24,27 +26,27 @@ export interface Importing {
 
 /** `-` is standard input. Prints plan, progress and result. */
 export async function importPath(
-  importing: Importing,
+  context: Importing,
   path: string,
   options: ImportOptions,
 ): Promise<void> {
   if (path === '-') {
     const piped = await spool(process.stdin, 'standard input');
-    return importFile(importing, piped, options).finally(piped.close);
+    return importFile(context, piped, options).finally(piped.close);
   }
-  if (existsSync(join(path, SCHEMA_FILE))) return importFolder(importing, path, options);
+  if (existsSync(join(path, SCHEMA_FILE))) return importFolder(context, path, options);
   const file = await readable(path);
   let wal: OpenFile | undefined;
   try {
     await refuseHotJournal(path);
-    wal = await beside(path, '-wal');
-    await importFile(importing, file, { ...options, wal: wal ?? new Uint8Array(0) });
+    wal = await openSidecar(path, '-wal');
+    await importFile(context, file, { ...options, wal: wal ?? new Uint8Array(0) });
   } finally {
     await Promise.all([file.close(), wal?.close()]);
   }
 }
 
-/** The same for a file that is open. */
+/** Like `importPath`, for an open file. */
 export async function importFile(
   { client, output }: Importing,
   file: ImportFile,
@@ -70,9 +72,9 @@ export async function importFile(
   }
 }
 
-/** What `quorlite export FOLDER/` wrote. */
+/** Imports a directory written by `quorlite export DIR/`. */
 async function importFolder(
-  importing: Importing,
+  context: Importing,
   path: string,
   options: ImportOptions,
 ): Promise<void> {
@@ -81,7 +83,7 @@ async function importFolder(
   try {
     for (const name of [SCHEMA_FILE, ...tables.sort()])
       files.push(await readable(join(path, name)));
-    await importFile(importing, files[0]!, { ...options, tableFiles: files.slice(1) });
+    await importFile(context, files[0]!, { ...options, tableFiles: files.slice(1) });
   } finally {
     await Promise.all(files.map((file) => file.close()));
   }
@@ -95,15 +97,15 @@ function readable(path: string): Promise<OpenFile> {
   });
 }
 
-/** SQLite keeps them beside the file that a link leads to. */
-async function beside(path: string, ending: string): Promise<OpenFile | undefined> {
+/** Opens a WAL or journal file. SQLite stores them next to the target of a symlink. */
+async function openSidecar(path: string, suffix: string): Promise<OpenFile | undefined> {
   const other =
-    (path.startsWith('/dev/fd/') || path === '/dev/stdin' ? path : realpathSync(path)) + ending;
+    (path.startsWith('/dev/fd/') || path === '/dev/stdin' ? path : realpathSync(path)) + suffix;
   return existsSync(other) ? readable(other) : undefined;
 }
 
 async function refuseHotJournal(path: string): Promise<void> {
-  const journal = await beside(path, '-journal');
+  const journal = await openSidecar(path, '-journal');
   const first = await journal?.read(0, 1).finally(journal.close);
   if (first?.[0] !== HOT_JOURNAL) return;
   throw new QuorliteError(

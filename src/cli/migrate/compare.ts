@@ -1,11 +1,14 @@
-/** How the files of a folder stand to the migrations that a cluster has applied, by the rules that the cluster goes by. */
+/**
+ * Compares migration files with the migrations that a cluster has applied, using the cluster's
+ * rules.
+ */
 import type { CallOptions, Client } from '../../client/contract.ts';
 import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
 import { hashOfSame, isEmptyMigration } from '../../state-machine/database/migration-text.ts';
 import { atOnce, Pace } from '../../state-machine/pace.ts';
 import { upSectionOf } from '../../wire/migration-sections.ts';
 
-/** What keeps a file from being applied, and what to do. */
+/** Messages for the states that block a migration. */
 const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
   changed:
     'was changed after it was applied: restore the original, and put the change in a new migration',
@@ -13,7 +16,7 @@ const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
   empty: 'contains no statements: add some, or delete the file',
 };
 
-/** One migration. `no file` is no problem: an older checkout lacks the newest ones. */
+/** One migration. `no file` is not an error, because an older checkout lacks the newest files. */
 export interface Compared {
   readonly id: number;
   readonly name: string;
@@ -31,7 +34,7 @@ export interface Applied {
   readonly at: number;
 }
 
-/** Ascending. */
+/** Returns the rows in ascending order. */
 export async function readApplied(client: Client, options: CallOptions): Promise<Applied[]> {
   const tables = await client.query(
     "SELECT 1 FROM sqlite_schema WHERE name = 'quorlite_migrations'",
@@ -46,7 +49,7 @@ export async function readApplied(client: Client, options: CallOptions): Promise
   );
 }
 
-/** All that either side has, ascending. */
+/** Returns every migration that has a file or is applied, in ascending order. */
 export function compare(files: readonly MigrationFile[], applied: readonly Applied[]): Compared[] {
   const current = applied.at(-1)?.id ?? -1;
   const unmatched = new Map(files.map((file) => [file.id, file]));
@@ -62,7 +65,7 @@ export function compare(files: readonly MigrationFile[], applied: readonly Appli
   return [...known, ...others].sort((a, b) => a.id - b.id);
 }
 
-/** For each file that keeps the migrations from being applied: what is wrong, and what to do. */
+/** Returns a message for each file that blocks the migrations. */
 export function problemsOf(
   files: readonly MigrationFile[],
   compared: readonly Compared[],

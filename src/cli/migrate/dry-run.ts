@@ -1,4 +1,6 @@
-/** Tries migrations on a node of its own in a temporary folder, which has a copy of the cluster's database and its settings. */
+/**
+ * Dry-runs migrations on a temporary node that has a copy of the cluster's database and settings.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +11,10 @@ import { SETTINGS } from '../../state-machine/settings.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
 import { loadStartNode } from '../runtime.ts';
 
-/** Resolves to the milliseconds that they took; rejects as `up` would. Without `cluster` the database is empty. */
+/**
+ * Resolves to the duration in milliseconds, or rejects as `up` would. Without `cluster`, the
+ * database starts empty.
+ */
 export async function dryRun(
   files: readonly MigrationFile[],
   cluster: Client | null,
@@ -35,7 +40,7 @@ export async function dryRun(
   }
 }
 
-/** It holds all the data, so it goes with the process, also when that is interrupted. */
+/** The directory holds a copy of all data, so it is removed on exit, including on a signal. */
 function temporaryFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-migrate-'));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));

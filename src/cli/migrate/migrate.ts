@@ -1,4 +1,4 @@
-/** `quorlite migrate new|status|check|up|baseline`: the files of a folder and a cluster, and how long migrations may take. */
+/** `quorlite migrate`: creates, checks and applies schema migrations from a directory. */
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { requireMigrationLevel } from '../../client/migration-level.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
@@ -15,7 +15,7 @@ import { dryRun } from './dry-run.ts';
 import { newMigration } from './new-file.ts';
 
 const DEFAULT_FOLDER = 'migrations';
-/** They may rebuild tables. */
+/** Long, because migrations may rebuild tables. */
 const MIGRATION_MS = 600_000;
 
 const FOLDER: FlagSpecs = {
@@ -103,7 +103,6 @@ const COMMANDS: readonly Command[] = [
   },
 ];
 
-/** `quorlite migrate`. */
 export const migrateCommand: Command = {
   name: 'migrate',
   summary: 'Create, check and apply schema migrations',
@@ -115,7 +114,7 @@ interface Job extends Invocation {
   readonly compared: readonly Compared[];
 }
 
-/** Up to the number `to`; all for null. */
+/** Reads the migrations up to number `to`, or all if it is null. */
 async function filesOf(
   { flags }: Invocation,
   to: number | null = flags.integer('to') ?? null,
@@ -140,7 +139,7 @@ async function atCluster(
   });
 }
 
-function patience({ flags }: Job): CallOptions {
+function callOptions({ flags }: Job): CallOptions {
   return { timeoutMs: flags.integer('timeout') ?? MIGRATION_MS };
 }
 
@@ -182,7 +181,7 @@ async function check(job: Job, client: Client | null): Promise<number> {
       query: (sql) => client.queryRaw(sql),
     });
   }
-  const ms = pending.length > 0 ? await dryRun(pending, client, patience(job)) : 0;
+  const ms = pending.length > 0 ? await dryRun(pending, client, callOptions(job)) : 0;
   const text =
     pending.length > 0
       ? `${pending.length} pending; the dry run succeeded in ${ms} ms`
@@ -209,7 +208,7 @@ async function baseline(job: Job, client: Client): Promise<number> {
 }
 
 async function send(job: Job, client: Client, verb: string): Promise<number> {
-  const { applied, current } = await migrateFiles(client, pendingOf(job), patience(job));
+  const { applied, current } = await migrateFiles(client, pendingOf(job), callOptions(job));
   job.output.result({ applied, current }, () => {
     for (const { id, name } of applied) job.output.line(`${verb} ${id} ${visible(name)}`);
     job.output.line(`the database is at migration ${current}`);

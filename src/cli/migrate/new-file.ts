@@ -1,4 +1,3 @@
-/** Which number and name `quorlite migrate new` gives a file. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readMigrations } from '../../runtime/servers/read-migrations.ts';
@@ -6,7 +5,10 @@ import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { badRequest } from '../../wire/error.ts';
 import { UsageError } from '../usage.ts';
 
-/** Writes the next file, whose number has as many digits as the last one; resolves to its path. */
+/**
+ * Creates the next migration file and resolves to its path. Its number has as many digits as the
+ * last one.
+ */
 export async function newMigration(folder: string, title: string): Promise<string> {
   const name = title
     .replace(/\.sql$/i, '')

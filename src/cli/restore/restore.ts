@@ -1,4 +1,4 @@
-/** `quorlite restore`: into a data folder, or into a running cluster; what has to be confirmed. */
+/** `quorlite restore`: restores a backup into a data directory or a running cluster. */
 import { replay } from '../../backup/restore/replay.ts';
 import {
   type FolderRestore,
@@ -21,7 +21,7 @@ import { printVerification } from './verify.ts';
 
 const UNCHANGED = 'dry run   nothing was changed';
 
-/** `quorlite restore`, also `quorlite backup restore`. */
+/** Also available as `quorlite backup restore`. */
 export const restoreCommand: Command = {
   name: 'restore',
   summary: 'Restore a backup to a point in time, into a data directory or a running cluster',
@@ -63,7 +63,7 @@ that data back. The private key is sent to the node, which does not store it.`,
     if (invocation.words.length > 0) return intoCluster(invocation);
     if (invocation.flags.on('yes'))
       throw new UsageError('--yes applies only to a running cluster: pass its URL');
-    return invocation.flags.on('dry-run') ? rehearse(invocation) : intoFolder(invocation);
+    return invocation.flags.on('dry-run') ? dryRunLocally(invocation) : intoFolder(invocation);
   },
 };
 
@@ -94,11 +94,11 @@ async function intoCluster(invocation: Invocation): Promise<undefined> {
   });
 }
 
-async function rehearse(invocation: Invocation): Promise<undefined> {
+async function dryRunLocally(invocation: Invocation): Promise<undefined> {
   const { flags, output } = invocation;
   const point = pointOf(flags);
-  await inScratch(await openSource(invocation), async (place) => {
-    const { machine, report } = await replay(place, point);
+  await inScratch(await openSource(invocation), async (options) => {
+    const { machine, report } = await replay(options, point);
     machine.close();
     output.result({ restored: false, ...report }, () => {
       printVerification(report, output);

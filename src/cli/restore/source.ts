@@ -1,4 +1,7 @@
-/** The flags that say which backup `restore` and `backup verify` read: in a store, or through a cluster. Where a verification keeps its files. */
+/**
+ * Selects the backup for `quorlite restore` and `quorlite backup verify`, either directly from a
+ * store or through a cluster.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,12 +25,10 @@ import { CONNECTION_FLAGS, targetOf, withClient } from '../connection.ts';
 import { loadConfig, NODE_FLAGS } from '../node-flags.ts';
 import { UsageError } from '../usage.ts';
 
-/** How often progress is told, milliseconds. */
 const PROGRESS_MS = 2000;
-/** The flags of a node that help shows here. */
+/** The node flags that these commands show in their help. */
 const SHOWN = ['config', 'data-dir', 'engine'];
 
-/** Flags of both commands. */
 export const SOURCE_FLAGS: FlagSpecs = {
   from: {
     type: 'text',
@@ -62,7 +63,7 @@ export const SOURCE_FLAGS: FlagSpecs = {
   timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: '1 hour for a running cluster' },
 };
 
-/** Backups that this process reads itself, and the node that the flags describe. */
+/** A backup store that this process reads directly, and the node configuration from the flags. */
 export interface Source extends Omit<ReplayPlace, 'folder' | 'prefix'> {
   readonly resolved: ResolvedConfig;
 }
@@ -86,7 +87,7 @@ export function pointOf(flags: Flags): RestorePoint {
 function keyOf(flags: Flags): string | undefined {
   const key = flags.text('key');
   if (key === undefined) return undefined;
-  // The error about a missing file would repeat it.
+  // The "file not found" error would print the key.
   if (key.includes('AGE-SECRET-KEY-'))
     throw new UsageError('--key takes a file or env:NAME, not the key itself');
   return /^(env|file):/.test(key) ? readSecret(key, 'key') : readTextFile(key, 'CONFIG_INVALID');
@@ -105,7 +106,7 @@ export async function openSource({ flags, env, output }: Invocation): Promise<So
   }
   const key = keyOf(flags) ?? backup?.privateKey;
   speedUpBytes();
-  let toldAt = Date.now();
+  let reportedAt = Date.now();
   return {
     resolved,
     limits,
@@ -120,17 +121,19 @@ export async function openSource({ flags, env, output }: Invocation): Promise<So
       write: output.note,
     }),
     progress(text) {
-      if (output.json || Date.now() - toldAt < PROGRESS_MS) return;
-      toldAt = Date.now();
+      if (output.json || Date.now() - reportedAt < PROGRESS_MS) return;
+      reportedAt = Date.now();
       output.note(text);
     },
   };
 }
 
-/** Runs `work` in a temporary folder, which goes also when the process is interrupted: it holds decrypted data. */
+/**
+ * Runs `work` in a temporary directory. It holds decrypted data, so it is also removed on a signal.
+ */
 export async function inScratch<T>(
   source: Source,
-  work: (place: ReplayPlace) => Promise<T>,
+  work: (options: ReplayPlace) => Promise<T>,
 ): Promise<T> {
   const path = mkdtempSync(join(tmpdir(), 'quorlite-verify-'));
   const remove = (): void => rmSync(path, { recursive: true, force: true });
@@ -147,14 +150,17 @@ export async function inScratch<T>(
   }
 }
 
-/** Lets the cluster at the invocation's URLs read its backups. `ofFolders`: further flags that are refused. */
+/**
+ * Sends the request to the cluster at the invocation's URLs. `localFlags` are further flags that
+ * conflict with a URL.
+ */
 export function askCluster<T>(
   invocation: Invocation,
   ask: (backups: Backups, request: VerifyRequest & CallOptions) => Promise<T>,
-  ofFolders: readonly string[] = [],
+  localFlags: readonly string[] = [],
 ): Promise<T> {
   const { flags, words } = invocation;
-  const local = ['from', ...ofFolders, ...Object.keys(NODE_FLAGS)].find(
+  const local = ['from', ...localFlags, ...Object.keys(NODE_FLAGS)].find(
     (name) => !(name in CONNECTION_FLAGS) && flags.text(name) !== undefined,
   );
   if (local !== undefined) {

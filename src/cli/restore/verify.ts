@@ -1,4 +1,4 @@
-/** `quorlite backup verify`, and how a state that was made from a backup is printed. */
+/** `quorlite backup verify`: replays a backup and compares it with the recorded hash. */
 import { verifyBackup } from '../../backup/restore/verify.ts';
 import { formatBytes } from '../../config/units.ts';
 import type { Verification } from '../../node/restore-contract.ts';
@@ -6,7 +6,6 @@ import type { Command, Invocation } from '../command.ts';
 import type { Output } from '../output.ts';
 import { askCluster, inScratch, openSource, pointOf, SOURCE_FLAGS } from './source.ts';
 
-/** `quorlite backup verify`. */
 export const verifyCommand: Command = {
   name: 'verify',
   summary: 'Verify a backup by replaying it and comparing the result with the recorded hash',
@@ -23,15 +22,15 @@ quorlite_backup_verified_age_ms reports its age. Exits with code 1 if verificati
 async function verify(invocation: Invocation): Promise<undefined> {
   const { words, flags, output } = invocation;
   const point = pointOf(flags);
-  const isHere =
+  const isLocal =
     words.length === 0 && ['from', 'config', 'backup'].some((name) => flags.text(name));
-  const report = isHere
-    ? await inScratch(await openSource(invocation), (place) => verifyBackup(place, point))
+  const report = isLocal
+    ? await inScratch(await openSource(invocation), (options) => verifyBackup(options, point))
     : await askCluster(invocation, (backups, request) => backups.verify(request));
   output.result(report, () => printVerification(report, output));
 }
 
-/** Which state it is, and that its hash is right. */
+/** Prints the replayed position and the result of the hash comparison. */
 export function printVerification(report: Verification, output: Output): void {
   const { cluster, index, at, hash, verifiedIndex, bytes, entries, warnings } = report;
   const verdict =

@@ -1,7 +1,4 @@
-/**
- * How the shell sends the SQL of a script: single statements, and those that belong together as one batch; how much
- * longer it waits for a long one.
- */
+/** Sends the SQL parts of a script to the cluster, as single statements or atomic batches. */
 import type {
   AsArrays,
   BatchResult,
@@ -19,10 +16,10 @@ import { printWrite, runStatement, type Shell, type ShellSettings } from './runn
 import type { ScriptPart } from './script-splitter.ts';
 import { Tally } from './tally.ts';
 
-/** For so much text of a batch the shell waits as long again. */
-const TEXT_PER_WAIT = 1024 * 1024;
+/** A batch gets one additional timeout per this many characters. */
+const CHARS_PER_TIMEOUT = 1024 * 1024;
 
-/** Runs a part that is SQL, and shows what it gave. Rejects with its error. */
+/** Runs a SQL part and prints its results. */
 export async function runSql(
   shell: Shell,
   part: ScriptPart,
@@ -33,7 +30,9 @@ export async function runSql(
   else await runStatement(shell, part.text, signal);
 }
 
-/** The error for a line with a dot between BEGIN and COMMIT: the statements before it have not run yet. */
+/**
+ * The error for a dot command between BEGIN and COMMIT, where earlier statements have not run yet.
+ */
 export function notInTransaction(): UsageError {
   return new UsageError(
     'this dot command is not allowed inside a transaction; nothing in the transaction has been applied',
@@ -41,7 +40,7 @@ export function notInTransaction(): UsageError {
   );
 }
 
-/** All or nothing; outside of a script it tells one sum. */
+/** Runs an atomic batch. Outside a script, it prints one summary. */
 async function runBatch(
   shell: Shell,
   { text, added }: ScriptPart,
@@ -49,22 +48,22 @@ async function runBatch(
 ): Promise<void> {
   const { client, output, settings } = shell;
   await refuseTooLarge(shell, text, signal);
-  const timeoutMs = Math.ceil(shell.timeoutMs * (1 + text.length / TEXT_PER_WAIT));
+  const timeoutMs = Math.ceil(shell.timeoutMs * (1 + text.length / CHARS_PER_TIMEOUT));
   const options = { signal, timeoutMs, slow: settings.slow, format: 'arrays' } as const;
   let index = 0;
   async function send(pragmas: readonly string[]): Promise<ExecuteResult<SqlValue[]>[]> {
     const prefix = pragmas.map((pragma) => `${pragma};`).join('');
-    const answer = await sendBatch(client, prefix + text, options).catch((error: unknown) => {
+    const response = await sendBatch(client, prefix + text, options).catch((error: unknown) => {
       if (!(error instanceof QuorliteError) || error.offset === undefined) throw error;
       throw amendError(error, { offset: error.offset - prefix.length });
     });
-    index = answer.index;
+    index = response.index;
     // An atomic batch that succeeds has no failures among its results.
-    return answer.results as ExecuteResult<SqlValue[]>[];
+    return response.results as ExecuteResult<SqlValue[]>[];
   }
   const results = await shell.state.run(statementsOf(text), send).catch((error: unknown) => {
-    // Programs need the results, people want to know that it is done.
-    if (!isForPeople(settings) || !isDone(error)) throw error;
+    // Programs need the results. For a person, it is enough to know that the batch was applied.
+    if (!isHumanFormat(settings) || !isAppliedWithoutResults(error)) throw error;
     return null;
   });
   if (results === null) {
@@ -77,7 +76,7 @@ async function runBatch(
     await printWrite({ ...shell, tally }, result);
     tally.statements++;
   }
-  if (shell.tally !== null || !isForPeople(settings)) return;
+  if (shell.tally !== null || !isHumanFormat(settings)) return;
   output.note(output.paintNote('dim', `${tally}, log index ${index}`));
 }
 
@@ -124,7 +123,7 @@ async function runInteractively(
   }
 }
 
-function isDone(error: unknown): boolean {
+function isAppliedWithoutResults(error: unknown): boolean {
   return (
     error instanceof QuorliteError &&
     error.code === 'RESULT_NOT_KEPT' &&
@@ -132,6 +131,6 @@ function isDone(error: unknown): boolean {
   );
 }
 
-function isForPeople({ format }: ShellSettings): boolean {
+function isHumanFormat({ format }: ShellSettings): boolean {
   return format === 'table' || format === 'line';
 }

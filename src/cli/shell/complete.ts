@@ -1,4 +1,4 @@
-/** What the Tab key completes in the SQL shell: dot commands, keywords, tables, columns. */
+/** Tab completion in the SQL shell: dot commands, keywords, tables and columns. */
 import { DOT_COMMAND_NAMES } from './dot-commands.ts';
 import { ROW_FORMATS } from './format.ts';
 import type { Shell } from './runner.ts';
@@ -25,7 +25,6 @@ const KEYWORDS = [
   ...'WINDOW WITH WITHOUT'.split(' '),
 ];
 
-/** Names of the database, refreshed when asked to. */
 export class Completer {
   #names: readonly string[] = [];
   readonly #shell: Shell;
@@ -34,7 +33,7 @@ export class Completer {
     this.#shell = shell;
   }
 
-  /** Reads tables and columns from the node at hand. Completion is no reason to report an error. */
+  /** Reloads the table and column names with a stale read. Ignores errors. */
   async refresh(): Promise<void> {
     try {
       const { rows } = await this.#shell.client.queryRaw(
@@ -45,11 +44,11 @@ export class Completer {
       );
       this.#names = rows.map(([name]) => String(name));
     } catch {
-      // The list stays as it was.
+      // Use the previous names.
     }
   }
 
-  /** Readline's contract: the words that fit, and the part of the line that they replace. */
+  /** A readline completer: returns the matches and the part of the line that they replace. */
   complete(line: string): [string[], string] {
     const word = /[\w.$]*$/.exec(line)![0];
     if (line.startsWith('.')) {

@@ -1,7 +1,4 @@
-/**
- * The commands of the SQL shell that begin with a dot (`.tables`, `.schema`, `.mode`, `.timer`, `.slow`, `.read`):
- * their help, and what each does.
- */
+/** The SQL shell's dot commands, such as `.tables`, `.schema`, `.mode` and `.read`. */
 
 import { MODULE_COMMANDS } from '../../modules/commands.ts';
 import { didYouMean } from '../../wire/nearest.ts';
@@ -14,7 +11,6 @@ import { liveCommand } from './live-command.ts';
 import { readRows, type Shell } from './runner.ts';
 import { splitWords } from './words.ts';
 
-/** All dot commands, by name. */
 export const DOT_COMMANDS: { readonly [name: string]: DotCommand } = {
   '.tables': { usage: '.tables', help: 'List tables and views', run: tables },
   '.schema': { usage: '.schema [TABLE]', help: 'Show CREATE statements', run: schema },
@@ -48,7 +44,6 @@ export const DOT_COMMANDS: { readonly [name: string]: DotCommand } = {
   },
 };
 
-/** Names for completion. */
 export const DOT_COMMAND_NAMES: readonly string[] = Object.keys(DOT_COMMANDS);
 
 /** Runs a line that begins with a dot. Throws `UsageError` for unknown commands and bad arguments. */
@@ -146,7 +141,6 @@ async function read(
       `names with spaces need quotes: .read "${words.join(' ')}"`,
     );
   }
-  // The runner of scripts runs commands like this one.
   const { readScript } = await import('./script.ts');
   return readScript(shell, file, signal);
 }

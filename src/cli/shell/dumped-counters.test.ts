@@ -10,7 +10,7 @@ test.each<readonly [string, string, readonly string[]]>([
     'CREATE TABLE IF NOT EXISTS "o\'d ""x"(RowID, id INTEGER PRIMARY KEY AUTOINCREMENT);',
     ['"o\'d ""x" (_rowid_)', '"o\'d ""x" WHERE _rowid_'],
   ],
-])('the counter of a new table: %s', (name, table, [into, from]) => {
+])('restores the counter of a new table: %s', (name, table, [into, from]) => {
   const counters = new DumpedCounters();
   expect(counters.take(table)).toBe(false);
   expect(counters.take('DELETE FROM sqlite_sequence;')).toBe(true);
@@ -32,7 +32,7 @@ test.each([
     'CREATE TABLE t(rowid, _rowid_, oid INTEGER PRIMARY KEY AUTOINCREMENT);',
     "INSERT INTO sqlite_sequence VALUES('t',7);",
   ],
-])('others stay, and are refused: %s %s', (table, statement) => {
+])('other writes to sqlite_sequence are left in the script: %s %s', (table, statement) => {
   const counters = new DumpedCounters();
   counters.take(table);
   expect(counters.take(statement)).toBe(false);

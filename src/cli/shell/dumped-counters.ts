@@ -1,22 +1,28 @@
 /**
- * How the AUTOINCREMENT counters of a dump are restored: `INSERT INTO sqlite_sequence VALUES('t',7)`. Nobody may write
- * to that table. So a row with this number is put into the table that the dump creates, and taken out again: SQLite
- * remembers the number, also when a constraint keeps the row out.
+ * Restores the AUTOINCREMENT counters of a dump (`INSERT INTO sqlite_sequence VALUES('t',7)`). That
+ * table is not writable. Instead, a row with that rowid is inserted into the new table and deleted
+ * again. SQLite records the rowid even if a constraint rejects the row.
  */
 import { folded, quotedName } from '../../wire/sql-names.ts';
 import { Tokens } from '../../wire/sql-tokenizer.ts';
 
-/** Names of the number of a row; a column may have taken one. */
+/** Aliases of the rowid. A column may shadow any of them. */
 const ROWID = ['rowid', '_rowid_', 'oid'] as const;
 
 /** The counters that one transaction sets, for tables that it creates. */
 export class DumpedCounters {
-  /** What tables with AUTOINCREMENT call the number of a row, by their folded names. */
+  /** The usable rowid alias of each AUTOINCREMENT table, by case-folded table name. */
   readonly #tables = new Map<string, string>();
-  /** Statements that set the counters. They belong in front of triggers, which they would set off. */
+  /**
+   * Statements that set the counters. They must run before triggers are created, or they would fire
+   * them.
+   */
   readonly statements: string[] = [];
 
-  /** Whether the statement sets counters, and is to be left out. Any other way to write to them stays, and is refused. */
+  /**
+   * Returns true if the statement sets counters and must be omitted. Other writes to
+   * `sqlite_sequence` stay, and the cluster rejects them.
+   */
   take(text: string): boolean {
     const tokens = new Tokens(text);
     if (tokens.take('CREATE', 'TABLE')) this.#created(tokens);
@@ -34,7 +40,7 @@ export class DumpedCounters {
     if (!tokens.take(')') || !isAtEnd(tokens)) return false;
     this.statements.push(
       `INSERT OR IGNORE INTO ${quotedName(name)} (${rowid}) VALUES (${counter});`,
-      // A row that was there before has changed nothing.
+      // `changes()` protects a row that already existed.
       `DELETE FROM ${quotedName(name)} WHERE ${rowid} = ${counter} AND changes() = 1;`,
     );
     return true;

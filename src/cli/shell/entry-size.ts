@@ -1,14 +1,14 @@
-/** Refuses a transaction of a script that is larger than a log entry (`ENTRY_TOO_LARGE`), before it is sent. */
+/** Rejects a script's transaction before it is sent if it is larger than a log entry. */
 import { SETTINGS } from '../../state-machine/settings.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Shell } from './runner.ts';
 
-/** Room for what stands in an entry beside the text. */
+/** Allowance for an entry's overhead beyond the SQL. */
 const FRAME_BYTES = 2048;
 
 /**
- * Throws `ENTRY_TOO_LARGE` for a batch that the cluster would refuse. Large ones may outlast a connection, and a refusal of
- * what was sent twice leaves in doubt what became of the first one.
+ * Throws `ENTRY_TOO_LARGE` for a batch that the cluster would reject. A large batch may be resent
+ * after a lost connection, and a rejection would then leave the first attempt's outcome unknown.
  */
 export async function refuseTooLarge(
   { client, timeoutMs }: Shell,
@@ -17,22 +17,22 @@ export async function refuseTooLarge(
 ): Promise<void> {
   const bytes = Buffer.byteLength(sql) + FRAME_BYTES;
   if (bytes <= SETTINGS.entryBytes.min) return;
-  // Who may write need not be allowed to ask this; the cluster refuses by itself, too.
+  // A token that can write may not be allowed to read settings. The cluster enforces the limit
+  // anyway.
   const { entryBytes = bytes } = await client.settings
     .get({ signal, timeoutMs })
     .catch(() => ({}) as { entryBytes?: number });
   if (bytes > entryBytes) throw entryTooLarge(bytes, entryBytes);
 }
 
-/** The error for it, before anything was sent. */
-export function entryTooLarge(bytes: number, most: number): QuorliteError {
+export function entryTooLarge(bytes: number, limit: number): QuorliteError {
   const raise =
-    most < SETTINGS.entryBytes.max
+    limit < SETTINGS.entryBytes.max
       ? `quorlite settings entryBytes=${SETTINGS.entryBytes.max} raises the limit; or `
       : '';
   return new QuorliteError(
     'ENTRY_TOO_LARGE',
-    `the transaction that begins here has ${bytes} bytes, but a log entry holds at most ${most} (cluster setting entryBytes); it was not applied`,
+    `the transaction that begins here has ${bytes} bytes, but a log entry holds at most ${limit} (cluster setting entryBytes); it was not applied`,
     {
       hint: `${raise}remove BEGIN, COMMIT and PRAGMA foreign_keys to apply each statement separately`,
     },

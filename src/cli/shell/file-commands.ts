@@ -1,4 +1,4 @@
-/** `.dump`, `.backup` and `.import` in the SQL shell, with the words that `sqlite3` has for them. */
+/** The shell's `.dump`, `.backup` and `.import` commands, with the syntax of `sqlite3`. */
 
 import type { ExportOptions } from '../../client/contract.ts';
 import { printExport, saveExport } from '../export-files.ts';
@@ -9,7 +9,6 @@ import { UsageError } from '../usage.ts';
 import type { DotCommand } from './dot-command.ts';
 import { readRows, type Shell } from './runner.ts';
 
-/** By their names. */
 export const FILE_COMMANDS: { readonly [name: string]: DotCommand } = {
   '.dump': { usage: '.dump [TABLE…]', help: 'Print the schema and rows as SQL', run: dump },
   '.backup': {
@@ -20,7 +19,7 @@ export const FILE_COMMANDS: { readonly [name: string]: DotCommand } = {
   '.import': {
     usage: '.import FILE [TABLE]',
     help: 'Import CSV, JSON, Excel, SQL or a SQLite file; accepts the flags of quorlite import',
-    run: bringIn,
+    run: runImport,
   },
 };
 
@@ -42,7 +41,7 @@ async function backup(
   const { words, flags } = parseFlags(args, {
     force: { type: 'boolean', help: 'Overwrite an existing file' },
   });
-  // `sqlite3` takes the name of the database first.
+  // `sqlite3` accepts a database name first.
   const [path, surplus] = words.length === 2 && words[0] === 'main' ? words.slice(1) : words;
   if (!path || surplus !== undefined) {
     throw new UsageError('.backup takes one file', 'names with spaces need quotes');
@@ -50,7 +49,7 @@ async function backup(
   await saveExport(exported(shell, { signal }), { path, replace: flags.on('force') }, shell.output);
 }
 
-async function bringIn(
+async function runImport(
   shell: Shell,
   args: readonly string[],
   signal?: AbortSignal,
@@ -69,7 +68,7 @@ async function bringIn(
   }
   if (flags.on('csv')) options = { format: 'csv', ...options };
   if (table !== undefined && /^\d+$/.test(flags.text('skip') ?? '')) {
-    // `sqlite3` skips lines, and reads no header for a table that is there.
+    // In `sqlite3`, --skip counts lines, and an existing table means that there is no header.
     const { rows } = await readRows(shell, 'SELECT 1 FROM pragma_table_info(?)', [table], signal);
     options = {
       header: rows.length === 0,

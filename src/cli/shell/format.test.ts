@@ -15,7 +15,7 @@ function format(kind: RowFormat): string {
 }
 
 describe('formats', () => {
-  test('table: numbers to the right, control characters visible', () => {
+  test('table right-aligns numbers and escapes control characters', () => {
     expect(formatRows('table', { columns, rows })).toEqual([
       '              id  name                    data',
       '────────────────  ──────────────────────  ───────',
@@ -24,7 +24,7 @@ describe('formats', () => {
     ]);
   });
 
-  test('json: what JSON has no word for is tagged as in the HTTP API', () => {
+  test('json tags big integers and blobs as the HTTP API does', () => {
     expect(JSON.parse(format('json'))).toEqual([
       { id: 1, name: 'ada', data: null },
       {
@@ -35,7 +35,7 @@ describe('formats', () => {
     ]);
   });
 
-  test('json: nothing is lost, whatever columns are called', () => {
+  test('json preserves duplicate, numeric and special column names', () => {
     const named = ['2', 'id', '1', 'id', 'id:1', 'id', '__proto__'].map((name) => ({
       name,
       decltype: null,
@@ -46,36 +46,36 @@ describe('formats', () => {
     ]);
   });
 
-  test('csv: NULL is nothing, an empty text is not', () => {
+  test('csv distinguishes NULL from an empty string', () => {
     const lines = formatRows('csv', { columns, rows: [[null, '', new Uint8Array()]] });
     expect(lines[1]).toBe(',"",""');
   });
 
-  test('csv: RFC 4180', () => {
+  test('csv quotes fields as in RFC 4180', () => {
     expect(format('csv')).toBe(
       'id,name,data\n1,ada,\n9007199254740993,"a ""quoted"", line\nbreak",00ff',
     );
   });
 
-  test('line', () => {
+  test('line prints one column per line', () => {
     expect(formatRows('line', { columns, rows: [rows[0]!, rows[0]!] }).join('\n')).toBe(
       '  id = 1\nname = ada\ndata = NULL\n\n  id = 1\nname = ada\ndata = NULL',
     );
   });
 
-  test('nothing: a heading still says which columns there are', () => {
+  test('an empty result prints only the table heading or an empty array', () => {
     expect(formatRows('table', { columns, rows: [] })[0]).toBe('id  name  data');
     expect(formatRows('json', { columns, rows: [] })).toEqual(['[]']);
     expect(formatRows('line', { columns, rows: [] })).toEqual([]);
   });
 });
 
-test('a value cannot move the cursor', () => {
+test('displayValue escapes control characters and truncates blobs', () => {
   expect(displayValue('\u001b[31mred\u0007')).toBe('\\u001b[31mred\\u0007');
   expect(displayValue(new Uint8Array(100))).toMatch(/^x'(00){32}'… \(100 bytes\)$/);
 });
 
-test('widths on a terminal', () => {
+test('displayWidth counts terminal columns', () => {
   expect(displayWidth('abc')).toBe(3);
   expect(displayWidth('\u001b[1mabc\u001b[0m')).toBe(3);
   expect(displayWidth('日本')).toBe(4);
@@ -83,7 +83,7 @@ test('widths on a terminal', () => {
   expect(displayWidth('🦀')).toBe(2);
 });
 
-test('the place of an error', () => {
+test('pointAt puts a caret under the error offset', () => {
   expect(pointAt('SELECT *\nFORM t', 9)).toEqual(['FORM t', '^']);
   expect(pointAt('SELECT x', 7)).toEqual(['SELECT x', '       ^']);
   expect(pointAt('SELECT x', undefined)).toEqual([]);

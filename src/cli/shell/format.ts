@@ -1,7 +1,4 @@
-/**
- * How the SQL shell writes rows as table, JSON, CSV or lines: quotes, NULL, control characters, and how much of a blob
- * a table shows.
- */
+/** Formats result rows for the SQL shell as a table, JSON, CSV or lines. */
 
 import { jsonObjects } from '../../api/json/rows.ts';
 import { csvField } from '../../wire/csv.ts';
@@ -9,13 +6,10 @@ import type { Column } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { renderTable } from '../table.ts';
 
-/** How rows are shown. */
 export type RowFormat = 'table' | 'json' | 'csv' | 'line';
 
-/** All formats. */
 export const ROW_FORMATS: readonly RowFormat[] = ['table', 'json', 'csv', 'line'];
 
-/** Columns and rows of one result. */
 export interface ResultRows {
   readonly columns: readonly Column[];
   readonly rows: readonly (readonly SqlValue[])[];
@@ -32,7 +26,7 @@ const TABLE_BLOB_BYTES = 32;
 
 const PLAIN: RowPainter = { heading: (text) => text, nothing: (text) => text };
 
-/** The result as lines, without their ends. */
+/** Returns lines without line terminators. */
 export function formatRows(
   format: RowFormat,
   result: ResultRows,
@@ -40,7 +34,7 @@ export function formatRows(
 ): string[] {
   switch (format) {
     case 'json':
-      return [jsonObjects(namedApart(result.columns), result.rows)];
+      return [jsonObjects(withUniqueNames(result.columns), result.rows)];
     case 'csv':
       return [
         result.columns.map((column) => csvField(column.name)).join(','),
@@ -53,7 +47,7 @@ export function formatRows(
   }
 }
 
-/** A value for a person: one line, no control characters. */
+/** Formats a value for display on one line, without control characters. */
 export function displayValue(value: SqlValue): string {
   if (value === null) return 'NULL';
   if (value instanceof Uint8Array) {
@@ -64,7 +58,7 @@ export function displayValue(value: SqlValue): string {
   return visible(String(value));
 }
 
-/** Control characters would move the cursor or change colours: they are shown, not sent. */
+/** Escapes control characters, which could move the cursor or change colours. */
 export function visible(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not get through
   return text.replace(/[\u0000-\u001f\u007f-\u009f]/g, (char) => {
@@ -74,27 +68,24 @@ export function visible(text: string): string {
   });
 }
 
-/**
- * Columns whose names all differ: of those that share one, the first keeps it, the others get numbers behind it, as SQLite
- * does it in a table made of a result: `id`, `id:1`.
- */
-function namedApart(columns: readonly Column[]): readonly Column[] {
+/** Makes column names unique as SQLite does in CREATE TABLE AS: `id`, `id:1`. */
+function withUniqueNames(columns: readonly Column[]): readonly Column[] {
   const taken = new Set(columns.map(({ name }) => name));
   if (taken.size === columns.length) return columns;
-  const met = new Set<string>();
+  const seen = new Set<string>();
   return columns.map((column) => {
     let { name } = column;
-    for (let number = 1; met.has(name); number++) {
+    for (let number = 1; seen.has(name); number++) {
       const next = `${column.name}:${number}`;
       if (!taken.has(next)) name = next;
     }
-    met.add(name);
+    seen.add(name);
     taken.add(name);
     return { ...column, name };
   });
 }
 
-/** Nothing for NULL, `""` for an empty text. */
+/** NULL is an empty field, and an empty string is `""`. */
 function csvValue(value: SqlValue): string {
   if (value === null) return '';
   if (value instanceof Uint8Array) return csvField(Buffer.from(value).toString('hex'));

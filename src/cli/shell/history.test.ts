@@ -10,7 +10,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-test('comes back, the newest first, bounded, for its owner alone', () => {
+test('history is saved with mode 600, bounded, and loaded newest first', () => {
   const file = join(folder, 'history');
   writeFileSync(file, 'SELECT 0;\n', { mode: 0o644 });
   const lines = Array.from({ length: HISTORY_LINES + 5 }, (_, i) => `SELECT ${i};`);
@@ -34,7 +34,7 @@ test.each([
   ' SELECT 1;',
   '',
   `SELECT '${'x'.repeat(5000)}';`,
-])('%j is not kept', (line) => {
+])('%j is omitted from the history', (line) => {
   const file = join(folder, 'history');
   saveHistory(file, [line, 'SELECT 1;']);
   expect(readFileSync(file, 'utf8')).toBe('SELECT 1;\n');
@@ -43,11 +43,11 @@ test.each([
 });
 
 test.each(['PRAGMA foreign_key_list(t);', 'SELECT key FROM t;', '.tables', "SELECT 'token';"])(
-  '%j is kept',
+  '%j is saved in the history',
   (line) => expect(isWorthKeeping(line)).toBe(true),
 );
 
-test('may be somewhere else, or nowhere', () => {
+test('QUORLITE_HISTORY moves or disables the history, and file errors are ignored', () => {
   expect(historyFile({ QUORLITE_HISTORY: '/x/y' })).toBe('/x/y');
   expect(historyFile({ QUORLITE_HISTORY: '' })).toBeNull();
   expect(historyFile({})).toMatch(/\.quorlite_history$/);

@@ -1,4 +1,4 @@
-/** The SQL shell at a terminal: its prompt, statements over several lines, what Ctrl-C and Ctrl-D do. */
+/** The interactive SQL shell: prompts, multi-line statements, and Ctrl-C and Ctrl-D handling. */
 import { createInterface, type Interface } from 'node:readline';
 import { isStepOfRebuild } from '../../api/lone-drop.ts';
 import { controlOf } from '../../state-machine/interactive/control.ts';
@@ -17,12 +17,12 @@ import { TypedTransaction } from './typed-transaction.ts';
 
 const PROMPT = 'quorlite> ';
 const IN_TRANSACTION = 'quorlite*> ';
-const MORE = '     ...> ';
+const CONTINUATION = '     ...> ';
 
-/** Statements after which the names to complete have changed. */
+/** Statements that can change the names for completion. */
 const CHANGES_NAMES = /^\s*(create|drop|alter|commit)\b/i;
 
-/** Talks with the user until they leave; resolves to the exit code. */
+/** Runs until the user exits, and resolves to the exit code. */
 export function runInteractive(
   shell: Shell,
   env: { readonly [name: string]: string | undefined },
@@ -41,22 +41,22 @@ export function runInteractive(
   });
   readline.on('history', (lines: string[]) => {
     saveHistory(file, lines);
-    // Arrow keys bring everything of this session back, but no secrets.
+    // Also remove omitted lines from the session's arrow-key history.
     if (lines[0] !== undefined && !isWorthKeeping(lines[0])) lines.shift();
   });
   void completer.refresh();
-  const dialogue = new Dialogue(shell, readline, completer);
-  return dialogue.run();
+  const repl = new Repl(shell, readline, completer);
+  return repl.run();
 }
 
-class Dialogue {
+class Repl {
   readonly #shell: Shell;
   readonly #readline: Interface;
   readonly #completer: Completer;
-  /** Holds the lines of a statement that has not ended. */
+  /** Buffers the lines of an incomplete statement. */
   #splitter = this.#newSplitter();
   readonly #transaction: TypedTransaction;
-  /** Typed or pasted while a statement runs. */
+  /** Lines entered while a statement is running. */
   readonly #queue = new Fifo<string>();
   #running: AbortController | null = null;
 
@@ -90,7 +90,7 @@ class Dialogue {
       this.#readline.on('SIGINT', () => this.#interrupt());
       this.#readline.on('close', () => {
         this.#running?.abort();
-        if (this.#inTransaction) this.#tell('no COMMIT: the transaction was rolled back');
+        if (this.#inTransaction) this.#note('no COMMIT: the transaction was rolled back');
         resolve(ExitCode.ok);
       });
       this.#readline.prompt();
@@ -107,11 +107,11 @@ class Dialogue {
       }
     }
     this.#running = null;
-    this.#readline.setPrompt(this.#splitter.idle ? this.#prompt : MORE);
+    this.#readline.setPrompt(this.#splitter.idle ? this.#prompt : CONTINUATION);
     this.#readline.prompt();
   }
 
-  /** True when the user wants to leave. */
+  /** Returns true if the user wants to exit. */
   async #take(line: string, signal: AbortSignal): Promise<boolean> {
     const before = this.#splitter.inTransaction;
     this.#splitter.push(`${line}\n`);
@@ -131,7 +131,7 @@ class Dialogue {
       if (leave) return true;
     }
     if (!before && this.#splitter.inTransaction) {
-      this.#tell('statements are buffered and run together at COMMIT; ROLLBACK discards them');
+      this.#note('statements are buffered and run together at COMMIT; ROLLBACK discards them');
     }
     return false;
   }
@@ -145,7 +145,7 @@ class Dialogue {
       return runSql(this.#shell, await this.#protectRebuild(part, signal), signal);
     if (!(await transaction.begin(control.mode, signal))) this.#splitter.gatherFrom(part);
     else
-      this.#tell(
+      this.#note(
         'once this transaction holds the write lock, all other writes wait for its COMMIT or ROLLBACK',
       );
   }
@@ -159,7 +159,7 @@ class Dialogue {
     return { ...part, kind: 'batch', text, added: new Set([0]) };
   }
 
-  #tell(text: string): void {
+  #note(text: string): void {
     const { output } = this.#shell;
     output.note(output.paintNote('dim', text));
   }
@@ -173,7 +173,9 @@ class Dialogue {
     }
   }
 
-  /** Ctrl-C: cancels what runs, else forgets what was typed, else says how to leave. */
+  /**
+   * Ctrl-C cancels the running statement, or else discards the input, or else explains how to exit.
+   */
   #interrupt(): void {
     const { output } = this.#shell;
     if (this.#running !== null) {

@@ -21,7 +21,7 @@ function partsOf(script: string): string[] {
   return parts;
 }
 
-describe('statements that hold only together', () => {
+describe('statements that must be sent together', () => {
   test.each<readonly [string, string, readonly string[]]>([
     [
       'from foreign_keys off to on',
@@ -95,7 +95,7 @@ describe('statements that hold only together', () => {
     expect(partsOf(script)).toEqual(parts);
   });
 
-  test('what no log entry can hold is refused as a whole, and not kept', () => {
+  test('a transaction larger than any log entry is rejected as a whole', () => {
     const splitter = new JoiningSplitter();
     splitter.push('SELECT 1;\nBEGIN;\n');
     const row = `INSERT INTO t VALUES ('${'x'.repeat(2 ** 23)}');\n`;
@@ -113,7 +113,7 @@ describe('statements that hold only together', () => {
     expect(splitter.next()).toMatchObject({ kind: 'statement', text: 'SELECT 2;' });
   });
 
-  test('a shell waits for the rest', () => {
+  test('the splitter is not idle until foreign keys are on again', () => {
     const splitter = new JoiningSplitter();
     splitter.push('PRAGMA foreign_keys=OFF;\n');
     expect([splitter.next(), splitter.idle]).toEqual([null, false]);

@@ -1,4 +1,3 @@
-/** `.live` of the shell: the rows of a query, and again whenever they change. */
 import { UsageError } from '../usage.ts';
 import type { DotCommand } from './dot-command.ts';
 import { formatRows } from './format.ts';
@@ -6,7 +5,6 @@ import { formatRows } from './format.ts';
 const USAGE = '.live "SQL" [count=N]';
 const COUNT = /^count=([1-9]\d{0,14})$/;
 
-/** `.live`. */
 export const liveCommand: DotCommand = {
   usage: USAGE,
   help: 'Run a live query: show its rows whenever they change',

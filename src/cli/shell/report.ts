@@ -1,6 +1,6 @@
 /**
- * How the SQL shell reports an error: what is wrong, in which line of a script, and a mark under the place in the
- * statement.
+ * Reports SQL errors in the shell, with the script's line number and a caret under the offending
+ * token.
  */
 import { beginOfStatement } from '../../state-machine/begin-of-statement.ts';
 import { countLineEnds } from '../../wire/decode-text.ts';
@@ -11,14 +11,14 @@ import type { Output } from '../output.ts';
 import { STANDARD_INPUT } from './script-file.ts';
 import type { ScriptPart } from './script-splitter.ts';
 
-/** What ended a script. */
+/** The error that aborted a script. */
 export class ScriptError extends Error {
   override readonly cause: unknown;
-  /** The part that failed; '' when the script itself is at fault. */
+  /** The part that failed; '' if the error concerns the script as a whole. */
   readonly statement: string;
-  /** Null where the place is evident, or part of the message. */
+  /** Null if the location is obvious or already in the message. */
   readonly place: Place | null;
-  /** What was done before, for people. */
+  /** Summary of the work completed before the error. */
   done = '';
 
   constructor(cause: unknown, statement: string = '', place: Place | null = null) {
@@ -29,7 +29,7 @@ export class ScriptError extends Error {
   }
 }
 
-/** The error of a part of a script, with the line that is to blame. */
+/** Wraps the error of a part with its line in the script. */
 export function errorInScript(
   cause: unknown,
   script: string | null,
@@ -42,7 +42,6 @@ export function errorInScript(
   return new ScriptError(cause, part.text, evident ? null : { file: script, line });
 }
 
-/** Prints an error with its place in the script, and a mark under what SQLite complains about. */
 export function reportStatementError(error: unknown, statement: string, output: Output): void {
   if (!(error instanceof ScriptError)) {
     printError(error, output);
@@ -61,7 +60,10 @@ function pointOut(error: unknown, statement: string, output: Output): void {
   if (lookalike !== undefined) output.note(`  ${lookalike}`);
 }
 
-/** The line of `text` that holds `offset`, and a caret under it; nothing without an offset. */
+/**
+ * Returns the line of `text` that contains `offset`, and a caret line. Returns no lines without an
+ * offset.
+ */
 export function pointAt(text: string, offset: number | undefined): readonly string[] {
   if (offset === undefined || offset < 0 || offset > text.length) return [];
   const begin = text.lastIndexOf('\n', offset - 1) + 1;

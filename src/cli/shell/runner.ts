@@ -1,4 +1,4 @@
-/** Whether the shell sends a statement as a read or as a write, and how it shows the result. */
+/** Runs one statement in the shell, as a read or a write, and prints its result. */
 import { jsonOf } from '../../api/json/values.ts';
 import type { Read } from '../../api/lone-drop.ts';
 import type { ConnectionState } from '../../client/connection-state.ts';
@@ -11,7 +11,7 @@ import type { Output } from '../output.ts';
 import { formatRows, type ResultRows, type RowFormat } from './format.ts';
 import type { Tally } from './tally.ts';
 
-/** What the user can change while the shell runs. */
+/** Settings that the user can change while the shell runs. */
 export interface ShellSettings {
   format: RowFormat;
   consistency: Consistency;
@@ -19,17 +19,16 @@ export interface ShellSettings {
   slow: boolean;
 }
 
-/** What a shell works with. */
 export interface Shell {
   readonly client: Client;
   readonly output: Output;
   readonly settings: ShellSettings;
   readonly state: ConnectionState;
-  /** Longest wait for one answer, milliseconds. */
+  /** Timeout of each request. */
   readonly timeoutMs: number;
-  /** In a script: writes are counted, not reported one by one. */
+  /** Set in a script, where writes are counted instead of reported individually. */
   readonly tally: Tally | null;
-  /** Files whose statements are being run, the outermost first. */
+  /** The stack of running script files, outermost first. */
   readonly reading: readonly string[];
 }
 
@@ -55,7 +54,7 @@ export async function runStatement(
   }
 }
 
-/** Rows of a read with the shell's consistency. */
+/** Runs a read at the shell's consistency level. */
 export function readRows(
   shell: Shell,
   sql: string,
@@ -108,7 +107,7 @@ async function printRows({ settings, output }: Shell, result: ResultRows): Promi
   for (const line of formatRows(settings.format, result, painter)) await output.write(`${line}\n`);
 }
 
-/** Shows what a write gave; in a script it is counted. */
+/** Prints the result of a write, or adds it to the script's tally. */
 export async function printWrite(shell: Shell, result: ExecuteResult<SqlValue[]>): Promise<void> {
   const { settings, output } = shell;
   const { rowsAffected, lastInsertRowid, index, columns } = result;

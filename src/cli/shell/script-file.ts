@@ -1,7 +1,4 @@
-/**
- * Where scripts of the shell come from: files, standard input, the text of `-c`; files are read through before their
- * first statement runs.
- */
+/** Script sources for the shell: files, standard input and the argument of `-c`. */
 import { createReadStream, fstatSync, openSync, read, readlinkSync } from 'node:fs';
 import { relative } from 'node:path';
 import { promisify } from 'node:util';
@@ -11,11 +8,10 @@ import { QuorliteError } from '../../wire/error.ts';
 import { LineEnds } from '../../wire/line-ends.ts';
 import { UsageError } from '../usage.ts';
 
-/** A script to run. */
 export interface Script {
-  /** How messages call it; null when it is a text of the command line. */
+  /** The name in messages; null for a command-line argument. */
   readonly name: string | null;
-  /** Whether somebody saved it, and so meant it to hold something. */
+  /** Whether it is a regular file, which is expected to contain statements. */
   readonly isFile: boolean;
   readonly text: AsyncIterable<string> | Iterable<string>;
 }
@@ -23,22 +19,22 @@ export interface Script {
 const PIECE_BYTES = 65_536;
 const readAt = promisify(read);
 
-/** What standard input is called when it is no file. */
+/** The name of standard input when it is not a file. */
 export const STANDARD_INPUT = 'standard input';
 
-/** A text of the command line. */
 export function scriptOfText(text: string): Script {
   return { name: null, isFile: false, text: [new LineEnds().push(text, true)] };
 }
 
 /**
- * The script in a file, or in standard input for null; `asked` is how a message begins about one that cannot be read.
- * A file that is no text anywhere is refused as a whole: half a script would be worse than none. What comes from a pipe
- * is decoded as it comes.
+ * Opens a file, or standard input if `file` is null. `label` prefixes the message if it is
+ * unreadable.
+ * A file is first decoded in full, so that an encoding error cannot leave a script half applied. A
+ * pipe is decoded as it arrives.
  */
 export async function openScript(
   file: string | null,
-  asked: string | null = file,
+  label: string | null = file,
   piped?: AsyncIterable<Uint8Array>,
 ): Promise<Script> {
   const name = file ?? nameOfInput();
@@ -49,16 +45,15 @@ export async function openScript(
       return { name, isFile: false, text: textOf(stream, name) };
     }
     for await (const _ of textOf(bytesOf(fd), name)) {
-      // Reading alone finds what is no text.
+      // Decoding throws on invalid text.
     }
     return { name, isFile: true, text: textOf(bytesOf(fd), name) };
   } catch (error) {
     if (error instanceof QuorliteError) throw error;
-    throw new UsageError(`${asked ?? name}: ${whyUnreadable(error, name)}`);
+    throw new UsageError(`${label ?? name}: ${whyUnreadable(error, name)}`);
   }
 }
 
-/** The text of bytes in pieces. */
 async function* textOf(bytes: AsyncIterable<unknown>, name: string): AsyncGenerator<string> {
   const decoding = new TextDecoding(name);
   const ends = new LineEnds();
@@ -66,7 +61,7 @@ async function* textOf(bytes: AsyncIterable<unknown>, name: string): AsyncGenera
   yield ends.push(decoding.push(new Uint8Array(0), true), true);
 }
 
-/** A file from its beginning, however often. */
+/** Reads a file from its start, regardless of the descriptor's position. */
 async function* bytesOf(fd: number): AsyncGenerator<Uint8Array> {
   const buffer = new Uint8Array(PIECE_BYTES);
   for (let at = 0; ; ) {
@@ -77,7 +72,7 @@ async function* bytesOf(fd: number): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** The file that `< FILE` named, where the system tells. */
+/** Returns the path of a `< FILE` redirection, if the system exposes it. */
 export function nameOfInput(): string {
   try {
     if (!fstatSync(0).isFile()) return STANDARD_INPUT;

@@ -22,7 +22,7 @@ function statement(text: string, line: number): ScriptPart {
   return { kind: 'statement', text, line };
 }
 
-describe('the parts of a script', () => {
+describe('ScriptSplitter', () => {
   test.each<readonly [string, readonly ScriptPart[]]>([
     ['', []],
     [' ;; -- nothing\n/* at all; */', []],
@@ -50,12 +50,12 @@ describe('the parts of a script', () => {
       [statement('SELECT 1;', 1), statement('/* never ends; SELECT 2;', 2)],
     ],
     ["SELECT 'never ends; SELECT 2;", [statement("SELECT 'never ends; SELECT 2;", 1)]],
-  ])('%j', (text, parts) => {
+  ])('splits %j', (text, parts) => {
     expect(partsOf([text])).toEqual(parts);
     expect(partsOf([...text])).toEqual(parts);
   });
 
-  test('are the same however the text is cut', () => {
+  test('yields the same parts however the input is chunked', () => {
     const token = fc.constantFrom(
       ...[
         'SELECT',
@@ -87,13 +87,13 @@ describe('the parts of a script', () => {
   });
 });
 
-describe('line ends', () => {
+describe('LineEnds', () => {
   test.each([
     ['a\r\nb\r\n', 'a\nb\n'],
     ['a\rb\r', 'a\nb\n'],
     ["a\n'b\r\nc\rd'\n", "a\n'b\r\nc\rd'\n"],
     ["a\r\n'b\rc\nd'\r", "a\n'b\rc\nd'\r"],
-  ])('%j', (text, expected) => {
+  ])('normalizes %j', (text, expected) => {
     for (const pieces of [[text], [...text]]) {
       const ends = new LineEnds();
       expect(pieces.map((piece) => ends.push(piece)).join('') + ends.push('', true)).toBe(expected);

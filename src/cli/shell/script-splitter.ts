@@ -1,25 +1,26 @@
-/** Cuts a script that comes in pieces into SQL statements and dot commands, and knows the line of each. */
+/** Incrementally splits a script into SQL statements and dot commands, with their line numbers. */
 import type { QuorliteError } from '../../wire/error.ts';
 import { StatementScan } from '../../wire/sql-statements.ts';
 import { commentCloser, offsetAfter, skipBlank } from '../../wire/sql-tokenizer.ts';
 
 /**
- * One statement with its semicolon, one line that begins with a dot, or several statements that hold only together;
- * `refused` when these cannot be run.
+ * One statement with its semicolon, one dot command, or a batch of statements that must run
+ * together. A batch that cannot run is `refused`.
  */
 export interface ScriptPart {
   readonly kind: 'statement' | 'dot' | 'batch' | 'refused';
   readonly text: string;
-  /** Where it begins, from 1. */
+  /** First line, 1-based. */
   readonly line: number;
-  /** Positions of the statements of a batch that do not stand in the script. */
+  /** Positions of a batch's generated statements, which are not in the script. */
   readonly added?: ReadonlySet<number>;
-  /** Why it is refused. */
+  /** Set if `kind` is `refused`. */
   readonly error?: QuorliteError;
 }
 
 /**
- * Takes a script in pieces, cut anywhere, and gives its parts. Text is looked at once, however long a statement is.
+ * Accepts a script in arbitrary chunks. Each character is scanned once, however long a statement
+ * is.
  *
  * @example
  * const splitter = new ScriptSplitter();
@@ -28,7 +29,7 @@ export interface ScriptPart {
  * splitter.next(); // null
  */
 export class ScriptSplitter {
-  /** How many parts there were. */
+  /** Number of parts returned so far. */
   parts = 0;
   #text = '';
   /** The start of the next part, or of the blanks before it. */
@@ -48,17 +49,17 @@ export class ScriptSplitter {
     return this.#at === this.#text.length;
   }
 
-  /** Appends text. */
   push(text: string): void {
     const done = this.#at;
     this.#countTo(done);
-    const kept = this.#text.slice(done);
-    this.#text = kept + text;
+    const pending = this.#text.slice(done);
+    this.#text = pending + text;
     if (done > 0) this.#moveTo(0);
     const semicolon = text.lastIndexOf(';');
-    this.#lastEnd = semicolon < 0 ? Math.max(0, this.#lastEnd - done) : kept.length + semicolon + 1;
+    this.#lastEnd =
+      semicolon < 0 ? Math.max(0, this.#lastEnd - done) : pending.length + semicolon + 1;
     if (this.#lineEnd >= 0) this.#lineEnd -= done;
-    else this.#lineEnd = this.#text.indexOf('\n', kept.length);
+    else this.#lineEnd = this.#text.indexOf('\n', pending.length);
   }
 
   /** The next complete part, or null. Pass `last` if no more text follows: the end of the text then completes a part. */

@@ -1,6 +1,6 @@
 /**
- * How the shell runs a script from a file, a pipe or `-c`: one statement after the other, until the first error, which
- * decides the exit code.
+ * Runs a script from a file, a pipe or `-c`. It stops at the first error, which determines the exit
+ * code.
  */
 import { resolve } from 'node:path';
 import { childrenOf } from '../../api/lone-drop.ts';
@@ -18,23 +18,26 @@ import { openScript, type Script, scriptOfText } from './script-file.ts';
 import type { ScriptPart } from './script-splitter.ts';
 import { Tally } from './tally.ts';
 
-/** Runs the text of `-c`; resolves to the exit code. */
+/** Runs the argument of `-c`, and resolves to the exit code. */
 export function runText(shell: Shell, text: string): Promise<number> {
   return exitCodeAfter(shell, () => runScript(shell, scriptOfText(text)));
 }
 
-/** Runs a file, or standard input for null, which is `piped` when that was read already; prints one sum. Resolves to the exit code. */
+/**
+ * Runs a file, or standard input if `file` is null, and prints a summary. `piped` replaces standard
+ * input that was already read. Resolves to the exit code.
+ */
 export function runFile(
   shell: Shell,
   file: string | null,
   piped?: AsyncIterable<Uint8Array>,
 ): Promise<number> {
   return exitCodeAfter(shell, () =>
-    withSum(shell, async (summed) => runScript(summed, await openScript(file, file, piped))),
+    withTally(shell, async (counting) => runScript(counting, await openScript(file, file, piped))),
   );
 }
 
-/** `.read`: a script within a script, or within a dialogue. Rejects with the first error. */
+/** Implements `.read`. Rejects with the first error. */
 export function readScript(
   shell: Shell,
   file: string,
@@ -43,8 +46,8 @@ export function readScript(
   const path = resolve(file);
   if (shell.reading.includes(path)) throw new UsageError(`.read ${file}: this file reads itself`);
   const reader = { ...shell, reading: [...shell.reading, path] };
-  return withSum(reader, async (summed) =>
-    runScript(summed, await openScript(file, `.read ${file}`), signal),
+  return withTally(reader, async (counting) =>
+    runScript(counting, await openScript(file, `.read ${file}`), signal),
   );
 }
 
@@ -58,20 +61,20 @@ async function exitCodeAfter(shell: Shell, run: () => Promise<unknown>): Promise
   }
 }
 
-/** Writes are counted, and their sum is told once; a script within another one adds to its sum. */
-async function withSum<T>(shell: Shell, run: (summed: Shell) => Promise<T>): Promise<T> {
+/** Counts writes and prints one summary. A nested script adds to the outer tally. */
+async function withTally<T>(shell: Shell, run: (counting: Shell) => Promise<T>): Promise<T> {
   if (shell.tally !== null) return run(shell);
   const tally = new Tally();
   const { output, settings } = shell;
-  const told = () =>
+  const shouldReport = () =>
     tally.writes > 0 && (settings.format === 'table' || settings.format === 'line');
   try {
     const result = await run({ ...shell, tally });
-    if (told()) output.note(output.paintNote('dim', String(tally)));
+    if (shouldReport()) output.note(output.paintNote('dim', String(tally)));
     return result;
   } catch (error) {
     const failure = error instanceof ScriptError ? error : new ScriptError(error);
-    if (told()) failure.done = `before the error: ${tally}; these changes remain applied`;
+    if (shouldReport()) failure.done = `before the error: ${tally}; these changes remain applied`;
     throw failure;
   }
 }
@@ -86,7 +89,7 @@ async function runScript(
     try {
       if ((await runPart(shell, part, signal)) === 'quit') return 'quit';
     } catch (error) {
-      // What a script within this one met has its place already.
+      // An error from a nested script already has its location.
       if (error instanceof ScriptError) throw error;
       throw errorInScript(error, script.name, part);
     }

@@ -1,7 +1,7 @@
-/** What the shell says at the end of a script: how many statements ran, and how many rows they changed. */
+/** The summary of a script: how many statements ran, and how many rows they changed. */
 export class Tally {
   statements = 0;
-  /** Those that were run as writes. */
+  /** Statements that ran as writes. */
   writes = 0;
   rowsChanged = 0;
 

@@ -1,6 +1,6 @@
 /**
- * BEGIN at a terminal: statements answer at once until COMMIT or ROLLBACK. When the transaction ends before that, what is typed or pasted
- * behind it is refused: it must not take effect on its own.
+ * An interactive transaction in the shell. If it aborts before COMMIT or ROLLBACK, later statements
+ * are rejected, so that pasted input cannot take effect outside the transaction.
  */
 import type { Client } from '../../client/contract.ts';
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
@@ -9,16 +9,15 @@ import { amendError, type QuorliteError } from '../../wire/error.ts';
 import { type TransactionMode, transactionEnded } from '../../wire/transaction-steps.ts';
 import { runStatement, type Shell } from './runner.ts';
 
-/** People think for longer than a transaction may idle. */
+/** A user may pause for longer than a transaction's idle timeout. */
 const KEEP_ALIVE_MS = 1_000;
-const WAY_OUT = 'the transaction was not applied; enter ROLLBACK to leave it';
+const ROLLBACK_HINT = 'the transaction was not applied; enter ROLLBACK to leave it';
 
-/** See the file's comment. */
 export class TypedTransaction {
-  /** Between BEGIN and COMMIT or ROLLBACK. */
+  /** True between BEGIN and COMMIT or ROLLBACK, even if the transaction has aborted. */
   isEntered = false;
   readonly #shell: Shell;
-  /** Null when BEGIN has failed. */
+  /** Null if BEGIN failed. */
   #transaction: InteractiveTransaction | null = null;
   #timer: ReturnType<typeof setInterval> | undefined;
 
@@ -26,22 +25,25 @@ export class TypedTransaction {
     this.#shell = shell;
   }
 
-  /** The shell, whose statements run in the transaction while one is entered. */
+  /** A shell whose statements run in the transaction, if one is entered. */
   get shell(): Shell {
     if (!this.isEntered) return this.#shell;
     const { state } = this.#shell;
     const execute: Client['queryRaw'] = async (sql, params, options) => {
-      const asked = { format: 'arrays', signal: options?.signal } as const;
+      const callOptions = { format: 'arrays', signal: options?.signal } as const;
       const transaction = this.#begun();
       const text = sql as string;
-      await state.prepare(text, false, (pragma) => transaction.execute(pragma, [], asked));
-      return { ...(await state.track(text, transaction.execute(sql, params, asked))), lagMs: null };
+      await state.prepare(text, false, (pragma) => transaction.execute(pragma, [], callOptions));
+      return {
+        ...(await state.track(text, transaction.execute(sql, params, callOptions))),
+        lagMs: null,
+      };
     };
     const client = { ...this.#shell.client, execute, queryRaw: execute };
     return { ...this.#shell, client: client as unknown as Client };
   }
 
-  /** False when the cluster is too old for it. */
+  /** Returns false if the cluster does not support interactive transactions. */
   async begin(mode: TransactionMode, signal: AbortSignal): Promise<boolean> {
     const { client, settings, timeoutMs } = this.#shell;
     this.isEntered = true;
@@ -49,7 +51,7 @@ export class TypedTransaction {
     try {
       this.#transaction = await client.begin({ mode, slow: settings.slow, timeoutMs, signal });
     } catch (error) {
-      if ((error as QuorliteError).code !== 'NOT_SUPPORTED') throw withWayOut(error);
+      if ((error as QuorliteError).code !== 'NOT_SUPPORTED') throw withRollbackHint(error);
       await this.#leave();
       return false;
     }
@@ -58,7 +60,7 @@ export class TypedTransaction {
     return true;
   }
 
-  /** Runs a statement behind BEGIN, and shows what it gave. */
+  /** Runs a statement in the transaction and prints its result. */
   async run(sql: string, signal: AbortSignal): Promise<void> {
     const { output } = this.#shell;
     const verb = controlOf(sql)?.verb;
@@ -68,7 +70,7 @@ export class TypedTransaction {
         output.note(output.paintNote('dim', index ? `committed, log index ${index}` : 'committed'));
       } else if (verb !== 'rollback') await runStatement(this.shell, sql, signal);
     } catch (error) {
-      throw verb === 'commit' || this.#transaction?.isOpen ? error : withWayOut(error);
+      throw verb === 'commit' || this.#transaction?.isOpen ? error : withRollbackHint(error);
     } finally {
       if (verb === 'commit' || verb === 'rollback') await this.#leave();
     }
@@ -88,6 +90,6 @@ export class TypedTransaction {
   }
 }
 
-function withWayOut(error: unknown): QuorliteError {
-  return amendError(error as QuorliteError, { hint: WAY_OUT });
+function withRollbackHint(error: unknown): QuorliteError {
+  return amendError(error as QuorliteError, { hint: ROLLBACK_HINT });
 }

@@ -1,4 +1,4 @@
-/** How `quorlite sim` shows a run and a campaign to people. */
+/** Prints simulator runs and campaigns for `quorlite sim`. */
 import type { CampaignResult } from '../../simulator/campaign.ts';
 import type { Counts, RunKind, RunResult } from '../../simulator/result.ts';
 import type { Output } from '../output.ts';
@@ -10,7 +10,7 @@ const KINDS: { readonly [K in RunKind]: string } = {
 };
 const LINE = 110;
 
-/** Its options, what happened, and the verdict. */
+/** Prints a run's options, counters and verdict. */
 export function printRun(run: RunResult, repeat: string, output: Output): void {
   output.line(output.paint('strong', `seed ${run.seed}: ${KINDS[run.kind]}`));
   for (const [name, value] of Object.entries(run.options)) {
@@ -26,7 +26,6 @@ export function printRun(run: RunResult, repeat: string, output: Output): void {
   else printFailure(run, repeat, output);
 }
 
-/** What broke, and how to see it again. */
 export function printFailure({ seed, failure }: RunResult, repeat: string, output: Output): void {
   output.line(
     `${output.paint('bad', `seed ${seed} failed (${failure?.kind})`)} ${failure?.message}`,
@@ -34,7 +33,7 @@ export function printFailure({ seed, failure }: RunResult, repeat: string, outpu
   output.line(`reproduce with: ${repeat}`);
 }
 
-/** The sums of all runs, and the verdict. */
+/** Prints the totals of all runs and the verdict. */
 export function printCampaign(result: CampaignResult, seconds: number, output: Output): void {
   const { from, seeds, tallies, failures } = result;
   for (const kind of ['node', 'core'] as const) {
@@ -49,7 +48,7 @@ export function printCampaign(result: CampaignResult, seconds: number, output: O
   output.line(`seeds ${from} to ${from + seeds - 1} in ${seconds} s, ${verdict}`);
 }
 
-/** A line, or several, for each first word of the names. */
+/** Groups the counters by the first word of their names. */
 function printCounts(counts: Counts, output: Output): void {
   const groups = new Map<string, string[]>();
   for (const name of Object.keys(counts).sort()) {

@@ -1,4 +1,4 @@
-/** `quorlite sim`: which seeds are run with what, and which exit code tells how they ended. */
+/** `quorlite sim`: runs one simulator seed, or a campaign of many. */
 import { loadAnySqliteEngine } from '../../../wasm/load/node.ts';
 import { runCampaign } from '../../simulator/campaign.ts';
 import { FAULTS } from '../../simulator/faults/list.ts';
@@ -10,14 +10,12 @@ import { UsageError } from '../usage.ts';
 import { printCampaign, printFailure, printRun } from './report.ts';
 
 const DEFAULT_SEEDS = 100;
-/** A campaign ends when so many seeds have failed. */
+/** A campaign stops after this many failed seeds. */
 const MAX_FAILURES = 10;
-/** How often a campaign says how far it is, milliseconds. */
 const PROGRESS_MS = 30_000;
 /** Flags that change what a seed does. */
 const NARROWING = ['kind', 'workloads', 'faults'] as const;
 
-/** `quorlite sim`. */
 export const simCommand: Command = {
   name: 'sim',
   summary: 'Run deterministic cluster simulations with fault injection',
@@ -75,18 +73,18 @@ async function sim(invocation: Invocation): Promise<number> {
     throw new UsageError('--log requires a single seed', 'add --seed N');
   const options = { ...narrowing(flags), engine: await loadAnySqliteEngine(), watchRejections };
   const failed =
-    seed === undefined ? campaign(invocation, options) : one(invocation, seed, options);
+    seed === undefined ? campaign(invocation, options) : runSeed(invocation, seed, options);
   return ExitCode[(await failed)?.failure?.kind ?? 'ok'];
 }
 
-async function one(
+async function runSeed(
   { flags, output }: Invocation,
   seed: number,
   options: SimulateOptions,
 ): Promise<RunResult> {
   const log = flags.on('log') ? (line: string) => output.note(line) : undefined;
   const result = await simulate(seed, { ...options, log });
-  const repeat = repeating(seed, flags);
+  const repeat = reproCommand(seed, flags);
   output.result({ ...result, repeat }, () => printRun(result, repeat, output));
   return result;
 }
@@ -97,27 +95,30 @@ async function campaign(
   options: SimulateOptions,
 ): Promise<RunResult | undefined> {
   const minutes = flags.integer('minutes');
-  const most = flags.integer('seeds') ?? (minutes === undefined ? DEFAULT_SEEDS : Infinity);
-  if (most < 1 || minutes === 0) throw new UsageError('a campaign needs at least one seed');
+  const maxSeeds = flags.integer('seeds') ?? (minutes === undefined ? DEFAULT_SEEDS : Infinity);
+  if (maxSeeds < 1 || minutes === 0) throw new UsageError('a campaign needs at least one seed');
   const began = performance.now();
   const end = began + (minutes ?? Infinity) * 60_000;
-  let toldAt = began;
+  let reportedAt = began;
   const result = await runCampaign(
     {
       from: flags.integer('from') ?? 1,
       goesOn: ({ seeds, failures }) =>
-        seeds < most && failures < MAX_FAILURES && performance.now() < end,
+        seeds < maxSeeds && failures < MAX_FAILURES && performance.now() < end,
       ran(run) {
-        if (run.failure && !output.json) printFailure(run, repeating(run.seed, flags), output);
-        if (performance.now() - toldAt < PROGRESS_MS) return;
-        toldAt = performance.now();
-        output.note(`at seed ${run.seed} after ${Math.round((toldAt - began) / 1000)} s`);
+        if (run.failure && !output.json) printFailure(run, reproCommand(run.seed, flags), output);
+        if (performance.now() - reportedAt < PROGRESS_MS) return;
+        reportedAt = performance.now();
+        output.note(`at seed ${run.seed} after ${Math.round((reportedAt - began) / 1000)} s`);
       },
     },
     options,
   );
   const seconds = Math.round((performance.now() - began) / 1000);
-  const failures = result.failures.map((run) => ({ ...run, repeat: repeating(run.seed, flags) }));
+  const failures = result.failures.map((run) => ({
+    ...run,
+    repeat: reproCommand(run.seed, flags),
+  }));
   output.result({ ...result, failures, seconds }, () => printCampaign(result, seconds, output));
   return result.failures[0];
 }
@@ -145,16 +146,16 @@ function chosen<T extends { readonly name: string }>(
   const names = flags.text(flag)?.split(',');
   if (names === undefined) return undefined;
   const known = all.map(({ name }) => name);
-  const stranger = names.find((name) => !known.includes(name));
-  if (stranger === undefined) return all.filter(({ name }) => names.includes(name));
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown === undefined) return all.filter(({ name }) => names.includes(name));
   throw new UsageError(
-    `unknown value "${stranger}" for --${flag}`,
+    `unknown value "${unknown}" for --${flag}`,
     `valid values: ${known.join(', ')}`,
   );
 }
 
-/** The command that runs `seed` as this one did. */
-function repeating(seed: number, flags: Flags): string {
+/** Returns the command that reproduces this run of `seed`. */
+function reproCommand(seed: number, flags: Flags): string {
   const given = NARROWING.filter((name) => flags.text(name) !== undefined);
   return `quorlite sim --seed ${seed}${given.map((name) => ` --${name} ${flags.text(name)}`).join('')}`;
 }

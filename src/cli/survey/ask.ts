@@ -1,12 +1,11 @@
-/** One HTTP request of a command to one node, which no other node answers in its place. */
+/** HTTP requests to one specific node, without failover. */
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import { fetchOf, type Target } from '../connection.ts';
 import { fetchWithin } from '../fetch-within.ts';
 
-/** Resolves to the body. Rejects with the node's error, or `NO_QUORUM` when no node answers. */
+/** Resolves to the body. Rejects with the node's error, or `NO_QUORUM` if it does not respond. */
 export type Ask = (url: string, path: string, method?: 'GET' | 'POST') => Promise<string>;
 
-/** Asks with the token and the patience of `target`. */
 export async function openAsking({ token, tls, timeoutMs }: Target): Promise<Ask> {
   const send = await fetchOf(tls);
   const headers: Record<string, string> =
@@ -23,12 +22,12 @@ export async function openAsking({ token, tls, timeoutMs }: Target): Promise<Ask
   };
 }
 
-async function bodyOf(answer: Response): Promise<string> {
-  const body = await answer.text();
-  if (!answer.headers.has('quorlite-served-by') && !body.startsWith('# HELP')) {
-    throw new Error(`the server is not a Quorlite node (HTTP ${answer.status})`);
+async function bodyOf(response: Response): Promise<string> {
+  const body = await response.text();
+  if (!response.headers.has('quorlite-served-by') && !body.startsWith('# HELP')) {
+    throw new Error(`the server is not a Quorlite node (HTTP ${response.status})`);
   }
-  if (!answer.headers.get('content-type')?.includes('problem+json')) return body;
+  if (!response.headers.get('content-type')?.includes('problem+json')) return body;
   const { code, detail, hint } = JSON.parse(body) as {
     code: ErrorCode;
     detail: string;

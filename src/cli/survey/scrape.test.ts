@@ -5,7 +5,7 @@ import { Histogram } from '../../telemetry/metrics/histogram.ts';
 import { sample } from '../../telemetry/monitor.ts';
 import { parseScrape, quantileMs, rates, total } from './scrape.ts';
 
-test('what a node writes is read back', () => {
+test('parseScrape reads back the metrics that a node writes', () => {
   const label = fc.string({ unit: fc.constantFrom(...'"\\\n{}=, n1') });
   const property = fc.property(label, label, fc.integer(), (a, b, value) => {
     const text = metricsText([sample('quorlite_x', a, value, { a, b })]);
@@ -14,7 +14,7 @@ test('what a node writes is read back', () => {
   fc.assert(property, { seed: 42 });
 });
 
-test('rates and quantiles are those of the time between two scrapes, or since a restart', () => {
+test('rates and quantiles cover the interval between two scrapes, or since a restart', () => {
   const histogram = new Histogram();
   const scrape = (started: number) =>
     parseScrape(

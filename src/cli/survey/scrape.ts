@@ -1,11 +1,9 @@
-/** Reads what `/metrics` answers, and makes sums, differences and quantiles of it as Prometheus would. */
+/** Parses `/metrics`, and computes sums, rates and quantiles as Prometheus does. */
 
-/** Labels by their names. */
 export type Labels = { readonly [name: string]: string };
 
-/** One line. */
 export interface Sample {
-  /** Name and labels as they were written. */
+  /** Name and labels, unparsed. */
   readonly series: string;
   /** Without `quorlite_`. */
   readonly name: string;
@@ -13,7 +11,6 @@ export interface Sample {
   readonly value: number;
 }
 
-/** The samples of a text. */
 export function parseScrape(text: string): Sample[] {
   const lines = text.matchAll(/^quorlite_((\w+)(\{[^\n]*\})?) (\S+)$/gm);
   return Array.from(lines, ([, series, name, labels = '', value]) => {
@@ -30,13 +27,16 @@ export function parseScrape(text: string): Sample[] {
   });
 }
 
-/** The sum of all series of a metric; null when the node has none, as older releases and other runtimes may. */
+/**
+ * Sums all series of a metric. Returns null if there is none, as on older releases and some
+ * runtimes.
+ */
 export function total(samples: readonly Sample[], name: string): number | null {
   const found = samples.filter((sample) => sample.name === name);
   return found.length === 0 ? null : found.reduce((sum, { value }) => sum + value, 0);
 }
 
-/** By how much counters grew in a second. After a restart they count from zero. */
+/** Per-second rates of counters. After a restart, they count from zero. */
 export function rates(
   before: readonly Sample[],
   after: readonly Sample[],
@@ -50,7 +50,7 @@ export function rates(
   }));
 }
 
-/** A quantile of a histogram of seconds, in milliseconds; null when it is empty. */
+/** Quantile of a histogram of seconds, in milliseconds; null if it is empty. */
 export function quantileMs(
   samples: readonly Sample[],
   histogram: string,

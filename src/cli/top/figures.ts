@@ -1,9 +1,8 @@
-/** What `quorlite top` makes of two looks at a cluster: rates and quantiles of the time between them. Null is "not known". */
+/** Computes the statistics of `quorlite top` from two surveys of a cluster. Null means unknown. */
 import type { SlowQuery } from '../../node/reports/slow-queries.ts';
 import { quantileMs, rates, type Sample, total } from '../survey/scrape.ts';
 import { isView, type Survey, type Surveyed, viewsOf } from '../survey/survey.ts';
 
-/** Of some requests. */
 export interface Load {
   readonly requestsPerSecond: number | null;
   readonly errorsPerSecond: number | null;
@@ -11,11 +10,10 @@ export interface Load {
   readonly p99Ms: number | null;
 }
 
-/** Of one member. */
 export interface NodeFigures extends Load {
   readonly id: number;
   readonly role: string;
-  /** '' when it serves. */
+  /** '' if the node is healthy. */
   readonly problem: string;
   readonly syncP99Ms: number | null;
   readonly lagMs: number | null;
@@ -24,7 +22,7 @@ export interface NodeFigures extends Load {
   readonly diskFreeBytes: number | null;
 }
 
-/** Of one operation over one protocol, on all nodes. */
+/** One operation over one protocol, summed over all nodes. */
 export interface OperationFigures extends Load {
   readonly protocol: string;
   readonly operation: string;
@@ -38,23 +36,22 @@ export interface Figures {
   readonly term: number;
   readonly index: number;
   readonly nodes: readonly NodeFigures[];
-  /** The busiest first. */
+  /** Busiest first. */
   readonly operations: readonly OperationFigures[];
-  /** Those that took the most time first. */
+  /** Sorted by total time, descending. */
   readonly slow: readonly (SlowQuery & { readonly node: number })[];
 }
 
-/** The figures of the time from `before` to `now`. */
 export function figuresOf(before: Survey, now: Survey): Figures {
   const { clusterId: cluster, leader, term, index } = now.best.status;
-  const grown = now.members.map((one) => ratesOf(before, one));
+  const perSecond = now.members.map((one) => ratesOf(before, one));
   return {
     cluster,
     leader,
     term,
     index,
-    nodes: now.members.map((one, i) => nodeFigures(one, grown[i]!)),
-    operations: operationFigures(grown.flat()),
+    nodes: now.members.map((one, i) => nodeStats(one, perSecond[i]!)),
+    operations: operationStats(perSecond.flat()),
     slow: viewsOf(now.members)
       .flatMap(({ slow, status }) => slow.map((query) => ({ ...query, node: status.node })))
       .sort((a, b) => b.totalMs - a.totalMs),
@@ -68,16 +65,16 @@ function ratesOf(before: Survey, { member, view }: Surveyed): Sample[] {
     : [];
 }
 
-function nodeFigures({ member, view }: Surveyed, grown: readonly Sample[]): NodeFigures {
+function nodeStats({ member, view }: Surveyed, perSecond: readonly Sample[]): NodeFigures {
   const samples = isView(view) ? view.samples : [];
-  const cpu = total(grown, 'process_cpu_seconds_total');
+  const cpu = total(perSecond, 'process_cpu_seconds_total');
   const lagMs = total(samples, 'replica_lag_ms');
   return {
     id: member.id,
     role: isView(view) ? view.status.role : 'no answer',
     problem: isView(view) ? view.health.reasons.join('; ') : view.message,
-    ...loadOf(grown),
-    syncP99Ms: quantileMs(grown, 'sync_duration_seconds', 0.99),
+    ...loadOf(perSecond),
+    syncP99Ms: quantileMs(perSecond, 'sync_duration_seconds', 0.99),
     lagMs: lagMs === -1 ? null : lagMs,
     cpuPercent: cpu && cpu * 100,
     memoryBytes: total(samples, 'process_resident_bytes'),
@@ -85,31 +82,31 @@ function nodeFigures({ member, view }: Surveyed, grown: readonly Sample[]): Node
   };
 }
 
-function operationFigures(grown: readonly Sample[]): OperationFigures[] {
+function operationStats(perSecond: readonly Sample[]): OperationFigures[] {
   const keyOf = ({ labels }: Sample): string => `${labels['protocol']} ${labels['operation']}`;
-  const active = grown.filter(({ name, value }) => name === 'requests_total' && value > 0);
+  const active = perSecond.filter(({ name, value }) => name === 'requests_total' && value > 0);
   return [...new Set(active.map(keyOf))]
     .map((key) => {
       const [protocol = '', operation = ''] = key.split(' ');
-      const own = grown.filter((sample) => keyOf(sample) === key);
+      const own = perSecond.filter((sample) => keyOf(sample) === key);
       const codes = [...new Set(errorsOf(own).map(({ labels }) => labels['code']!))];
       return { protocol, operation, ...loadOf(own), codes };
     })
     .sort((a, b) => b.requestsPerSecond! - a.requestsPerSecond!);
 }
 
-function errorsOf(grown: readonly Sample[]): Sample[] {
-  return grown.filter(
+function errorsOf(perSecond: readonly Sample[]): Sample[] {
+  return perSecond.filter(
     ({ name, labels, value }) => name === 'requests_total' && labels['code'] !== 'OK' && value > 0,
   );
 }
 
-function loadOf(grown: readonly Sample[]): Load {
-  const requestsPerSecond = total(grown, 'requests_total');
+function loadOf(perSecond: readonly Sample[]): Load {
+  const requestsPerSecond = total(perSecond, 'requests_total');
   return {
     requestsPerSecond,
-    errorsPerSecond: requestsPerSecond && (total(errorsOf(grown), 'requests_total') ?? 0),
-    p50Ms: quantileMs(grown, 'request_duration_seconds', 0.5),
-    p99Ms: quantileMs(grown, 'request_duration_seconds', 0.99),
+    errorsPerSecond: requestsPerSecond && (total(errorsOf(perSecond), 'requests_total') ?? 0),
+    p50Ms: quantileMs(perSecond, 'request_duration_seconds', 0.5),
+    p99Ms: quantileMs(perSecond, 'request_duration_seconds', 0.99),
   };
 }

@@ -1,4 +1,4 @@
-/** How the figures of `quorlite top` are laid out, in 80 columns, and how many operations and slow queries are shown. */
+/** Lays out one screen of `quorlite top` in 80 columns. */
 
 import { formatBytes } from '../../config/units.ts';
 import type { Output } from '../output.ts';
@@ -20,7 +20,6 @@ const NODES = [
 const OPERATIONS = [{ title: 'protocol' }, { title: 'operation' }, ...LOAD, { title: 'errors' }];
 const QUERIES = [...numeric('node', 'runs', 'mean', 'max'), { title: 'slow query, plan' }];
 
-/** The lines of one screen. */
 export function screenOf(
   { cluster, leader, term, index, nodes, operations, slow }: Figures,
   output: Output,

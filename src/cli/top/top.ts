@@ -1,4 +1,4 @@
-/** `quorlite top`: how often it looks at a cluster, how it uses a terminal, and how it ends. */
+/** `quorlite top`: periodically shows the load of all nodes. */
 import { setTimeout } from 'node:timers/promises';
 import { type Command, ExitCode, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS } from '../connection.ts';
@@ -12,15 +12,14 @@ import { figuresOf } from './figures.ts';
 import { screenOf } from './screen.ts';
 
 const INTERVAL_MS = 1000;
-/** A node that hangs holds a screen up for so long. */
+/** Limits how long a hung node delays a refresh. */
 const TIMEOUT_MS = 2000;
 
-/** The alternate screen, without cursor and wrapping; and back. */
+/** Enter and leave the alternate screen, with the cursor hidden and line wrapping off. */
 const ENTER = '\u001b[?1049h\u001b[?25l\u001b[?7l';
 const LEAVE = '\u001b[?7h\u001b[?25h\u001b[?1049l';
 const CLEAR = '\u001b[H\u001b[J';
 
-/** `quorlite top`. */
 export const topCommand: Command = {
   name: 'top',
   summary: 'Monitor requests, latency, errors and slow queries on all nodes',
@@ -58,21 +57,21 @@ async function top(invocation: Invocation): Promise<number> {
     ...targetOf(invocation, words),
     timeoutMs: flags.integer('timeout') ?? TIMEOUT_MS,
   };
-  const ask = await openAsking(target);
-  let before = await survey(ask, target.urls);
+  const request = await openAsking(target);
+  let before = await survey(request, target.urls);
   const show =
     count === Infinity ? takeTerminal(output) : (lines: string[]) => output.line(lines.join('\n'));
   let code: number = ExitCode.ok;
   for (let shown = 0; shown < count; shown++) {
     await setTimeout(intervalMs);
     try {
-      // The node that was named may be the one that goes.
-      const now = await survey(ask, [
+      // Include all known members, because the given node may go down.
+      const now = await survey(request, [
         ...target.urls,
         ...viewsOf(before.members).map(({ url }) => url),
       ]);
-      const figures = figuresOf(before, now);
-      show(output.json ? [JSON.stringify(figures)] : [...screenOf(figures, output), '']);
+      const stats = figuresOf(before, now);
+      show(output.json ? [JSON.stringify(stats)] : [...screenOf(stats, output), '']);
       before = now;
       code = ExitCode.ok;
     } catch (error) {
@@ -84,7 +83,10 @@ async function top(invocation: Invocation): Promise<number> {
   return code;
 }
 
-/** Until `q`, Ctrl-C or a signal ends the process. Returns how to draw. */
+/**
+ * Uses the alternate screen until `q`, Ctrl-C or a signal exits the process. Returns a draw
+ * function.
+ */
 function takeTerminal(output: Output): (lines: string[]) => void {
   const { stdin, stdout } = process;
   const quit = (): never => process.exit(ExitCode.ok);

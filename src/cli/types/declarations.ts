@@ -1,4 +1,4 @@
-/** Which TypeScript type a declared type becomes, and what the types of tables are called. */
+/** Generates TypeScript declarations from table columns. */
 import { typeName } from '../../client/decode.ts';
 
 /** A column of a table or view. */
@@ -6,7 +6,7 @@ export interface TableColumn {
   readonly table: string;
   readonly name: string;
   readonly type: string;
-  /** 1 when it cannot be NULL. */
+  /** 1 if it cannot be NULL. */
   readonly required: number;
 }
 
@@ -26,7 +26,7 @@ const DECODED: { readonly [name: string]: string } = {
   UUID: 'string',
 };
 
-/** A module with an interface for the rows of each table, and `Tables`, which has them by name. */
+/** Returns a module with one row interface per table, and `Tables`, which maps names to them. */
 export function declarations(columns: readonly TableColumn[], reading: Reading): string {
   const tables = new Map<string, string[]>();
   for (const { table, name, type, required } of columns) {
@@ -46,7 +46,10 @@ export function declarations(columns: readonly TableColumn[], reading: Reading):
   return [...lines, 'export interface Tables {', ...byName, '}'].join('\n');
 }
 
-/** By SQLite's rules of affinity, in their order; of the rest, by what such columns usually hold. */
+/**
+ * Follows SQLite's affinity rules in order. Other declared types map to what such columns usually
+ * hold.
+ */
 function valueType(declared: string, { decode, bigint }: Reading): string {
   const decoded = DECODED[typeName(declared)];
   if (decode && decoded) return decoded;
@@ -59,7 +62,7 @@ function valueType(declared: string, { decode, bigint }: Reading): string {
   return `string | ${number} | Uint8Array`;
 }
 
-/** Quoted unless plain, and without what a terminal or an editor would obey. */
+/** Quotes a name unless it is a plain identifier, and escapes control characters. */
 export function key(name: string): string {
   if (/^[A-Za-z_]\w*$/.test(name)) return name;
   return JSON.stringify(name).replace(
@@ -68,7 +71,7 @@ export function key(name: string): string {
   );
 }
 
-/** `OrderItemsRow` for `order_items`; with a number where that is taken. */
+/** `order_items` becomes `OrderItemsRow`. A number is appended on collision. */
 function rowName(table: string, taken: Set<string>): string {
   const words = table.match(/[\p{ID_Start}\d]+/gu) ?? [];
   const joined = words.map((word) => word.replace(/^./u, (first) => first.toUpperCase())).join('');

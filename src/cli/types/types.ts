@@ -1,4 +1,4 @@
-/** `quorlite types`: reads the schema of a cluster, and prints or saves its TypeScript types. */
+/** `quorlite types`: generates TypeScript types from a cluster's schema. */
 import { writeFile } from 'node:fs/promises';
 import type { Client } from '../../client/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -17,7 +17,6 @@ const COLUMNS = `
     "notnull" OR (pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')) AS required
   FROM pragma_table_xinfo(?1) WHERE hidden <> 1 ORDER BY cid`;
 
-/** `quorlite types [URL…]`. */
 export const typesCommand: Command = {
   name: 'types',
   summary: 'Generate TypeScript types for tables and views',

@@ -1,25 +1,37 @@
 /**
- * How a page of a SQLite b-tree moves into another file: where its links to other pages are, and which bytes are in
- * use. The others are left zero, since they may hold deleted rows of any table.
+ * Relocates a SQLite b-tree page to another file by rewriting its page links. Unused bytes are
+ * zeroed, because they may hold deleted rows of any table.
  */
 import type * as store from '../../../wasm/page-store.ts';
 
-/** The type keeps it equal to the store's, whose module stays among the first scripts of a page. */
+/**
+ * Repeated to avoid importing the page store into this bundle chunk. The type ensures that the
+ * values match.
+ */
 export const PAGE_SIZE: typeof store.PAGE_SIZE = 4096;
 
-/** Gives the new number of a page. `overflow`: bytes of payload on it and the pages behind it; 0 for a page of the tree. */
+/**
+ * Returns a page's new number. `overflow` is the payload size from this overflow page to the end of
+ * its chain; 0 for a tree page.
+ */
 export type Relink = (page: number, overflow: number) => number;
 
 /** Flags in the first byte of a page. */
 const TABLE = 1;
 const LEAF = 8;
-/** Payload of an overflow page, and the bounds of what stays in a cell, as SQLite's file format has them. */
+/**
+ * Payload size of an overflow page, and the limits of a cell's local payload, from SQLite's file
+ * format.
+ */
 const OVERFLOW_BYTES = PAGE_SIZE - 4;
 const MAX_TABLE_LOCAL = PAGE_SIZE - 35;
 const MAX_INDEX_LOCAL = Math.floor(((PAGE_SIZE - 12) * 64) / 255) - 23;
 const MIN_LOCAL = Math.floor(((PAGE_SIZE - 12) * 32) / 255) - 23;
 
-/** Changes `page` in place, which is a copy, and not the first of its file. `overflow` is what `Relink` was told of it. */
+/**
+ * Modifies `page` in place. It must be a copy, and not page 1. `overflow` is the value that
+ * `Relink` received for it.
+ */
 export function movePage(page: Uint8Array, overflow: number, relink: Relink): void {
   const view = new DataView(page.buffer, page.byteOffset, PAGE_SIZE);
   function link(at: number, bytes: number): void {
@@ -49,8 +61,8 @@ function moveCells(
     const payload = varintAt(page, at);
     const local = localBytes(payload, isTable ? MAX_TABLE_LOCAL : MAX_INDEX_LOCAL);
     if (local === payload) continue;
-    at = behindVarint(page, at);
-    link((isTable ? behindVarint(page, at) : at) + local, payload - local);
+    at = afterVarint(page, at);
+    link((isTable ? afterVarint(page, at) : at) + local, payload - local);
   }
   if (!isLeaf) link(8, 0);
   page.fill(0, pointersEnd, view.getUint16(5));
@@ -59,22 +71,22 @@ function moveCells(
   }
 }
 
-function localBytes(payload: number, most: number): number {
-  if (payload <= most) return payload;
+function localBytes(payload: number, maxLocal: number): number {
+  if (payload <= maxLocal) return payload;
   const filling = MIN_LOCAL + ((payload - MIN_LOCAL) % OVERFLOW_BYTES);
-  return filling <= most ? filling : MIN_LOCAL;
+  return filling <= maxLocal ? filling : MIN_LOCAL;
 }
 
-/** A length: it never has the ninth byte. */
+/** Reads a length, which never needs the ninth byte. */
 function varintAt(page: Uint8Array, start: number): number {
   let value = 0;
-  for (let at = start, end = behindVarint(page, start); at < end; at++) {
+  for (let at = start, end = afterVarint(page, start); at < end; at++) {
     value = value * 128 + (page[at]! & 127);
   }
   return value;
 }
 
-function behindVarint(page: Uint8Array, start: number): number {
+function afterVarint(page: Uint8Array, start: number): number {
   let at = start;
   while (at < start + 8 && page[at]! > 127) at++;
   return at + 1;

@@ -1,6 +1,7 @@
 /**
- * A SQLite file of some tables, made without copying a row or building an index. SQLite writes the empty schema; the
- * trees of the database take the place of the empty ones, and their pages follow under new numbers.
+ * Exports selected tables as a SQLite file without copying rows or building indexes. SQLite writes
+ * an empty schema. The database's b-trees then replace the empty ones, and their pages are appended
+ * under new numbers.
  */
 
 import type { EngineHost, Writer } from '../../../wasm/engine.ts';
@@ -11,11 +12,11 @@ import { counterStatements, type SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
 import { movePage, PAGE_SIZE } from './btree.ts';
 
-/** Pages of one turn of the loop. */
+/** Pages per event-loop tick. */
 const CHUNK_PAGES = 64;
-/** Holds the bytes that SQLite locks, at 1 GiB: it stays empty. */
+/** SQLite's lock-byte page at 1 GiB, which stays empty. */
 const LOCK_PAGE = 2 ** 30 / PAGE_SIZE + 1;
-/** Where the header says how many pages there are: by that SQLite refuses a file that was cut. */
+/** Offset of the page count in the header. SQLite uses it to detect a truncated file. */
 const PAGE_COUNT_AT = 28;
 /** The schema was accepted under limits that may be higher than the default. */
 const LIMITS = {
@@ -32,17 +33,17 @@ const NOTHING_YET = new Uint8Array(0);
 /** A database with the schema and no rows. */
 interface Skeleton {
   readonly bytes: Uint8Array;
-  /** For each of its root pages that of the exported database. */
+  /** Maps each root page to the corresponding root page in the exported database. */
   readonly roots: ReadonlyMap<number, number>;
 }
 
-/** The chunks of a file with `objects`; empty ones while its pages are counted. */
+/** Yields the file's chunks. Yields empty chunks during the first pass, which counts the pages. */
 export function* fileChunks(
   pages: DatabaseExport,
   snapshot: Snapshot,
   objects: readonly SchemaObject[],
 ): Generator<Uint8Array> {
-  // At once: whoever asked waits only so long for the first bytes.
+  // Send the first bytes immediately, before the caller times out.
   yield MAGIC;
   const skeleton = yield* skeletonOf(pages, objects, counterStatements(snapshot, objects));
   let bytes = 0;
@@ -64,7 +65,7 @@ function* skeletonOf(
   const store = createStore({ maxBytes: 2 ** 30 });
   const writer = engine.openWriter(store, HOST, LIMITS);
   try {
-    // Shadow tables come with their virtual table.
+    // A virtual table creates its own shadow tables.
     const schema = objects.flatMap(({ kind, sql }) => (kind === 'shadow' ? [] : (sql ?? [])));
     for (const sql of [...schema, ...counters]) {
       yield NOTHING_YET;
@@ -92,10 +93,13 @@ function rootsOf(writer: Writer, objects: readonly SchemaObject[]): Map<number, 
   return roots;
 }
 
-/** Breadth first: a page gets its number when its parent is written, and is written in that order. */
+/**
+ * Breadth-first: a page is numbered when its parent is written, and pages are written in that
+ * order.
+ */
 function* graft({ bytes, roots }: Skeleton, pin: Pin): Generator<Uint8Array> {
   let count = bytes.length / PAGE_SIZE;
-  // By new number: the page that it was, and its bytes of overflow.
+  // Indexed by new page number: the original page number and its overflow size.
   const origins = new Uint32Array(count + pin.pageCount + 2);
   const overflows = new Uint32Array(origins.length);
   for (const [root, origin] of roots) origins[root] = origin;

@@ -1,6 +1,6 @@
 /**
- * An export as SQL, in the order and with the frame of `.dump` in `sqlite3`. It is one transaction: a dump that was cut
- * has no COMMIT, and loads nothing.
+ * Exports SQL in the layout of `sqlite3`'s `.dump`. The dump is one transaction, so a truncated one
+ * has no COMMIT and loads nothing.
  */
 import { quotedName } from '../../wire/sql-names.ts';
 import type { SqlValue } from '../../wire/value.ts';
@@ -9,11 +9,11 @@ import type { Snapshot } from '../snapshot.ts';
 import { dumpLiteral, quotedText, rawTextLiteral } from './literals.ts';
 import { type LineFormat, lineOf, selectFrom } from './rows.ts';
 
-/** The lines of a dump. `elsewhere`: tables whose rows are left out. */
+/** The rows of the tables in `withoutRows` are omitted. */
 export function* dumpLines(
   snapshot: Snapshot,
   objects: readonly SchemaObject[],
-  elsewhere: ReadonlySet<SchemaObject> = new Set(),
+  withoutRows: ReadonlySet<SchemaObject> = new Set(),
 ): Generator<string> {
   const hasVirtual = objects.some(({ kind }) => kind === 'virtual');
   yield 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n';
@@ -23,7 +23,8 @@ export function* dumpLines(
     if (kind === 'virtual') yield virtualTable(object);
     if (kind !== 'table' && kind !== 'shadow') continue;
     yield terminated(sql!);
-    if (!elsewhere.has(object)) yield* inserts(snapshot, name, columnsOf(snapshot, name, objects));
+    if (!withoutRows.has(object))
+      yield* inserts(snapshot, name, columnsOf(snapshot, name, objects));
   }
   for (const statement of counterStatements(snapshot, objects)) yield `${statement};\n`;
   for (const { kind, sql } of objects) {
@@ -35,13 +36,13 @@ export function* dumpLines(
   yield 'COMMIT;\n';
 }
 
-/** Not by CREATE, which would make shadow tables of its own: those of the dump follow. */
+/** Avoids CREATE, which would create shadow tables that conflict with those in the dump. */
 function virtualTable({ name, sql }: SchemaObject): string {
   const values = `'table',${quotedText(name)},${quotedText(name)},0,${quotedText(sql!)}`;
   return `INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)VALUES(${values});\n`;
 }
 
-/** The text of a view or an index can end within a comment, which would swallow the semicolon. */
+/** The SQL of a view or index can end inside a comment, which would swallow the semicolon. */
 function terminated(sql: string): string {
   const tokens = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*\n|\/\*.*?\*\/|(--|\/\*)/gs;
   for (const [, open] of sql.matchAll(tokens)) {
@@ -56,7 +57,7 @@ function* inserts(snapshot: Snapshot, table: string, columns: Columns): Generato
   const head = `INSERT INTO ${quotedName(table)}${list} VALUES(`;
   const before = names.map((_, i) => (i === 0 ? head : ','));
   const format: LineFormat = { before, end: ');\n', value: dumpLiteral };
-  // Text that is no UTF-8 is rare: a second scan for its bytes catches up only when there is some.
+  // Invalid UTF-8 is rare, so the second scan for raw bytes advances only when a row needs it.
   const casts = names.map((name) => `CAST(${name} AS BLOB)`);
   const raw = snapshot.scan(selectFrom(table, casts));
   let behind = 0;

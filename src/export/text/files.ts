@@ -1,4 +1,4 @@
-/** Which files an export as text consists of, and how much of it is made in one turn of the loop. */
+/** Produces the chunks of a text export: a dump, one table, or a directory of files. */
 import { QuorliteError } from '../../wire/error.ts';
 import { type ExportForm, FILE_MARK, fileNameOf, SCHEMA_FILE } from '../../wire/export-form.ts';
 import { columnsOf, type SchemaObject } from '../schema.ts';
@@ -6,12 +6,15 @@ import type { Snapshot } from '../snapshot.ts';
 import { dumpLines } from './dump.ts';
 import { tableLines } from './rows.ts';
 
-/** A chunk ends at whichever comes first. Not by time: a Worker's clock stands still while it computes. */
+/**
+ * A chunk ends at whichever limit comes first. Time cannot be used: a Worker's clock is frozen
+ * while it computes.
+ */
 const CHUNK = { characters: 128 * 1024, lines: 1000 } as const;
 
 const encoder = new TextEncoder();
 
-/** The chunks of a dump, a table or a folder. Throws `BAD_REQUEST` for the rows of a view. */
+/** Throws `BAD_REQUEST` if the selected table is a view. */
 export function textChunks(
   snapshot: Snapshot,
   objects: readonly SchemaObject[],
@@ -34,13 +37,15 @@ function* folderChunks(
   form: ExportForm,
 ): Generator<Uint8Array> {
   const tables = objects.filter(({ kind, name }) => kind === 'table' && !/^quorlite_/i.test(name));
-  const comesBack = form.format !== 'jsonl' && !form.spreadsheet;
+  const isReimportable = form.format !== 'jsonl' && !form.spreadsheet;
   yield marked(SCHEMA_FILE);
   yield* inChunks(dumpLines(snapshot, objects, new Set(tables)));
   for (const table of tables) {
     const { rowid, shown, stored } = columnsOf(snapshot, table.name, objects);
     yield marked(`${fileNameOf(table.name)}.${form.format}`);
-    yield* inChunks(tableLines(snapshot, table, [...rowid, ...(comesBack ? stored : shown)], form));
+    yield* inChunks(
+      tableLines(snapshot, table, [...rowid, ...(isReimportable ? stored : shown)], form),
+    );
   }
 }
 

@@ -1,16 +1,15 @@
-/** How values stand in exported SQL, so that each is read back with its type and all its bits. */
+/** Formats values as SQL literals that read back with the same type and bits. */
 import type { SqlValue } from '../../wire/value.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const DIGITS = encoder.encode('0123456789abcdef');
 
-/** A text as it is, between apostrophes. */
 export function quotedText(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
-/** A value. `isWholeReal`: a number that looks like an integer is none. */
+/** `isWholeReal` marks a REAL with an integer value. */
 export function sqlLiteral(value: SqlValue, isWholeReal: boolean): string {
   if (typeof value === 'string') return textLiteral(value);
   if (typeof value === 'object') return value === null ? 'NULL' : blobLiteral(value);
@@ -18,7 +17,10 @@ export function sqlLiteral(value: SqlValue, isWholeReal: boolean): string {
   return realLiteral(value);
 }
 
-/** The same for a dump: of all but the simplest reals an older SQLite may miss the last bit, unless it gets 17 digits. */
+/**
+ * Like `sqlLiteral`, but writes most reals with 17 digits, because older SQLite versions may
+ * otherwise parse the last bit wrongly.
+ */
 export function dumpLiteral(value: SqlValue, isWholeReal: boolean): string {
   const text = sqlLiteral(value, isWholeReal);
   if (typeof value !== 'number' || Number.isSafeInteger(value) || !Number.isFinite(value))
@@ -27,7 +29,7 @@ export function dumpLiteral(value: SqlValue, isWholeReal: boolean): string {
   return Number.isInteger(value) ? value.toExponential(16) : value.toPrecision(17);
 }
 
-/** A text given by its bytes, which need not be UTF-8. */
+/** A TEXT value given as bytes, which need not be valid UTF-8. */
 export function rawTextLiteral(bytes: Uint8Array): string {
   return `CAST(${blobLiteral(bytes)} AS TEXT)`;
 }
@@ -47,7 +49,10 @@ function realLiteral(value: number): string {
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
-/** Over bytes: adding to a text would hold the loop for a blob of megabytes. */
+/**
+ * Builds the digits as bytes, because string concatenation would block the event loop for a large
+ * blob.
+ */
 function blobLiteral(bytes: Uint8Array): string {
   const digits = new Uint8Array(2 * bytes.length);
   for (let i = 0; i < bytes.length; i++) {

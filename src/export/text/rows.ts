@@ -1,4 +1,4 @@
-/** How the rows of a table are exported as CSV, TSV and JSON lines: NULL, empty texts, numbers in texts, blobs. */
+/** Exports table rows as CSV, TSV or JSON Lines. */
 
 import type { SqlValue, Statement } from '../../../wasm/engine.ts';
 import { jsonOf } from '../../api/json/values.ts';
@@ -9,18 +9,16 @@ import type { SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
 import { sqlLiteral } from './literals.ts';
 
-/** How a row becomes a line. */
 export interface LineFormat {
-  /** What stands before the value of each column. */
+  /** The prefix of each column's value. */
   readonly before: readonly string[];
   readonly end: string;
   value(value: SqlValue, isWholeReal: boolean, column: number): string;
 }
 
-/** Without quotes such a text would be cut, trimmed, or taken for NULL, a number or a blob. */
+/** Unquoted, such a string would be split, trimmed, or read as NULL, a number or a blob. */
 const NEEDS_QUOTES = /[",;|\t\r\n]|^\s|\s$|^[-+.\deE]*$|^(?:[xX]'|\\[xN]|sep=)/;
 
-/** The lines of a file with these columns of `table`. */
 export function* tableLines(
   snapshot: Snapshot,
   table: SchemaObject,
@@ -31,7 +29,7 @@ export function* tableLines(
   if (format === 'jsonl') line = jsonFormat(columns);
   else {
     line = csvFormat(columns, format === 'tsv' ? '\t' : ',', spreadsheet === true);
-    // Without the byte-order mark Excel does not read UTF-8.
+    // Excel needs the byte-order mark to read UTF-8.
     if (spreadsheet) yield '\ufeff';
     yield lineOf(columns, null, line);
   }
@@ -41,21 +39,21 @@ export function* tableLines(
   }
 }
 
-/** Reads rows as they are stored, whichever index has the same columns. */
+/** NOT INDEXED reads rows in table order, even if a covering index exists. */
 export function selectFrom(table: string, terms: readonly string[]): string {
   return `SELECT ${terms.join(',')} FROM ${quotedName(table)} NOT INDEXED`;
 }
 
-/** One line; `statement` stands on the row, and knows its types. */
+/** `statement` must be positioned on the row. It supplies the value types. */
 export function lineOf(
   row: readonly SqlValue[],
   statement: Statement | null,
   { before, end, value }: LineFormat,
 ): string {
-  const asks = statement?.wholeReals !== undefined;
+  const tracksReals = statement?.wholeReals !== undefined;
   let line = '';
   for (let i = 0; i < row.length; i++) {
-    const isWholeReal = asks && Number.isSafeInteger(row[i]) && statement.isReal(i);
+    const isWholeReal = tracksReals && Number.isSafeInteger(row[i]) && statement.isReal(i);
     line += before[i] + value(row[i]!, isWholeReal, i);
   }
   return line + end;

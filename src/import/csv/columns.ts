@@ -1,4 +1,4 @@
-/** Which column each field of a CSV file goes to, in a new table or one that is there, and what is said of values that do not fit. */
+/** Maps CSV fields to the columns of a new or existing table, and warns about suspicious values. */
 
 import { folded } from '../../wire/sql-names.ts';
 import type { CsvOptions } from '../contract.ts';
@@ -8,7 +8,7 @@ import { textOf, wrongAt } from './records.ts';
 import { guessType, type Kind, type Seen, type Survey } from './survey.ts';
 import { affinityOf } from './values.ts';
 
-/** The types that can be given, with what each refuses. */
+/** The types that the option `types` accepts, and the kinds of value that each rejects. */
 const TYPES: ReadonlyMap<string, readonly Kind[]> = new Map([
   ['TEXT', []],
   ['INTEGER', ['text', 'blob', 'real', 'grouped']],
@@ -17,7 +17,7 @@ const TYPES: ReadonlyMap<string, readonly Kind[]> = new Map([
   ['BLOB', []],
 ]);
 
-/** A column, and which field of a record it gets. */
+/** A column and the position of its field in a record. */
 export interface CsvColumn {
   readonly name: string;
   readonly type: string;
@@ -49,7 +49,10 @@ export function newColumns(
   });
 }
 
-/** The columns of a table that is there: by their names, without a header in their order. Throws `BAD_REQUEST`. */
+/**
+ * Matches fields to an existing table's columns by name, or by position if there is no header.
+ * Throws `BAD_REQUEST`.
+ */
 export function matchedColumns(
   layout: Layout,
   seen: readonly Seen[],
@@ -92,7 +95,10 @@ function namedFields(
   return columns.map(({ field }, at) => ({ name: names[at]!, field }));
 }
 
-/** What people should know of a column that gets texts where they may expect numbers. Throws for numbers that have two readings. */
+/**
+ * Returns warnings for a column that has text where numbers may be expected. Throws for ambiguous
+ * numbers.
+ */
 export function doubtsOf(
   { file, delimiter }: Layout,
   { name, type, field }: CsvColumn,

@@ -43,7 +43,7 @@ function records(text: string, size: number): CsvRecord[] | string {
 const noise = fc.string({ unit: fc.constantFrom(...'a ,""\r\n'), maxLength: 16 });
 const size = fc.integer({ min: 1, max: 9 });
 
-test('what is written is read, with any line end', () => {
+test('quoted and bare fields round-trip with any line ending', () => {
   const field = fc.oneof(
     fc.constantFrom<Field>('', 'a', ' 5" '),
     noise.map((quoted) => ({ quoted })),
@@ -59,7 +59,7 @@ test('what is written is read, with any line end', () => {
   fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
-test('records, lines and errors do not depend on where a text is cut', () => {
+test('records, lines and errors do not depend on chunk boundaries', () => {
   const property = fc.property(noise, size, (text, n) => {
     expect(records(text, n)).toEqual(records(text, 99));
   });
@@ -80,7 +80,7 @@ test.each<[string, Input, ImportOptions?]>([
   ['thousands', PLAIN.replace('1200.5', '"1,200.50"'), { decimal: '.' }],
   ['a title', `"Prices\n\n${PLAIN}`, { skipLines: 2 }],
   ['a word for NULL', PLAIN.replace(',,', ',\\N,\\N'), { null: '\\N' }],
-])('the same table: %s', async (_name, input, options) => {
+])('dialects yield the same table: %s', async (_name, input, options) => {
   expect(await read(input, options)).toEqual({
     columns: 'id INTEGER,name TEXT,price REAL',
     rows: [
@@ -100,7 +100,7 @@ test.each([
   '9223372036854775808',
   '0.12345678901234567891',
   'NA',
-])('%s in the last row keeps its column text, and is named', async (last) => {
+])('%s in the last row makes its column TEXT, with a note', async (last) => {
   const { columns, rows, notes } = await read(`a\n${'123456789\n'.repeat(7000)}${last}`);
   expect([columns, rows[0], rows.at(-1)]).toEqual(['a TEXT', ['123456789'], [last]]);
   expect(notes).toEqual([expect.stringContaining(`"${last}" in line 7002`)]);
@@ -116,7 +116,7 @@ test.each<[string, string, ImportOptions?]>([
   expect((await read(input, options)).notes).toEqual([expect.stringContaining(note)]);
 });
 
-test('types can be given, and a table that is there has its own', async () => {
+test('column types come from the option or from the existing table', async () => {
   expect(await read('1.10,2', { header: false, types: 'c1=text' })).toMatchObject({
     columns: 'c1 TEXT,c2 INTEGER',
     rows: [['1.10', 2]],
@@ -145,8 +145,11 @@ test.each<[Input, RegExp, ImportOptions?]>([
   [PLAIN, /:2: .*not a valid INTEGER/, { types: { price: 'INTEGER' } }],
   [PLAIN, /not one of/, { types: { id: 'TEXT); DROP' } }],
   [PLAIN, /no column "prize"/, { types: 'prize=REAL' }],
-])('refused, with the place and what to do: %#', async (input, message, options) => {
-  expect(await read(input, options).catch((error) => `${error.message} ${error.hint}`)).toMatch(
-    message,
-  );
-});
+])(
+  'invalid input is rejected with a line number and a hint: %#',
+  async (input, message, options) => {
+    expect(await read(input, options).catch((error) => `${error.message} ${error.hint}`)).toMatch(
+      message,
+    );
+  },
+);

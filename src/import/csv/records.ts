@@ -1,10 +1,10 @@
-/** How CSV is cut into records (RFC 4180, with any line end), which fields had quotes, and how long a record may be. */
+/** Incremental CSV parser (RFC 4180, with any line ending). */
 import { QuorliteError } from '../../wire/error.ts';
 
-/** Characters. A quote that is never closed would take the whole file into memory. */
+/** In characters. Without a limit, an unclosed quote would load the whole file into memory. */
 const MAX_RECORD = 64 * 1024 * 1024;
 const [LF, CR, SPACE, QUOTE, EQUALS, BACKSLASH] = [10, 13, 32, 34, 61, 92];
-/** Any other character after a backslash stands for itself. */
+/** Any other character after a backslash is taken literally. */
 const ESCAPES: { readonly [letter: string]: string } = {
   0: '\0',
   b: '\b',
@@ -18,7 +18,6 @@ const ESCAPES: { readonly [letter: string]: string } = {
 const QUOTE_HINT =
   'double each quote inside a quoted field, or set `quotes: false` if the file does not use quoting';
 
-/** How a file is written. */
 export interface Dialect {
   readonly delimiter: string;
   readonly quotes: boolean;
@@ -28,17 +27,15 @@ export interface Dialect {
   readonly skipLines: number;
 }
 
-/** A field; one that had quotes is a text, whatever it looks like. */
+/** A quoted field is a string even if it looks like a number. */
 export type Field = string | { readonly quoted: string };
 
-/** One row of the file. */
 export interface CsvRecord {
   readonly fields: Field[];
-  /** Where it begins, from 1. */
+  /** First line, 1-based. */
   readonly line: number;
 }
 
-/** The characters of a field. */
 export function textOf(field: Field): string {
   return typeof field === 'string' ? field : field.quoted;
 }
@@ -48,19 +45,21 @@ export function isBlank(field: Field): boolean {
   return typeof field === 'string' && field.trim() === '';
 }
 
-/** What is wrong at a line of a file. */
 export function wrongAt(file: string, line: number, what: string, hint: string): QuorliteError {
   return new QuorliteError('BAD_REQUEST', `${file}:${line}: ${what}`, { hint });
 }
 
-/** Reads a text that comes in pieces, cut anywhere. */
+/** Accepts the input in arbitrary chunks. */
 export class RecordReader {
   readonly #name: string;
   readonly #dialect: Dialect;
   #text = '';
   #at = 0;
   #line = 1;
-  /** A record that is not whole is read again when the text has doubled: so a long one takes linear time. */
+  /**
+   * An incomplete record is parsed again only when the buffer has doubled, so a long record takes
+   * linear time.
+   */
   #awaited = 0;
 
   constructor(name: string, dialect: Dialect) {
@@ -68,7 +67,10 @@ export class RecordReader {
     this.#dialect = dialect;
   }
 
-  /** The records that are whole with this piece; `last` when no more comes. Throws `BAD_REQUEST`. */
+  /**
+   * Yields the records that this chunk completes. `last` marks the end of the input. Throws
+   * `BAD_REQUEST`.
+   */
   *push(piece: string, last: boolean): Generator<CsvRecord> {
     this.#text += piece;
     if (this.#text.length < this.#awaited && !last) return;
@@ -83,11 +85,11 @@ export class RecordReader {
     this.#at = 0;
     this.#awaited = Math.min(2 * this.#text.length, MAX_RECORD + 1);
     if (this.#text.length > MAX_RECORD) {
-      throw this.#wrong(this.#line, `this row has more than ${MAX_RECORD} characters`);
+      throw this.#error(this.#line, `this row has more than ${MAX_RECORD} characters`);
     }
   }
 
-  /** Takes the next record; null when its end has not come. */
+  /** Consumes the next record. Returns null if it is incomplete. */
   #record(last: boolean, quotes: boolean): Field[] | null {
     const text = this.#text;
     const delimiter = this.#dialect.delimiter.charCodeAt(0);
@@ -96,7 +98,7 @@ export class RecordReader {
     let end = this.#at - 1;
     do {
       const start = end + 1;
-      const open = behindSpaces(text, start, delimiter);
+      const open = skipSpaces(text, start, delimiter);
       if (!quotes || text.charCodeAt(open) !== QUOTE) {
         const { escapes } = this.#dialect;
         end = fieldEnd(text, open, delimiter, escapes);
@@ -112,11 +114,11 @@ export class RecordReader {
       }
       const next = text.indexOf('"', open + 1);
       const close = closingQuote(text, next);
-      if (close < 0 && last) throw this.#wrong(line, 'a quote is opened and never closed');
+      if (close < 0 && last) throw this.#error(line, 'a quote is opened and never closed');
       if (close < 0) return null;
-      end = behindSpaces(text, close + 1, delimiter);
+      end = skipSpaces(text, close + 1, delimiter);
       if (fieldEnd(text, end, delimiter) > end) {
-        throw this.#wrong(line, `field ${fields.length + 1} continues after its closing quote`);
+        throw this.#error(line, `field ${fields.length + 1} continues after its closing quote`);
       }
       const quoted = text.slice(open + 1, close);
       if (quoted.includes('\n') || quoted.includes('\r')) line += quoted.match(/\r\n?|\n/g)!.length;
@@ -128,12 +130,12 @@ export class RecordReader {
     return fields;
   }
 
-  #wrong(line: number, what: string): QuorliteError {
+  #error(line: number, what: string): QuorliteError {
     return wrongAt(this.#name, line, what, QUOTE_HINT);
   }
 }
 
-function behindSpaces(text: string, from: number, delimiter: number): number {
+function skipSpaces(text: string, from: number, delimiter: number): number {
   let at = from;
   while (text.charCodeAt(at) === SPACE && delimiter !== SPACE) at++;
   return at;

@@ -56,7 +56,6 @@ export async function openLayout(
   );
 }
 
-/** The rows of a file, for these columns of a table. */
 export async function* rowsOf(
   layout: Layout,
   table: string,

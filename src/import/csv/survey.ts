@@ -1,4 +1,4 @@
-/** How the types of a CSV file's columns are guessed: by all of its rows, so that the last one is no surprise. */
+/** Infers the column types of a CSV file from all of its rows. */
 import type { BoundValue } from '../../wire/value.ts';
 import type { Layout } from './layout.ts';
 import { type CsvRecord, type Field, textOf } from './records.ts';
@@ -6,15 +6,16 @@ import { fieldValue, hasDecimalComma, type Notation } from './values.ts';
 
 const NUMERAL = /^ *[-+]?\d+(?:\.\d*)?(?:e[-+]?\d+)? *$/i;
 
-/** A field, as messages show it, and where it stands. */
+/** A field formatted for messages, and its line. */
 export interface Example {
   readonly shown: string;
   readonly line: number;
 }
 
 /**
- * `large` is an integer that a REAL cannot hold; `grouped` a real such as 1.234, which may mean a thousand times as much;
- * `numeral` a text such as 007, which becomes a number only in a column of numbers.
+ * `large` is an integer that a REAL cannot hold. `grouped` is a real such as 1.234, whose point may
+ * be a thousands separator. `numeral` is a string such as 007, which becomes a number only in a
+ * numeric column.
  */
 export type Kind = 'integer' | 'large' | 'real' | 'grouped' | 'blob' | 'numeral' | 'text';
 
@@ -32,14 +33,13 @@ interface Commas {
   hasQuoted?: boolean;
 }
 
-/** What a file holds. */
 export interface Survey {
   readonly columns: readonly Seen[];
-  /** Of rows that may be no data. */
+  /** Warnings about rows that may not be data. */
   readonly notes: readonly string[];
 }
 
-/** Whether every field has quotes that is not empty. */
+/** Whether every non-empty field is quoted. */
 export async function quotesAll({ header, records }: Layout): Promise<boolean> {
   const isBare = (field: Field): boolean => typeof field === 'string' && field !== '';
   if (header?.fields.some(isBare)) return false;

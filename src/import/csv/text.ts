@@ -56,7 +56,9 @@ export async function detectEncoding(
   }
 }
 
-/** The text of a file in pieces, each with whether it is the last. Unlike SQL it may hold a NUL. Throws `BAD_REQUEST`. */
+/**
+ * Yields the decoded chunks of a file. Unlike SQL, the text may contain NUL. Throws `BAD_REQUEST`.
+ */
 export async function* textPieces(
   file: ImportFile,
   given: string | undefined,
@@ -71,7 +73,7 @@ export async function* textPieces(
       text = decoder.decode(bytes, { stream: true }) + (left === 0 ? decoder.decode() : '');
     } catch {
       const lenient = new TextDecoder(decoder.encoding).decode(bytes);
-      // The first three may belong to a character that began before.
+      // The first three bytes may belong to a character from the previous chunk.
       line += countLineEnds(lenient, 0, lenient.indexOf('\ufffd', line > 1 ? 3 : 0));
       throw wrongAt(
         file.name,
@@ -83,7 +85,7 @@ export async function* textPieces(
     if (line === 1 && /^[^\r\n]*\0/.test(text))
       throw wrongAt(file.name, 1, 'this is not a text file', HINT);
     line += countLineEnds(text);
-    // DOS ends a text with Ctrl-Z.
+    // DOS ends a text file with Ctrl-Z.
     yield [left === 0 && text.endsWith('\x1a') ? text.slice(0, -1) : text, left === 0];
   }
 }

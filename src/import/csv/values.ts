@@ -1,61 +1,66 @@
-/** Which value a field of CSV stands for: NULL, a number, a blob or a text. Nothing becomes a number that would lose digits. */
+/**
+ * Converts a CSV field to NULL, a number, a blob or a string. A field never becomes a number if it
+ * would lose digits.
+ */
 import type { BoundValue } from '../../wire/value.ts';
 import { type Field, textOf } from './records.ts';
 
-/** How a file writes values. */
+/** A file's conventions for values. */
 export interface Notation {
-  /** Unless it is given, nothing at all. */
+  /** The string that means NULL. Default: an empty unquoted field. */
   readonly null: string | undefined;
-  /** Where it is given, thousands may be marked, too. */
+  /** If set, thousands separators are accepted too. */
   readonly decimal: '.' | ',' | undefined;
-  /** Every field has quotes, so they say nothing of its type. */
+  /** Every field is quoted, so quotes do not indicate a string. */
   readonly quotesAll: boolean;
-  /** The types of the columns are not known: what an export would write otherwise, such as 1.10, is left to SQLite. */
+  /**
+   * The column types are unknown: a number that an export would write differently, such as 1.10,
+   * stays a string for SQLite to convert.
+   */
   readonly exact?: boolean;
 }
 
-/** What a column makes of a field that looks like a number, as SQLite's affinity does. */
+/** A simplified SQLite affinity, which decides whether a numeric field becomes a number. */
 export type Affinity = 'text' | 'number' | 'none';
 
-/** No zero or plus in front: those are codes and telephone numbers. */
+/** Excludes a leading zero or plus sign, which indicates a code or a phone number. */
 const INTEGER = /^(?:0|-?[1-9]\d{0,18})$/;
 const REAL = /^-?(?:(?:0|[1-9]\d*)?\.\d+(?:e[-+]?\d{1,3})?|\de[-+]\d{1,3}|9e999)$/i;
-/** With marks between thousands. */
+/** A number with thousands separators. */
 const GROUPED = /^-?[1-9]\d{0,2}(?:[,'\s]\d{3}){1,6}(?:\.\d+)?$/;
-/** Significant digits that programs write of a REAL. */
+/** Maximum significant digits of a printed REAL. */
 const REAL_DIGITS = 17;
 
-/** By SQLite's rules for a declared type. */
 export function affinityOf(type: string): Affinity {
   if (/int/i.test(type)) return 'number';
   if (/char|clob|text/i.test(type)) return 'text';
   return /blob|^(?:any)?$/i.test(type) ? 'none' : 'number';
 }
 
-/** The value of a field. */
 export function fieldValue(field: Field, affinity: Affinity, notation: Notation): BoundValue {
   const text = textOf(field);
-  // Between commas a number with a comma has to have quotes.
+  // In a comma-separated file, a number that contains a comma has to be quoted.
   const mayBeNumber = notation.quotesAll || (notation.decimal !== undefined && text.includes(','));
   if (typeof field !== 'string' && !mayBeNumber) return text;
   if (notation.null === undefined ? field === '' : text === notation.null) return null;
   if (text[1] === "'" && text.length % 2 === 1 && /^X'[\da-fA-F]*'$/.test(text))
     return blobOf(text);
   if (affinity === 'text' || (notation.exact && /^\s|\s$|^-?\.|\.\d+0$/.test(text))) return text;
-  const count = countOf(text);
+  const count = smallIntegerOf(text);
   if (count > 0) return count;
-  const bare = notation.decimal === undefined ? text.trim() : plain(text.trim(), notation.decimal);
+  const bare =
+    notation.decimal === undefined ? text.trim() : normalized(text.trim(), notation.decimal);
   if (bare === '') return affinity === 'number' ? null : text;
   return (INTEGER.test(bare) ? integerOf(bare) : realOf(bare)) ?? text;
 }
 
 /** Whether a field is a number with a decimal comma, such as 12,50 or 1.200,5. */
 export function hasDecimalComma(text: string): boolean {
-  return text.includes(',') && realOf(plain(text.trim(), ',')) !== null;
+  return text.includes(',') && realOf(normalized(text.trim(), ',')) !== null;
 }
 
-/** Most numbers are up to nine plain digits, which need no pattern; 0 for all else. */
-function countOf(text: string): number {
+/** Fast path for positive integers of up to nine digits. Returns 0 for anything else. */
+function smallIntegerOf(text: string): number {
   if (text.length > 9) return 0;
   let count = 0;
   for (let at = 0; at < text.length; at++) {
@@ -66,8 +71,8 @@ function countOf(text: string): number {
   return count;
 }
 
-/** A number as SQL writes it. */
-function plain(text: string, decimal: '.' | ','): string {
+/** Normalizes a number to SQL notation. */
+function normalized(text: string, decimal: '.' | ','): string {
   const pointed =
     decimal === '.' ? text : text.replace(/[.,]/g, (mark) => (mark === '.' ? ',' : '.'));
   return GROUPED.test(pointed) ? pointed.replace(/[,'\s]/g, '') : pointed;

@@ -13,7 +13,6 @@ const SHAPE_HINT = 'the file must be an array of objects, or have one object per
 /** How to import an array that is wrapped in an object. */
 export const UNWRAP_HINT = "to import an array inside an object, extract it first: jq -c '.NAME[]'";
 
-/** One object of the file. */
 export interface JsonObject {
   /** Each key with the JSON text of its value, in the order of the file. */
   readonly members: readonly (readonly [key: string, json: string])[];
@@ -65,7 +64,7 @@ export class ObjectReader {
       const next = NEXT[this.#state][character];
       if (next === undefined) {
         const found = /^.{1,20}/s.exec(text.slice(at, at + 20))![0].split(/[\r\n]/)[0];
-        throw this.#wrong(`unexpected ${JSON.stringify(found)} in JSON`, SHAPE_HINT);
+        throw this.#error(`unexpected ${JSON.stringify(found)} in JSON`, SHAPE_HINT);
       }
       const end = character === '{' ? this.#object(text, at, objects) : at + 1;
       if (end < 0) break;
@@ -74,10 +73,10 @@ export class ObjectReader {
     this.#text = text.slice(at);
     this.#awaited = Math.min(2 * this.#text.length, CHARACTERS_MAX + 1);
     if (this.#text.length > CHARACTERS_MAX)
-      throw this.#wrong(`this object has more than ${CHARACTERS_MAX} characters`, UNWRAP_HINT);
+      throw this.#error(`this object has more than ${CHARACTERS_MAX} characters`, UNWRAP_HINT);
     if (last && (this.#text !== '' || /first|element|separator/.test(this.#state))) {
       const hint = 'the file may be truncated; otherwise look for an unclosed quote or bracket';
-      throw this.#wrong(`the JSON ${this.#text === '' ? 'array' : 'object'} is not closed`, hint);
+      throw this.#error(`the JSON ${this.#text === '' ? 'array' : 'object'} is not closed`, hint);
     }
     return objects;
   }
@@ -103,7 +102,7 @@ export class ObjectReader {
         return at + 1;
       }
       if (values > VALUES_MAX)
-        throw this.#wrong(`this object has more than ${VALUES_MAX} values`, UNWRAP_HINT);
+        throw this.#error(`this object has more than ${VALUES_MAX} values`, UNWRAP_HINT);
     }
     return -1;
   }
@@ -114,7 +113,7 @@ export class ObjectReader {
       JSON.parse(source);
     } catch (error) {
       const what = `this object is not valid JSON: ${(error as Error).message.slice(0, 120)}`;
-      throw this.#wrong(what, 'correct it; JSON has no comments, trailing commas or NaN');
+      throw this.#error(what, 'correct it; JSON has no comments, trailing commas or NaN');
     }
     const members: [string, string][] = [];
     for (let i = 0; i + 2 < marks.length; i += 2) {
@@ -127,7 +126,7 @@ export class ObjectReader {
     return { members, line };
   }
 
-  #wrong(what: string, hint: string): QuorliteError {
+  #error(what: string, hint: string): QuorliteError {
     return wrongAt(this.#name, this.#line, what, hint);
   }
 }

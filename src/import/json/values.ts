@@ -1,4 +1,3 @@
-/** Converts JSON values to SQL values. This is the inverse of what `quorlite export` writes. */
 import { decodeBase64 } from '../../wire/base64.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import { closingQuote } from './objects.ts';
@@ -7,8 +6,8 @@ const TAGGED = /^\{\s*"\$(int|real|blob)"\s*:\s*("[^"]*")\s*\}$/;
 const NUMBER = /^-?(?:\d+(?:\.\d+)?(?:e[-+]?\d+)?|Infinity)$/i;
 
 /**
- * The value of valid JSON text. Arrays, objects and integers beyond 64 bits become text, so they lose nothing. Booleans
- * become 1 and 0.
+ * Converts valid JSON to a SQL value, as the inverse of `quorlite export`. Arrays, objects and
+ * integers beyond 64 bits become text, so they lose nothing. Booleans become 1 and 0.
  */
 export function sqlValueOf(json: string): BoundValue {
   switch (json[0]) {

@@ -1,6 +1,6 @@
 /**
- * What must hold of staged tables before they are published: they have as many rows as the input, and foreign keys refer to something.
- * These are reads, of so many rows each, so that no write waits for them.
+ * Validates staged tables before publishing: row counts match the input, and foreign keys resolve.
+ * The checks are reads over bounded row ranges, so they do not block writes.
  */
 
 import { QuorliteError } from '../../wire/error.ts';
@@ -14,10 +14,13 @@ import { layoutOf } from './layout.ts';
 
 const WINDOW_ROWS = 20_000;
 
-/** One column of a foreign key, as `foreign_key_list` has it. */
+/** One column of a foreign key, as returned by `foreign_key_list`. */
 type KeyColumn = [id: number, parent: string, from: string, to: string | null];
 
-/** Rows of staged tables by their folded names. Throws `CORRUPT` when some are missing without a reason. */
+/**
+ * Returns row counts by case-folded table name. Throws `CORRUPT` if rows are missing and no
+ * conflict clause explains it.
+ */
 export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   for (const [table, { name, plainRows, mayMerge }] of plan.survey.tallies) {
@@ -37,7 +40,10 @@ export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<str
   return counts;
 }
 
-/** Throws `SQL_CONSTRAINT` for the first row that would refer to nothing: of a new table, or of one whose parent is replaced. */
+/**
+ * Throws `SQL_CONSTRAINT` for the first dangling row, in a new table or in one whose parent is
+ * replaced.
+ */
 export async function checkForeignKeys(cluster: Cluster, plan: Plan): Promise<void> {
   const staged = await cluster.rows<[string, string]>(
     `SELECT name, keys FROM ${STAGED_SCHEMA} WHERE keys <> '[]'`,
@@ -58,7 +64,10 @@ export async function checkForeignKeys(cluster: Cluster, plan: Plan): Promise<vo
   }
 }
 
-/** Whether rows may refer to rows that are deferred: then their keys are checked when those are there. */
+/**
+ * Whether staged rows may refer to deferred rows. Their keys can then be checked only during
+ * publishing.
+ */
 export async function refersToDeferred(cluster: Cluster, plan: Plan): Promise<boolean> {
   const parents = await cluster.rows<[string, string]>(
     `SELECT name, value ->> 1 FROM ${STAGED_SCHEMA}, json_each(keys)`,
@@ -75,7 +84,10 @@ function byId(columns: readonly KeyColumn[]): KeyColumn[][] {
   return [...new Set(columns.map(([id]) => id))].map((key) => columns.filter(([id]) => id === key));
 }
 
-/** What the table that will have this name is called now; null when there will be none. */
+/**
+ * Returns the current name of the table that will be published as `table`; null if there will be
+ * none.
+ */
 function nameNow(plan: Plan, table: string): string | null {
   if (plan.routeOf(table) === 'staged') return STAGED + table;
   const key = objectKey('table', table);
@@ -99,7 +111,8 @@ async function checkKey(
     const keys = [primaryKey, ...(await uniqueKeysOf(cluster, parentNow))];
     if (columns.length !== key.length || !keys.some((one) => isSameSet(one, columns)))
       throw mismatch(named, parent);
-    // The plus leaves affinity and collation to the parent, as SQLite's own check does.
+    // Unary plus makes the comparison use the parent's affinity and collation, as SQLite's own
+    // check does.
     const equal = columns.map((column, at) => `p.${quotedName(column)} = +${own[at]}`);
     conditions.push(
       `NOT EXISTS (SELECT 1 FROM ${quotedName(parentNow)} AS p WHERE ${equal.join(' AND ')})`,
@@ -145,7 +158,7 @@ function dangling(what: string): QuorliteError {
   });
 }
 
-/** A table in ranges of its key: `t AS c WHERE …` with its parameters. */
+/** Splits a table into key ranges. Yields `t AS c WHERE …` and its parameters. */
 async function* windowsOf(
   cluster: Cluster,
   table: string,
@@ -161,7 +174,7 @@ async function* windowsOf(
           ...after,
         )
       : [];
-    // A text that is no UTF-8 does not come back as it is, and cannot be a bound.
+    // Invalid UTF-8 does not round-trip, so such a string cannot be a bound.
     if (last === undefined || (typeof last[0] === 'string' && last[0].includes('\ufffd')))
       return yield [rest, after];
     yield [`${rest} AND ${key} <= ?`, [...after, ...last]];

@@ -1,28 +1,32 @@
-/** Which column each value of a record in a SQLite file belongs to. The cluster tells, once it has the table: nobody here parses it. */
+/**
+ * Maps the values of a SQLite record to columns. It queries the staged table in the cluster, which
+ * avoids parsing CREATE TABLE.
+ */
 import { rowidName } from '../../state-machine/staging/rowid-name.ts';
 import type { Cluster } from '../cluster.ts';
 
-/** What `table_xinfo` says of generated columns. */
+/** Values of `table_xinfo.hidden` for generated columns. */
 const VIRTUAL = 2;
 const STORED = 3;
 
-/** How a table keeps its rows. */
 export interface TableLayout {
-  /** The column of each value, that of the rowid first if there is one; null for values that are not inserted. */
+  /**
+   * The column of each stored value, starting with the rowid if there is one. Null for values that
+   * are not inserted.
+   */
   readonly slots: readonly (string | null)[];
-  /** What is inserted by a statement that names no columns. */
+  /** The columns of an INSERT without a column list. */
   readonly columns: readonly string[];
   readonly primaryKey: readonly string[];
 }
 
-/** See the file's comment. */
 export async function layoutOf(cluster: Cluster, table: string): Promise<TableLayout> {
   const [all, indexed, keyIndexes] = await Promise.all([
     cluster.rows<[string, number, number]>(
       'SELECT name, hidden, pk FROM pragma_table_xinfo(?)',
       table,
     ),
-    // A table WITHOUT ROWID is its own index.
+    // A WITHOUT ROWID table is its own index.
     cluster.rows<[string]>('SELECT name FROM pragma_index_xinfo(?)', table),
     cluster.number("SELECT count(*) FROM pragma_index_list(?) WHERE origin = 'pk'", table),
   ]);
@@ -33,7 +37,7 @@ export async function layoutOf(cluster: Cluster, table: string): Promise<TableLa
     .filter(([, , key]) => key > 0)
     .sort((a, b) => a[2] - b[2])
     .map(([name]) => name);
-  // A key that needs no index is the rowid.
+  // A primary key without an index is the rowid.
   const rowid =
     (keyIndexes === 0 ? primaryKey[0] : undefined) ?? rowidName(all.map(([name]) => name)) ?? null;
   const stored =

@@ -1,4 +1,7 @@
-/** Which imported views and triggers do not work here. SQLite looks into them only when it compiles a statement that uses them. */
+/**
+ * Finds imported views and triggers that do not work. SQLite validates them only when it compiles a
+ * statement that uses them.
+ */
 
 import type { QuorliteError } from '../../wire/error.ts';
 import { quotedName } from '../../wire/sql-names.ts';
@@ -6,7 +9,7 @@ import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { Cluster } from '../cluster.ts';
 import type { Definition } from '../plan/survey.ts';
 
-/** Notes on what was published. Nothing is written. */
+/** Returns a note for each broken object. Writes nothing. */
 export async function probe(cluster: Cluster, schema: readonly Definition[]): Promise<string[]> {
   const notes = new Set<string>();
   for (const object of schema) {

@@ -1,4 +1,7 @@
-/** How large the slices of an import are, how many are on their way at once, and which ones an import that goes on need not send. */
+/**
+ * Cuts an import's steps into slices, one request each, and sends them pipelined. A resumed import
+ * skips the slices that are already loaded.
+ */
 import { ByteWriter } from '../../wire/bytes.ts';
 import { crc32c } from '../../wire/crc32c.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -6,24 +9,24 @@ import { type Load, STEP } from '../../wire/import-steps.ts';
 import type { Cluster, Unfinished } from '../cluster.ts';
 import type { RoutedStep } from './steps.ts';
 
-/** A slice is applied in some milliseconds; other writes wait for those that are on their way. */
+/** A slice takes a few milliseconds to apply. Other writes wait for the slices in flight. */
 const SLICE_BYTES = 256 * 1024;
 const SLICE_ROWS = 2000;
 const IN_FLIGHT = 3;
 
-/** A request, and the rows of all up to it. */
+/** A load request, with the cumulative row count. */
 export interface Slice extends Load {
   readonly rows: number;
 }
 
-/** The same steps give the same slices. `checksum` is that of the schema. */
+/** Deterministic, which resuming relies on. `checksum` starts as the schema's checksum. */
 export async function* slicesOf(
   steps: AsyncIterable<RoutedStep>,
   id: string,
   checksum: number,
   entryBytes: number,
 ): AsyncGenerator<Slice> {
-  const most = Math.min(SLICE_BYTES, entryBytes / 4);
+  const maxBytes = Math.min(SLICE_BYTES, entryBytes / 4);
   const out = { staged: new ByteWriter(), deferred: new ByteWriter() };
   let [slice, rows, rowsBefore] = [0, 0, 0];
   function cut(): Slice {
@@ -41,25 +44,25 @@ export async function* slicesOf(
   for await (const { route, step, rows: count } of steps) {
     const held = out.staged.length + out.deferred.length;
     const bytes = step.type === 'rows' ? step.bytes.length : 3 * step.sql.length;
-    if (held > 0 && (held + bytes > most || rows - rowsBefore >= SLICE_ROWS)) yield cut();
+    if (held > 0 && (held + bytes > maxBytes || rows - rowsBefore >= SLICE_ROWS)) yield cut();
     STEP.write(out[route], step);
     rows += count;
   }
   yield cut();
 }
 
-/** Sends the slices that the cluster has not got, and counts all. */
+/** Sends the slices that the cluster lacks, and returns the total count. */
 export async function sendSlices(
   cluster: Cluster,
   slices: AsyncIterable<Slice>,
-  got: Pick<Unfinished, 'slices' | 'checksum'>,
+  loaded: Pick<Unfinished, 'slices' | 'checksum'>,
   onLoaded: (rows: number) => void,
 ): Promise<{ slices: number; resumedRows: number }> {
-  const flying: { readonly slice: Slice; readonly failure: Promise<unknown> }[] = [];
-  async function land(): Promise<void> {
-    const { slice, failure } = flying.shift()!;
+  const inFlight: { readonly slice: Slice; readonly failure: Promise<unknown> }[] = [];
+  async function awaitOldest(): Promise<void> {
+    const { slice, failure } = inFlight.shift()!;
     const error = await failure;
-    // After a change of the leader it may have overtaken the one before it.
+    // After a leader change, a slice may have overtaken its predecessor.
     if (error instanceof QuorliteError && error.code === 'CONFLICT') await cluster.send(slice);
     else if (error !== null) throw error;
     onLoaded(slice.rows);
@@ -68,11 +71,11 @@ export async function sendSlices(
   const sent = { slices: 0, resumedRows: 0 };
   for await (const slice of slices) {
     sent.slices = slice.slice;
-    if (slice.slice === got.slices && slice.checksum !== got.checksum) throw cannotGoOn();
-    if (slice.slice <= got.slices) sent.resumedRows = slice.rows;
+    if (slice.slice === loaded.slices && slice.checksum !== loaded.checksum) throw cannotGoOn();
+    if (slice.slice <= loaded.slices) sent.resumedRows = slice.rows;
     else {
-      if (flying.length === IN_FLIGHT) await land();
-      flying.push({
+      if (inFlight.length === IN_FLIGHT) await awaitOldest();
+      inFlight.push({
         slice,
         failure: cluster.send(slice).then(
           () => null,
@@ -81,12 +84,12 @@ export async function sendSlices(
       });
     }
   }
-  while (flying.length > 0) await land();
-  if (sent.slices < got.slices) throw cannotGoOn();
+  while (inFlight.length > 0) await awaitOldest();
+  if (sent.slices < loaded.slices) throw cannotGoOn();
   return sent;
 }
 
-/** The error for an unfinished import that has loaded something else than this one would. */
+/** The error for an unfinished import whose loaded data differs from what this one would load. */
 export function cannotGoOn(): QuorliteError {
   return new QuorliteError(
     'CONFLICT',

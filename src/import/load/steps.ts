@@ -1,4 +1,6 @@
-/** The second reading of an input: which step each of its parts becomes, and whether that is staged or deferred. */
+/**
+ * The second pass over an input: converts each part to a step, and routes it as staged or deferred.
+ */
 
 import { QuorliteError } from '../../wire/error.ts';
 import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-steps.ts';
@@ -11,17 +13,16 @@ import { isSystem } from '../plan/survey.ts';
 import { type Meaning, meaningOf } from '../sql/statements.ts';
 import { layoutOf, type TableLayout } from './layout.ts';
 
-/** PRAGMAs of a script that matter beyond the connection that it was written for. */
-const OBEYED = /^(user_version|application_id)$/;
+/** The PRAGMAs that persist beyond a connection. */
+const PERSISTENT_PRAGMAS = /^(user_version|application_id)$/;
 
-/** A step on its way. */
 export interface RoutedStep {
   readonly route: 'staged' | 'deferred';
   readonly step: Step;
   readonly rows: number;
 }
 
-/** `pragmas` run first. The staged schema must be there. */
+/** `pragmas` run first. The staged schema must already exist. */
 export async function* stepsOf(
   cluster: Cluster,
   plan: Plan,
@@ -90,7 +91,9 @@ export async function* stepsOf(
     yield deferred(`INSERT INTO ${index} (${index}) VALUES ('rebuild')`, 0);
 }
 
-/** Appended records that lack columns would get the defaults of the database, not the values that they have in their file. */
+/**
+ * Appended records that lack columns would get the database's defaults instead of their own file's.
+ */
 async function refuseOtherDefaults(
   cluster: Cluster,
   table: string,
@@ -116,15 +119,19 @@ function deferred(sql: string, line: number): RoutedStep {
 }
 
 function runs(plan: Plan, meaning: Meaning): boolean {
-  if (meaning.verb === 'pragma') return OBEYED.test(meaning.name) && meaning.value !== null;
+  if (meaning.verb === 'pragma')
+    return PERSISTENT_PRAGMAS.test(meaning.name) && meaning.value !== null;
   if (!('table' in meaning)) return false;
   if (meaning.table === null) return true;
-  // The database refuses it, and says why.
+  // Let the database reject a write to a system table, with its own message.
   if (isSystem(meaning.table)) return meaning.verb === 'write';
   return 'name' in meaning ? plan.takes(meaning) : plan.takesTable(meaning.table);
 }
 
-/** A record that is older than some columns is shorter: they get their defaults. Appended rows keep no rowid that is no column. */
+/**
+ * A record written before an ADD COLUMN is shorter, and the missing columns get their defaults.
+ * Appended rows lose a rowid that no column aliases.
+ */
 function storedColumns(
   layout: TableLayout,
   width: number,

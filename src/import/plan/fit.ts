@@ -1,24 +1,23 @@
-/** Which cluster settings an input does not fit, and which values it needs. */
+/** Computes the cluster settings that an input exceeds, and the values that it needs. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { ImportLimit } from '../contract.ts';
 import type { Plan } from './plan.ts';
 import type { Tally } from './survey.ts';
 
 const PAGE_BYTES = 4096;
-/** What a statement or a row may grow by on its way into the database. */
+/** Allowance for the growth of a statement or row on its way into the database. */
 const SLACK_BYTES = 256;
-/** What an entry holds beside its largest row, at most. */
+/** Upper bound on an entry's size apart from its largest row. */
 const ENTRY_SLACK_BYTES = 32 * 1024;
-/** With indexes and pages that are not full, rows take up to so many times their bytes. */
+/** Factor by which indexes and partly filled pages may multiply the size of the rows. */
 const GROWTH = 3;
 
-/** What the cluster allows, and has. */
 export interface Room {
   readonly settings: { readonly [name: string]: number };
   readonly usedPages: number;
 }
 
-/** `placeOf` names a line or a row of the input. */
+/** `placeOf` formats a line or row number of the input. */
 export function limitsOf(
   plan: Plan,
   { settings, usedPages }: Room,
@@ -68,7 +67,6 @@ export function limitsOf(
   return limits;
 }
 
-/** The error for an input that does not fit. */
 export function doesNotFit(limits: readonly ImportLimit[]): QuorliteError {
   const reasons = limits.map(({ setting, is, why }) => `${why}, but ${setting} is ${is}`);
   const wanted = limits.map(({ setting, needs }) => `${setting}=${needs}`);

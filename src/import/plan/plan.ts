@@ -1,4 +1,7 @@
-/** What becomes of each object and row of an input, given the options and what the database has: staged, deferred, replacing, left out. */
+/**
+ * The import plan. From the options and the existing schema, it decides whether each object and row
+ * is staged, deferred, replacing or skipped.
+ */
 import { QuorliteError } from '../../wire/error.ts';
 import { contentTableOf } from '../../wire/full-text.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
@@ -17,18 +20,20 @@ import {
 import { isOfExtension, shadowOwners } from './virtual-tables.ts';
 
 const MIGRATIONS = 'quorlite_migrations';
-/** Messages name so many objects. */
+/** Maximum number of objects listed in a message. */
 const NAMED_MAX = 8;
 
-/** See the file's comment. */
 export class Plan {
   readonly survey: Survey;
   readonly live: LiveSchema;
   readonly notes: string[] = [];
-  /** What is created in the staged schema, in order, and of that the shadow tables that get rows. */
+  /**
+   * The objects of the staged schema, in creation order. `emptied` lists the shadow tables that
+   * receive rows.
+   */
   readonly schema: Definition[] = [];
   readonly emptied: string[] = [];
-  /** Full-text indexes that are built anew at the end. */
+  /** Full-text indexes that are rebuilt at the end. */
   readonly rebuilt: string[] = [];
   /** By `objectKey`. */
   readonly replaced: Set<string> = new Set();
@@ -40,13 +45,13 @@ export class Plan {
   readonly followsKeysPragma: boolean;
   readonly #options: ImportOptions;
   readonly #owners: ReadonlyMap<string, string>;
-  /** Folded names. */
+  /** Case-folded names. */
   readonly #only: ReadonlySet<string> | undefined;
   readonly #skipped: Set<string>;
-  /** Virtual tables whose rows come as those of their shadow tables. */
+  /** Virtual tables that are imported by copying their shadow tables. */
   readonly #copied = new Set<string>();
 
-  /** Throws `CONFLICT` for names that are taken, `BAD_REQUEST` for names that nothing has. */
+  /** Throws `CONFLICT` for names that already exist, and `BAD_REQUEST` for unknown names. */
   constructor(survey: Survey, live: LiveSchema, options: ImportOptions) {
     this.survey = survey;
     this.live = live;
@@ -55,10 +60,10 @@ export class Plan {
     this.#only = options.only && new Set(options.only.map(folded));
     this.#skipped = new Set(options.skip?.map(folded));
     this.#refuseUnknownNames();
-    this.#leaveOut();
+    this.#skipUnusable();
     this.#chooseSchema();
-    this.#settleTakenNames();
-    this.#refuseHomelessRows();
+    this.#resolveNameConflicts();
+    this.#refuseRowsWithoutTable();
     this.#chooseRebuilt();
     this.#noteTimeZone();
     this.followsKeysPragma = survey.script !== null || this.#mustNotCascade();
@@ -68,19 +73,19 @@ export class Plan {
     );
   }
 
-  /** Whether the options let a table or view in. */
+  /** Whether the options include a table or view. */
   takesTable(table: string): boolean {
     const name = this.#owners.get(folded(table)) ?? folded(table);
     if (isSystem(name) && name !== MIGRATIONS) return SYSTEM_TABLES.has(name);
     return !this.#skipped.has(name) && this.#only?.has(name) !== false;
   }
 
-  /** The same for any object. */
+  /** Like `takesTable`, for any object. */
   takes({ name, table }: SchemaName): boolean {
     return this.takesTable(table) && !this.#skipped.has(folded(name));
   }
 
-  /** Where the rows of a table go; null: nowhere. */
+  /** Returns null if the table's rows are skipped. */
   routeOf(table: string, isInScript: boolean = false): 'staged' | 'deferred' | null {
     if (!this.takesTable(table)) return null;
     if (isSystem(table)) return 'staged';
@@ -93,7 +98,7 @@ export class Plan {
       : 'deferred';
   }
 
-  /** The tables that people are told of. */
+  /** The tables to report to the caller. */
   get tables(): ImportTable[] {
     const { objects, createdLater, tallies } = this.survey;
     const created = [...objects.values(), ...createdLater.values()].filter(
@@ -114,7 +119,7 @@ export class Plan {
       }));
   }
 
-  /** The folded name of the table that has a row for each of `table`. */
+  /** Returns the case-folded name of the table whose row count is that of `table`. */
   countedBy(table: string): string {
     const name = folded(table);
     if (!this.#copied.has(name)) return name;
@@ -164,8 +169,11 @@ export class Plan {
       );
   }
 
-  /** Virtual tables that cannot be had; and triggers that need what is missing, since no write to their tables would work. */
-  #leaveOut(): void {
+  /**
+   * Skips virtual tables that cannot be imported. Also skips triggers that depend on a skipped
+   * object, which would break all writes to their tables.
+   */
+  #skipUnusable(): void {
     const all = [...this.survey.objects.values()];
     const isLive = ({ type, name }: Definition): boolean => this.live.has(objectKey(type, name));
     const leave = (object: Definition, why: string): void => {
@@ -205,7 +213,7 @@ export class Plan {
     }
   }
 
-  #settleTakenNames(): void {
+  #resolveNameConflicts(): void {
     const { survey, live } = this;
     const { existing = 'refuse' } = this.#options;
     const isTaken = (key: string): boolean => live.has(key) && this.takes(live.get(key)!);
@@ -240,9 +248,9 @@ export class Plan {
       }
     }
     for (const [key, { type, name, table }] of live) {
-      const comesAgain = survey.objects.has(key) || survey.createdLater.has(key) || isSystem(name);
+      const isRecreated = survey.objects.has(key) || survey.createdLater.has(key) || isSystem(name);
       if (
-        !comesAgain &&
+        !isRecreated &&
         (keys.includes(key) || survey.droppedLater.has(key)) &&
         this.takesTable(table)
       )
@@ -263,13 +271,16 @@ export class Plan {
     });
   }
 
-  /** An index or trigger of another table has the name by chance: neither may be lost. */
+  /**
+   * An index or trigger of a different table may have the same name by chance, and neither may be
+   * lost.
+   */
   #refuseOtherOwners(keys: readonly string[]): void {
     for (const key of keys) {
       const { type, name, table } = this.live.get(key)!;
       const own = this.survey.objects.get(key)?.table ?? table;
-      const goesAnyway = name !== table && this.replaced.has(objectKey('table', table));
-      if (folded(own) === folded(table) || goesAnyway) continue;
+      const isDroppedAnyway = name !== table && this.replaced.has(objectKey('table', table));
+      if (folded(own) === folded(table) || isDroppedAnyway) continue;
       throw new QuorliteError(
         'CONFLICT',
         `${type} ${name} belongs to ${table} in the database, but to ${own} in the input`,
@@ -281,7 +292,10 @@ export class Plan {
     }
   }
 
-  /** An index of the database knows nothing of the rows of the input, and one of the input nothing of those of the database. */
+  /**
+   * A full-text index must be rebuilt if exactly one of it and its content table comes from the
+   * input.
+   */
   #chooseRebuilt(): void {
     const stays = (key: string): boolean => this.live.has(key) && !this.replaced.has(key);
     const after = new Map(this.schema.map((one) => [objectKey(one.type, one.name), one]));
@@ -299,7 +313,7 @@ export class Plan {
     }
   }
 
-  #refuseHomelessRows(): void {
+  #refuseRowsWithoutTable(): void {
     for (const { name, plainRows, largest } of this.survey.tallies.values()) {
       const key = objectKey('table', name);
       if (

@@ -1,6 +1,8 @@
 /**
- * The first reading of an input: what it creates, how many rows it has, and how far it is plain. A dump is plain to its end: it
- * creates objects and gives them rows, so their order does not matter. From the first statement that depends on rows it is a script.
+ * The first pass over an input: collects its objects and row counts, and finds where it stops being
+ * plain.
+ * Plain parts only create objects and insert rows, so their order does not matter. A dump is plain
+ * throughout. From the first statement that depends on rows, the input is a script.
  */
 
 import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
@@ -21,24 +23,24 @@ export interface Definition extends SchemaName {
   readonly line: number;
 }
 
-/** The schema of the database, by `objectKey`. */
+/** The database's current schema, by `objectKey`. */
 export type LiveSchema = ReadonlyMap<string, Definition>;
 
-/** The largest of its kind. */
+/** Size and line of the largest row, statement or pattern. */
 export interface Largest {
   readonly bytes: number;
   readonly line: number;
 }
 
-/** The rows that the input has for a table. */
+/** Statistics of the input's rows for one table. */
 export interface Tally {
   readonly name: string;
   rows: number;
   bytes: number;
   largest: Largest;
-  /** Of `rows`, those before the script. */
+  /** Rows before the script begins. */
   plainRows: number;
-  /** Some say OR IGNORE or OR REPLACE. */
+  /** Whether some rows have a conflict clause, such as OR IGNORE or OR REPLACE. */
   mayMerge: boolean;
   /** Some rows can delete others while the input has foreign keys off. */
   deletesWithKeysOff: boolean;
@@ -48,7 +50,10 @@ const NOTHING: Largest = { bytes: 0, line: 0 };
 /** The modifiers of SQLite's date functions that depend on the time zone. */
 const TIME_ZONE = /,\s*['"](?:localtime|utc)['"]/i;
 
-/** Whether a table belongs to SQLite, to migrations, or to an import that was unfinished when the input was made. */
+/**
+ * Whether a table belongs to SQLite, to migrations, or to an import that was unfinished when the
+ * input was exported.
+ */
 export function isSystem(table: string): boolean {
   const name = folded(table);
   return name.startsWith('sqlite_') || name.startsWith(JOURNAL) || SYSTEM_TABLES.has(name);
@@ -59,26 +64,29 @@ export function dependsOnTimeZone(sql: string): boolean {
   return TIME_ZONE.test(sql);
 }
 
-/** See the file's comment. Objects are known by `objectKey`, tables by their folded names. */
+/** Objects are keyed by `objectKey`, and tallies by case-folded table name. */
 export class Survey {
   readonly objects: Map<string, Definition> = new Map();
   readonly tallies: Map<string, Tally> = new Map();
-  /** Dropped before they are created, if they ever are. */
+  /** Objects that are dropped before the input creates them, if it ever does. */
   readonly dropped: SchemaName[] = [];
-  /** What the script creates and drops. */
+  /** Objects that the script creates and drops. */
   readonly createdLater: Map<string, Definition> = new Map();
   readonly droppedLater: Set<string> = new Set();
   /** The DROP TABLE statements of the script that rebuild a table, by part number. */
   readonly rebuilds: RebuildFinder = new RebuildFinder();
-  /** The last value of each before the script. */
+  /** The last value of each PRAGMA before the script. */
   readonly pragmas: Map<string, string> = new Map();
-  /** Where the script begins: the number of its first part, from 0. */
+  /** The start of the script. Parts are numbered from 0. */
   script: { readonly part: number; readonly line: number } | null = null;
-  /** The last plain rows, when the script asks for `last_insert_rowid()` or `changes()`: it has to begin with that part. */
+  /**
+   * If the script uses `last_insert_rowid()` or `changes()`, the last plain row block, where the
+   * script must then start.
+   */
   looksBackTo: number | null = null;
   longestStatement: Largest = NOTHING;
   longestPattern: Largest = NOTHING;
-  /** It has queries, whose rows nobody will see. */
+  /** Whether the input has queries, whose results an import discards. */
   asks = false;
   rows = 0;
   /** The line of the first statement of the script that depends on the time zone. */
@@ -95,10 +103,10 @@ export class Survey {
   #parts = 0;
   #lastPlainRows: number | null = null;
   #clearsCounters = false;
-  /** The line of a BEGIN whose end has not come. */
+  /** Line of an unfinished BEGIN. */
   #open: number | null = null;
 
-  /** What stands behind `plainParts` is a script in any case. */
+  /** Rows after the first `plainParts` parts always belong to the script. */
   constructor(name: string, live: LiveSchema = new Map(), plainParts: number = Infinity) {
     this.#live = live;
     this.#plainParts = plainParts;
@@ -114,12 +122,12 @@ export class Survey {
     this.#parts++;
   }
 
-  /** Throws `BAD_REQUEST` for an input that is empty or was cut off. */
+  /** Throws `BAD_REQUEST` for an empty or truncated input. */
   end(hasHeader: boolean = false): void {
     if (this.#parts === 0 && !hasHeader)
       throw new QuorliteError('BAD_REQUEST', `${this.#name} contains nothing to import`);
     if (this.#open === null) return;
-    throw this.#refusal(
+    throw this.#error(
       this.#open,
       'the file ends before the COMMIT of this transaction',
       'the file may be truncated; otherwise add COMMIT; at its end',
@@ -162,7 +170,10 @@ export class Survey {
     return [this.objects, this.#live].some((schema) => replacesOnConflict(schema.get(key)?.sql));
   }
 
-  /** Who writes rows behind a trigger wants it to fire, and behind a counter wants ids from there. No dump does. */
+  /**
+   * Rows after a trigger must fire it, and rows after an AUTOINCREMENT counter must continue from
+   * it. Dumps do neither.
+   */
   #dependsOnOrder(table: string): boolean {
     if (this.#parts >= this.#plainParts || this.#triggered.has(table)) return true;
     const isDump = this.#clearsCounters || this.pragmas.get('foreign_keys') === 'OFF';
@@ -173,7 +184,7 @@ export class Survey {
   #statement({ sql, line }: SourceStatement): void {
     const meaning = meaningOf(sql);
     this.#keys.take(meaning);
-    if (this.#isFrame(meaning, sql, line)) return;
+    if (this.#isOmitted(meaning, sql, line)) return;
     this.#clearsCounters ||= meaning.verb === 'clear' && meaning.table === 'sqlite_sequence';
     if ('table' in meaning && meaning.verb !== 'write' && isSystem(meaning.table)) return;
     this.longestStatement = larger(
@@ -183,7 +194,7 @@ export class Survey {
     );
     this.longestPattern = larger(this.longestPattern, patternBytes(sql), line);
     if (this.script === null && this.#takePlain(meaning, sql, line)) return;
-    if (line === 0) throw this.#refusal(line, `the schema is inconsistent at ${sql.slice(0, 60)}`);
+    if (line === 0) throw this.#error(line, `the schema is inconsistent at ${sql.slice(0, 60)}`);
     this.#beginScript(line);
     this.rebuilds.add(this.#parts, tableChangeAt(sql));
     if (dependsOnTimeZone(sql)) this.timeZoneLine ??= line;
@@ -193,22 +204,25 @@ export class Survey {
     if (meaning.verb === 'drop') this.droppedLater.add(objectKey(meaning.type, meaning.name));
   }
 
-  /** Whether a statement is left out, since the import is one transaction and shows no rows. */
-  #isFrame({ verb }: Meaning, sql: string, line: number): boolean {
+  /**
+   * Returns true for statements that are omitted, because an import is one transaction and returns
+   * no rows.
+   */
+  #isOmitted({ verb }: Meaning, sql: string, line: number): boolean {
     if (verb === 'unknown') {
       const hint =
         sql[0] === '.'
           ? 'dot commands run only in the shell: use quorlite sql -f'
           : (lookalikeIn(sql.slice(0, 20)) ??
             "the input must be SQL in SQLite's dialect; for CSV, TSV or JSON, set `format`");
-      throw this.#refusal(
+      throw this.#error(
         line,
         `an import cannot run ${JSON.stringify(/^.{0,40}/.exec(sql)![0])}`,
         hint,
       );
     }
     if (verb === 'rollback')
-      throw this.#refusal(
+      throw this.#error(
         line,
         'the file contains a ROLLBACK',
         "sqlite3 ends a dump with ROLLBACK when the database is damaged; salvage the data with sqlite3's .recover",
@@ -219,7 +233,7 @@ export class Survey {
     return verb === 'begin' || verb === 'commit' || verb === 'idle';
   }
 
-  /** False for a statement that is not plain. */
+  /** Returns false if the statement is not plain. */
   #takePlain(meaning: Meaning, sql: string, line: number): boolean {
     switch (meaning.verb) {
       case 'create':
@@ -265,7 +279,7 @@ export class Survey {
     this.script ??= { part: this.#parts, line };
   }
 
-  #refusal(line: number, what: string, hint?: string): QuorliteError {
+  #error(line: number, what: string, hint?: string): QuorliteError {
     return new QuorliteError('BAD_REQUEST', `${this.#name}${line > 0 ? `:${line}` : ''}: ${what}`, {
       hint,
     });

@@ -1,4 +1,7 @@
-/** Which modules of virtual tables can be imported, and which tables each keeps for itself. Those are copied as they are. */
+/**
+ * The virtual table modules that can be imported, and their shadow tables, which are copied
+ * unchanged.
+ */
 import { fullTextOption } from '../../wire/full-text.ts';
 import { folded } from '../../wire/sql-names.ts';
 import type { Definition } from './survey.ts';
@@ -14,12 +17,12 @@ export function isOfExtension({ module }: Definition): boolean {
   return module !== null && !SHADOWS.has(module);
 }
 
-/** The owners of shadow tables among `objects`; both by their folded names. */
+/** Maps each shadow table to its virtual table, both by case-folded name. */
 export function shadowOwners(objects: Iterable<Definition>): Map<string, string> {
   const owners = new Map<string, string>();
   for (const { name, module, sql } of objects) {
     for (const suffix of SHADOWS.get(module ?? '') ?? []) {
-      // With content elsewhere, a table of this name is the user's.
+      // With external content, a table of this name belongs to the user.
       if (
         suffix === 'content' &&
         fullTextOption(sql, 'content') !== null &&

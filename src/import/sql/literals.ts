@@ -1,6 +1,6 @@
 /**
- * Which values of an INSERT are understood without SQLite. They are literals, and what dumps write for texts with control characters, which is
- * `replace`, `char`, `unistr`, `||` and `CAST(X'…' AS TEXT)`.
+ * Parses the values of an INSERT without SQLite. It supports literals, and the expressions that
+ * dumps use for control characters: `replace`, `char`, `unistr`, `||` and `CAST(X'…' AS TEXT)`.
  */
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
@@ -19,15 +19,14 @@ const DEPTH_MAX = 8;
 const SAFE_DIGITS = 15;
 const ZERO = 0x30;
 
-/** Undefined for what is not understood, or not there yet. */
+/** Undefined if the expression is unsupported or incomplete. */
 type Literal = BoundValue | { readonly utf8: Uint8Array } | undefined;
 
-/** Reads values in a text. */
 export class Literals {
   text = '';
   at = 0;
 
-  /** Passes `sign` if it is the next token. */
+  /** Consumes `sign` if it is the next token. */
   take(sign: string): boolean {
     if (this.text[this.at] !== sign) {
       this.at = skipBlank(this.text, this.at);
@@ -37,7 +36,7 @@ export class Literals {
     return true;
   }
 
-  /** Appends the values of `(…)`, and counts them; 0 when it holds anything else. */
+  /** Appends the values of `(…)` and returns their count; 0 if any is unsupported. */
   copyRow(out: ByteWriter): number {
     if (!this.take('(')) return 0;
     for (let count = 1; ; count++) {
@@ -50,7 +49,7 @@ export class Literals {
     }
   }
 
-  /** The most frequent value, without making a text of it. */
+  /** Fast path for the most common value, which avoids allocating a string. */
   #copyShortInteger(out: ByteWriter): boolean {
     const { text, at } = this;
     let value = 0;
@@ -79,7 +78,7 @@ export class Literals {
   #term(depth: number): Literal {
     this.at = skipBlank(this.text, this.at);
     const first = this.text[this.at];
-    // Where no column can be meant, sqlite3 takes a name in double quotes for a text.
+    // Where no column is in scope, sqlite3 reads a double-quoted name as a string.
     if (first === "'" || first === '"') return this.#quoted(first);
     const number = this.#match(NUMBER);
     if (number !== undefined) return numberOf(number);

@@ -1,4 +1,7 @@
-/** A dump or script as a source, and how long one of its statements may be. INSERTs of plain values become rows, which nobody compiles. */
+/**
+ * A SQL dump or script as the source of an import. INSERTs of literal values become rows and are
+ * never compiled.
+ */
 
 import { TextDecoding } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -11,10 +14,12 @@ import { piecesOf, type Source } from '../source.ts';
 import { Literals } from './literals.ts';
 import { insertHead, withoutSchemaRow } from './statements.ts';
 
-/** Characters of one statement, which is held as a whole: twice those of the longest blob. */
+/**
+ * Maximum characters in a statement, which is held in memory: twice the size of the largest blob.
+ */
 const STATEMENT_MAX = 2 ** 27;
 
-/** The end of a statement is looked for in so many characters at a time. */
+/** Characters scanned between yields while looking for the end of a statement. */
 const SEARCH_SLICE = 2 ** 18;
 
 const READS_CHANGES = /\bchanges\s*\(/i;
@@ -30,14 +35,14 @@ interface HeldInsert {
   readonly following: Part[];
 }
 
-/** Parts, and undefined where others may have their turn. */
-type Reading<T = void> = Generator<Part | undefined, T>;
+/** Yields parts, and undefined at points where it may yield to the event loop. */
+type Parsing<T = void> = Generator<Part | undefined, T>;
 
-/** `giveWay` is awaited now and then within a long statement. */
-export function openSql(file: ImportFile, giveWay?: () => Promise<void>): Source<Part> {
-  async function* partsOf(reading: Reading): AsyncGenerator<Part> {
-    for (const part of reading) {
-      if (part === undefined) await giveWay?.();
+/** `yieldIfDue` is awaited periodically within a long statement. */
+export function openSql(file: ImportFile, yieldIfDue?: () => Promise<void>): Source<Part> {
+  async function* partsOf(parsing: Parsing): AsyncGenerator<Part> {
+    for (const part of parsing) {
+      if (part === undefined) await yieldIfDue?.();
       else yield part;
     }
   }
@@ -53,20 +58,25 @@ export function openSql(file: ImportFile, giveWay?: () => Promise<void>): Source
   };
 }
 
-/** Takes a text in pieces, cut anywhere. */
+/** Accepts the input in arbitrary chunks. */
 class Script {
   readonly #name: string;
   readonly #input = new Literals();
   readonly #blocks = new Blocks();
-  /** For a statement with several rows, of which the last one may show that none of them is plain. */
+  /**
+   * Separate, because the last row of a multi-row INSERT may show that it must stay a statement.
+   */
   readonly #several = new Blocks();
-  /** What is not read yet; it is looked at again when it has twice its length. */
+  /** Unread input. It is scanned again when it has doubled in length. */
   #rest = '';
   #wanted = 0;
   #line = 1;
-  /** The first line end that is not counted, -1 for none. */
+  /** The first line end that has not been counted; -1 if there is none. */
   #lineEnd = -1;
-  /** Of the last INSERT, with its text: the next one tends to begin alike. */
+  /**
+   * The head of the last INSERT and its SQL, cached because the next one usually starts the same
+   * way.
+   */
   #head: RowsHead | null = null;
   #headText = '';
   #held: HeldInsert | null = null;
@@ -75,7 +85,7 @@ class Script {
     this.#name = name;
   }
 
-  *push(piece: string): Reading {
+  *push(piece: string): Parsing {
     this.#rest += piece;
     if (this.#rest.length < this.#wanted) return;
     yield* this.#read();
@@ -85,7 +95,7 @@ class Script {
   }
 
   /** The last statement needs no semicolon. */
-  *end(piece: string): Reading {
+  *end(piece: string): Parsing {
     this.#rest += `${piece}\n;\n`;
     yield* this.#read();
     const rest = `${this.#rest}?`;
@@ -95,7 +105,7 @@ class Script {
     yield* this.#blocks.finish();
   }
 
-  *#read(): Reading {
+  *#read(): Parsing {
     const text = this.#rest;
     this.#input.text = text;
     this.#lineEnd = text.indexOf('\n');
@@ -112,7 +122,7 @@ class Script {
         if (this.#blocks.hasReady) yield* this.#blocks.take();
         continue;
       }
-      const end = yield* findEndOfStatement(text, from, SEARCH_SLICE) as Reading<number>;
+      const end = yield* findEndOfStatement(text, from, SEARCH_SLICE) as Parsing<number>;
       if (end >= text.length) break;
       const line = this.#lineAt(from);
       yield* this.#blocks.finish();
@@ -120,7 +130,7 @@ class Script {
       yield* this.#take(text.slice(from, end), line, rows);
       done = end;
     }
-    // Of comments behind the last statement only the last one may go on.
+    // Of the comments after the last statement, only the last can be incomplete.
     for (let next = done; next < text.length - 1; ) {
       done = next;
       next = skipBlank(text, done, true, done + 1);
@@ -130,8 +140,8 @@ class Script {
     this.#rest = text.slice(done);
   }
 
-  /** Takes any other statement. `rows` are its rows, if it inserts plain ones. */
-  *#take(sql: string, line: number, rows: RowBlock[] | null): Reading {
+  /** Handles any other statement. `rows` is set if it inserts literal rows. */
+  *#take(sql: string, line: number, rows: RowBlock[] | null): Parsing {
     if (rows !== null) {
       yield* this.#release();
       this.#held = { rows, statement: { kind: 'statement', sql, line }, following: [] };
@@ -144,8 +154,8 @@ class Script {
     else if (SETS_CHANGES.test(firstTokens(sql, 0, 1)[0] ?? '')) yield* this.#release();
   }
 
-  /** Yields the held INSERT, as rows unless `parts` says otherwise, and the statements after it. */
-  *#release(parts?: readonly Part[]): Reading {
+  /** Yields the held INSERT, as rows unless `parts` is given, and the statements after it. */
+  *#release(parts?: readonly Part[]): Parsing {
     const held = this.#held;
     if (held === null) return;
     this.#held = null;
@@ -153,7 +163,7 @@ class Script {
     yield* held.following;
   }
 
-  /** Takes the statement at `from` if it inserts one plain row. */
+  /** Consumes the statement at `from` if it inserts one literal row. */
   #singleRow(from: number): boolean {
     const head = this.#headAt(from);
     if (head === null) return false;
@@ -164,8 +174,8 @@ class Script {
     return true;
   }
 
-  /** Null unless the statement at `from`, which is whole, inserts plain rows and does nothing else. */
-  *#severalRows(from: number): Reading<RowBlock[] | null> {
+  /** Returns null unless the complete statement at `from` only inserts literal rows. */
+  *#severalRows(from: number): Parsing<RowBlock[] | null> {
     const [input, blocks] = [this.#input, this.#several];
     const head = this.#headAt(from);
     if (head === null) return null;
@@ -183,7 +193,7 @@ class Script {
     return width > 0 && input.take(';') ? rows : null;
   }
 
-  /** Leaves the input behind VALUES. */
+  /** Leaves the input positioned after VALUES. */
   #headAt(from: number): RowsHead | null {
     const { text } = this.#input;
     if (this.#head === null || !text.startsWith(this.#headText, from)) {

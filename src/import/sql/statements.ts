@@ -1,4 +1,4 @@
-/** What a statement of a dump or script is to an import, by its first words. */
+/** Classifies the statements of a dump or script by their first tokens. */
 import { pragmaAt } from '../../state-machine/pragmas.ts';
 import { CONFLICTS } from '../../wire/import-steps.ts';
 import { folded } from '../../wire/sql-names.ts';
@@ -6,7 +6,7 @@ import { Tokens } from '../../wire/sql-tokenizer.ts';
 import type { RowsHead } from '../blocks.ts';
 
 const TYPES = ['table', 'index', 'view', 'trigger'] as const;
-/** Statements that change no row and no definition. */
+/** Statements that change neither rows nor schema. */
 const IDLE = /^(SELECT|VALUES|EXPLAIN|VACUUM|REINDEX|ANALYZE|SAVEPOINT|RELEASE)$/;
 const WRITES = /^(INSERT|REPLACE|UPDATE|WITH|ALTER)$/;
 
@@ -14,11 +14,10 @@ const WRITES = /^(INSERT|REPLACE|UPDATE|WITH|ALTER)$/;
 export interface SchemaName {
   readonly type: string;
   readonly name: string;
-  /** What an index or trigger belongs to; else the name again. */
+  /** The table of an index or trigger; otherwise equal to `name`. */
   readonly table: string;
 }
 
-/** See the file's comment. */
 export type Meaning =
   | (SchemaName & {
       readonly verb: 'create';
@@ -32,7 +31,6 @@ export type Meaning =
   | { readonly verb: 'write'; readonly table: string | null }
   | { readonly verb: 'begin' | 'commit' | 'rollback' | 'idle' | 'unknown' };
 
-/** See the file's comment. */
 export function meaningOf(sql: string): Meaning {
   const tokens = new Tokens(sql);
   const verb = tokens.next().toUpperCase();
@@ -64,7 +62,10 @@ export function meaningOf(sql: string): Meaning {
   }
 }
 
-/** `INSERT INTO t (…) VALUES` at `from`, and where its rows begin; null for anything else. */
+/**
+ * Parses `INSERT INTO t (…) VALUES` at `from`. `end` is where its rows start. Returns null for
+ * other statements.
+ */
 export function insertHead(sql: string, from: number): { head: RowsHead; end: number } | null {
   const tokens = new Tokens(sql, from);
   let clause = 'OR REPLACE';
@@ -84,21 +85,24 @@ export function insertHead(sql: string, from: number): { head: RowsHead; end: nu
   return isRows ? { head: { table, columns, conflict }, end } : null;
 }
 
-/** A dump writes a virtual table as a row of `sqlite_schema`: this is its CREATE statement. Any other statement stays as it is. */
+/**
+ * A dump writes a virtual table as a row of `sqlite_schema`. Returns its CREATE statement, or any
+ * other statement unchanged.
+ */
 export function withoutSchemaRow(sql: string): string {
   const text =
     /^INSERT\s+INTO\s+"?sqlite_(?:schema|master)\b.{0,2000}?'(CREATE VIRTUAL TABLE.*)'\s*\)\s*;?$/is.exec(
       sql,
     )?.[1];
   if (text === undefined) return sql;
-  // Some releases of libSQL do not double the quotes within.
+  // Some libSQL releases do not double the inner quotes.
   const parts = text.split("''");
   return parts.length % 2 === 0 || parts.some((part) => part.includes("'"))
     ? text
     : parts.join("'");
 }
 
-/** The folded names and words of a statement. */
+/** Returns the case-folded identifiers and keywords of a statement. */
 export function namesIn(sql: string): Set<string> {
   const names = new Set<string>();
   for (const tokens = new Tokens(sql); tokens.token !== ''; ) {
@@ -108,7 +112,7 @@ export function namesIn(sql: string): Set<string> {
   return names;
 }
 
-/** Bytes of the longest text that stands behind LIKE or GLOB. */
+/** Returns the size of the longest string literal after LIKE or GLOB. */
 export function patternBytes(sql: string): number {
   let most = 0;
   if (!/like|glob/i.test(sql)) return most;
@@ -154,7 +158,7 @@ function writtenTable(tokens: Tokens): string {
   return nameAt(tokens);
 }
 
-/** Without `main.` before it. */
+/** Strips a `main.` prefix. */
 function nameAt(tokens: Tokens): string {
   const name = tokens.name();
   return folded(name) === 'main' && tokens.take('.') ? tokens.name() : name;

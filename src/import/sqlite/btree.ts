@@ -1,18 +1,19 @@
 /**
- * Walks the b-trees of a SQLite file in order, and which damage is found on the way. That is pages of a wrong kind or in two places, cells that
- * leave their page or do not fill it, rowids out of order, broken chains of overflow pages.
+ * Traverses the b-trees of a SQLite file in order and detects corruption: pages of the wrong type
+ * or used twice, cells that overlap or exceed their page, unordered rowids and broken overflow
+ * chains.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { damaged, HEADER_BYTES, type Pages } from './pages.ts';
 import { Varints, viewOf } from './view.ts';
 
-/** The first byte of a page: an index or a table, and a bit for leaves. */
+/** Page types in the first byte, and the flag for leaves. */
 const INDEX = 2;
 const TABLE = 5;
 const LEAF = 8;
 /** As in SQLite. */
 const DEPTH_MAX = 20;
-/** No setting of a cluster lets a longer row in. */
+/** No cluster setting allows a larger row. */
 const ROW_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The record of a row, in `bytes[start, end)`. */
@@ -24,16 +25,16 @@ export interface Cell {
   readonly end: number;
 }
 
-/** As it stands in its page, with the beginning of a record of `size` bytes. */
+/** A cell as stored in its page, holding the start of a record of `size` bytes. */
 interface LocalCell extends Cell {
   readonly size: number;
   readonly child: number;
 }
 
-/** Walks the trees of one file, each once. */
+/** Each tree may be traversed only once. */
 export class Btrees {
   readonly #pages: Pages;
-  /** A bit for each page. */
+  /** Bitmap of visited pages. */
   readonly #seen: Uint8Array;
   #table = '';
   #kind = 0;
@@ -44,7 +45,7 @@ export class Btrees {
     this.#seen = new Uint8Array((pages.count >>> 3) + 1);
   }
 
-  /** The rows of a table, some at a time. Throws `BAD_REQUEST`. */
+  /** Yields a table's rows in batches. Throws `BAD_REQUEST`. */
   rows(table: string, root: number): AsyncGenerator<Cell[]> {
     this.#table = table;
     this.#lastRowid = -Infinity;
@@ -66,7 +67,7 @@ export class Btrees {
     }
     for (const cell of cells) {
       if (!isLeaf) yield* this.#walk(cell.child, depth + 1);
-      if (isLeaf || kind === INDEX) yield [await this.#whole(cell)];
+      if (isLeaf || kind === INDEX) yield [await this.#withOverflow(cell)];
     }
     if (!isLeaf) yield* this.#walk(viewOf(bytes).getUint32(head + 8), depth + 1);
   }
@@ -102,7 +103,7 @@ export class Btrees {
     return cells;
   }
 
-  /** Leaves `input` behind the cell. */
+  /** Leaves `input` positioned after the cell. */
   #cell(input: Varints, view: DataView, isLeaf: boolean): LocalCell {
     const isTable = this.#kind === TABLE;
     const child = isLeaf ? 0 : view.getUint32(input.at);
@@ -122,8 +123,8 @@ export class Btrees {
     }
   }
 
-  /** With what stands in overflow pages. */
-  async #whole(cell: LocalCell): Promise<Cell> {
+  /** Reads the complete record, including overflow pages. */
+  async #withOverflow(cell: LocalCell): Promise<Cell> {
     const { rowid, start, end, size } = cell;
     if (end - start === size) return cell;
     const { name, usable } = this.#pages;
@@ -153,16 +154,16 @@ export class Btrees {
   }
 }
 
-/** How much of a record stands in its cell, by the rule of the file format. */
+/** Size of the part of a record that is stored in its cell, as the file format specifies. */
 function localBytes(size: number, usable: number, isTable: boolean): number {
-  const most = isTable ? usable - 35 : Math.floor(((usable - 12) * 64) / 255) - 23;
-  if (size <= most) return size;
-  const least = Math.floor(((usable - 12) * 32) / 255) - 23;
-  const rest = least + ((size - least) % (usable - 4));
-  return rest <= most ? rest : least;
+  const maxLocal = isTable ? usable - 35 : Math.floor(((usable - 12) * 64) / 255) - 23;
+  if (size <= maxLocal) return size;
+  const minLocal = Math.floor(((usable - 12) * 32) / 255) - 23;
+  const rest = minLocal + ((size - minLocal) % (usable - 4));
+  return rest <= maxLocal ? rest : minLocal;
 }
 
-/** Bytes between the cells of a page; NaN when their list is broken. */
+/** Free bytes between the cells of a page; NaN if the freeblock list is corrupt. */
 function freeBytes(page: DataView, head: number): number {
   let free = page.getUint8(head + 7);
   for (

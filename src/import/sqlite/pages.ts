@@ -1,32 +1,28 @@
-/** The pages of a SQLite file as of its last commit, which may stand in its write-ahead log; how much is read ahead and kept. */
+/** Reads the pages of a SQLite file as of its last commit, which may be in its write-ahead log. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { ImportFile } from '../contract.ts';
 import { viewOf } from './view.ts';
 import { type CommittedLog, readWal } from './wal.ts';
 
-/** What every SQLite file begins with. */
 export const MAGIC = 'SQLite format 3\0';
-/** Bytes of the file's header, at the beginning of page 1. */
+/** Size of the file header, at the start of page 1. */
 export const HEADER_BYTES = 100;
-/** The file is read in runs of so many bytes, of which so many are kept. */
+/** The file is read in runs of `RUN_BYTES`, and up to `CACHED_RUNS` are cached. */
 const RUN_BYTES = 65_536;
-const RUNS_KEPT = 64;
+const CACHED_RUNS = 64;
 
-/** The error for a file that does not hold together. */
 export function damaged(name: string, what: string): QuorliteError {
   return new QuorliteError('BAD_REQUEST', `${name} is damaged: ${what}`, {
     hint: "if a program is writing to the file, import a copy made with sqlite3's .backup; otherwise salvage the data with sqlite3's .recover",
   });
 }
 
-/** See the file's comment. */
 export class Pages {
   readonly name: string;
   readonly size: number;
   readonly log: CommittedLog | null;
   readonly #file: ImportFile;
   readonly #runs = new Map<number, Uint8Array>();
-  /** Pages of the database. */
   count = 1;
   header!: DataView;
 
@@ -43,14 +39,14 @@ export class Pages {
     if (head.length < HEADER_BYTES || !String.fromCharCode(...head).startsWith(MAGIC)) {
       throw new QuorliteError('BAD_REQUEST', `${file.name} is not a SQLite file, or is encrypted`);
     }
-    const said = viewOf(head).getUint16(16);
-    const size = said === 1 ? 65_536 : said;
+    const declared = viewOf(head).getUint16(16);
+    const size = declared === 1 ? 65_536 : declared;
     if (size < 512 || (size & (size - 1)) !== 0)
       throw damaged(file.name, `${size} is not a valid page size`);
     const pages = new Pages(file, size, wal ? await readWal(wal, size) : null);
     const header = viewOf(await pages.read(1));
     const has = Math.floor(file.size / size);
-    // Old releases of SQLite did not keep the count up to date.
+    // Old SQLite releases did not maintain the page count.
     const isCounted = header.getUint32(24) === header.getUint32(92);
     pages.header = header;
     pages.count = pages.log?.pageCount ?? ((isCounted && header.getUint32(28)) || has);
@@ -59,7 +55,7 @@ export class Pages {
     return pages;
   }
 
-  /** Bytes of a page without those that extensions keep for themselves. */
+  /** Page size without the bytes reserved for extensions. */
   get usable(): number {
     return this.size - this.header.getUint8(20);
   }
@@ -80,7 +76,7 @@ export class Pages {
     const start = offset - within;
     const run = this.#runs.get(start) ?? (await this.#file.read(start, RUN_BYTES));
     this.#runs.set(start, run);
-    if (this.#runs.size > RUNS_KEPT) this.#runs.delete(this.#runs.keys().next().value!);
+    if (this.#runs.size > CACHED_RUNS) this.#runs.delete(this.#runs.keys().next().value!);
     return run.subarray(within, within + this.size);
   }
 }

@@ -1,21 +1,23 @@
-/** Copies the values of a record of a SQLite file into our encoding. UTF-8 stays as it is, byte for byte, also where it is invalid. */
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { TAG_BLOB, TAG_INT64, TAG_NULL, TAG_REAL, TAG_TEXT, writeValue } from '../../wire/value.ts';
 import type { Cell } from './btree.ts';
 import { Varints } from './view.ts';
 
-/** Bytes of the serial types below those of blobs and texts; two are reserved. */
+/** Sizes of the serial types below those of BLOB and TEXT. Two are reserved. */
 const SIZES: readonly number[] = [0, 1, 2, 3, 4, 6, 8, 8, 0, 0, Infinity, Infinity];
 const TYPE = { null: 0, int64: 6, real: 7, zero: 8, blob: 12 } as const;
-/** How the header of a file names its encoding. */
+/** Text encodings in the file header. */
 const UTF_16LE = 2;
 const UTF_16BE = 3;
-/** Up to so many bytes are copied faster one by one. */
+/** Up to this size, copying byte by byte is faster. */
 const SHORT = 32;
 
 let utf16: TextDecoder | undefined;
 
-/** Appends the values, and counts them; -1 when the record is malformed. */
+/**
+ * Appends the values of a SQLite record in the wire encoding, and returns their count; -1 if the
+ * record is malformed. UTF-8 is copied byte for byte, even if it is invalid.
+ */
 export function copyRecord(out: ByteWriter, { bytes, start, end }: Cell, encoding: number): number {
   const types = new Varints(bytes, start);
   const body = start + types.size();

@@ -1,4 +1,7 @@
-/** A SQLite file as a source: its schema as statements, then its rows, table by table. Indexes are built anew, and not read. */
+/**
+ * A SQLite file as the source of an import: its schema as statements, then the rows of each table.
+ * Indexes are rebuilt, not read.
+ */
 import { ByteReader, ByteWriter, repeated } from '../../wire/bytes.ts';
 import { folded } from '../../wire/sql-names.ts';
 import { readValue, type SqlValue, writeValue } from '../../wire/value.ts';
@@ -9,11 +12,11 @@ import { Btrees, type Cell } from './btree.ts';
 import { damaged, Pages } from './pages.ts';
 import { copyRecord } from './record.ts';
 
-/** Where things stand in the header of the file. */
+/** Offsets in the file header. */
 const HEADER = { journalMode: 18, encoding: 56, user_version: 60, application_id: 68 } as const;
 const WAL_MODE = 2;
 
-/** Tables in `skip` are not looked at, so they may be damaged. Throws `BAD_REQUEST`. */
+/** Tables in `skip` are not read, so they may be corrupt. Throws `BAD_REQUEST`. */
 export async function openSqlite(
   file: ImportFile,
   wal: ImportFile | undefined,
@@ -50,7 +53,7 @@ async function* partsOf(pages: Pages, skip: readonly string[]): AsyncGenerator<P
   }
 }
 
-/** A file is data: what its schema holds beside definitions must never run. */
+/** The file is untrusted: any SQL in its schema other than a definition must never run. */
 function schemaRow(pages: Pages, cell: Cell): SqlValue[] {
   const out = new ByteWriter();
   const width = copyRecord(out, cell, pages.header.getUint32(HEADER.encoding));
@@ -65,12 +68,12 @@ function schemaRow(pages: Pages, cell: Cell): SqlValue[] {
     const isDefined = sql === null ? type === 'index' : definition.test(String(sql));
     if (isDefined && typeof name === 'string' && Number.isInteger(root ?? 0)) return row;
   } catch {
-    // Said below.
+    // Reported below.
   }
   throw damaged(pages.name, `row ${cell.rowid} of its schema is not a valid definition`);
 }
 
-/** Rows are counted from 1, in the place of lines. */
+/** Row numbers, from 1, serve as line numbers. */
 async function* rowsOf(
   pages: Pages,
   table: string,

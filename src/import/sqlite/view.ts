@@ -1,11 +1,10 @@
-/** How SQLite's files write numbers: big-endian, and as varints of up to nine bytes. */
+/** Number encodings of SQLite files: big-endian integers, and varints of up to nine bytes. */
 
-/** For numbers of fixed size. */
 export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Reads varints. Behind the end of the bytes stand zeros: the caller checks `at`. */
+/** Reads zeros past the end of the bytes, so the caller must check `at`. */
 export class Varints {
   readonly bytes: Uint8Array;
   at: number;
@@ -26,7 +25,7 @@ export class Varints {
     return value * 256 + (this.bytes[this.at++] ?? 0);
   }
 
-  /** Signed, of 64 bits. */
+  /** Reads a signed 64-bit integer. */
   integer(): number | bigint {
     const from = this.at;
     const value = this.size();

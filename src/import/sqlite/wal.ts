@@ -1,24 +1,29 @@
-/** Which frames of a `-wal` file count: those up to the last commit whose salt and checksums hold, as in SQLite's own recovery. */
+/**
+ * Reads a SQLite `-wal` file. As in SQLite's recovery, frames count up to the last commit with
+ * valid salt and checksums.
+ */
 import { QuorliteError } from '../../wire/error.ts';
 import type { ImportFile } from '../contract.ts';
 import { viewOf } from './view.ts';
 
-/** The lowest bit says that checksums are big-endian. */
+/** The lowest bit is set if checksums are big-endian. */
 const MAGIC = 0x377f0682;
 const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
 
-/** What is committed in a write-ahead log. */
 export interface CommittedLog {
   readonly file: ImportFile;
-  /** Where the newest image of each page stands. */
+  /** File offset of the newest image of each page. */
   readonly offsets: ReadonlyMap<number, number>;
   readonly pageCount: number;
 }
 
 type Sums = [number, number];
 
-/** Null when it holds no commit. Throws `BAD_REQUEST` for what is no log of a file with such pages. */
+/**
+ * Returns null if the log has no commit. Throws `BAD_REQUEST` if it is not a WAL with this page
+ * size.
+ */
 export async function readWal(file: ImportFile, pageSize: number): Promise<CommittedLog | null> {
   if (file.size <= HEADER_BYTES) return null;
   const header = viewOf(await file.read(0, HEADER_BYTES));

@@ -44,13 +44,13 @@ class FileReader extends Reader<ImportFile> {
 /** An open zip archive. Its methods throw `BAD_REQUEST`. */
 export class Archive {
   readonly file: ImportFile;
-  readonly #giveWay: () => Promise<void>;
+  readonly #yieldIfDue: () => Promise<void>;
   /** By lowercase path. */
   readonly #entries = new Map<string, FileEntry>();
 
-  /** `giveWay` is awaited between slices of XML. */
-  static async open(file: ImportFile, giveWay: () => Promise<void>): Promise<Archive> {
-    const archive = new Archive(file, giveWay);
+  /** `yieldIfDue` is awaited between slices of XML. */
+  static async open(file: ImportFile, yieldIfDue: () => Promise<void>): Promise<Archive> {
+    const archive = new Archive(file, yieldIfDue);
     const reader = new ZipReader(new FileReader(file), { useWebWorkers: false });
     let count = 0;
     try {
@@ -65,9 +65,9 @@ export class Archive {
     return archive;
   }
 
-  private constructor(file: ImportFile, giveWay: () => Promise<void>) {
+  private constructor(file: ImportFile, yieldIfDue: () => Promise<void>) {
     this.file = file;
-    this.#giveWay = giveWay;
+    this.#yieldIfDue = yieldIfDue;
   }
 
   /** The paths of all files. */
@@ -115,7 +115,7 @@ export class Archive {
             );
           parser.write(text);
           yield;
-          await this.#giveWay();
+          await this.#yieldIfDue();
         }
       }
       parser.close();

@@ -16,9 +16,9 @@ export async function openXlsx(
   file: ImportFile,
   options: ImportOptions,
   target: Target,
-  giveWay: () => Promise<void>,
+  yieldIfDue: () => Promise<void>,
 ): Promise<Source> {
-  const workbook = await openWorkbook(await Archive.open(file, giveWay));
+  const workbook = await openWorkbook(await Archive.open(file, yieldIfDue));
   const destination = await destinationOf(file, options, target);
   const notes: string[] = [];
   const sheet = await chooseSheet(workbook, options.sheet, notes);
