@@ -2,8 +2,8 @@
 import type { Consistency } from '../node/contract.ts';
 import { badRequest } from '../wire/error.ts';
 import type { Params } from '../wire/value.ts';
-import type { CallOptions, FreshnessOptions, QueryOptions, Sql } from './contract.ts';
 import type { CallLimits, DriverQuery, Freshness } from './driver.ts';
+import type { CallOptions, FreshnessOptions, QueryOptions, Sql } from './statements.ts';
 
 /** How long a call waits unless it says otherwise, milliseconds. */
 export const DEFAULT_TIMEOUT_MS = 10_000;
@@ -51,7 +51,7 @@ export function driverQuery(
   options: QueryOptions | undefined,
 ): DriverQuery {
   const { sql, params } = statementText(text, given);
-  const { consistency, minIndex } = freshness(options);
+  const { consistency, minIndex } = options === undefined ? FRESHEST : freshness(options);
   return { sql, params, consistency, minIndex, tables: false, cache: options?.cache };
 }
 

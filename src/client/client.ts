@@ -4,24 +4,27 @@ import { createCaches } from '../modules/cache/client.ts';
 import { createChanges } from '../modules/changes/client.ts';
 import { createCounterList, createCounters } from '../modules/counters/client.ts';
 import { createLocks } from '../modules/locks/client.ts';
-import { createTokens } from '../modules/tokens/client.ts';
+import { tokenCalls } from '../modules/tokens/client.ts';
 import { createTopics } from '../modules/topics/client.ts';
 import { createWebhooks } from '../modules/webhooks/client.ts';
-import { asQuorliteError } from '../wire/error.ts';
-import { latePart } from './at-hand.ts';
-import { createBackups } from './backups.ts';
+import type { BackupRequest } from '../node/backup-contract.ts';
+import type { RestoreRequest } from '../node/restore-contract.ts';
 import { checkAddress, checkMember, createCallLimits, freshness } from './call-options.ts';
-import type { Client, IntegerMode } from './contract.ts';
-import { Dates, datedReads } from './dates.ts';
+import type { Backups, CallOptions, Client, IntegerMode } from './contract.ts';
+import { Dates } from './dates.ts';
 import type { Driver } from './driver.ts';
 import { importer } from './importer.ts';
-import type { ClientTransactions } from './interactive/begin.ts';
-import { createTracking } from './live/client.ts';
+import { ClientTransactions } from './interactive/begin.ts';
+import { createLiveQueries } from './live/client.ts';
+import { CachedReads } from './live/query-cache.ts';
 import { createModuleCalls } from './module-calls.ts';
-import { createReads, createStreams } from './reads.ts';
+import { createReads, createStreams, routeQueries } from './reads.ts';
 import { createRun } from './run.ts';
 import { createTransactions } from './transaction.ts';
 import { createWrites } from './writes.ts';
+
+/** Default timeout of creating, verifying and restoring a backup. */
+const BACKUP_TIMEOUT_MS = 3_600_000;
 
 /** What calls do unless they say otherwise. */
 export interface ClientDefaults {
@@ -30,37 +33,47 @@ export interface ClientDefaults {
 }
 
 /** The client interface over a driver. Throws `BAD_REQUEST` for defaults that cannot be. */
-export function createClient(reached: Driver, { integers, timeoutMs }: ClientDefaults): Client {
+export function createClient(transport: Driver, { integers, timeoutMs }: ClientDefaults): Client {
   const callLimits = createCallLimits(timeoutMs);
-  const dates = new Dates(reached);
-  const [caching, tracking] = createTracking(reached, dates, integers, callLimits);
-  const driver = datedReads(caching, dates);
+  const dates = new Dates(transport);
+  const cache = new CachedReads(transport);
+  const { live, stopAll } = createLiveQueries(transport, dates, integers, callLimits);
+  /** The transport, plus Date parameters and the query cache. */
+  const driver: Driver = {
+    ...transport,
+    query: routeQueries(transport, dates, cache),
+    write: (operation, limits, done, code) =>
+      transport.write(operation, limits, cache.afterWrite(done), code),
+    async stream(query, limits) {
+      const params = await dates.params(query.params, limits);
+      return transport.stream({ ...query, params }, limits);
+    },
+  };
   const reads = createReads(driver, integers, callLimits);
   const { execute, txn, batch, migrate, setSettings } = createWrites(
-    driver,
+    transport,
     dates,
+    cache,
     integers,
     callLimits,
   );
-  const calls = createModuleCalls(reached, integers, callLimits);
-  const { lock, close, ...locks } = createLocks(calls, reached);
+  const calls = createModuleCalls(transport, integers, callLimits);
+  const { lock, close, ...locks } = createLocks(calls, transport);
   let interactive: ClientTransactions | undefined;
   const client: Client = {
     execute,
     ...reads,
     run: createRun(reads.queryRaw, execute, integers),
     stream: createStreams(driver, integers, callLimits),
-    ...tracking,
+    live,
+    queryCache: {
+      configure: async (options) => cache.configure(options),
+      stats: async () => cache.stats(),
+      clear: async () => cache.clear(),
+    },
     txn,
     async begin(options) {
-      if (!interactive) {
-        const code = await latePart('begin', () => import('./interactive/begin.ts')).catch(
-          (error) => {
-            throw asQuorliteError(error, 'not-applied');
-          },
-        );
-        interactive ??= new code.ClientTransactions({ driver, dates, integers, callLimits });
-      }
+      interactive ??= new ClientTransactions({ driver, dates, integers, callLimits });
       return interactive.begin(options);
     },
     transaction: createTransactions(driver, txn, integers, callLimits),
@@ -68,13 +81,13 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     migrate,
     counter: createCounters(calls),
     counters: createCounterList(calls),
-    cache: createCaches(calls, lock, reached),
+    cache: createCaches(calls, lock, transport),
     lock,
     ...locks,
-    ...createTopics(calls, reached),
-    changes: createChanges(calls, reached, integers),
+    ...createTopics(calls, transport),
+    changes: createChanges(calls, transport, integers),
     webhooks: createWebhooks(calls),
-    tokens: createTokens(calls),
+    tokens: tokenCalls(calls.write),
     backups: createBackups(async (request, options) => driver.backup(request, callLimits(options))),
     settings: {
       get: async (options) => ({ ...(await driver.settings(callLimits(options))) }),
@@ -127,8 +140,34 @@ export function createClient(reached: Driver, { integers, timeoutMs }: ClientDef
     close: () =>
       close(async () => {
         if (interactive) await interactive.close();
+        stopAll();
+        cache.close();
         return driver.close();
       }),
   };
   return client;
+}
+
+function createBackups(
+  send: <T>(request: BackupRequest, options?: CallOptions) => Promise<T>,
+): Backups {
+  async function replay<T>(
+    op: 'restore' | 'verify',
+    { signal, timeoutMs = BACKUP_TIMEOUT_MS, at, ...rest }: RestoreRequest & CallOptions,
+  ): Promise<T> {
+    return send({ ...rest, op, at: at instanceof Date ? at.toJSON() : at }, { signal, timeoutMs });
+  }
+  return {
+    verify: (options = {}) => replay('verify', options),
+    restore: (options) => replay('restore', options),
+    create: (options) => send({ op: 'create' }, { timeoutMs: BACKUP_TIMEOUT_MS, ...options }),
+    flush: (options) => send({ op: 'flush' }, options),
+    list: (options) => send({ op: 'list' }, options),
+    async *download(name, options) {
+      yield* (await import('./backup-download.ts')).download(
+        (request) => send(request, options),
+        name,
+      );
+    },
+  };
 }

@@ -11,7 +11,7 @@ import type { Tokens } from '../modules/tokens/client.ts';
 import type { Topics } from '../modules/topics/client.ts';
 import type { Webhooks } from '../modules/webhooks/client.ts';
 import type { BackupEntry } from '../node/backup-contract.ts';
-import type { ClusterStatus, Consistency, Metric } from '../node/contract.ts';
+import type { ClusterStatus, Metric } from '../node/contract.ts';
 import type {
   RestoreRequest,
   RestoreResult,
@@ -24,15 +24,17 @@ import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import type { BeginOptions, InteractiveTransaction } from './interactive/contract.ts';
-import type { CacheChoice, FollowOptions, LiveQuery, QueryCache } from './live/contract.ts';
+import type { FollowOptions, LiveQuery, QueryCache } from './live/contract.ts';
 import type {
   AsArrays,
   CallOptions,
   DecodeOptions,
   ExecuteOptions,
   ExecuteResult,
-  IntegerMode,
+  FreshnessOptions,
   Query,
+  QueryOptions,
+  ReadOptions,
   Row,
   Sql,
   WriteOptions,
@@ -60,32 +62,6 @@ export interface BatchOptions extends ExecuteOptions {
    * succeeds or fails separately.
    */
   readonly atomic?: boolean | undefined;
-}
-
-/** Options that set the consistency of a read. */
-export interface FreshnessOptions extends CallOptions {
-  /** The read consistency level. Default: `'linearizable'`. */
-  readonly consistency?: Consistency | undefined;
-  /**
-   * Makes the read wait until the node has applied this log index, such as the `index` of another
-   * client's write. Use it with `'session'`; `'stale'` reads do not wait.
-   */
-  readonly minIndex?: number | undefined;
-}
-
-/** Options of every read. */
-export interface ReadOptions extends FreshnessOptions {
-  /** How integers are returned. Default: the client's setting. */
-  readonly integers?: IntegerMode | undefined;
-}
-
-/** Options of `query` and its variants. */
-export interface QueryOptions extends ReadOptions, DecodeOptions {
-  /**
-   * Stores the result in the client's query cache, and reuses it until one of its tables changes.
-   * Default: `false`, unless the cache is configured with `byDefault`.
-   */
-  readonly cache?: CacheChoice | undefined;
 }
 
 /**

@@ -3,7 +3,6 @@
  * when the first Date is passed, once.
  */
 import { type DateForm, dateText } from '../wire/date-text.ts';
-import { asQuorliteError } from '../wire/error.ts';
 import type { Statement } from '../wire/operation.ts';
 import { mapParams, type Params } from '../wire/value.ts';
 import type { CallLimits, Driver, DriverQuery } from './driver.ts';
@@ -98,32 +97,3 @@ const ANY_READ: DriverQuery = {
   minIndex: undefined,
   tables: false,
 };
-
-/** `query` of a driver that takes Dates. */
-export function datedQuery({ query }: Pick<Driver, 'query'>, dates: Dates): Driver['query'] {
-  return (asked, limits, done) => {
-    const params = dates.params(asked.params, limits);
-    if (params === asked.params) {
-      query(asked, limits, done);
-    } else if (params instanceof Promise) {
-      params.then(
-        (written) => query({ ...asked, params: written }, limits, done),
-        (error) => done(asQuorliteError(error), null),
-      );
-    } else {
-      query({ ...asked, params }, limits, done);
-    }
-  };
-}
-
-/** A driver whose reads take Dates. */
-export function datedReads(driver: Driver, dates: Dates): Driver {
-  return {
-    ...driver,
-    query: datedQuery(driver, dates),
-    async stream(asked, limits) {
-      const params = await dates.params(asked.params, limits);
-      return driver.stream({ ...asked, params }, limits);
-    },
-  };
-}

@@ -139,7 +139,7 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
       );
     },
     query(query, limits, done) {
-      const request = nodeQuery(query, limits);
+      const request = toQueryRequest(query, limits);
       if (query.tables) {
         run<DriverResult>(limits, 'not-applied', done, (finish) =>
           service.query(request, (error, result) => {
@@ -156,7 +156,7 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
     async stream(query, limits) {
       const opened = await call<QueryStream>(limits, 'not-applied', (finish) =>
         service.stream(
-          { ...nodeQuery(query, limits), maxRows: Infinity, maxBytes: Infinity },
+          { ...toQueryRequest(query, limits), maxRows: Infinity, maxBytes: Infinity },
           finish,
         ),
       );
@@ -214,7 +214,7 @@ function withTables(
   done(null, { ...result, tables });
 }
 
-function nodeQuery(query: DriverQuery, { timeoutMs }: CallLimits): QueryRequest {
+function toQueryRequest(query: DriverQuery, { timeoutMs }: CallLimits): QueryRequest {
   const { sql, call, params, consistency, minIndex, tables } = query;
   return { sql, call, params, consistency, minIndex, tables, timeoutMs };
 }

@@ -5,10 +5,10 @@ import { writeOperation } from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { type FillLimits, freshness } from './call-options.ts';
-import type { CallOptions, ExecuteResult, IntegerMode, ReadOptions } from './contract.ts';
 import type { Driver } from './driver.ts';
 import { statementOf, toExecuteResult } from './results.ts';
 import { toArrays } from './rows.ts';
+import type { CallOptions, ExecuteResult, IntegerMode, ReadOptions } from './statements.ts';
 
 /** See the file's comment. */
 export interface ModuleCalls {

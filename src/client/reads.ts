@@ -1,10 +1,12 @@
 /** `query`, `queryOne`, `queryRaw` and streams of rows. */
-import type { QuorliteError } from '../wire/error.ts';
+import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import { driverQuery, type FillLimits } from './call-options.ts';
 import type { Client, IntegerMode, QueryOptions, Row, Sql } from './contract.ts';
+import { type Dates, holdsDate } from './dates.ts';
 import { type Decode, decodeRows } from './decode.ts';
 import type { Driver, DriverResult, DriverStream } from './driver.ts';
+import type { CachedReads } from './live/query-cache.ts';
 import { atMostOne, exactlyOne } from './results.ts';
 import { toArrays, toObjects } from './rows.ts';
 
@@ -12,6 +14,24 @@ type Reads = Pick<
   Client,
   'query' | 'queryOne' | 'queryOptional' | 'queryValue' | 'queryColumn' | 'queryRaw'
 >;
+
+/** Returns a `Driver.query` that converts Date parameters, and uses the query cache for reads that ask for it. */
+export function routeQueries(transport: Driver, dates: Dates, cache: CachedReads): Driver['query'] {
+  const send: Driver['query'] = (query, limits, done) => {
+    // Reads of an optimistic transaction request their tables, and bypass the cache.
+    const isCached = !query.tables && (query.cache ?? cache.options.byDefault);
+    (isCached ? cache : transport).query(query, limits, done);
+  };
+  return (query, limits, done) => {
+    if (!holdsDate(query.params)) return send(query, limits, done);
+    const params = dates.params(query.params, limits);
+    if (!(params instanceof Promise)) return send({ ...query, params }, limits, done);
+    params.then(
+      (converted) => send({ ...query, params: converted }, limits, done),
+      (error) => done(asQuorliteError(error), null),
+    );
+  };
+}
 
 /** Reads over a driver. `integers` is the mode of calls that do not choose. */
 export function createReads(

@@ -2,9 +2,9 @@
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import type { Column, OperationResult, StatementFailure, StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
-import type { ExecuteOptions, ExecuteResult, IntegerMode } from './contract.ts';
 import type { Decode } from './decode.ts';
 import { toArrays, toObjects } from './rows.ts';
+import type { ExecuteOptions, ExecuteResult, IntegerMode } from './statements.ts';
 
 const NONE: readonly never[] = Object.freeze([]);
 
@@ -26,10 +26,10 @@ export function toExecuteResult<T>(
   arrays: boolean,
   decode?: Decode,
 ): ExecuteResult<T> {
-  const { rowsAffected, columns, rows = NONE } = result;
+  const { rowsAffected, lastInsertRowid: rowid, columns, rows = NONE } = result;
   return {
     rowsAffected,
-    lastInsertRowid: toRowid(result.lastInsertRowid, integers),
+    lastInsertRowid: integers === 'auto' ? rowid : toRowid(rowid, integers),
     rows: columns ? toRows(columns, rows, integers, arrays, decode) : [],
     columns: columns ?? NONE,
     index,
@@ -48,7 +48,6 @@ function toRows<T>(
 }
 
 function toRowid(rowid: number | bigint, integers: IntegerMode): number | bigint {
-  if (integers === 'auto') return rowid;
   return integers === 'bigint' ? BigInt(rowid) : Number(rowid);
 }
 

@@ -1,10 +1,12 @@
 /** Makes objects of rows, keyed by column name, and refuses two columns of one name. */
-import { type Outcome, QuorliteError } from '../wire/error.ts';
+import { badRequest, type Outcome, QuorliteError } from '../wire/error.ts';
 import { type Column, repeatedColumn } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
-import type { ExecuteResult, IntegerMode, Row } from './contract.ts';
 import { type Decode, decodeRows } from './decode.ts';
-import { convertIntegers } from './integers.ts';
+import type { ExecuteResult, IntegerMode, Row } from './statements.ts';
+
+/** Declared types with REAL affinity in SQLite. */
+const REAL_TYPE = /REAL|FLOA|DOUB/i;
 
 /**
  * Makes objects out of rows. Throws `BAD_REQUEST` when two columns have one name, with `outcome`: an object would keep
@@ -19,9 +21,8 @@ export function toObjects<T>(
 ): T[] {
   const repeated = repeatedColumn(columns);
   if (repeated !== null) throw ambiguous(repeated, outcome);
-  const toObject = columns.some(isPrototype) ? carefulObject : plainObject;
-  const values = decodeRows(columns, toArrays(columns, rows, integers), decode, outcome);
-  return values.map((row) => toObject(columns, row)) as T[];
+  const arrays = toArrays(columns, rows, integers);
+  return keyByColumn(columns, decode ? decodeRows(columns, arrays, decode, outcome) : arrays);
 }
 
 /** Objects as other drivers make them: of two columns of one name the last one stays. */
@@ -29,8 +30,7 @@ export function lastWins({
   columns,
   rows,
 }: Pick<ExecuteResult<SqlValue[]>, 'columns' | 'rows'>): Row[] {
-  const toObject = columns.some(isPrototype) ? carefulObject : plainObject;
-  return rows.map((row) => toObject(columns, row) as Row);
+  return keyByColumn(columns, rows);
 }
 
 function ambiguous(name: string, outcome: Outcome): QuorliteError {
@@ -41,35 +41,50 @@ function ambiguous(name: string, outcome: Outcome): QuorliteError {
   });
 }
 
-/** Rows as arrays, integers as asked; the same arrays when nothing has to change. */
+/**
+ * Converts the integers of rows to the given mode. The engine's own representation is `auto`, so that mode returns `rows`
+ * itself. `number` rounds integers beyond 2^53. `bigint` converts all whole numbers outside REAL columns, because a computed
+ * 2.0 cannot be distinguished from 2.
+ */
 export function toArrays(
   columns: readonly Column[],
   rows: readonly (readonly SqlValue[])[],
   integers: IntegerMode,
 ): SqlValue[][] {
-  const convert = convertIntegers(integers, columns);
-  if (convert === null) return rows as SqlValue[][];
-  return rows.map((row) => converted(row, convert));
+  if (integers === 'auto') return rows as SqlValue[][];
+  if (integers === 'number') {
+    return rows.map((row) =>
+      row.map((value) => (typeof value === 'bigint' ? Number(value) : value)),
+    );
+  }
+  checkIntegers(integers);
+  const isReal = columns.map(({ decltype }) => decltype !== null && REAL_TYPE.test(decltype));
+  return rows.map((row) =>
+    row.map((value, i) =>
+      Number.isSafeInteger(value) && !isReal[i] ? BigInt(value as number) : value,
+    ),
+  );
 }
 
-function converted(row: readonly SqlValue[], convert: (row: SqlValue[]) => void): SqlValue[] {
-  const copy = row.slice();
-  convert(copy);
-  return copy;
+export function checkIntegers(mode: unknown): void {
+  if (mode === 'auto' || mode === 'number' || mode === 'bigint') return;
+  throw badRequest("integers must be 'auto', 'number' or 'bigint'");
 }
 
-function isPrototype({ name }: Column): boolean {
-  return name === '__proto__';
+/** Copies a cached row, including its blobs, so that the caller may modify it. */
+export function copyRow(row: readonly SqlValue[]): SqlValue[] {
+  return row.map((value) => (value instanceof Uint8Array ? new Uint8Array(value) : value));
 }
 
-/** Plain assignment in one order gives all rows of a result one hidden class: measured faster than any alternative. */
-function plainObject(columns: readonly Column[], row: readonly unknown[]): object {
-  const object: { [column: string]: unknown } = {};
-  for (let i = 0; i < columns.length; i++) object[columns[i]!.name] = row[i];
-  return object;
-}
-
-/** The same for columns that assignment does not make fields of. */
-function carefulObject(columns: readonly Column[], row: readonly unknown[]): object {
-  return Object.fromEntries(columns.map(({ name }, i) => [name, row[i]]));
+function keyByColumn<T>(columns: readonly Column[], rows: readonly (readonly unknown[])[]): T[] {
+  // Assigning to `__proto__` would not create a property.
+  if (columns.some(({ name }) => name === '__proto__')) {
+    return rows.map((row) => Object.fromEntries(columns.map(({ name }, i) => [name, row[i]])) as T);
+  }
+  // Assignment in a fixed order gives all rows one hidden class, which measured fastest.
+  return rows.map((row) => {
+    const object: { [column: string]: unknown } = {};
+    for (let i = 0; i < columns.length; i++) object[columns[i]!.name] = row[i];
+    return object as T;
+  });
 }

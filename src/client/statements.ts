@@ -1,7 +1,9 @@
 /** What a statement of a client takes and gives, in a transaction or outside: its text, options, rows and result. */
+import type { Consistency } from '../node/contract.ts';
 import type { Column } from '../wire/result.ts';
 import type { SqlInput, SqlValue } from '../wire/value.ts';
 import type { Decode } from './decode.ts';
+import type { CacheChoice } from './live/contract.ts';
 
 /**
  * How integers are returned. `auto` returns a `number`, or a `bigint` if a number would lose
@@ -46,6 +48,32 @@ export interface ExecuteOptions extends WriteOptions, DecodeOptions {
    * duplicate column names.
    */
   readonly format?: 'objects' | 'arrays' | undefined;
+}
+
+/** Options that set the consistency of a read. */
+export interface FreshnessOptions extends CallOptions {
+  /** The read consistency level. Default: `'linearizable'`. */
+  readonly consistency?: Consistency | undefined;
+  /**
+   * Makes the read wait until the node has applied this log index, such as the `index` of another
+   * client's write. Use it with `'session'`; `'stale'` reads do not wait.
+   */
+  readonly minIndex?: number | undefined;
+}
+
+/** Options of every read. */
+export interface ReadOptions extends FreshnessOptions {
+  /** How integers are returned. Default: the client's setting. */
+  readonly integers?: IntegerMode | undefined;
+}
+
+/** Options of `query` and its variants. */
+export interface QueryOptions extends ReadOptions, DecodeOptions {
+  /**
+   * Stores the result in the client's query cache, and reuses it until one of its tables changes.
+   * Default: `false`, unless the cache is configured with `byDefault`.
+   */
+  readonly cache?: CacheChoice | undefined;
 }
 
 /** The options `O` with `format: 'arrays'`. */

@@ -1,13 +1,21 @@
 /** `execute`, `txn`, `batch` and `migrate`. */
 import { holding } from '../modules/locks/held.ts';
-import type { ModulePart } from '../modules/parts.ts';
+import { callOfPart, type ModulePart } from '../modules/parts.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
-import { badRequest } from '../wire/error.ts';
-import { type Operation, type Statement, writeExecute, writeOperation } from '../wire/operation.ts';
-import type { OperationResult } from '../wire/result.ts';
+import { badRequest, QuorliteError } from '../wire/error.ts';
+import { EXPECTATIONS } from '../wire/expectation.ts';
+import { ofStatement } from '../wire/input.ts';
+import {
+  type Guard,
+  type Migration,
+  type Operation,
+  type Statement,
+  writeExecute,
+  writeOperation,
+} from '../wire/operation.ts';
+import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import type { Params } from '../wire/value.ts';
 import { type FillLimits, statementText } from './call-options.ts';
-import { checkGuard, checkMigrations, checkSettings, checkStatements } from './check-writes.ts';
 import type {
   BatchOptions,
   CallOptions,
@@ -21,6 +29,7 @@ import type {
 } from './contract.ts';
 import { type Dates, holdsDate } from './dates.ts';
 import type { Driver } from './driver.ts';
+import type { CachedReads } from './live/query-cache.ts';
 import { driverTarget, needsLevel, requireMigrationLevel } from './migration-level.ts';
 import {
   migratedOf,
@@ -39,27 +48,29 @@ type Writes = Pick<Client, 'execute' | 'txn' | 'batch' | 'migrate'> & {
 export function createWrites(
   driver: Driver,
   dates: Dates,
+  cache: CachedReads,
   integers: IntegerMode,
   callLimits: FillLimits,
 ): Writes {
-  /** One promise per write: `map` runs inside it. */
+  const defaultLimits = callLimits(undefined);
+
+  /** Submits a write. `map` runs inside the driver's callback, so that a write costs one promise. */
   function write<R>(
     encode: (out: ByteWriter) => void,
     options: CallOptions | undefined,
     map: (result: OperationResult, index: number) => R,
   ): Promise<R> {
     return new Promise<R>((resolve, reject) => {
-      driver.write(encode, callLimits(options), (outcome) => {
-        if (!outcome.ok) {
-          reject(outcome.error);
-          return;
-        }
+      function done(outcome: CommandOutcome): void {
+        if (outcome.index > cache.lastWriteIndex) cache.lastWriteIndex = outcome.index;
         try {
-          resolve(map(outcome.result, outcome.index));
+          if (outcome.ok) resolve(map(outcome.result, outcome.index));
+          else reject(outcome.error);
         } catch (failure) {
           reject(failure);
         }
-      });
+      }
+      driver.write(encode, options === undefined ? defaultLimits : callLimits(options), done);
     });
   }
 
@@ -71,7 +82,31 @@ export function createWrites(
     return write((out) => writeOperation(out, operation), options, map);
   }
 
-  function execute<T>(
+  function execute<T = Row>(
+    text: string | Sql,
+    given?: Params,
+    options?: ExecuteOptions,
+  ): Promise<ExecuteResult<T>> {
+    if (holdsDate(typeof text === 'string' ? given : text?.params))
+      return executeWithDates(text, given, options);
+    return submitStatement(text, given, options);
+  }
+
+  async function executeWithDates<T>(
+    text: string | Sql,
+    given: Params | undefined,
+    options: ExecuteOptions | undefined,
+  ): Promise<ExecuteResult<T>> {
+    const { sql, params } = statementText(text, given);
+    const converted = dates.params(params, callLimits(options));
+    return submitStatement<T>(
+      sql,
+      converted instanceof Promise ? await converted : converted,
+      options,
+    );
+  }
+
+  function submitStatement<T>(
     text: string | Sql,
     given: Params | undefined,
     options: ExecuteOptions | undefined,
@@ -80,8 +115,9 @@ export function createWrites(
     let arrays = false;
     return write(
       (out) => {
-        arrays = wantsArrays(options);
-        const { sql, params } = statementText(text, given);
+        arrays = options !== undefined && wantsArrays(options);
+        const { sql, params } =
+          typeof text === 'string' ? { sql: text, params: given } : statementText(text, given);
         writeExecute(out, sql, params, slow, !arrays);
       },
       options,
@@ -90,21 +126,8 @@ export function createWrites(
     );
   }
 
-  async function executeDated<T>(
-    text: string | Sql,
-    given: Params | undefined,
-    options: ExecuteOptions | undefined,
-  ): Promise<ExecuteResult<T>> {
-    const { sql, params } = statementText(text, given);
-    const written = dates.params(params, callLimits(options));
-    return execute<T>(sql, written instanceof Promise ? await written : written, options);
-  }
-
   return {
-    execute<T = Row>(text: string | Sql, given?: Params, options?: ExecuteOptions) {
-      const isDated = holdsDate(typeof text === 'string' ? given : text?.params);
-      return (isDated ? executeDated : execute)<T>(text, given, options);
-    },
+    execute,
     async txn<T = Row>(
       statements: readonly (Statement | Sql | ModulePart)[],
       options?: TxnOptions,
@@ -159,4 +182,61 @@ export function createWrites(
       return operate({ op: 'settings', patch }, options, settingsOf);
     },
   };
+}
+
+// The binary encoding of an operation would hide the mistakes below, so the client rejects them before it encodes.
+
+/** The statements of a transaction, as they go to the cluster. Throws `BAD_REQUEST`. */
+function checkStatements(given: readonly (Statement | Sql | ModulePart)[]): readonly Statement[] {
+  const statements = Array.isArray(given) ? given.map(ofPart) : null;
+  if (statements === null || !areTexts(statements.map((one) => one?.sql))) {
+    throw badRequest('txn expects [{ sql, params?, many?, expect? }]');
+  }
+  for (const one of statements) {
+    for (const [name, count] of Object.entries(one.expect ?? {})) {
+      const known = (EXPECTATIONS as readonly string[]).includes(name);
+      if (!known || !(count === undefined || isWhole(count))) {
+        throw badRequest(`expect accepts only non-negative integers for ${EXPECTATIONS}`);
+      }
+    }
+  }
+  return statements;
+}
+
+function ofPart(one: Statement, position: number): Statement {
+  try {
+    return (typeof one === 'object' && one !== null && callOfPart(one)) || one;
+  } catch (error) {
+    throw ofStatement(error, position);
+  }
+}
+
+/** Throws `BAD_REQUEST`. */
+function checkGuard(guard: Guard | undefined): void {
+  if (guard === undefined || (isWhole(guard?.index) && areTexts(guard.tables))) return;
+  throw badRequest('guard must be { index, tables }');
+}
+
+/** Throws `BAD_REQUEST`; `NOT_SUPPORTED` for a folder, which only some runtimes can read. */
+function checkMigrations(migrations: readonly Migration[] | string): readonly Migration[] {
+  if (typeof migrations === 'string') {
+    throw new QuorliteError('NOT_SUPPORTED', 'migrate cannot read a directory here: pass an array');
+  }
+  const isOne = (one: Migration): boolean => isWhole(one?.id) && areTexts([one.name, one.sql]);
+  if (Array.isArray(migrations) && migrations.every(isOne)) return migrations;
+  throw badRequest('migrate expects [{ id, name, sql }]');
+}
+
+/** Throws `BAD_REQUEST`: text would be read as a number. */
+function checkSettings(patch: { readonly [name: string]: number }): void {
+  if (Object.values(patch).every((value) => typeof value === 'number')) return;
+  throw badRequest('settings must be numbers');
+}
+
+function isWhole(value: unknown): boolean {
+  return Number.isSafeInteger(value) && (value as number) >= 0;
+}
+
+function areTexts(values: unknown): boolean {
+  return Array.isArray(values) && values.every((value) => typeof value === 'string');
 }

@@ -22,7 +22,6 @@ import { watchAdmission } from './invariants/admission.ts';
 import { watchDurability } from './invariants/durability.ts';
 import { compareReplicas } from './invariants/replicas.ts';
 import { Invariants } from './invariants/running.ts';
-import { provideLateCode } from './late-code.ts';
 import { Load } from './load.ts';
 import { type RunResult, Standstill } from './result.ts';
 import { Run } from './run.ts';
@@ -65,7 +64,6 @@ export function swarmOf(seed: number, options: Omit<NodeRunOptions, 'engine'>): 
 }
 
 export async function simulateNodes(seed: number, options: NodeRunOptions): Promise<RunResult> {
-  provideLateCode();
   const { workloads = WORKLOADS, faults = FAULTS } = options;
   const swarm = swarmOf(seed, options);
   const { latencyMs, syncMs, driftPpm } = swarm;

@@ -3,9 +3,6 @@ import { NodeGate } from '../../src/api/access/gate.ts';
 import type { Client } from '../../src/client/contract.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import type { TokenOptions } from '../../src/modules/tokens/client.ts';
-// Loaded at once: virtual time would race on while a client waits for it.
-import '../../src/modules/tokens/late.ts';
-import '../../src/client/interactive/begin.ts';
 import { type RunningCluster, runningCluster } from '../kit/running-cluster.ts';
 import type { VirtualMember } from '../kit/virtual-cluster.ts';
 

@@ -3,7 +3,6 @@
 import { expect, test } from 'vitest';
 import { TRUST_MS } from '../../src/api/access/credentials/token-table.ts';
 import { handleOver } from '../../src/client/interactive/handle.ts';
-import '../../src/modules/topics/listen.ts';
 import type { NodeService, WriteRequest } from '../../src/node/contract.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';

@@ -1,6 +1,5 @@
 /** A token that is narrowed to tables reaches no other, by whatever way, and all replicas agree on that. */
 import { expect, test } from 'vitest';
-import '../../src/modules/changes/listen.ts';
 import { engineUnderTest } from '../kit/engine.ts';
 import { VirtualObserver } from '../kit/virtual-observers.ts';
 import { all, codeOf, first, inTransaction, secured } from './kit.ts';

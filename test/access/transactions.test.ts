@@ -1,7 +1,5 @@
 /** A token's rights reach each statement of an interactive transaction, which is its own. */
 import { expect, test } from 'vitest';
-import '../../src/client/interactive/begin.ts';
-import '../../src/wire/sqlite-reading.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { ask, codeOf, SECRET, secured } from './kit.ts';
 

@@ -1,6 +1,5 @@
 /** Incidents 57 to 60: what clients are told, and SQL that could make replicas differ. */
 import { expect, onTestFinished, test } from 'vitest';
-import '../../src/client/interactive/begin.ts';
 import { DEFAULT_SETTINGS } from '../../src/state-machine/settings.ts';
 import { engineLimits } from '../../src/state-machine/settings-module.ts';
 import { Lane } from '../../src/transport/contract.ts';

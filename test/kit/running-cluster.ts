@@ -1,7 +1,5 @@
 /** A virtual cluster whose time passes by itself until the test is over, for tests that await their clients. */
 import { onTestFinished } from 'vitest';
-// Loaded at once: virtual time would race on while a client waits for it.
-import '../../src/client/live/late.ts';
 import { keepDriving, ServedCluster, type ServedClusterOptions } from './virtual-clients.ts';
 
 /** See the file's comment. */

@@ -1,8 +1,5 @@
 /** `getOrSet` in a cluster that is still at feature level 2. `test/conformance/client-cache.ts` covers the newest level. */
 import { expect, test } from 'vitest';
-// Loaded first, because virtual time would run on while a client waits for the import.
-import '../../src/modules/cache/get-or-set.ts';
-import '../../src/modules/locks/late.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 
 test.each([false, true])(

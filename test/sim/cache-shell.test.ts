@@ -2,8 +2,6 @@
 import { expect, test } from 'vitest';
 import type { Shell } from '../../src/cli/shell/runner.ts';
 import { MODULE_COMMANDS } from '../../src/modules/commands.ts';
-// Loaded first, because virtual time would run on while a client waits for the import.
-import '../../src/modules/topics/listen.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 
 test('the shell stores and prints 64-bit integers exactly', async () => {

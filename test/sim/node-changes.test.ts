@@ -62,8 +62,6 @@ test('members and observers have one feed, by the log, by snapshots and after re
 });
 
 test('a listener of a quiet table outlasts the retention, and is told how far it is', async () => {
-  // Virtual time does not wait for a file.
-  await import('../../src/modules/changes/listen.ts');
   const cluster = started('quiet changes');
   const db = cluster.connect([1, 2, 3]);
   async function scene(): Promise<void> {

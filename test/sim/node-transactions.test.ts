@@ -1,9 +1,5 @@
 /** Interactive transactions with bad luck, and what the rest of a node makes of them, in virtual time. */
 import { afterEach, expect, test } from 'vitest';
-import '../../src/client/interactive/begin.ts';
-import '../../src/client/live/late.ts';
-import '../../src/modules/changes/listen.ts';
-import '../../src/wire/sqlite-reading.ts';
 import type { Client } from '../../src/client/contract.ts';
 import type { InteractiveTransaction } from '../../src/client/interactive/contract.ts';
 import { expectCode } from '../conformance/client-support.ts';

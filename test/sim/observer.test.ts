@@ -1,7 +1,6 @@
 /** Observers of virtual clusters: real nodes, real feeds, virtual time. */
 import { describe, expect, test } from 'vitest';
 import { createEmbeddedClient } from '../../src/client/embedded.ts';
-import { provideLateCode } from '../../src/simulator/late-code.ts';
 import type { ByteWriter } from '../../src/wire/bytes.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
@@ -271,7 +270,6 @@ describe('trouble', () => {
   });
 
   test('a write that the log has failed keeps the index of its entry', async () => {
-    provideLateCode();
     const cluster = started(33);
     const observer = new VirtualObserver(cluster, { wakeMs: 60_000 });
     const sql = 'INSERT OR FAIL INTO t (id) VALUES (1), (1)';

@@ -1,43 +1,25 @@
-/** Files do not import each other in circles, types included: each can be read after those that it names. */
+/** Source files have no import cycles, including type-only imports. */
 import { posix } from 'node:path';
 import { expect, test } from 'vitest';
 import { importsOf, listFiles, readSource } from './source.ts';
 
-/** Modules are made alike, so that they stand in circles all together. */
-const MODULES = 'src/modules/';
-
-/** Circles that still stand, each with all of its files. None is added, and whoever unties one takes it off. */
-const STANDING: readonly (readonly string[])[] = [
+/** Known cycles, each with all of its files. Do not add any; remove one when it is untied. */
+const KNOWN_CYCLES: readonly (readonly string[])[] = [
   // A script runs dot commands, and `.read` runs a script.
   ['src/cli/shell/dot-commands.ts', 'src/cli/shell/script.ts'],
-  // The client has the modules' clients as its parts, which take the client's options and results.
-  [
-    'src/client/call-options.ts',
-    'src/client/contract.ts',
-    'src/client/integers.ts',
-    'src/client/module-calls.ts',
-    'src/client/results.ts',
-    'src/client/rows.ts',
-    MODULES,
-  ],
-  ['src/client/remote/calls.ts', 'src/client/remote/connection.ts'],
-  ['src/client/remote/hashing.ts', 'src/client/remote/plain-hashing.ts'],
   // A connection makes statements, which run on it.
   ['wasm/sqlite/compiler.ts', 'wasm/sqlite/statement.ts'],
 ];
 
 type Imports = ReadonlyMap<string, readonly string[]>;
 
-test('no file imports itself by way of others', () => {
+test('there are no import cycles except the known ones', () => {
   const files = listFiles(['src', 'wasm', 'ui', 'worker'], (path) => /\.tsx?$/.test(path));
   const imports = new Map(files.map((path) => [path, importedBy(path)]));
-  const found = circlesOf(imports).map((circle) => [
-    ...new Set(circle.map((path) => (path.startsWith(MODULES) ? MODULES : path))),
-  ]);
-  expect(found).toEqual(STANDING);
+  expect(cyclesOf(imports)).toEqual(KNOWN_CYCLES);
 });
 
-test('circles are found whole, and each once', () => {
+test('each cycle is reported once, with all of its files', () => {
   const imports = new Map([
     ['a', ['b', 'e']],
     ['b', ['c']],
@@ -46,7 +28,7 @@ test('circles are found whole, and each once', () => {
     ['e', ['d']],
     ['f', ['a', 'gone']],
   ]);
-  expect(circlesOf(imports)).toEqual([
+  expect(cyclesOf(imports)).toEqual([
     ['a', 'b', 'c'],
     ['d', 'e'],
   ]);
@@ -58,8 +40,8 @@ function importedBy(path: string): string[] {
     .map(({ specifier }) => posix.join(posix.dirname(path), specifier));
 }
 
-/** Files that reach each other: the strongly connected parts, by Tarjan. */
-function circlesOf(imports: Imports): string[][] {
+/** Finds the strongly connected components with Tarjan's algorithm. */
+function cyclesOf(imports: Imports): string[][] {
   const found: string[][] = [];
   const numbers = new Map<string, number>();
   const open: string[] = [];
@@ -75,8 +57,8 @@ function circlesOf(imports: Imports): string[][] {
       else if (open.includes(next)) lowest = Math.min(lowest, numbers.get(next)!);
     }
     if (lowest === number) {
-      const circle = open.splice(open.indexOf(file));
-      if (circle.length > 1) found.push(circle.sort());
+      const cycle = open.splice(open.indexOf(file));
+      if (cycle.length > 1) found.push(cycle.sort());
     }
     return lowest;
   }

@@ -6,9 +6,6 @@ import { plainHashing } from '../../src/client/remote/plain-hashing.ts';
 import { webClock } from '../../src/client/remote/web-clock.ts';
 import { ListenerTurns } from '../../src/node/reads/listener-turns.ts';
 import { clientRuntime, drive, keepDriving, ServedCluster } from '../kit/virtual-clients.ts';
-// Loaded before virtual time runs.
-import '../../src/modules/locks/late.ts';
-import '../../src/modules/topics/listen.ts';
 
 function founded(seed: string) {
   const nodes = new ServedCluster(seed);

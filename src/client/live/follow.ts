@@ -2,17 +2,16 @@
  * How a client follows a live query: which failures end it, how long it pauses after others, and how many it may follow at once. News
  * is asked for when the caller has taken the last, so that nothing piles up for a slow one.
  */
-import type { QuorliteError } from '../../wire/error.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { LIVE } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { DecodeOptions, IntegerMode } from '../contract.ts';
-import type { CallLimits, DriverQuery, DriverResult, Freshness } from '../driver.ts';
+import type { CallLimits, Driver, DriverQuery, DriverResult, Freshness } from '../driver.ts';
+import { told } from '../module-calls.ts';
+import { copyRow, toArrays, toObjects } from '../rows.ts';
 import type { FollowOptions, LiveRows } from './contract.ts';
 import { type Difference, Differences } from './differences.ts';
-import { ownRow } from './own-row.ts';
-import { following } from './pace.ts';
-import { Staleness } from './staleness.ts';
-import type { Tools } from './tools.ts';
+import { following, LAG_MS, WAIT_MS } from './pace.ts';
 
 /** The first pause after a failure, and the longest, milliseconds. */
 const AGAIN_MS = 250;
@@ -21,6 +20,8 @@ const LONGEST_MS = 4000;
 const SLICE_MS = 10;
 /** Each takes one of the 1,024 requests of a connection, and other calls need some, too. */
 const CLIENT_QUERIES = 500;
+/** A high lag must last this long, which hides elections and reconnects. It is also the polling interval meanwhile. */
+const CONFIRM_MS = 1000;
 
 /** A live query as it was asked for. */
 export interface Followed extends FollowOptions, DecodeOptions {
@@ -37,7 +38,7 @@ export interface Followed extends FollowOptions, DecodeOptions {
 
 /** The results of a live query, until it is stopped. */
 export async function* follow<T>(
-  tools: Tools,
+  driver: Driver,
   followed: Followed,
 ): AsyncGenerator<LiveRows<T>, undefined> {
   const {
@@ -47,12 +48,11 @@ export async function* follow<T>(
     key = [],
     format = 'objects',
   } = followed;
-  const refuse = (what: string): Error => new tools.QuorliteError('BAD_REQUEST', what);
   if (format !== 'objects' && format !== 'arrays')
-    throw refuse("format must be 'objects' or 'arrays'");
+    throw badRequest("format must be 'objects' or 'arrays'");
   if (all.size >= CLIENT_QUERIES) {
     const what = `a client can run at most ${CLIENT_QUERIES} live queries: stop some, or use another client`;
-    throw new tools.QuorliteError('OVERLOADED', what);
+    throw new QuorliteError('OVERLOADED', what);
   }
   const abort = (): void => {
     all.delete(stop);
@@ -62,16 +62,16 @@ export async function* follow<T>(
   if (signal?.aborted) abort();
   signal?.addEventListener('abort', abort);
   try {
-    const differences = new Differences([key].flat(), refuse);
+    const differences = new Differences([key].flat(), badRequest);
     let shown: readonly T[] = [];
     const isSession = following(followed.query.consistency) === 'session';
-    const staleness = new Staleness(tools, followed.onStale, isSession);
-    let answer = await ask(tools, followed, '', followed.query);
-    for (; ; answer = await news(tools, followed, staleness, differences.version, answer.index)) {
+    const staleness = new Staleness(driver, followed.onStale, isSession);
+    let answer = await ask(driver, followed, '', followed.query);
+    for (; ; answer = await news(driver, followed, staleness, differences.version, answer.index)) {
       await staleness.responded(answer.lagMs, stop.signal);
-      const difference = await inSlices(tools, differences.take(answer), stop.signal);
+      const difference = await inSlices(driver, differences.take(answer), stop.signal);
       if (difference === null) continue;
-      const rows: LiveRows<T> = present(tools, followed, difference, shown, answer.index);
+      const rows: LiveRows<T> = present(followed, difference, shown, answer.index);
       // The caller may sort its own.
       shown = rows.slice();
       yield rows;
@@ -79,7 +79,7 @@ export async function* follow<T>(
   } catch (error) {
     if (signal?.aborted || !stop.signal.aborted) throw error;
     // The client was closed; `return` gives no reason.
-    if (stop.signal.reason instanceof tools.QuorliteError) throw stop.signal.reason;
+    if (stop.signal.reason instanceof QuorliteError) throw stop.signal.reason;
   } finally {
     signal?.removeEventListener('abort', abort);
     all.delete(stop);
@@ -88,13 +88,12 @@ export async function* follow<T>(
 
 /** The next answer, from whichever node; never one older than `minIndex`. */
 async function news(
-  tools: Tools,
+  driver: Driver,
   followed: Followed,
   staleness: Staleness,
   version: string,
   minIndex: number,
 ): Promise<DriverResult> {
-  const { driver } = tools;
   const { query, stop } = followed;
   const consistency = following(query.consistency);
   const isSession = consistency === 'session';
@@ -102,7 +101,7 @@ async function news(
   for (let failures = 0; ; failures++) {
     const askedAt = driver.monotonicMs();
     try {
-      return await ask(tools, followed, version, freshness, failures ? 0 : staleness.waitMs);
+      return await ask(driver, followed, version, freshness, failures ? 0 : staleness.waitMs);
     } catch (thrown) {
       const error = thrown as QuorliteError;
       // A client inside the node that stops is told at once, a remote one after it has tried the others.
@@ -118,7 +117,7 @@ async function news(
 }
 
 function ask(
-  { driver, told }: Tools,
+  driver: Driver,
   { query, encoded, limits, stop: { signal } }: Followed,
   version: string,
   { consistency, minIndex }: Freshness,
@@ -134,7 +133,7 @@ function ask(
   });
 }
 
-async function inSlices<T>({ driver }: Tools, steps: Steps<T>, signal: AbortSignal): Promise<T> {
+async function inSlices<T>(driver: Driver, steps: Steps<T>, signal: AbortSignal): Promise<T> {
   let since = driver.monotonicMs();
   for (;;) {
     const { done, value } = steps.next();
@@ -148,13 +147,12 @@ async function inSlices<T>({ driver }: Tools, steps: Steps<T>, signal: AbortSign
 
 /** The rows as the caller gets them. */
 function present<T>(
-  { toArrays, toObjects }: Tools,
   { format, integers, decode }: Followed,
   { columns, rows, from, added, changed, removed }: Difference,
   before: readonly T[],
   index: number,
 ): LiveRows<T> {
-  const fresh = rows.filter((_, at) => from[at]! < 0).map(ownRow);
+  const fresh = rows.filter((_, at) => from[at]! < 0).map(copyRow);
   const made = (format === 'arrays' ? toArrays : toObjects)(
     columns,
     fresh,
@@ -176,4 +174,54 @@ function present<T>(
 /** Configurable, or the proxies of Vue and Svelte could not wrap it. */
 function hidden(value: unknown): PropertyDescriptor {
   return { value, configurable: true };
+}
+
+/**
+ * Decides when a live query calls `onStale`. A query is stale when its requests fail. A `session` query stays on its node
+ * and never fails for lag, so it is also stale when that node keeps reporting a high or unknown replication lag.
+ */
+class Staleness {
+  /** How long the next request may wait for a change: until the node's lag could exceed the limit. */
+  waitMs: number = WAIT_MS;
+  readonly #driver: Driver;
+  readonly #onStale: FollowOptions['onStale'];
+  readonly #watchesLag: boolean;
+  #isStale = false;
+  #laggingSince: number | null = null;
+
+  constructor(driver: Driver, onStale: FollowOptions['onStale'], isSession: boolean) {
+    this.#driver = driver;
+    this.#onStale = onStale;
+    this.#watchesLag = isSession && onStale !== undefined;
+  }
+
+  /** Records the lag that a response reported; null if the node does not know it. */
+  async responded(lagMs: number | null, signal: AbortSignal): Promise<void> {
+    const lag = this.#watchesLag ? (lagMs ?? Infinity) : 0;
+    this.waitMs = Math.max(CONFIRM_MS, WAIT_MS - lag);
+    if (lag < LAG_MS) {
+      this.#laggingSince = null;
+      this.report(null);
+      return;
+    }
+    const now = this.#driver.monotonicMs();
+    this.#laggingSince ??= now;
+    if (this.#isStale || now - this.#laggingSince < CONFIRM_MS) return;
+    const reason = await this.#explain(signal);
+    if (!signal.aborted) this.report(reason);
+  }
+
+  /** Calls `onStale` if the query has become stale or current. */
+  report(reason: QuorliteError | null): void {
+    if (this.#isStale === (reason !== null)) return;
+    this.#isStale = reason !== null;
+    this.#onStale?.(reason);
+  }
+
+  /** The node's status has the cause, such as an expired token. */
+  async #explain(signal: AbortSignal): Promise<QuorliteError> {
+    const status = await this.#driver.status({ signal, timeoutMs: CONFIRM_MS }).catch(() => null);
+    const cause = status?.waiting || `the replication lag may exceed ${LAG_MS} ms`;
+    return new QuorliteError('NOT_READY', `the live query is not receiving updates: ${cause}`);
+  }
 }

@@ -2,12 +2,15 @@
  * When the query cache answers a read, how large it is unless told, and which entries go first. A node is asked whether the tables
  * behind an entry have changed, as freshly as the read demands; only `maxLagMs` allows an answer without it.
  */
+import { ByteWriter } from '../../wire/bytes.ts';
+import { badRequest, type QuorliteError } from '../../wire/error.ts';
 import { CACHED, memoryOf, splitHead, type Table } from '../../wire/live.ts';
 import { valuesText } from '../../wire/same-rows.ts';
+import { type Params, writeParams } from '../../wire/value.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
+import { told } from '../module-calls.ts';
+import { copyRow } from '../rows.ts';
 import type { QueryCacheOptions, QueryCacheStats } from './contract.ts';
-import { ownRow } from './own-row.ts';
-import type { Tools } from './tools.ts';
 
 type Options = { readonly [N in keyof QueryCacheOptions]-?: NonNullable<QueryCacheOptions[N]> };
 
@@ -37,7 +40,9 @@ interface Entry extends Table {
 /** See the file's comment. */
 export class CachedReads {
   options: Options = DEFAULTS;
-  readonly #tools: Tools;
+  /** Log index of this client's latest write. Older entries must be revalidated, for read-your-writes. */
+  lastWriteIndex = 0;
+  readonly #driver: Driver;
   /** The least recently used first. */
   readonly #entries = new Map<string, Entry>();
   readonly #counts = {
@@ -50,22 +55,28 @@ export class CachedReads {
     evictions: 0,
     bytes: 0,
   };
-  /** Index of this client's last write. */
-  #written = 0;
+  #closed = false;
   #turnBytes = 0;
   #plainUntil = -Infinity;
 
-  constructor(tools: Tools) {
-    this.#tools = tools;
+  constructor(driver: Driver) {
+    this.#driver = driver;
   }
 
-  /** Runs a read whose parameters are `encoded`. Throws `BAD_REQUEST`. */
-  query(query: DriverQuery, encoded: Uint8Array, limits: CallLimits, done: Done): void {
-    const { driver, told } = this.#tools;
+  query(query: DriverQuery, limits: CallLimits, done: Done): void {
+    try {
+      this.#query(query, encodeParams(query.params), limits, done);
+    } catch (error) {
+      done(error as QuorliteError, null);
+    }
+  }
+
+  #query(query: DriverQuery, encoded: Uint8Array, limits: CallLimits, done: Done): void {
+    const driver = this.#driver;
     const now = driver.monotonicMs();
     const key = valuesText([query.sql, encoded]);
     const kept = this.#find(key, now - this.#ttlOf(query));
-    if (kept && !limits.signal?.aborted && this.#isFresh(kept, query, now)) {
+    if (kept && !this.#closed && !limits.signal?.aborted && this.#isFresh(kept, query, now)) {
       this.#counts.hits++;
       this.#counts.localHits++;
       this.#keep(key, kept);
@@ -87,7 +98,7 @@ export class CachedReads {
   /** The callback of a write, which also sees to it that the client reads what it wrote. */
   afterWrite(done: Parameters<Driver['write']>[2]): Parameters<Driver['write']>[2] {
     return (outcome) => {
-      this.#written = Math.max(this.#written, outcome.index);
+      this.lastWriteIndex = Math.max(this.lastWriteIndex, outcome.index);
       done(outcome);
     };
   }
@@ -117,6 +128,12 @@ export class CachedReads {
     this.#counts.bytes = 0;
   }
 
+  /** Later reads go to the driver, which rejects them. */
+  close(): void {
+    this.#closed = true;
+    this.clear();
+  }
+
   #inTurn(bytes: number, answer: () => void): void {
     this.#turnBytes += Math.max(bytes, 1000);
     if (this.#turnBytes < TURN_BYTES) answer();
@@ -125,7 +142,7 @@ export class CachedReads {
         this.#turnBytes = 0;
         answer();
       };
-      this.#tools.driver.pause(0, undefined).then(later, later);
+      this.#driver.pause(0, undefined).then(later, later);
     }
   }
 
@@ -148,7 +165,8 @@ export class CachedReads {
     { consistency, minIndex = 0 }: DriverQuery,
     now: number,
   ): boolean {
-    if (typeof consistency !== 'object' || index < Math.max(minIndex, this.#written)) return false;
+    if (typeof consistency !== 'object' || index < Math.max(minIndex, this.lastWriteIndex))
+      return false;
     return Math.ceil(now - freshAt) < consistency.maxLagMs;
   }
 
@@ -176,7 +194,7 @@ export class CachedReads {
   #plain(query: DriverQuery, limits: CallLimits, done: Done): void {
     this.#counts.misses++;
     this.#counts.uncacheable++;
-    this.#tools.driver.query(query, limits, done);
+    this.#driver.query(query, limits, done);
   }
 
   #keep(key: string, entry: Entry): Entry {
@@ -201,7 +219,7 @@ export class CachedReads {
   }
 
   #refuse(what: string): never {
-    throw new this.#tools.QuorliteError('BAD_REQUEST', `query cache: ${what}`);
+    throw badRequest(`query cache: ${what}`);
   }
 }
 
@@ -212,8 +230,15 @@ function isPositive(value: unknown): value is number {
 function copyOf({ columns, rows, index }: Entry, lagMs: number | null): DriverResult {
   return {
     columns: columns.map((column) => ({ ...column })),
-    rows: rows.map(ownRow),
+    rows: rows.map(copyRow),
     index,
     lagMs,
   };
+}
+
+/** Encodes parameters at the time of the call, so that later changes by the caller have no effect. */
+export function encodeParams(params: Params | undefined): Uint8Array {
+  const out = new ByteWriter(32);
+  writeParams(out, params);
+  return out.view();
 }

@@ -1,7 +1,7 @@
 /** Calls of a remote client: what is sent, what an answer means, what is known when none comes. */
 
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
-import { readConstraintNotes } from '../../wire/constraint-notes.ts';
+import { mapErrors, readConstraintNotes } from '../../wire/constraint-notes.ts';
 import type { Outcome, QuorliteError } from '../../wire/error.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { isStep } from '../../wire/operation.ts';
@@ -17,8 +17,8 @@ import {
   writeWriteHeader,
 } from '../../wire/stream-requests.ts';
 import type { DriverResult } from '../driver.ts';
-import { tellOutcome } from '../full-error.ts';
 import type { ClientConnection } from './connection.ts';
+import { type RetryState, withSqliteDetails } from './failed-attempt.ts';
 import type { WriteSession } from './session.ts';
 
 /** What calls are told when they are sent. */
@@ -47,7 +47,8 @@ export type Answered =
 const DONE: Answered = { type: 'done' };
 
 /** One call, from submission to its end. The dispatcher owns the public fields. */
-export abstract class Call {
+export abstract class Call implements RetryState {
+  readonly isWrite: boolean = false;
   id = 0;
   /** Monotonic milliseconds. */
   deadline = 0;
@@ -97,6 +98,7 @@ export abstract class Call {
 
 /** A write. Keyed ones take a sequence of the session, others may be repeated as they are. */
 export class WriteCall extends Call {
+  override readonly isWrite: boolean = true;
   readonly frame: FrameType = StreamFrame.write;
   readonly keyed: boolean;
   session: WriteSession | null = null;
@@ -150,7 +152,7 @@ export class WriteCall extends Call {
     if (!outcome.ok) {
       return { type: 'failed', error: outcome.error, decided: outcome.index > 0 };
     }
-    tellOutcome(outcome, this.#done);
+    this.#done(mapErrors(outcome, withSqliteDetails));
     return DONE;
   }
 

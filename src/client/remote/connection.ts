@@ -18,12 +18,18 @@ import {
   type StreamWelcome,
 } from '../../wire/stream-handshake.ts';
 import { isJwt, mayCarry } from '../../wire/token-form.ts';
-import type { Call } from './calls.ts';
 import type { Credentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';
 import type { RemoteLimits } from './limits.ts';
 import { afterPatience } from './patience.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
+
+/** The properties of a call that affect liveness checks of its connection. */
+export interface PendingCall {
+  readonly id: number;
+  readonly repeatable: boolean;
+  readonly listens: boolean;
+}
 
 /** Before dialling. */
 const NO_LINK: ClientLink = { send() {}, bufferedBytes: 0, close() {} };
@@ -75,7 +81,7 @@ export interface ConnectionOptions {
 export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor {
   readonly url: string;
   /** Calls that wait for an answer from here. */
-  readonly calls: Set<Call> = new Set();
+  readonly calls: Set<PendingCall> = new Set();
   readonly frames: FrameWriter = new FrameWriter();
   /** No new calls: the node stops, or a better one was found. */
   draining = false;

@@ -7,8 +7,7 @@ import {
   serverSignature,
 } from '../../wire/token-proof.ts';
 import { Credentials } from './credentials.ts';
-import { findHashing } from './hashing.ts';
-import { plainHashing } from './plain-hashing.ts';
+import { findHashing, plainHashing } from './hashing.ts';
 
 const TOKEN = 'ein Schlüssel für alle';
 const salt = new Uint8Array(16).map((_, i) => 3 * i);

@@ -11,16 +11,19 @@ import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { StreamWelcome } from '../../wire/stream-handshake.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
-import { tellError } from '../full-error.ts';
 import { type Answered, type Call, WriteCall } from './calls.ts';
 import type { ClientConnection } from './connection.ts';
 import { Deadlines } from './deadlines.ts';
 import {
   connectionLost,
   type FailedAttempt,
+  hasTimeToRetry,
   judge,
+  nodeTimeoutMs,
   notServed,
+  timedOut,
   withOutcome,
+  withSqliteDetails,
 } from './failed-attempt.ts';
 import { backoff, type RemoteLimits } from './limits.ts';
 import { Router, type RouterOptions } from './router.ts';
@@ -29,9 +32,6 @@ import { SessionKeeper } from './session-keeper.ts';
 
 /** How a dispatcher is made. */
 export type DispatcherOptions = Omit<RouterOptions, 'events'>;
-
-/** The node gets a little less time than the caller, so that its answer, which knows more, comes first. */
-const MARGIN_MS = 250;
 
 /** Sends calls and settles them, as drivers use it. */
 export interface Dispatching {
@@ -188,7 +188,7 @@ export class Dispatcher implements Dispatching {
     const { frames } = connection;
     frames.begin(call.frame, call.id);
     call.send(frames, {
-      timeoutMs: Math.max(1, Math.floor(left - Math.min(MARGIN_MS, left / 4))),
+      timeoutMs: nodeTimeoutMs(left),
       index: this.#index,
       history: this.#router.history,
       trace: connection.traces ? call.trace : undefined,
@@ -230,8 +230,7 @@ export class Dispatcher implements Dispatching {
     if (verdict.expiredSession && call instanceof WriteCall) this.#sessions.expired(call);
     if (verdict.avoid) this.#router.avoid(connection);
     const pause = verdict.again ? this.#pause(call) : 0;
-    // A try that has less time than the pause before it would most likely end in doubt.
-    if (!verdict.again || this.runtime.monotonicMs() + 2 * pause >= call.deadline) {
+    if (!verdict.again || !hasTimeToRetry(call.deadline - this.runtime.monotonicMs(), pause)) {
       this.#fail(call, withOutcome(attempt.error, verdict.outcome));
       return;
     }
@@ -254,7 +253,8 @@ export class Dispatcher implements Dispatching {
   /** What waited for an answer is sent again, before what is newer; in doubt are only writes. */
   lost(connection: ClientConnection, error: QuorliteError): void {
     const again: Call[] = [];
-    for (const call of [...connection.calls].sort((a, b) => a.id - b.id)) {
+    const pending = Array.from(connection.calls, ({ id }) => this.#calls.get(id)!);
+    for (const call of pending.sort((a, b) => a.id - b.id)) {
       call.lastError = error;
       const { outcome } = call;
       call.lost();
@@ -283,11 +283,7 @@ export class Dispatcher implements Dispatching {
       this.#giveUp(call, notServed(reason, outcome));
       return;
     }
-    const cause = reason ?? undefined;
-    this.#giveUp(
-      call,
-      new QuorliteError('TIMEOUT', 'timed out waiting for a response', { outcome, cause }),
-    );
+    this.#giveUp(call, timedOut(outcome, reason ?? undefined));
   }
 
   /** Ends a call whose answer is not wanted any more. */
@@ -308,7 +304,7 @@ export class Dispatcher implements Dispatching {
   #fail(call: Call, error: QuorliteError): void {
     if (call.settled) return;
     this.#settle(call);
-    tellError(error, (full) => call.fail(full));
+    call.fail(withSqliteDetails(error));
   }
 
   #settle(call: Call): void {

@@ -1,6 +1,32 @@
-/** After which errors a remote client tries a call again, and whether at another node. */
-import { amendError, type ErrorCode, type Outcome, QuorliteError } from '../../wire/error.ts';
-import { type Call, WriteCall } from './calls.ts';
+/**
+ * The retry and outcome policy of all remote clients (C2, C3): which errors are retried, on which node, for how long, and which
+ * outcome the caller gets.
+ */
+import {
+  amendError,
+  type ErrorCode,
+  type Outcome,
+  QuorliteError,
+  withReading,
+} from '../../wire/error.ts';
+import { readSqlite } from '../../wire/sqlite-reading.ts';
+
+/** The node's timeout is this much shorter than the caller's, so that the node's more precise error arrives first. */
+const MARGIN_MS = 250;
+
+/** The properties of a call that the policy depends on. */
+export interface RetryState {
+  /** A write that the cluster deduplicates, or that is harmless to repeat. */
+  readonly isWrite: boolean;
+  /** Whether a call other than a write may be sent twice. */
+  readonly repeatable: boolean;
+  /** Whether `NOT_READY` is retried. */
+  readonly patient: boolean;
+  /** Whether a write has a sequence number in a session. */
+  readonly keyed?: boolean;
+  /** Whether an earlier attempt of a write may have been applied. `judge` sets it. */
+  inDoubt?: boolean;
+}
 
 /** A failed attempt: `decided` by the log, or merely refused by a node. */
 export interface FailedAttempt {
@@ -39,10 +65,10 @@ const NODE_TROUBLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
  * Judges a failed attempt. A write in doubt stays in doubt whatever a node says that did not decide it: only an entry
  * of the log tells what became of it (C2).
  */
-export function judge(call: Call, { error, decided }: FailedAttempt): Verdict {
+export function judge(call: RetryState, { error, decided }: FailedAttempt): Verdict {
   const { code } = error;
   const passing = PASSING.has(code) && !decided && (call.patient || code !== 'NOT_READY');
-  if (!(call instanceof WriteCall)) {
+  if (!call.isWrite) {
     const again = passing && call.repeatable;
     return {
       again,
@@ -51,7 +77,7 @@ export function judge(call: Call, { error, decided }: FailedAttempt): Verdict {
       outcome: error.outcome,
     };
   }
-  const wasInDoubt = call.inDoubt;
+  const wasInDoubt = call.inDoubt === true;
   if (passing && error.outcome === 'unknown') call.inDoubt = true;
   if (code === 'SESSION_EXPIRED' && call.keyed) {
     const outcome: Outcome = wasInDoubt ? 'unknown' : 'not-applied';
@@ -61,6 +87,25 @@ export function judge(call: Call, { error, decided }: FailedAttempt): Verdict {
   const outcome =
     wasInDoubt && !decided && error.outcome === 'not-applied' ? 'unknown' : error.outcome;
   return { again, avoid: passing && NODE_TROUBLE.has(code), expiredSession: false, outcome };
+}
+
+/** An attempt with less time than the backoff before it would most likely end with an unknown outcome. */
+export function hasTimeToRetry(leftMs: number, backoffMs: number): boolean {
+  return 2 * backoffMs < leftMs;
+}
+
+/** The timeout to send to the node when the caller has `leftMs` left. */
+export function nodeTimeoutMs(leftMs: number): number {
+  return Math.max(1, Math.floor(leftMs - Math.min(MARGIN_MS, leftMs / 4)));
+}
+
+export function timedOut(outcome: Outcome, cause: unknown): QuorliteError {
+  return new QuorliteError('TIMEOUT', 'timed out waiting for a response', { outcome, cause });
+}
+
+/** Adds the fields derived from SQLite's error code, which the client protocol and release 0.1 do not carry. */
+export function withSqliteDetails(error: QuorliteError): QuorliteError {
+  return withReading(error, readSqlite);
 }
 
 /** The same error with what is known about this call. */

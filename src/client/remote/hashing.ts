@@ -1,4 +1,7 @@
 /** The hashing that a token's proof takes, as the web has it; asynchronous, since it may happen elsewhere. */
+import { hmac } from '@noble/hashes/hmac.js';
+import { pbkdf2 } from '@noble/hashes/pbkdf2.js';
+import { sha256 } from '@noble/hashes/sha2.js';
 
 /** SHA-256 and what is built on it. */
 export interface Hashing {
@@ -12,9 +15,16 @@ export interface Hashing {
 /** The runtime's own; in JavaScript, loaded then, where it has none: pages that came over plain HTTP. */
 export async function findHashing(): Promise<Hashing> {
   const subtle = globalThis.crypto?.subtle;
-  if (subtle === undefined) return (await import('./plain-hashing.ts')).plainHashing;
-  return webHashing(subtle);
+  return subtle === undefined ? plainHashing : webHashing(subtle);
 }
+
+/** Answers as soon as promises can. */
+export const plainHashing: Hashing = {
+  sha256: async (data) => sha256(data),
+  hmac: async (key, data) => hmac(sha256, key, data),
+  pbkdf2: async (secret, salt, iterations) =>
+    pbkdf2(sha256, secret, salt, { c: iterations, dkLen: 32 }),
+};
 
 const HASH = 'SHA-256';
 type Bytes = Uint8Array<ArrayBuffer>;

@@ -5,11 +5,20 @@
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import { aborted, clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
-import { fullError } from '../full-error.ts';
-import { notServed, PASSING, withOutcome } from './failed-attempt.ts';
+import {
+  hasTimeToRetry,
+  judge,
+  nodeTimeoutMs,
+  notServed,
+  type RetryState,
+  timedOut,
+  withOutcome,
+  withSqliteDetails,
+} from './failed-attempt.ts';
 import type { HttpOptions } from './http-driver.ts';
 import { errorFromProblem, jsonText } from './http-json.ts';
-import { backoff } from './limits.ts';
+import { backoff, DEFAULT_REMOTE_LIMITS } from './limits.ts';
+import { explainAnswer, whoAnswers } from './who-answers.ts';
 
 /** A request of the API. */
 export interface HttpCall {
@@ -31,9 +40,6 @@ export interface Answer {
 /** Codes that only the log gives: what they say of a write is known for good. */
 const DECIDED =
   /^(SQL_|NO_ROWS|TOO_MANY|EXPECTATION|CONFLICT|MIGRATION|TRANSACTION|RESULT_|IDEMPOTENCY)/;
-const RETRY_MS = [10, 500] as const;
-/** The node gets a little less time than the caller, so that its answer, which knows more, comes first. */
-const MARGIN_MS = 250;
 
 /** Sends requests. */
 export class HttpExchange {
@@ -76,7 +82,7 @@ export class HttpExchange {
     if (this.closed) throw clientClosed('not-applied');
     if (signal?.aborted) throw aborted(signal, 'not-applied');
     const deadline = performance.now() + timeoutMs;
-    let inDoubt = false;
+    const retry: RetryState = { isWrite: call.key !== null, repeatable: true, patient: true };
     for (let attempt = 1; ; attempt++) {
       const asked = this.#first;
       let error: QuorliteError;
@@ -85,16 +91,13 @@ export class HttpExchange {
       } catch (failure) {
         error = ofAnswer(failure, 'unknown');
       }
-      const decided = DECIDED.test(error.code);
-      const unknown = call.key !== null && error.outcome === 'unknown';
-      const outcome = inDoubt && !decided ? 'unknown' : error.outcome;
-      inDoubt ||= unknown && !decided;
       if (signal?.aborted) throw aborted(signal, call.key ? 'unknown' : 'not-applied');
-      if (decided || !PASSING.has(error.code)) throw withOutcome(error, outcome);
+      const { again, outcome } = judge(retry, { error, decided: DECIDED.test(error.code) });
+      if (!again) throw withOutcome(error, outcome);
       // Another call may have gone on to the next node already.
       if (this.#first === asked) this.#first = (asked + 1) % this.#options.urls.length;
-      const pause = backoff(RETRY_MS, attempt, Math.random());
-      if (performance.now() + pause >= deadline) throw notServed(error, outcome);
+      const pause = backoff(DEFAULT_REMOTE_LIMITS.retryMs, attempt, Math.random());
+      if (!hasTimeToRetry(deadline - performance.now(), pause)) throw notServed(error, outcome);
       await new Promise((resolve) => setTimeout(resolve, pause));
     }
   }
@@ -106,7 +109,7 @@ export class HttpExchange {
   ): Promise<Answer> {
     const { token, fetch: send = globalThis.fetch } = this.#options;
     const left = Math.max(1, deadline - performance.now());
-    const timeoutMs = Math.max(1, Math.floor(left - Math.min(MARGIN_MS, left / 4)));
+    const timeoutMs = nodeTimeoutMs(left);
     const headers: Record<string, string> = { 'content-type': 'application/json' };
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
     if (key) headers['idempotency-key'] = key;
@@ -123,9 +126,7 @@ export class HttpExchange {
     } catch (cause) {
       if (cause instanceof QuorliteError) throw cause;
       const outcome = key ? 'unknown' : 'not-applied';
-      if (timer.aborted) {
-        throw new QuorliteError('TIMEOUT', 'timed out waiting for a response', { outcome, cause });
-      }
+      if (timer.aborted) throw timedOut(outcome, cause);
       throw (
         (await refusedPage(url, send)) ??
         new QuorliteError('NO_QUORUM', `${url}: ${describe(cause)}`, { outcome, cause })
@@ -135,14 +136,9 @@ export class HttpExchange {
     if (response.ok && answer && response.headers.has('quorlite-served-by'))
       return answer as Answer;
     if (!response.ok && String(answer?.['type']).startsWith('urn:quorlite:')) {
-      throw await fullError(errorFromProblem(answer!));
+      throw withSqliteDetails(errorFromProblem(answer!));
     }
-    const strangers = await loadStrangers();
-    if (strangers === null) {
-      const message = `${url}: the response with status ${response.status} is not from Quorlite`;
-      throw new QuorliteError('NO_QUORUM', message, { outcome: 'unknown' });
-    }
-    const { code, detail, hint } = await strangers.explainAnswer(response, url);
+    const { code, detail, hint } = await explainAnswer(response, url);
     throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
   }
 }
@@ -162,15 +158,10 @@ function parse(text: string): { readonly [name: string]: unknown } | null {
   }
 }
 
-/** What tells who it is that answers; null when it cannot be loaded. */
-function loadStrangers(): Promise<typeof import('./who-answers.ts') | null> {
-  return import('./who-answers.ts').catch(() => null);
-}
-
 /** Browsers do not say that a node refuses the page's origin, before which it reads nothing. */
 async function refusedPage(url: string, send: typeof fetch): Promise<QuorliteError | null> {
   if (!('origin' in globalThis)) return null;
-  const problem = await (await loadStrangers())?.whoAnswers(url, send);
+  const problem = await whoAnswers(url, send);
   if (problem?.code !== 'FORBIDDEN') return null;
   return new QuorliteError(problem.code, problem.detail, {
     hint: problem.hint,

@@ -5,8 +5,8 @@
  * other. The token goes along with every request.
  */
 import type { Timers } from '../../platform/contract.ts';
-import type { STREAM_MEDIA_TYPE } from '../../wire/stream.ts';
-import type * as StreamFrame from '../../wire/stream-frames.ts';
+import { STREAM_MEDIA_TYPE } from '../../wire/stream.ts';
+import * as StreamFrame from '../../wire/stream-frames.ts';
 import {
   concatBytes,
   type FrameBounds,
@@ -15,6 +15,7 @@ import {
   readUint,
 } from './frame-splitter.ts';
 import type { ClientLink, ClientLinkEvents, NodeProblem } from './runtime.ts';
+import { explainAnswer, whoAnswers } from './who-answers.ts';
 
 /** What such a link is made with. */
 export interface HttpLinkOptions {
@@ -22,35 +23,6 @@ export interface HttpLinkOptions {
   readonly timers: Timers;
   readonly token: string | undefined;
 }
-
-/** Frames that matter here. Types alone are imported: what is loaded on demand shares no code, and stays small. */
-const FRAME: Pick<
-  typeof StreamFrame,
-  | 'write'
-  | 'query'
-  | 'call'
-  | 'cancel'
-  | 'credit'
-  | 'outcome'
-  | 'result'
-  | 'rows'
-  | 'reply'
-  | 'chunk'
-  | 'error'
-> = {
-  write: 16,
-  query: 17,
-  call: 18,
-  cancel: 19,
-  credit: 20,
-  outcome: 32,
-  result: 33,
-  rows: 35,
-  reply: 36,
-  chunk: 37,
-  error: 38,
-};
-const MEDIA_TYPE: typeof STREAM_MEDIA_TYPE = 'application/octet-stream';
 
 /** Requests under way beyond which what comes is gathered. Browsers have six connections to an HTTP/1.1 server. */
 const BUSY = 4;
@@ -115,8 +87,8 @@ class HttpLink implements ClientLink {
     for (const bounds of framesOf(message)) {
       const { type, request, from, body, end } = bounds;
       const frame = { request, bytes: message.subarray(from, end) };
-      if (type === FRAME.credit) this.#grant(request, readUint(message, body).value);
-      else if (type === FRAME.cancel) this.#cancel(request);
+      if (type === StreamFrame.credit) this.#grant(request, readUint(message, body).value);
+      else if (type === StreamFrame.cancel) this.#cancel(request);
       else if (request === 0) this.#post([frame]);
       else if (isStream(message, bounds)) this.#post([frame], FIRST_CREDIT_BYTES);
       else this.#gathered.push(frame);
@@ -174,7 +146,7 @@ class HttpLink implements ClientLink {
 
   async #exchange(post: Post, body: Uint8Array): Promise<void> {
     const { fetch, token } = this.#options;
-    const headers: Record<string, string> = { 'content-type': MEDIA_TYPE };
+    const headers: Record<string, string> = { 'content-type': STREAM_MEDIA_TYPE };
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
     const { signal } = post.life;
     this.bufferedBytes += body.length;
@@ -187,7 +159,6 @@ class HttpLink implements ClientLink {
         signal,
       });
     } catch (error) {
-      const { whoAnswers } = await import('./who-answers.ts');
       // A page is not told why: its origin may be refused.
       const isPage = 'origin' in globalThis;
       const problem = signal.aborted || !isPage ? null : await whoAnswers(this.#url, fetch);
@@ -197,8 +168,11 @@ class HttpLink implements ClientLink {
     } finally {
       this.bufferedBytes -= body.length;
     }
-    if (!response.ok || response.headers.get('content-type') !== MEDIA_TYPE || !response.body) {
-      const { explainAnswer } = await import('./who-answers.ts');
+    if (
+      !response.ok ||
+      response.headers.get('content-type') !== STREAM_MEDIA_TYPE ||
+      !response.body
+    ) {
       this.#refuse(await explainAnswer(response, this.#url));
       return;
     }
@@ -280,9 +254,9 @@ class HttpLink implements ClientLink {
 /** Whether answers come as their reader takes them. */
 function isStream(message: Uint8Array, { type, body }: FrameBounds): boolean {
   // Read ahead of the rest of a query: its flags; of a call: the length and the text of its method.
-  if (type === FRAME.query) return (message[body]! & 1) !== 0;
-  if (type === FRAME.call) return startsWith(message, body, EXPORT);
-  return type !== FRAME.write;
+  if (type === StreamFrame.query) return (message[body]! & 1) !== 0;
+  if (type === StreamFrame.call) return startsWith(message, body, EXPORT);
+  return type !== StreamFrame.write;
 }
 
 const EXPORT = '\x06export';
@@ -295,14 +269,14 @@ function startsWith(bytes: Uint8Array, at: number, text: string): boolean {
 /** Whether nothing more answers the request. */
 function isLast(message: Uint8Array, { type, body, end }: FrameBounds): boolean {
   switch (type) {
-    case FRAME.outcome:
-    case FRAME.result:
-    case FRAME.reply:
-    case FRAME.error:
+    case StreamFrame.outcome:
+    case StreamFrame.result:
+    case StreamFrame.reply:
+    case StreamFrame.error:
       return true;
-    case FRAME.rows:
+    case StreamFrame.rows:
       return message[body] === 1;
-    case FRAME.chunk:
+    case StreamFrame.chunk:
       return body === end;
     default:
       return false;

@@ -7,7 +7,7 @@ import { DEFAULT_TIMEOUT_MS } from '../call-options.ts';
 import { createClient } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import type { Driver } from '../driver.ts';
-import { checkIntegers } from '../integers.ts';
+import { checkIntegers } from '../rows.ts';
 import { withDecoding } from '../with-decoding.ts';
 import type { Dispatching } from './dispatcher.ts';
 import { createRemoteDriver } from './driver.ts';

@@ -4,10 +4,11 @@
  * requests would make busier: an upgrade stays in the race until a request has been answered.
  */
 import { mayCarry } from '../../wire/token-form.ts';
-import type { HttpLinkOptions } from './http-link.ts';
+import { dialHttp, type HttpLinkOptions } from './http-link.ts';
 import { afterPatience } from './patience.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
 import { dialWebSocket, type WebSocketConstructor } from './websocket.ts';
+import { whoAnswers } from './who-answers.ts';
 
 /** What links are opened with. */
 export interface WebDialerOptions extends HttpLinkOptions {
@@ -20,31 +21,6 @@ export interface WebDialerOptions extends HttpLinkOptions {
 const PATIENCE_MS = 1_500;
 /** Milliseconds for which an address that refused an upgrade, and answered a request, is not asked for another one. */
 const REFUSED_MS = 60_000;
-
-/** Most clients never need it: it is loaded then. */
-function dialHttp(url: string, options: HttpLinkOptions, events: ClientLinkEvents): ClientLink {
-  let link: ClientLink | null = null;
-  let isOver = false;
-  import('./http-link.ts').then(
-    (module) => {
-      if (!isOver) link = module.dialHttp(url, options, events);
-    },
-    (error) => {
-      if (!isOver) events.closed(String(error));
-    },
-  );
-  return {
-    carriesToken: true,
-    send: (bytes) => link?.send(bytes),
-    get bufferedBytes() {
-      return link?.bufferedBytes ?? 0;
-    },
-    close() {
-      isOver = true;
-      link?.close();
-    },
-  };
-}
 
 /** How a client on the web dials. */
 export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'] {
@@ -73,7 +49,6 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
 
     /** The token stays here; who is there can be asked without it. */
     async function withoutHttp(reason: string): Promise<void> {
-      const { whoAnswers } = await import('./who-answers.ts');
       const problem = await whoAnswers(url, fetch);
       if (isOver || isOpen) return;
       if (problem !== null) refuse(problem);

@@ -4,10 +4,10 @@
  * - A claim, which makes other callers wait. It is a lock, or an entry with a TTL for a volatile cache, which must not write to disk.
  * - A reservation of the key, which any write to the key removes. The value is stored only if the reservation still exists.
  */
-import type { CallOptions } from '../../client/contract.ts';
+import type { CallOptions } from '../../client/statements.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Locks } from '../locks/client.ts';
-import type { Cache, CacheOptions, CacheResult, CacheSetOptions } from './client.ts';
+import type { Cache, CacheOptions, CacheResult, GetOrSetOptions } from './contract.ts';
 
 /** The claim of a maker that died ends after so long, milliseconds. */
 const CLAIM_MS = 10_000;
@@ -19,9 +19,6 @@ const LOOK_MAX_MS = 250;
  * one that needs the admin right. If one of these errors has another cause, the following read or write fails with it again.
  */
 const NO_RESERVATIONS: readonly string[] = ['NOT_SUPPORTED', 'BAD_REQUEST', 'FORBIDDEN'];
-
-/** Options for `Cache.getOrSet`. */
-export type GetOrSetOptions = Omit<CacheSetOptions, 'onlyIf' | 'keepTtl'>;
 
 /** A cache as its client knows it. */
 export interface Claiming extends CacheOptions, Pick<Locks, 'lock'> {

@@ -1,9 +1,10 @@
 /** How long a listener of the change feed waits at a node, and how it goes on after failures. Loaded with the first `changes`. */
-import type { IntegerMode } from '../../client/contract.ts';
+
 import type { Driver } from '../../client/driver.ts';
+import type { IntegerMode } from '../../client/statements.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { outlast } from '../outlast.ts';
-import type { ChangeEvent, ChangeOptions, ReadPage } from './client.ts';
+import type { ChangeEvent, ChangeOptions, ReadPage } from './contract.ts';
 import { decodePage } from './decode.ts';
 
 /** A node is asked again after so long, milliseconds. */

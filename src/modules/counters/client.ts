@@ -1,6 +1,7 @@
 /** `db.counter(…)`: what applications call. */
-import type { CallOptions, ReadOptions } from '../../client/contract.ts';
+
 import type { ModuleCalls } from '../../client/module-calls.ts';
+import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
 import { type CounterChange, counterCall, GET, type Integer, LIST } from './operations.ts';
 

@@ -1,15 +1,18 @@
 /** `db.lock(…)`, `db.semaphore(…)`, `db.lead(…)` and `db.locks()`: what applications call. */
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import { aborted as abortedCall, clientClosed } from '../../client/abort.ts';
-import { latePart } from '../../client/at-hand.ts';
+import { aborted, clientClosed } from '../../client/abort.ts';
 import { checkOptions } from '../../client/call-options.ts';
-import type { CallOptions, Client } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
+import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
+import type { ListOptions } from '../../wire/module-operation.ts';
+import { DEFAULT_TTL_MS, isLoss, type Lease, renewUntilLost } from '../lease.ts';
+import { outlast } from '../outlast.ts';
 import type { HeldLock } from './held.ts';
-import type { Holding } from './hold.ts';
+import { ACQUIRE, LIST, RELEASE, RENEW } from './operations.ts';
+import { isHeld, takeTurn } from './turn.ts';
 
 /** Whoever closes a client waits so long until its locks are free, milliseconds. */
 const CLOSE_MS = 1000;
@@ -74,7 +77,11 @@ export interface LockEntry extends HeldLock {
 }
 
 /** Locks of one client. */
-export interface Locks extends Pick<Client, 'lock' | 'semaphore' | 'lead' | 'locks'> {
+export interface Locks {
+  lock(key: string, options?: LockOptions): Promise<Lock>;
+  semaphore(key: string, permits: number, options?: LockOptions): Promise<Lock>;
+  lead<T>(key: string, work: (lock: Lock) => T | Promise<T>, options?: LeadOptions): Promise<T>;
+  locks(options?: ListOptions & ReadOptions): Promise<LockEntry[]>;
   /** Frees all that this client holds, and then closes it. */
   close(client: () => Promise<void>): Promise<void>;
 }
@@ -85,13 +92,10 @@ export function createLocks(
   clock: Pick<Driver, 'pause' | 'monotonicMs'>,
 ): Locks {
   const held = new Set<Lock>();
-  const lost = (what: string): QuorliteError => new QuorliteError('LOCK_LOST', what);
-  const aborted = (signal: AbortSignal): QuorliteError => abortedCall(signal, 'not-applied');
-  const holding: Holding = { calls, clock, held, lost, aborted };
-  const late = () => latePart('locks', () => import('./late.ts'));
+  const holding: Holding = { calls, clock, held };
   const lock: Locks['lock'] = async (key, options) => {
     checkOptions('lock', options, [...LEAD_OPTIONS, 'waitMs', 'token']);
-    return (await late()).hold(holding, key, options);
+    return hold(holding, key, options);
   };
   return {
     lock,
@@ -100,9 +104,9 @@ export function createLocks(
     async lead(key, work, options) {
       checkOptions('lead', options, LEAD_OPTIONS);
       if (typeof work !== 'function') throw badRequest('lead requires a key and a function');
-      return (await late()).lead(holding, key, work, options);
+      return lead(holding, key, work, options);
     },
-    locks: async (options) => (await late()).listLocks(calls, options),
+    locks: async (options) => listLocks(calls, options),
     async close(client) {
       if (held.size > 0) {
         holding.closed = clientClosed('not-applied');
@@ -111,4 +115,160 @@ export function createLocks(
       return client();
     },
   };
+}
+
+/** Locks whose lease has ended under their holder. */
+const lapsed: WeakSet<Lock> = new WeakSet();
+
+/** What a client holds locks with. */
+interface Holding {
+  readonly calls: ModuleCalls;
+  readonly clock: Pick<Driver, 'pause' | 'monotonicMs'>;
+  /** Locks that are neither released nor lost. */
+  readonly held: Set<Lock>;
+  /** Set when the client closes: the locks that it frees must not go to its own waiters. */
+  closed?: QuorliteError;
+}
+
+/** Gets a lock, and keeps it. Throws `LOCK_HELD`. */
+async function hold(holding: Holding, key: string, options: LockOptions = {}): Promise<Lock> {
+  const { ttlMs = DEFAULT_TTL_MS, waitMs = 10_000, maxHoldMs = Infinity, owner, token } = options;
+  const { signal, timeoutMs, permits = null } = options;
+  const { calls, clock } = holding;
+  const until = clock.monotonicMs() + waitMs;
+  for (;;) {
+    const askedAt = clock.monotonicMs();
+    const asked =
+      token === undefined
+        ? { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner ?? null, permits] }
+        : { operation: RENEW, params: [key, token, ttlMs] };
+    if (signal?.aborted) throw aborted(signal, 'not-applied');
+    const answer = calls.write(asked, { timeoutMs });
+    const { rows, index } = await unlessAborted(signal, answer, (late) => {
+      void release(holding, key, Number(late.rows[0]![0]));
+    });
+    const given = Number(rows[0]![0]);
+    const place = { key, token: given, ttlMs, holds: isHeld(rows), index, askedAt };
+    try {
+      const now = (): number => clock.monotonicMs();
+      const leasedAt = await takeTurn({ ...calls, now }, place, until - askedAt, signal);
+      if (holding.closed) {
+        await release(holding, key, given);
+        throw holding.closed;
+      }
+      return keep(holding, { key, token: given, ttlMs, maxHoldMs, leasedAt });
+    } catch (error) {
+      if (signal?.aborted) throw aborted(signal, 'not-applied');
+      // Whoever slept for longer than its place lasts goes to the end of the queue.
+      const isLost = isLoss(error) && token === undefined;
+      if (!isLost || clock.monotonicMs() >= until) throw error;
+    }
+  }
+}
+
+/** Throws `ABORTED` when `signal` fires first; `late` gets an answer that comes nevertheless. */
+function unlessAborted<T>(
+  signal: AbortSignal | undefined,
+  answer: Promise<T>,
+  late: (value: T) => void,
+): Promise<T> {
+  if (signal === undefined) return answer;
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(aborted(signal, 'not-applied'));
+    signal.addEventListener('abort', abort, { once: true });
+    answer
+      .finally(() => signal.removeEventListener('abort', abort))
+      .then((value) => (signal.aborted ? late(value) : resolve(value)), reject);
+  });
+}
+
+/** Never fails: what nobody can be told ends with the lease. */
+async function release(
+  { calls }: Holding,
+  key: string,
+  token: number,
+  options?: CallOptions,
+): Promise<void> {
+  await calls.write({ operation: RELEASE, params: [key, token] }, options).catch(() => {});
+}
+
+/** A lock that is renewed until it is released or lost. */
+function keep(holding: Holding, { key, token, ...lease }: HeldLock & Lease): Lock {
+  const { held } = holding;
+  const gone = new AbortController();
+  function leave(why: string): boolean {
+    const wasHeld = held.delete(lock);
+    if (wasHeld) gone.abort(new QuorliteError('LOCK_LOST', `lock ${JSON.stringify(key)} ${why}`));
+    return wasHeld;
+  }
+  const lock: Lock = {
+    key,
+    token,
+    signal: gone.signal,
+    async release(options?: CallOptions) {
+      if (leave('was released')) await release(holding, key, token, options);
+    },
+    [Symbol.asyncDispose]: () => lock.release(),
+  };
+  held.add(lock);
+  const end = (): void => {
+    if (leave('was lost: its lease expired')) lapsed.add(lock);
+  };
+  const renewal = { operation: RENEW, params: [key, token] };
+  renewUntilLost(holding, renewal, lease, gone.signal).then(end, end);
+  return lock;
+}
+
+/** Runs `work` whenever this client has got the lock, until it ends without having lost it. */
+async function lead<T>(
+  holding: Holding,
+  key: string,
+  work: (lock: Lock) => T | Promise<T>,
+  options: LeadOptions = {},
+): Promise<T> {
+  const { signal } = options;
+  for (;;) {
+    const lock = await campaign(holding, key, options);
+    // The lock is kept until the work has ended, also when its caller wants it to.
+    const term = new AbortController();
+    const end = (): void => term.abort(lock.signal.reason ?? aborted(signal!, 'not-applied'));
+    for (const one of [lock.signal, signal]) one?.addEventListener('abort', end);
+    try {
+      if (signal?.aborted) throw aborted(signal, 'not-applied');
+      const result = await work({ ...lock, signal: term.signal });
+      if (!lapsed.has(lock)) return result;
+    } catch (error) {
+      // A transaction may hear of the loss before a renewal does.
+      const isLost = lock.signal.aborted ? lapsed.has(lock) : isLoss(error);
+      if (!isLost) throw error;
+    } finally {
+      signal?.removeEventListener('abort', end);
+      await lock.release();
+    }
+  }
+}
+
+/** Waits for the lock, also while the cluster is away. */
+async function campaign(holding: Holding, key: string, options: LeadOptions): Promise<Lock> {
+  const { clock } = holding;
+  for (;;) {
+    const askedAt = clock.monotonicMs();
+    try {
+      return await hold(holding, key, { ...options, waitMs: Infinity });
+    } catch (error) {
+      await outlast(error, askedAt, clock, options.signal);
+    }
+  }
+}
+
+/** Locks that are held, by their keys. */
+async function listLocks(
+  { list }: ModuleCalls,
+  options: (ListOptions & ReadOptions) | undefined,
+): Promise<LockEntry[]> {
+  const rows = await list(LIST, [], { ...options, integers: 'auto' });
+  return rows.map(([key, token, owner, heldMs, leftMs, waiting, waiters, since]) => {
+    const entry = { key, token, owner, since, heldMs, leftMs, waiting };
+    return { ...entry, waiters: JSON.parse(waiters as string) } as LockEntry;
+  });
 }

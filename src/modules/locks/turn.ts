@@ -2,7 +2,7 @@
  * How whoever waits for a lock hears that it is free, and how often its place in the queue is renewed meanwhile. One that is given up
  * gives its place back.
  */
-import type { CallOptions, ReadOptions } from '../../client/contract.ts';
+import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import type { ModuleCall } from '../../wire/module-operation.ts';
 import { RELEASE, RENEW, TURN } from './operations.ts';
 

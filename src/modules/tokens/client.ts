@@ -1,9 +1,12 @@
 /** `db.tokens`: what admins call. */
-import { latePart } from '../../client/at-hand.ts';
-import type { CallOptions } from '../../client/contract.ts';
-import type { ModuleCalls } from '../../client/module-calls.ts';
+import type { CallOptions } from '../../client/statements.ts';
 import type { Grant } from '../../wire/grant.ts';
-import type { ListOptions } from '../../wire/module-operation.ts';
+import { hexOf } from '../../wire/hex.ts';
+import type { ListOptions, ModuleCall } from '../../wire/module-operation.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import { tokenId } from '../../wire/token-form.ts';
+import { keysOfRandomToken } from '../../wire/token-proof.ts';
+import { CREATE, LIST, REVOKE } from './operations.ts';
 
 /** The rights, scope, limits and TTL of a new token. */
 export interface TokenOptions extends Grant {
@@ -43,13 +46,33 @@ export interface Tokens {
   revoke(name: string, options?: CallOptions): Promise<boolean>;
 }
 
-/** See `Tokens`. Few clients use them: their code is loaded with the first call. */
-export function createTokens({ write }: ModuleCalls): Tokens {
-  const late = async (): Promise<Tokens> =>
-    (await latePart('tokens', () => import('./late.ts'))).tokenCalls(write);
+/** Six of id, sixteen of secret. */
+const RANDOM_BYTES = 22;
+
+type Write = (call: ModuleCall, options?: CallOptions) => Promise<Pick<StatementResult, 'rows'>>;
+
+/** See `Tokens`. `fill` gives the bytes of new ones. */
+export function tokenCalls(
+  write: Write,
+  fill: (bytes: Uint8Array<ArrayBuffer>) => unknown = (bytes) => crypto.getRandomValues(bytes),
+): Tokens {
+  async function ask<T>(call: ModuleCall, options: CallOptions | undefined): Promise<T> {
+    const { rows } = await write(call, options);
+    return JSON.parse(rows![0]![0] as string);
+  }
   return {
-    create: async (...args) => (await late()).create(...args),
-    revoke: async (...args) => (await late()).revoke(...args),
-    list: async (...args) => (await late()).list(...args),
+    async create(name, what, options) {
+      const { ttlMs = null, ...grant } = { ...what };
+      const random = new Uint8Array(RANDOM_BYTES);
+      fill(random);
+      const token = `qlt_${hexOf(random)}`;
+      const { storedKey, serverKey } = keysOfRandomToken(token);
+      const verifier = Uint8Array.of(...storedKey, ...serverKey);
+      const params = [name, tokenId(token)!, verifier, JSON.stringify(grant), ttlMs];
+      return { ...(await ask<TokenEntry>({ operation: CREATE, params }, options)), token };
+    },
+    revoke: (name, options) => ask({ operation: REVOKE, params: [name] }, options),
+    list: ({ prefix = null, after = null, limit = null, ...options } = {}) =>
+      ask({ operation: LIST, params: [prefix, after, limit] }, options),
   };
 }

@@ -1,30 +1,28 @@
 /** `db.notify(…)`, `db.listen(…)` and `db.topics()`: what applications call. */
 
-import { latePart } from '../../client/at-hand.ts';
 import { checkOptions } from '../../client/call-options.ts';
-import type { CallOptions, ReadOptions } from '../../client/contract.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
 import { checkEncoding, type EncodingOptions, readContent } from '../content.ts';
-import type { ConsumeOptions, GroupEntry, GroupEvent } from './consume.ts';
-import { ACK, EVENTS, LIST, publishCall } from './operations.ts';
+import {
+  type ConsumeOptions,
+  consume,
+  deleteGroup,
+  type GroupEntry,
+  type GroupEvent,
+  listGroups,
+} from './consume.ts';
+import { follow, type Page, type TopicEvent } from './listen.ts';
+import { EVENTS, LIST, publishCall } from './operations.ts';
+
+export type { TopicEvent } from './listen.ts';
 
 /** Events come from nodes that are at most so far behind the leader, milliseconds: not from one that is cut off. */
 const LAG_MS = 5000;
 /** How much longer than its wait a read may take. */
 const PATIENCE_MS = 10_000;
-
-/** An event that was published to a topic. */
-export interface TopicEvent<T = unknown> {
-  /** The event's position in the topic. Pass it as `after` to resume on any node. */
-  readonly id: string;
-  /** The log index of the event. A read with this `minIndex` sees the writes that were committed with the event. */
-  readonly index: number;
-  /** The published value. */
-  readonly value: T;
-}
 
 /** Options for `db.notify`. */
 export interface NotifyOptions extends CallOptions, EncodingOptions {}
@@ -94,9 +92,6 @@ export interface Topics {
   deleteGroup(topic: string, group: string, options?: CallOptions): Promise<boolean>;
 }
 
-/** A page of events, as `EVENTS` answers it. */
-export type Page = readonly (readonly unknown[])[];
-
 /** Returns the decoder for the events of one subscription. Throws `BAD_REQUEST`. */
 function readerFor({ encoding }: EncodingOptions = {}): <T>(content: string | Uint8Array) => T {
   checkEncoding(encoding);
@@ -109,7 +104,6 @@ export function createTopics(
   clock: Pick<Driver, 'pause' | 'monotonicMs'>,
 ): Topics {
   const { read, write, list } = calls;
-  const groups = () => latePart('consume', () => import('./consume.ts'));
   /** Index of the last event of this client: for a listener that begins behind it, that is no news. */
   let minIndex = 0;
   return {
@@ -139,19 +133,14 @@ export function createTopics(
       // Asked at once: what is published from here on counts, whenever the loop begins.
       const first = page(from, 0);
       first.catch(() => {});
-      return (async function* () {
-        const { follow } = await latePart('listen', () => import('./listen.ts'));
-        yield* follow({ page, clock, signal, readContent }, from, first);
-      })();
+      return follow({ page, clock, signal, readContent }, from, first);
     },
     async *consume(topic, group, options) {
       checkOptions('consume', options, ['after', 'ttlMs', 'maxHoldMs', 'encoding', 'signal']);
-      const readContent = readerFor(options);
-      const client = { calls, clock, readContent, ACK, QuorliteError };
-      yield* (await groups()).consume(client, topic, group, options);
+      yield* consume({ calls, clock, readContent: readerFor(options) }, topic, group, options);
     },
-    groups: async (options) => (await groups()).listGroups(calls, options),
-    deleteGroup: async (...given) => (await groups()).deleteGroup(calls, ...given),
+    groups: (options) => listGroups(calls, options),
+    deleteGroup: (topic, group, options) => deleteGroup(calls, topic, group, options),
     topics: async (options) =>
       (await list(LIST, [], { ...options, integers: 'auto' })).map(
         ([topic, events, oldest, newest]) => ({ topic, events, oldest, newest }) as TopicEntry,

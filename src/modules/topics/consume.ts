@@ -2,16 +2,17 @@
  * When a member of a group takes an event, acknowledges it or gives it back. Loaded with the first call about groups; what the client has
  * anyway comes as `Consuming`, since bundlers would make a third file of what both import.
  */
-import type { CallOptions, ReadOptions } from '../../client/contract.ts';
+
 import type { ModuleCalls } from '../../client/module-calls.ts';
-import type { QuorliteError } from '../../wire/error.ts';
+import type { CallOptions, ReadOptions } from '../../client/statements.ts';
+import { QuorliteError } from '../../wire/error.ts';
 import type { ListOptions, ModuleOperation } from '../../wire/module-operation.ts';
 import type { EncodingOptions } from '../content.ts';
 import { DEFAULT_TTL_MS, isLoss, type Leasing, renewUntilLost } from '../lease.ts';
 import { outlast } from '../outlast.ts';
-import type { TopicEvent } from './client.ts';
 import { DEFER, GROUPS, gapMessage, TAKE, UNGROUP, WORK } from './group-operations.ts';
-import type { TopicReceipt } from './operations.ts';
+import type { TopicEvent } from './listen.ts';
+import { ACK, type TopicReceipt } from './operations.ts';
 
 /** A member without work asks the leader again after so long, milliseconds: its own node may be cut off. */
 const WAIT_MS = 20_000;
@@ -76,8 +77,6 @@ export interface GroupEntry {
 
 /** What a member needs of its client. */
 export interface Consuming extends Leasing {
-  readonly ACK: ModuleOperation;
-  readonly QuorliteError: typeof QuorliteError;
   readContent<T>(kept: string | Uint8Array): T;
 }
 
@@ -117,7 +116,7 @@ export async function* consume<T>(
 
 /** Waits for an event, also while the cluster is away: its row, and from when its lease counts. Throws `INDEX_GONE`. */
 async function take(
-  { calls, clock, QuorliteError }: Consuming,
+  { calls, clock }: Consuming,
   { topic, group, ttlMs = DEFAULT_TTL_MS, after = 0, signal }: Member,
 ): Promise<[Row, number]> {
   const taking = { operation: TAKE, params: [topic, group, ttlMs, 1, String(after)] };
@@ -154,7 +153,7 @@ function keep<T>(
   let isSettled = false;
   function leave(): void {
     if (gone.signal.aborted) return;
-    gone.abort(new client.QuorliteError('LOCK_LOST', `this consumer no longer holds event ${id}`));
+    gone.abort(new QuorliteError('LOCK_LOST', `this consumer no longer holds event ${id}`));
   }
   function settle(operation: ModuleOperation, ...rest: number[]): ReturnType<ModuleCalls['write']> {
     isSettled = true;
@@ -170,7 +169,7 @@ function keep<T>(
     attempt: Number(attempt),
     signal: gone.signal,
     receipt: { topic, group, receipt },
-    ack: async () => (await settle(client.ACK)).rowsAffected > 0,
+    ack: async () => (await settle(ACK)).rowsAffected > 0,
     async retry(delayMs = 0) {
       await settle(DEFER, delayMs, 1).catch((error) => {
         if (!isLoss(error)) throw error;

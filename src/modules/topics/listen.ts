@@ -4,10 +4,22 @@
  */
 import type { Driver } from '../../client/driver.ts';
 import { outlast } from '../outlast.ts';
-import type { Page, TopicEvent } from './client.ts';
 
 /** A node is asked again after so long, milliseconds; its answer says how far the listener is, also where nothing is published. */
 const WAIT_MS = 20_000;
+
+/** An event that was published to a topic. */
+export interface TopicEvent<T = unknown> {
+  /** The event's position in the topic. Pass it as `after` to resume on any node. */
+  readonly id: string;
+  /** The log index of the event. A read with this `minIndex` sees the writes that were committed with the event. */
+  readonly index: number;
+  /** The published value. */
+  readonly value: T;
+}
+
+/** A page of events, as `EVENTS` answers it. */
+export type Page = readonly (readonly unknown[])[];
 
 /** How the cluster is asked for events. */
 export interface Following {

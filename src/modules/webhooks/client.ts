@@ -1,7 +1,9 @@
 /** `db.webhooks`: what admins call. */
-import { latePart } from '../../client/at-hand.ts';
-import type { CallOptions } from '../../client/contract.ts';
+
 import type { ModuleCalls } from '../../client/module-calls.ts';
+import type { CallOptions } from '../../client/statements.ts';
+import type { SqlInput } from '../../wire/value.ts';
+import { DELETE, LIST, SET } from './operations.ts';
 
 /** The configuration of a webhook. */
 export interface WebhookTarget {
@@ -59,13 +61,30 @@ export interface Webhooks {
   list(options?: CallOptions): Promise<WebhookEntry[]>;
 }
 
-/** See `Webhooks`. Few clients use them: their code is loaded with the first call. */
+/** The arguments of `SET`. */
+export function targetParams(
+  name: string,
+  { url, secret, tables, after }: WebhookTarget,
+): SqlInput[] {
+  return [name, url, secret, JSON.stringify(tables), after?.toString()].map((one) => one ?? null);
+}
+
+/** See `Webhooks`. */
 export function createWebhooks({ write }: ModuleCalls): Webhooks {
-  const late = async (): Promise<Webhooks> =>
-    (await latePart('webhooks', () => import('./late.ts'))).webhookCalls(write);
   return {
-    set: async (...args) => (await late()).set(...args),
-    delete: async (...args) => (await late()).delete(...args),
-    list: async (...args) => (await late()).list(...args),
+    async set(name, target, options) {
+      const { index } = await write(
+        { operation: SET, params: targetParams(name, target) },
+        options,
+      );
+      return { index };
+    },
+    async delete(name, options) {
+      return (await write({ operation: DELETE, params: [name] }, options)).rowsAffected > 0;
+    },
+    async list(options) {
+      const { rows } = await write({ operation: LIST, params: [] }, options);
+      return JSON.parse(rows![0]![0] as string);
+    },
   };
 }
