@@ -40,7 +40,7 @@ async function quotients(client: AnyClient): Promise<unknown[]> {
   return [...new Set(results)];
 }
 
-test('a new cluster binds REAL, and each client asks once', async () => {
+test('a new cluster binds REAL, and each client reads the setting once', async () => {
   const node = await start({ storage: 'memory' });
   expect(await quotients(node.client)).toEqual([19.99]);
   const client = connectSql(node.url);
@@ -75,7 +75,7 @@ test.each<[string, Partial<ClusterStatus>, number]>([
   ['is of an earlier release', { numbers: undefined }, 19],
   ['has not bootstrapped', { numbers: null }, 19.99],
   ['is still catching up', { numbers: 'integer', waiting: 'catching up' }, 19.99],
-])('a node that %s', async (_, first, expected) => {
+])('binding is correct with a node that %s', async (_, first, expected) => {
   const { client } = await start({ storage: 'memory' });
   await client.ready();
   const status = vi

@@ -8,7 +8,6 @@ import type { AnyClient, Connection } from './connection.ts';
 /** Each client reads the setting once, however many adapters use it. */
 const BINDINGS = new WeakMap<AnyClient, NumberBinding>();
 
-/** Whether the binding of any of these parameters depends on the setting. */
 export function hasWholeNumber(params: readonly unknown[]): boolean {
   return params.some(isWhole);
 }

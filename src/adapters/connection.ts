@@ -1,4 +1,7 @@
-/** How every adapter sends a statement (rows as arrays, read or write), which options they share, and how their transactions begin. */
+/**
+ * The client wrapper that all adapters share: common options, statements with rows as arrays,
+ * batches and transactions.
+ */
 import { checkOptions, createCallLimits, freshness } from '../client/call-options.ts';
 import type { Client, ExecuteResult } from '../client/contract.ts';
 import type { InteractiveTransaction } from '../client/interactive/contract.ts';
@@ -40,27 +43,35 @@ export interface AdapterOptions extends StatementDefaults {
   readonly transactionMode?: TransactionMode | undefined;
 }
 
-/** What a statement did, with its rows as arrays. */
 export type ArrayResult = ExecuteResult<SqlValue[]>;
 
-/** A statement as ORMs have it. The client checks the parameters. */
+/** The client validates the parameters. */
 export interface OrmStatement {
   readonly sql: string;
   readonly params: readonly unknown[];
 }
 
-/** Where statements go: to the cluster, or into a transaction. */
+/** Runs statements, either on the cluster or inside a transaction. */
 export interface Runner {
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult>;
 }
 
-/** So many reads of a batch are sent side by side; they hold if all have seen one index. */
-const READS_AT_ONCE = 64;
-/** One of them writes; or their snapshot went with its leader, or cannot be had. */
+/**
+ * A batch of up to this many reads is sent concurrently. The results are used if all reads saw the
+ * same log index.
+ */
+const MAX_CONCURRENT_READS = 64;
+/**
+ * Errors after which a batch runs as a write: a statement writes, or the snapshot was lost in a
+ * failover or is unsupported.
+ */
 const NEEDS_LOG: readonly string[] = ['SQL_READ_ONLY', 'TRANSACTION_ENDED', 'NOT_SUPPORTED'];
 const MODES: readonly unknown[] = [undefined, 'immediate', 'deferred', 'readonly'];
 
-/** Throws `BAD_REQUEST` for options that `what` does not take; `own` are those beside `StatementDefaults`. */
+/**
+ * Throws `BAD_REQUEST` for unknown or invalid options. `own` lists the options besides
+ * `StatementDefaults`.
+ */
 export function checkAdapterOptions(
   what: string,
   options: AdapterOptions,
@@ -73,7 +84,7 @@ export function checkAdapterOptions(
   throw badRequest("transactionMode must be 'immediate', 'deferred' or 'readonly'");
 }
 
-/** The client, when it has `call`. Throws `NOT_SUPPORTED`. */
+/** Throws `NOT_SUPPORTED` if the client lacks the method `call`. */
 export function having<K extends keyof AnyClient>(client: AnyClient, call: K): Pick<Client, K> {
   if (client[call] !== undefined) return client as Client;
   throw new QuorliteError('NOT_SUPPORTED', `this client does not support ${call}()`, {
@@ -81,7 +92,7 @@ export function having<K extends keyof AnyClient>(client: AnyClient, call: K): P
   });
 }
 
-/** A client with an adapter's options. It holds nothing, so any number of statements may be under way. */
+/** A client with an adapter's options. It is stateless, so statements may run concurrently. */
 export class Connection implements Runner {
   readonly client: AnyClient;
   readonly options: AdapterOptions;
@@ -106,7 +117,10 @@ export class Connection implements Runner {
     return send(withoutLimit(sql), params as SqlInput[], options);
   }
 
-  /** All or nothing, at one moment. Reads alone need no entry of the log, and no right to write. */
+  /**
+   * Runs statements in one transaction. A batch of only reads needs neither a log entry nor the
+   * write right.
+   */
   async atomically(statements: readonly OrmStatement[]): Promise<ArrayResult[]> {
     const list = statements.map(({ sql, params }) => ({
       sql: withoutLimit(sql),
@@ -116,7 +130,7 @@ export class Connection implements Runner {
     return (isRead && (await this.#read(list))) || this.client.txn(list, this.#asArrays);
   }
 
-  /** A script without parameters, all or nothing; the number of its statements. */
+  /** Runs a script atomically, and returns the number of its statements. */
   async script(sql: string): Promise<number> {
     return (await this.client.batch(sql, this.#asArrays)).results.length;
   }
@@ -127,16 +141,16 @@ export class Connection implements Runner {
     return new OpenTransaction(await having(this.client, 'begin').begin(options));
   }
 
-  /** Null when it takes the log after all. */
+  /** Returns null if the batch must run as a write. */
   async #read(list: readonly OrmStatement[]): Promise<ArrayResult[] | null> {
     const read = async ({ sql, params }: OrmStatement): Promise<ArrayResult> => {
-      const answer = await this.client.queryRaw(sql, params as SqlInput[], this.#asArrays);
-      const { columns, rows, index } = answer;
+      const result = await this.client.queryRaw(sql, params as SqlInput[], this.#asArrays);
+      const { columns, rows, index } = result;
       return { rowsAffected: 0, lastInsertRowid: 0, columns, rows, index };
     };
     try {
-      if (list.length <= READS_AT_ONCE) {
-        const results = await Promise.all(list.map(numbered(read)));
+      if (list.length <= MAX_CONCURRENT_READS) {
+        const results = await Promise.all(list.map(withStatementIndex(read)));
         if (results.every(({ index }) => index === results[0]!.index)) return results;
       }
       return this.client.begin === undefined ? null : await this.#readSnapshot(list);
@@ -150,7 +164,7 @@ export class Connection implements Runner {
     const open = await this.begin('readonly');
     try {
       const results = await Promise.all(
-        list.map(numbered(({ sql, params }) => open.run(sql, params))),
+        list.map(withStatementIndex(({ sql, params }) => open.run(sql, params))),
       );
       const { index } = await open.tx.commit();
       return results.map((result) => ({ ...result, index }));
@@ -160,13 +174,12 @@ export class Connection implements Runner {
   }
 }
 
-/** Errors of `read` say which statement of the list failed, as those of `txn` do. */
-function numbered(read: (statement: OrmStatement) => Promise<ArrayResult>) {
+/** Adds the position of the failed statement to errors, as `txn` does. */
+function withStatementIndex(read: (statement: OrmStatement) => Promise<ArrayResult>) {
   return (one: OrmStatement, statement: number): Promise<ArrayResult> =>
     read(one).catch((error) => Promise.reject(amendError(error, { statement })));
 }
 
-/** Sends statements into a transaction. */
 export class OpenTransaction implements Runner {
   readonly tx: InteractiveTransaction;
 
@@ -185,7 +198,7 @@ export class OpenTransaction implements Runner {
  */
 export type ClientSource = AnyClient | (() => AnyClient | Promise<AnyClient>);
 
-/** The connection to a source, and what ends it. */
+/** `close` closes the client only if the source is a function that created it. */
 export async function openSource(
   source: ClientSource,
   options: AdapterOptions,

@@ -1,6 +1,7 @@
 /**
- * `UPDATE` and `DELETE` with `ORDER BY … LIMIT`, which ORMs write and our builds of SQLite do not parse. They become what SQLite
- * itself makes of them: `WHERE _rowid_ IN (SELECT _rowid_ … ORDER BY … LIMIT …)`.
+ * Rewrites `UPDATE` and `DELETE` with `ORDER BY … LIMIT`, which ORMs generate and our SQLite builds
+ * do not parse. The result is SQLite's own translation: `WHERE _rowid_ IN (SELECT _rowid_ … ORDER
+ * BY … LIMIT …)`.
  */
 import { endOfToken, skipBlank } from '../wire/sql-tokenizer.ts';
 
@@ -13,17 +14,20 @@ const CLAUSES = new Set(['SET', 'FROM', 'WHERE', 'RETURNING', 'ORDER', 'LIMIT'])
 interface Word {
   /** Upper case. */
   readonly word: string;
-  /** Its place in `Scanned.text`. */
+  /** Offset in `Scanned.text`. */
   readonly at: number;
 }
 
 interface Scanned {
-  /** Without comments and the semicolon; parameters have their numbers, so that clauses may move. */
+  /**
+   * The SQL without comments and semicolon. Parameters are numbered, so that clauses can be
+   * reordered.
+   */
   readonly text: string;
   readonly words: readonly Word[];
 }
 
-/** The same statement without that clause. Any other text stays as it is, for SQLite to judge. */
+/** Returns any other SQL unchanged, for SQLite to validate. */
 export function withoutLimit(sql: string): string {
   if (OTHER.test(sql) || !LIMIT.test(sql)) return sql;
   const scanned = scan(sql);
@@ -48,7 +52,7 @@ function rewrite({ text, words }: Scanned): string | null {
   return `${head} ${joined('SET')} WHERE _rowid_ IN (${rows}) ${joined('RETURNING')}`;
 }
 
-/** Null for several statements, named parameters and parentheses that do not pair. */
+/** Returns null for multiple statements, named parameters and unbalanced parentheses. */
 function scan(sql: string): Scanned | null {
   const words: Word[] = [];
   let [text, depth, parameters] = ['', 0, 0];

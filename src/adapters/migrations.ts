@@ -1,6 +1,7 @@
 /**
- * How the migration files of drizzle, Prisma and wrangler are applied: each once, whole or not at all, also when servers start
- * together. The tool's own table says what is pending, so an imported database goes on where it was.
+ * Applies the migration files of Drizzle, Prisma and Wrangler: each once and atomically, even if
+ * servers start concurrently. The tool's own table determines what is pending, so an imported
+ * database resumes where it was.
  */
 import { checkOptions } from '../client/call-options.ts';
 import type { CallOptions } from '../client/contract.ts';
@@ -12,9 +13,9 @@ import type { SqlValue } from '../wire/value.ts';
 import { type AnyClient, having } from './connection.ts';
 import { isClientError } from './sqlite-error.ts';
 
-/** How long one file may take unless the caller says otherwise, milliseconds. */
+/** Default timeout per file. */
 export const MIGRATION_TIMEOUT_MS = 600_000;
-/** Statements that stand in front of a file's own. */
+/** The number of statements that `scriptOf` puts before a file's own. */
 const PREFIXED = 3;
 
 /** A migration file. */
@@ -31,22 +32,22 @@ export interface Migrated {
   readonly applied: readonly string[];
 }
 
-/** The table in which a tool remembers what is applied. */
+/** The table in which a tool records applied migrations. */
 export interface Ledger<F extends MigrationFile> {
   readonly table: string;
-  /** Its columns, as in CREATE TABLE. */
+  /** Column definitions for CREATE TABLE. */
   readonly definition: string;
-  /** What `next` reads of it, as in SELECT. */
+  /** The SELECT list of the rows that `next` receives. */
   readonly selected: string;
   /** The first file that is not applied. */
   next(rows: readonly SqlValue[][]): F | undefined;
-  /** Columns and values of a file's row, as in INSERT; the same text on every server. */
+  /** Columns and values of a file's row, for INSERT. Every server must produce the same SQL. */
   rowOf(file: F, sha256: string): string;
   /** Converts the tool's SQL to a script, if it is not one already. */
   statementsOf?(sql: string): string;
 }
 
-/** Applies what is pending, each file under the next free id of `db.migrate`. */
+/** Applies each pending file under the next free id of `db.migrate`. */
 export async function applyPending<F extends MigrationFile>(
   client: AnyClient,
   ledger: Ledger<F>,
@@ -55,7 +56,8 @@ export async function applyPending<F extends MigrationFile>(
   const migrator = having(client, 'migrate');
   const applied: string[] = [];
   for (let taken = 0; ; ) {
-    // In this order: whoever applies a file after the first read takes this id, and so stops us.
+    // The order matters: a process that applies a file after the first read takes this id, which
+    // makes our attempt fail.
     const [last] = await rowsOf(client, 'max(id)', 'quorlite_migrations', signal);
     const file = ledger.next(await rowsOf(client, ledger.selected, ledger.table, signal));
     if (file === undefined) return { applied };
@@ -80,8 +82,8 @@ export async function applyPending<F extends MigrationFile>(
 }
 
 /**
- * With deferred keys DROP TABLE deletes no rows of other tables. Files need not ask for that: libSQL migrates without foreign
- * keys, so those written for it may hold no PRAGMA.
+ * With deferred foreign keys, DROP TABLE deletes no rows of other tables. They are always deferred,
+ * because libSQL migrates without foreign keys and files written for it may lack the PRAGMA.
  */
 async function scriptOf<F extends MigrationFile>(ledger: Ledger<F>, file: F): Promise<string> {
   const table = quotedName(ledger.table);
@@ -100,7 +102,7 @@ export async function sha256Of(sql: string): Promise<string> {
   return hexOf(new Uint8Array(digest));
 }
 
-/** None while the table is not there. */
+/** Returns no rows if the table does not exist. */
 async function rowsOf(
   client: AnyClient,
   selected: string,
@@ -123,7 +125,7 @@ async function rowsOf(
 export type MigrationSource = CallOptions &
   ({ readonly migrationsFolder: string } | { readonly migrations: readonly MigrationFile[] });
 
-/** The files of a source. Throws `BAD_REQUEST`; `own` are further options of the caller. */
+/** Throws `BAD_REQUEST`. `own` lists the caller's additional options. */
 export function filesOf(
   source: MigrationSource,
   own: readonly string[],

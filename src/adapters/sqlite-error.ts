@@ -1,4 +1,7 @@
-/** The errors that programs on drizzle and kysely expect: their `code` is SQLite's name, such as `SQLITE_CONSTRAINT_UNIQUE`. */
+/**
+ * The error type that Drizzle and Kysely applications expect, with SQLite's error name as its
+ * `code`.
+ */
 import type { Constraint } from '../wire/constraint.ts';
 import type { Outcome, QuorliteError } from '../wire/error.ts';
 
@@ -35,17 +38,20 @@ export class SqliteError extends Error {
   }
 }
 
-/** By its name: a bundle may hold the class twice. */
+/** Compares the name, because a bundle may contain the class twice. */
 export function isClientError(error: unknown): error is QuorliteError {
   return (error as Error | null)?.name === 'QuorliteError';
 }
 
-/** Throws a client's error as `SqliteError`, any other as it is. */
+/** Converts a client error to a `SqliteError`. Other errors are rethrown. */
 export function throwAsSqlite(error: unknown): never {
   throw isClientError(error) ? new SqliteError(error) : error;
 }
 
-/** For ORMs that pass nothing on but a message: with the outcome where something may be written, and the hint. */
+/**
+ * For ORMs that pass on only a message: appends the hint, and the outcome if something may have
+ * been written.
+ */
 export function wholeMessage({ message, outcome, hint }: QuorliteError): string {
   const notes = [outcome !== 'not-applied' && `outcome: ${outcome}`, hint].filter(Boolean);
   return notes.length === 0 ? message : `${message} (${notes.join('; ')})`;

@@ -1,4 +1,7 @@
-/** What the proxy answers itself (`/livez`, `/readyz`), and what it never carries: the endpoint of nodes among themselves. */
+/**
+ * The proxy's HTTP and WebSocket handlers. They serve `/livez` and `/readyz` locally, and never
+ * forward the Raft endpoint.
+ */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { WebSocketServer } from 'ws';
 import { MESSAGE_EXTRA_BYTES } from '../api/stream/limits.ts';
@@ -14,12 +17,11 @@ import { pathOf } from './http/routing.ts';
 import { tunnel } from './http/tunnel.ts';
 import { Relay } from './stream/relay.ts';
 
-/** Hrana's WebSocket. A list of what is allowed cannot be got round by another spelling of `/raft`. */
+/** Paths of Hrana's WebSocket. An allowlist cannot be bypassed by another spelling of `/raft`. */
 const TUNNELLED: ReadonlySet<string> = new Set(['', '/']);
-/** Nodes resolve these, and would serve another route than the one that the proxy has judged. */
+/** Nodes normalize such paths, and would serve a different route than the one the proxy checked. */
 const AMBIGUOUS_PATH = /^[^/]|^[^?]*([\\#]|\/(\.|%2e){1,2}([/?]|$))/i;
 
-/** Serves the proxy's HTTP requests. */
 export function serveHttp(context: ProxyContext, logger: Logger): RequestListener {
   return (request, response) => {
     if (AMBIGUOUS_PATH.test(request.url!)) {
@@ -29,19 +31,19 @@ export function serveHttp(context: ProxyContext, logger: Logger): RequestListene
     }
     const path = pathOf(request);
     if (path === '/livez' || path === '/readyz') {
-      tellHealth(response, path === '/livez' || context.pool.isReady);
+      sendHealth(response, path === '/livez' || context.pool.isReady);
       return;
     }
     function begin(): void {
       forward(context, request, response).catch((error) => failed(request, error, logger));
     }
-    // Pipelined requests would overtake each other, and each take a connection to a node.
+    // Pipelined requests run serially. Otherwise they would overtake each other, and each use a
+    // connection to a node.
     if (response.socket === null) response.once('socket', begin);
     else begin();
   };
 }
 
-/** Serves the proxy's WebSockets. */
 export function serveUpgrades(context: ProxyContext, logger: Logger): UpgradeHandler {
   const maxPayload = context.limits.maxBodyBytes + MESSAGE_EXTRA_BYTES;
   const server = new WebSocketServer({ noServer: true, ...RAFT_SOCKET_OPTIONS, maxPayload });
@@ -72,7 +74,7 @@ export function serveUpgrades(context: ProxyContext, logger: Logger): UpgradeHan
   };
 }
 
-function tellHealth(response: ServerResponse, ok: boolean): void {
+function sendHealth(response: ServerResponse, ok: boolean): void {
   const headers = { 'content-type': 'application/json', 'cache-control': 'no-store' };
   const reasons = ok ? [] : [clusterAway().message];
   response.writeHead(ok ? 200 : 503, headers).end(JSON.stringify({ ok, reasons }));

@@ -1,6 +1,6 @@
 /**
- * The port on which Prometheus finds the proxy's own metrics. It is apart from the callers': it names the nodes' addresses, and
- * must answer while no node could check a token.
+ * The proxy's Prometheus endpoint. It has its own port, because it reveals node addresses and must
+ * respond while no node can check a token.
  */
 import { metricsText, PROMETHEUS_TEXT } from '../api/routes/metrics.ts';
 import type { HostPort } from '../config/address.ts';
@@ -16,7 +16,7 @@ import { pathOf } from './http/routing.ts';
 
 const NO_UPGRADES: UpgradeHandler = { handle: () => false, close() {}, terminate() {} };
 
-/** Serves `GET /metrics` to whoever reaches `address`. Rejects with `CONFIG_INVALID`. */
+/** Serves `GET /metrics` without authentication. Rejects with `CONFIG_INVALID`. */
 export function listenForScrapes(address: HostPort, context: ProxyContext): Promise<NodeServer> {
   return listenHttp(
     { ...address, limits: context.limits },

@@ -1,4 +1,7 @@
-/** Starts a proxy, one address in front of a cluster, and ends it: port, watch over the nodes, and its own copy if it has one. */
+/**
+ * Starts and stops the proxy, a single address for a cluster: its listener, health checks and
+ * optional local replica.
+ */
 import { type HostPort, isLoopback } from '../config/address.ts';
 import type { NodeLimits } from '../config/limits.ts';
 import { listenHttp } from '../runtime/node/server.ts';
@@ -16,25 +19,27 @@ import { openProxyTls, type ProxyTls } from './tls.ts';
 import { Traffic } from './traffic.ts';
 import { Upstream } from './upstream/upstream.ts';
 
-/** What a proxy is made of. It gets no token, only the two things that need one: `askStatus` and `startCopy`. */
+/** The proxy gets no token, only the two functions that need one: `askStatus` and `startCopy`. */
 export interface ProxyOptions extends ProxyTls, Pick<WatchOptions, 'askStatus'> {
   readonly listen: HostPort;
-  /** Where Prometheus finds its metrics. */
+  /** Address of the Prometheus endpoint. */
   readonly metrics: HostPort | undefined;
   readonly limits: NodeLimits;
   readonly startCopy: StartObserver | undefined;
 }
 
-/** A proxy that listens. */
 export interface RunningProxy {
   readonly url: string;
   /** Resolves when a node can serve. */
   readonly ready: Promise<void>;
-  /** Lets running requests end within `limits.shutdownMs`. */
+  /** Lets running requests finish within `limits.shutdownMs`. */
   close(): Promise<void>;
 }
 
-/** Starts it, also while the cluster is away. Rejects with `CONFIG_INVALID`, `STORAGE_FAILED`. */
+/**
+ * Succeeds even while the cluster is unreachable. Rejects with `CONFIG_INVALID` or
+ * `STORAGE_FAILED`.
+ */
 export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
   const { listen, limits, logger, startCopy } = options;
   const { front, trust } = await openProxyTls(options);

@@ -1,6 +1,6 @@
 /**
- * TLS on both sides of the proxy, and when it shows nodes a certificate: only if it asks its own callers for one. Else it
- * would let anybody past the nodes' `tls.clients`.
+ * TLS for both sides of the proxy. The proxy presents a certificate to nodes only if it requires
+ * one from its own clients. Otherwise any client could bypass the nodes' `tls.clients`.
  */
 import { servesTls } from '../config/tls.ts';
 import type { ResolvedTls } from '../config/tls-config.ts';
@@ -10,17 +10,16 @@ import { QuorliteError } from '../wire/error.ts';
 import { LOGIN_MS } from './limits.ts';
 import type { Trust } from './upstream/upstream.ts';
 
-/** What is set of TLS. */
 export interface ProxyTls {
-  /** Of the proxy's own port. */
+  /** For the proxy's own port. */
   readonly listenTls: ResolvedTls | undefined;
-  /** Towards the nodes. */
+  /** For connections to nodes. */
   readonly tls: ResolvedTls | undefined;
   readonly urls: readonly string[];
   readonly logger: Logger;
 }
 
-/** Reads or makes the certificates. Rejects with `CONFIG_INVALID`. */
+/** Loads or generates the certificates. Rejects with `CONFIG_INVALID`. */
 export async function openProxyTls(
   options: ProxyTls,
 ): Promise<{ front?: Tls | undefined; trust?: Trust }> {

@@ -1,25 +1,27 @@
-/** What the proxy counts of its callers' requests and WebSockets. */
+/** The proxy's request and WebSocket counters. */
 import type { Metric } from '../node/contract.ts';
 import { Histogram } from '../telemetry/metrics/histogram.ts';
 import { sample } from '../telemetry/monitor.ts';
 
-/** What has gone through one proxy. */
 export class Traffic {
   /** Attempts at HTTP requests beyond the first. */
   retries = 0;
   webSockets = 0;
-  readonly #answers = new Map<number, number>();
+  readonly #responses = new Map<number, number>();
   readonly #durations = new Histogram();
 
-  /** An answer over HTTP has begun after `ms`; status 0 for a connection that was lost before. */
+  /**
+   * Records that an HTTP response began after `ms`. The status is 0 if the connection was lost
+   * before that.
+   */
   answered(status: number, ms: number): void {
-    this.#answers.set(status, (this.#answers.get(status) ?? 0) + 1);
+    this.#responses.set(status, (this.#responses.get(status) ?? 0) + 1);
     this.#durations.observe(ms);
   }
 
   samples(): Metric[] {
     return [
-      ...Array.from(this.#answers, ([status, count]) =>
+      ...Array.from(this.#responses, ([status, count]) =>
         sample('quorlite_proxy_requests_total', 'Proxied HTTP requests, by status.', count, {
           status: String(status),
         }),

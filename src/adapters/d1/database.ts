@@ -1,4 +1,4 @@
-/** `d1(client)`: a `D1Database` with its sessions, and how fresh the reads of each are. */
+/** The D1-compatible database and its sessions. */
 
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { type AnyClient, Connection, checkAdapterOptions, having } from '../connection.ts';
@@ -7,7 +7,7 @@ import { d1Error, throwAsD1 } from './errors.ts';
 import { type D1Options, Executor, statementsOf } from './executor.ts';
 import { D1PreparedStatement, type D1Result, toD1Result } from './statement.ts';
 
-/** An index of the log, so wide that bookmarks sort as texts. */
+/** A log index in fixed-width hexadecimal, so that bookmarks sort as strings. */
 const BOOKMARK = /^q-([01][0-9a-f]{13})$/;
 
 /** The methods that a D1 database and its sessions share. */
@@ -82,7 +82,10 @@ export class D1Database extends D1Queries {
   }
 }
 
-/** For D1 the end of a line ends a statement. That is tried when the text is no script as it stands. */
+/**
+ * D1 also ends a statement at the end of a line. That interpretation is tried if the script has a
+ * syntax error.
+ */
 async function runScript(connection: Connection, sql: string): Promise<number> {
   try {
     return await connection.script(sql);

@@ -1,12 +1,15 @@
-/** Errors in D1's words, which programs and ORMs match on: `D1_ERROR: UNIQUE constraint failed: t.a: SQLITE_CONSTRAINT`. */
+/**
+ * Errors in D1's format, which applications and ORMs match on: `D1_ERROR: UNIQUE constraint failed:
+ * t.a: SQLITE_CONSTRAINT`.
+ */
 import { isClientError, wholeMessage } from '../sqlite-error.ts';
 
-/** Its `cause` has the text alone, and the client's error as its own cause. */
+/** The `cause` has the message without the code, and the client's error as its own cause. */
 export function d1Error(code: string, text: string, cause?: Error): Error {
   return new Error(`${code}: ${text}`, { cause: new Error(text, cause && { cause }) });
 }
 
-/** Throws a client's error under one of D1's codes, any other as it is. */
+/** Converts a client error to a D1 error with `code`. Other errors are rethrown. */
 export function throwAsD1(error: unknown, code: string): never {
   if (!isClientError(error)) throw error;
   const { sqliteCode, statement } = error;

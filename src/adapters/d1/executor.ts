@@ -1,4 +1,7 @@
-/** Sends D1's statements: texts that hold several, strings in double quotes, what a session has seen, and the numbers of `meta`. */
+/**
+ * Executes D1 statements: splits multi-statement SQL, rewrites double-quoted strings, tracks the
+ * session's log index and builds `meta`.
+ */
 import { quotedText } from '../../export/text/literals.ts';
 import { endOfStatement } from '../../wire/sql-statements.ts';
 import { endOfToken, firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
@@ -14,7 +17,7 @@ import { withPositions } from '../positional.ts';
 import { isClientError } from '../sqlite-error.ts';
 import { throwAsD1 } from './errors.ts';
 
-/** Each string in double quotes costs a request; a call may have so many. */
+/** Limit per call, because each double-quoted string costs a request. */
 const DOUBLE_QUOTED_MAX = 100;
 
 /** Options of `d1`. */
@@ -44,21 +47,18 @@ export type D1Meta = {
   size_after: number;
 };
 
-/** A statement as D1 keeps it. */
 export interface Bound {
   readonly statement: string;
   readonly params: readonly unknown[];
 }
 
-/** Its result. */
 export interface Answer extends Pick<ArrayResult, 'columns' | 'rows'> {
   readonly meta: D1Meta;
 }
 
-/** See the file's comment. */
 export class Executor {
   readonly connection: Connection;
-  /** The index that a session's reads wait for; null while they ask the leader. */
+  /** The log index that a session's reads wait for. While it is null, reads are linearizable. */
   seen: number | null = null;
   readonly #options: D1Options;
   readonly #isSession: boolean;
@@ -74,7 +74,7 @@ export class Executor {
     return Object.assign(new Executor(this.connection, this.#options, true), { seen });
   }
 
-  /** All or nothing; an answer for each. */
+  /** Runs the statements atomically, and returns one result for each. */
   async send(list: readonly Bound[]): Promise<Answer[]> {
     const start = performance.now();
     const groups = list.map(statementsOf);
@@ -83,12 +83,12 @@ export class Executor {
     let end = 0;
     return groups.map((group) => {
       end += group.length;
-      return this.#answer(group, results.slice(end - group.length, end), duration);
+      return this.#toResult(group, results.slice(end - group.length, end), duration);
     });
   }
 
   async #run(statements: OrmStatement[]): Promise<ArrayResult[]> {
-    const connection = this.#isSession ? this.#ofSession() : this.connection;
+    const connection = this.#isSession ? this.#sessionConnection() : this.connection;
     if (statements.some(({ params }) => hasWholeNumber(params))) {
       const known = bindingOf(connection);
       const binding = typeof known === 'string' ? known : await known;
@@ -107,7 +107,7 @@ export class Executor {
     }
   }
 
-  #ofSession(): Connection {
+  #sessionConnection(): Connection {
     const consistency = this.seen === null ? 'linearizable' : 'session';
     return new Connection(this.connection.client, {
       ...this.#options,
@@ -116,7 +116,7 @@ export class Executor {
     });
   }
 
-  #answer(
+  #toResult(
     group: readonly OrmStatement[],
     results: readonly ArrayResult[],
     duration: number,
@@ -145,7 +145,7 @@ function changesSchema({ sql }: OrmStatement): boolean {
   return ['CREATE', 'ALTER', 'DROP'].includes(firstTokens(sql, 0, 1)[0] ?? '');
 }
 
-/** Of several statements in one text, the last has the parameters. */
+/** Splits multi-statement SQL. The last statement gets the parameters. */
 export function statementsOf({ statement: sql, params }: Bound): OrmStatement[] {
   const statements: OrmStatement[] = [];
   for (let from = 0; ; ) {
@@ -157,7 +157,10 @@ export function statementsOf({ statement: sql, params }: Bound): OrmStatement[] 
   }
 }
 
-/** Makes a string of the name that SQLite found no column for; false when the error is another. Nothing was applied then. */
+/**
+ * Rewrites a double-quoted name that matches no column as a string literal. Returns false for any
+ * other error. The retry is safe because nothing was applied.
+ */
 function requote(statements: OrmStatement[], error: unknown): boolean {
   if (!isClientError(error) || error.outcome !== 'not-applied') return false;
   const { statement = 0, offset, message } = error;

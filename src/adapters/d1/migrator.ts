@@ -1,4 +1,7 @@
-/** Applies wrangler's folder of migrations in the place of `wrangler d1 migrations apply`, and keeps `d1_migrations` as that does. */
+/**
+ * Applies Wrangler migrations, and maintains `d1_migrations` as `wrangler d1 migrations apply`
+ * does.
+ */
 import { quotedText } from '../../export/text/literals.ts';
 import { listFolder, readText } from '../../runtime/local-files.ts';
 import { badRequest } from '../../wire/error.ts';

@@ -1,4 +1,7 @@
-/** D1's prepared statement: which values it binds, and how rows come out (numbers, and blobs as arrays of bytes). */
+/**
+ * The D1-compatible prepared statement. As in D1, results contain integers as numbers and blobs as
+ * arrays of bytes.
+ */
 import { lastWins } from '../../client/rows.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { d1Error } from './errors.ts';
@@ -78,7 +81,6 @@ export class D1PreparedStatement {
   }
 }
 
-/** An answer with its rows as objects. */
 export function toD1Result<T>({ columns, rows, meta }: Answer): D1Result<T> {
   return {
     success: true,

@@ -22,12 +22,10 @@ export function toCachedValue(value: unknown): unknown {
   return bytes === null ? value : { $blob: encodeBase64(bytes) };
 }
 
-/** The result as it is put into the cache. */
 export function toCached(result: ArrayResult): CachedResult {
   return { ...result, rows: result.rows.map((row) => row.map(toCachedValue)) };
 }
 
-/** The inverse of `toCached`. */
 export function fromCached(result: CachedResult): ArrayResult {
   return { ...result, rows: result.rows.map((row) => row.map(fromCachedValue)) };
 }

@@ -1,4 +1,4 @@
-/** `drizzle(client, { schema })`: its options, and the database that it gives. */
+/** The Drizzle database and its options. */
 import {
   createTableRelationsHelpers,
   DefaultLogger,

@@ -34,7 +34,7 @@ const PIECES: unknown[] = [
   new Param(1, { mapToDriverValue: (value) => sql`abs(${value})` }),
 ];
 
-test("it writes what drizzle's own dialect writes", () => {
+test("nested SQL chunks compile as in Drizzle's own dialect", () => {
   const [ours, theirs] = [Dialect, SQLiteAsyncDialect].map(
     (one) => new one({ casing: 'snake_case' }),
   );
@@ -54,7 +54,7 @@ test("it writes what drizzle's own dialect writes", () => {
   }
 });
 
-test('and the same SELECTs, whatever clauses they have', () => {
+test("SELECTs with any clauses compile as in Drizzle's own dialect", () => {
   const wide = sqliteTable('wide', { someId: integer(), big: numeric({ mode: 'bigint' }) });
   const selections = [
     undefined,
@@ -110,7 +110,7 @@ test('and the same SELECTs, whatever clauses they have', () => {
   }
 });
 
-test('and the same INSERTs, with every kind of default', () => {
+test("INSERTs with every kind of default compile as in Drizzle's own dialect", () => {
   const filled = sqliteTable('filled', {
     plainId: integer().primaryKey(),
     zero: integer()

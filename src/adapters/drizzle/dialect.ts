@@ -1,4 +1,7 @@
-/** Makes text of drizzle's queries faster than drizzle does, which copies its options and asks a dozen classes for every piece. */
+/**
+ * A faster SQL compiler for Drizzle. Drizzle's own copies its options and tests a dozen classes for
+ * every chunk.
+ */
 import {
   Column,
   getTableColumns,
@@ -27,9 +30,9 @@ interface Clauses {
   buildLimit(limit: SQLiteSelectConfig['limit']): SQL | undefined;
 }
 
-/** What an INSERT into a table has, whatever its values are. */
-interface Inserted {
-  /** From behind the table's name up to the rows. */
+/** The parts of an INSERT that depend only on the table. */
+interface InsertTemplate {
+  /** The SQL between the table name and the first row. */
   readonly head: StringChunk;
   readonly columns: readonly (readonly [key: string, Column])[];
 }
@@ -42,15 +45,17 @@ const RETURNING = new StringChunk(' returning ');
 const COMMA = new StringChunk(', ');
 const NULL = new StringChunk('null');
 
-/** Gives the same SQL and parameters. Only the usual pieces are known here; drizzle does the others. */
+/**
+ * Produces the same SQL and parameters as the base class, to which it delegates uncommon chunks.
+ */
 export class Dialect extends SQLiteAsyncDialect {
   readonly #names = new WeakMap<Column | Table, string>();
-  /** How columns stand in the selection from one table. */
+  /** The SQL of each column in a single-table SELECT. */
   readonly #selected = new WeakMap<Column, string>();
-  readonly #inserted = new WeakMap<Table, Inserted>();
+  readonly #inserted = new WeakMap<Table, InsertTemplate>();
 
   override buildSelectQuery(config: SQLiteSelectConfig): SQL {
-    const selection = isOfOneTable(config) ? this.#selectionOf(config) : '';
+    const selection = isSimpleSelect(config) ? this.#selectionOf(config) : '';
     if (selection === '') return super.buildSelectQuery(config);
     const { table, where, orderBy, limit, offset } = config;
     const clauses = this as unknown as Clauses;
@@ -79,10 +84,10 @@ export class Dialect extends SQLiteAsyncDialect {
   override sqlToQuery(query: SQL, source?: 'indexes'): QueryWithTypings {
     if (source !== undefined) return super.sqlToQuery(query, source);
     const params: unknown[] = [];
-    return { sql: this.#textOf(query, params), params };
+    return { sql: this.#sqlOf(query, params), params };
   }
 
-  /** '' unless nothing but columns of that table is selected. */
+  /** Returns '' unless only columns of that table are selected. */
   #selectionOf({ table, fields }: SQLiteSelectConfig): string {
     let selection = '';
     for (const field of Object.values(fields)) {
@@ -103,7 +108,7 @@ export class Dialect extends SQLiteAsyncDialect {
     return (this as unknown as Clauses).buildSelection(fields, { isSingleTable: true });
   }
 
-  #insertInto(table: SQLiteInsertConfig['table']): Inserted {
+  #insertInto(table: SQLiteInsertConfig['table']): InsertTemplate {
     const { sql } = super.sqlToQuery(super.buildInsertQuery({ table, values: [] }));
     const head = new StringChunk(sql.slice(INSERT.value[0]!.length + this.#nameOf(table).length));
     const columns = Object.entries(getTableColumns(table)).filter(
@@ -114,7 +119,7 @@ export class Dialect extends SQLiteAsyncDialect {
     return { head, columns };
   }
 
-  #textOf(piece: SQLChunk, params: unknown[]): string {
+  #sqlOf(piece: SQLChunk, params: unknown[]): string {
     if (piece === undefined) return '';
     if (piece instanceof StringChunk)
       return piece.value.length === 1 ? piece.value[0]! : piece.value.join('');
@@ -123,17 +128,17 @@ export class Dialect extends SQLiteAsyncDialect {
       !(piece as unknown as { shouldInlineParams: boolean }).shouldInlineParams
     ) {
       let text = '';
-      for (const inner of piece.queryChunks) text += this.#textOf(inner, params);
+      for (const inner of piece.queryChunks) text += this.#sqlOf(inner, params);
       return text;
     }
     if (piece instanceof Name) return this.escapeName(piece.value);
     if (Array.isArray(piece))
-      return `(${piece.map((inner) => this.#textOf(inner, params)).join(', ')})`;
+      return `(${piece.map((inner) => this.#sqlOf(inner, params)).join(', ')})`;
     if (piece instanceof Column || piece instanceof Table) return this.#nameOf(piece);
     if (typeof piece !== 'object' && typeof piece !== 'function') return bound(piece, params);
     if (piece instanceof Param && !is(piece.value, Placeholder)) {
       const value = piece.value === null ? null : piece.encoder.mapToDriverValue(piece.value);
-      return is(value, SQL) ? this.#textOf(value, params) : bound(value, params);
+      return is(value, SQL) ? this.#sqlOf(value, params) : bound(value, params);
     }
     const built = super.sqlToQuery(new SQL([piece]));
     for (const value of built.params) params.push(value);
@@ -150,14 +155,13 @@ export class Dialect extends SQLiteAsyncDialect {
 }
 
 /** A SELECT from a table under its own name, with no other clauses than WHERE, ORDER BY, LIMIT and OFFSET. */
-function isOfOneTable(config: SQLiteSelectConfig): boolean {
+function isSimpleSelect(config: SQLiteSelectConfig): boolean {
   const { table, fieldsFlat, withList, distinct, joins, groupBy, having, setOperators } = config;
   if (!(table instanceof Table) || Reflect.get(table, IS_ALIAS)) return false;
   const hasMore = distinct || having || withList?.length || joins?.length || groupBy?.length;
   return !hasMore && !fieldsFlat && setOperators.length === 0;
 }
 
-/** What is given for a column, else its default. */
 function givenOrDefault(given: Param | SQL | undefined, column: Column): SQLChunk {
   if (given !== undefined && !(is(given, Param) && given.value === undefined)) return given;
   const make = column.defaultFn ?? column.onUpdateFn;

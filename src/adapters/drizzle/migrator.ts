@@ -1,4 +1,7 @@
-/** Reads what `drizzle-kit generate` writes, and keeps `__drizzle_migrations` as drizzle's own migrators do. */
+/**
+ * Applies the output of `drizzle-kit generate`, and maintains `__drizzle_migrations` as Drizzle's
+ * own migrators do.
+ */
 import { checkOptions } from '../../client/call-options.ts';
 import type { CallOptions } from '../../client/contract.ts';
 import { readText } from '../../runtime/local-files.ts';
@@ -40,7 +43,7 @@ const OPTIONS = [
   'timeoutMs',
   'signal',
 ];
-/** It ends a statement, also one without a semicolon. */
+/** Ends a statement, even without a semicolon. */
 const BREAKPOINT = '--> statement-breakpoint';
 
 /**
@@ -133,7 +136,7 @@ function nextFile(
   const newest = rows.reduce((most, { when }) => Math.max(most, when), -Infinity);
   const first = recorded.findIndex(Boolean);
   const last = recorded.findLastIndex(Boolean);
-  // A row that was inserted by hand is a baseline: it stands for all older files before its own.
+  // A row that was inserted by hand is a baseline: it covers all older files before its own.
   const baseline = first >= 0 && recorded[first]!.hash !== files[first]!.hash ? files[first] : null;
   let next: JournalFile | undefined;
   for (const [i, file] of files.entries()) {

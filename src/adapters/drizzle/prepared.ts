@@ -1,4 +1,4 @@
-/** One query of drizzle: how it is sent, and how its rows become what was selected. */
+/** Runs one Drizzle query, and maps its rows to the selected fields. */
 import { Column, DrizzleQueryError, fillPlaceholders, type Logger } from 'drizzle-orm';
 import type { Cache } from 'drizzle-orm/cache/core';
 import {
@@ -15,30 +15,27 @@ import type { ArrayResult, Runner } from '../connection.ts';
 import { isClientError, SqliteError, throwAsSqlite } from '../sqlite-error.ts';
 import { type CachedResult, fromCached, toCached, toCachedValue } from './cached-values.ts';
 
-/** What drizzle tells a driver of a query. */
 export type QueryParts = Parameters<SQLiteSession<'async', unknown, never, never>['prepareQuery']>;
 
-/** Who hears of queries. */
 export interface Observers {
   readonly logger: Logger | undefined;
   readonly cache: Cache | undefined;
-  /** Gathers the tables that a transaction writes to. */
+  /** Collects the tables that a transaction writes to. */
   readonly written?: Set<string> | undefined;
 }
 
 type Values = Record<string, unknown>;
 type Joins = Record<string, boolean> | undefined;
 
-/** What all of drizzle's drivers use, and its types leave out. */
+/** An export that all Drizzle drivers use, but its types omit. */
 interface Utilities {
   mapResultRow(fields: SelectedFieldsOrdered, row: unknown[], joins: Joins): unknown;
 }
 
-/** See the file's comment. */
 export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'async' }> {
-  /** The tables that it changes, as far as drizzle knows. */
+  /** The tables that the query changes, as far as Drizzle knows. */
   readonly written: readonly string[] | undefined;
-  // These two are the base class's, and not in its types either.
+  // Members of the base class that its types omit.
   declare private readonly joinsNotNullableMap: Joins;
   declare private readonly queryWithCache: <T>(
     sql: string,
@@ -130,7 +127,7 @@ export class Prepared extends SQLitePreparedQuery<PreparedQueryConfig & { type: 
   }
 }
 
-/** What `run` answers. */
+/** The result of `run`. */
 export function withObjects(result: ArrayResult): ExecuteResult {
   const { rowsAffected, lastInsertRowid, columns, index } = result;
   return { rowsAffected, lastInsertRowid, rows: lastWins(result), columns, index };
@@ -140,7 +137,7 @@ function isPlainColumn({ path, field }: SelectedFieldsOrdered[number]): boolean 
   return path.length === 1 && field instanceof Column;
 }
 
-/** The usual selection. drizzle's own mapper finds out anew for each value what its field is. */
+/** Fast path for plain columns. Drizzle's own mapper classifies the field again for every value. */
 function plainRow(fields: SelectedFieldsOrdered, row: unknown[]): Values {
   const object: Values = {};
   for (let i = 0; i < fields.length; i++) {

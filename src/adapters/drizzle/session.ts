@@ -1,4 +1,4 @@
-/** drizzle's batches and transactions: how they begin and nest, and when `retries` runs one again. */
+/** Drizzle's batches and transactions, including savepoints and retries. */
 import type { ExtractTablesWithRelations, RelationalSchemaConfig } from 'drizzle-orm';
 import type { BatchItem } from 'drizzle-orm/batch';
 import { type SQLiteAsyncDialect, SQLiteSession, SQLiteTransaction } from 'drizzle-orm/sqlite-core';
@@ -29,7 +29,7 @@ export interface TransactionConfig {
   readonly retries?: number;
 }
 
-/** What a database and its transactions share. */
+/** State that a database shares with its transactions. */
 export interface SessionParts<S extends Schema> extends Observers {
   readonly connection: Connection;
   readonly dialect: SQLiteAsyncDialect;
@@ -39,7 +39,6 @@ export interface SessionParts<S extends Schema> extends Observers {
 /** The callback of a Drizzle transaction. */
 type Body<S extends Schema, T> = (tx: QuorliteTransaction<S>) => Promise<T>;
 
-/** Where drizzle's queries go. */
 export class Session<S extends Schema> extends SQLiteSession<
   'async',
   ExecuteResult,
@@ -86,7 +85,7 @@ export class Session<S extends Schema> extends SQLiteSession<
           (one) => one instanceof SqliteError,
         );
         if (left === 0 || !failure?.retryable || failure.outcome !== 'not-applied') throw error;
-        // It is known to write now, and with the lock it cannot lose again.
+        // The transaction is now known to write. With the write lock it cannot conflict again.
         if (failure.cause.code === 'CONFLICT') mode = 'immediate';
       }
     }
@@ -95,7 +94,7 @@ export class Session<S extends Schema> extends SQLiteSession<
   async #attempt<T>(body: Body<S, T>, mode: TransactionMode | undefined): Promise<T> {
     const { connection, cache } = this.#parts;
     const open = await connection.begin(mode).catch(throwAsSqlite);
-    // What is not committed must not get into the cache, and what is in it holds until the commit.
+    // Uncommitted data must not enter the cache, and cached results stay valid until the commit.
     const written = cache && new Set<string>();
     try {
       const result = await body(
@@ -133,7 +132,10 @@ export class QuorliteTransaction<
 > extends SQLiteTransaction<'async', ExecuteResult, S, ExtractTablesWithRelations<S>> {
   private readonly parts: SessionParts<S>;
   private readonly open: OpenTransaction;
-  /** Nested ones that run, and whether they did so side by side: a savepoint then holds writes of the others. */
+  /**
+   * The number of running nested transactions, and whether they overlapped. If so, a savepoint also
+   * covers writes of the others.
+   */
   private running = 0;
   private overlapped = false;
 
@@ -156,7 +158,7 @@ export class QuorliteTransaction<
     try {
       return await body(new QuorliteTransaction(parts, open, nestedIndex + 1));
     } catch (error) {
-      // What cannot be undone alone must not be committed.
+      // If the savepoint cannot be rolled back in isolation, nothing may be committed.
       if (this.overlapped) await open.tx.rollback();
       else await open.tx.rollbackTo(name).catch(() => open.tx.rollback());
       throw error;

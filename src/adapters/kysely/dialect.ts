@@ -1,4 +1,7 @@
-/** `QuorliteDialect`: SQLite's SQL for kysely, with many queries at a time, and migrations in a transaction under a lock of the cluster. */
+/**
+ * The Kysely dialect: SQLite syntax, concurrent queries, and transactional migrations under a
+ * distributed lock.
+ */
 import {
   type DatabaseIntrospector,
   type Dialect,
@@ -53,12 +56,12 @@ export class QuorliteDialect implements Dialect {
 }
 
 class Adapter extends SqliteAdapter {
-  /** Else kysely runs one query at a time. */
+  /** Otherwise Kysely runs queries serially. */
   override get supportsMultipleConnections(): boolean {
     return true;
   }
 
-  /** `PRAGMA foreign_keys = OFF` holds within a transaction only, and a rebuild needs it. */
+  /** `PRAGMA foreign_keys = OFF` lasts only for a transaction, and table rebuilds need it. */
   override get supportsTransactionalDdl(): boolean {
     return true;
   }

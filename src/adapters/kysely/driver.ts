@@ -1,4 +1,7 @@
-/** kysely's queries, streams, transactions and savepoints. A connection is cheap: it holds only its transaction and its `ConnectionState`. */
+/**
+ * The Kysely driver: queries, streams, transactions and savepoints. A connection is cheap: it holds
+ * only its transaction and its `ConnectionState`.
+ */
 import {
   CompiledQuery,
   type DatabaseConnection,
@@ -33,9 +36,9 @@ const BEGIN = 'begin';
 const BEGIN_READ_ONLY = 'begin read only';
 const COMMIT = 'commit';
 const ROLLBACK = 'rollback';
-/** Outlasts a transaction, behind whose write lock a renewal may wait; milliseconds. */
+/** Longer than a transaction, because a renewal may wait for that transaction's write lock. */
 const MIGRATION_LEASE_MS = 60_000;
-/** Whatever the dialect's options say, migrations see all that is committed, and may take long. */
+/** Migrations ignore the dialect's options: they must see all committed data, and may run long. */
 const MIGRATING: AdapterOptions = { slow: true, timeoutMs: MIGRATION_TIMEOUT_MS };
 
 /** `PRAGMA foreign_keys` as upper-case tokens. The groups capture a value that turns it off or on. */
@@ -46,7 +49,6 @@ interface Abortable {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** See the file's comment. */
 export class KyselyDriver implements Driver {
   readonly #source: ClientSource;
   readonly #options: AdapterOptions;
@@ -65,7 +67,7 @@ export class KyselyDriver implements Driver {
     return new KyselyConnection(this.#opened!.connection);
   }
 
-  /** Every isolation level gets the strictest. */
+  /** Every isolation level runs as serializable. */
   beginTransaction(
     connection: KyselyConnection,
     { accessMode }: TransactionSettings,
@@ -102,7 +104,7 @@ export class KyselyDriver implements Driver {
   }
 }
 
-/** Goes through `executeQuery`, where kysely's log listens. */
+/** Uses `executeQuery` so that Kysely logs the statement. */
 async function control(connection: KyselyConnection, sql: string): Promise<void> {
   const query = CompiledQuery.raw(sql);
   connection.control = query;
@@ -114,7 +116,7 @@ function ignoresKeys(sql: string): boolean {
   return /^(?:SELECT|VALUES|EXPLAIN|PRAGMA|VACUUM)$/.test(firstTokens(sql, 0, 1)[0] ?? '');
 }
 
-function keysOffAlone(): QuorliteError {
+function ineffectivePragma(): QuorliteError {
   return new QuorliteError(
     'SQL_NOT_ALLOWED',
     'PRAGMA foreign_keys = OFF had no effect: it lasts only for its connection, which ran no other query',
@@ -122,20 +124,23 @@ function keysOffAlone(): QuorliteError {
   );
 }
 
-/** What kysely takes for a query, a transaction or a run of migrations. */
+/** Kysely acquires one for each query, transaction or migration run. */
 export class KyselyConnection implements DatabaseConnection {
-  /** The driver's last statement. A program's own `begin` is the cluster's to refuse: its next query would come on another connection. */
+  /**
+   * The driver's latest control statement. An application's own `begin` goes to the cluster, which
+   * rejects it, because the next query would use another connection.
+   */
   control: CompiledQuery | undefined;
-  readonly #usual: Connection;
+  readonly #defaultConnection: Connection;
   #connection: Connection;
   #open: OpenTransaction | undefined;
-  #migrating: Lock | undefined;
+  #migrationLock: Lock | undefined;
   #isReleased = false;
   readonly #state = new ConnectionState();
   #queries = 0;
 
   constructor(connection: Connection) {
-    this.#usual = connection;
+    this.#defaultConnection = connection;
     this.#connection = connection;
   }
 
@@ -143,8 +148,8 @@ export class KyselyConnection implements DatabaseConnection {
     const { sql, parameters } = query;
     try {
       this.#queries++;
-      if (query === this.control && (await this.#obey(sql))) return { rows: [] };
-      this.#migrating?.signal.throwIfAborted();
+      if (query === this.control && (await this.#runControl(sql))) return { rows: [] };
+      this.#migrationLock?.signal.throwIfAborted();
       const result = await this.#run(sql, parameters, options?.signal);
       if (result.columns.length > 0) return { rows: lastWins(withBuffers(result)) as R[] };
       return {
@@ -180,7 +185,7 @@ export class KyselyConnection implements DatabaseConnection {
     this.#isReleased = true;
     await this.#open?.tx.rollback();
     // Outside connection(), Kysely acquires a connection for each query.
-    if (this.#state.keysOff && this.#queries === 1) throwAsSqlite(keysOffAlone());
+    if (this.#state.keysOff && this.#queries === 1) throwAsSqlite(ineffectivePragma());
   }
 
   async #run(
@@ -190,7 +195,7 @@ export class KyselyConnection implements DatabaseConnection {
   ): Promise<ArrayResult> {
     const state = this.#state;
     const runner = this.#runner();
-    const local = this.#answerForeignKeys(sql);
+    const local = this.#handleForeignKeys(sql);
     if (local !== null) return local;
     if (this.#open) await state.prepare(sql, true, (pragma) => runner.run(pragma, [], signal));
     else if (state.readsCounters(sql) || (state.keysOff && !ignoresKeys(sql))) {
@@ -207,7 +212,7 @@ export class KyselyConnection implements DatabaseConnection {
   }
 
   /** Handles `PRAGMA foreign_keys` outside a transaction. As in SQLite, a transaction cannot turn them on again. */
-  #answerForeignKeys(sql: string): ArrayResult | null {
+  #handleForeignKeys(sql: string): ArrayResult | null {
     const match = mayRead(sql) ? FOREIGN_KEYS.exec(firstTokens(sql, 0, 8).join(' ')) : null;
     if (match === null || (this.#open && !this.#state.keysOff)) return null;
     const [, off, on] = match;
@@ -226,7 +231,10 @@ export class KyselyConnection implements DatabaseConnection {
     return this.#open ?? this.#connection;
   }
 
-  /** A migrator that was given a transaction is alone by that one's write lock, which this lock would wait for. */
+  /**
+   * A migrator inside a transaction is already exclusive through the write lock, and acquiring this
+   * lock would wait for it.
+   */
   async lockMigrations(key: string): Promise<void> {
     if (this.#open) return;
     const options = {
@@ -234,18 +242,18 @@ export class KyselyConnection implements DatabaseConnection {
       timeoutMs: MIGRATION_TIMEOUT_MS,
       ttlMs: MIGRATION_LEASE_MS,
     };
-    this.#migrating = await having(this.#connection.client, 'lock').lock(key, options);
-    this.#connection = new Connection(this.#usual.client, MIGRATING);
+    this.#migrationLock = await having(this.#connection.client, 'lock').lock(key, options);
+    this.#connection = new Connection(this.#defaultConnection.client, MIGRATING);
   }
 
   async unlockMigrations(): Promise<void> {
-    await this.#migrating?.release();
-    this.#migrating = undefined;
-    this.#connection = this.#usual;
+    await this.#migrationLock?.release();
+    this.#migrationLock = undefined;
+    this.#connection = this.#defaultConnection;
   }
 
-  /** False for savepoints, which are statements of the transaction. */
-  async #obey(sql: string): Promise<boolean> {
+  /** Returns false for savepoints, which run as statements of the transaction. */
+  async #runControl(sql: string): Promise<boolean> {
     if (sql === BEGIN || sql === BEGIN_READ_ONLY) {
       if (this.#open) throw badRequest('this connection is already in a transaction');
       this.#open = await this.#connection.begin(sql === BEGIN ? undefined : 'readonly');
@@ -253,11 +261,12 @@ export class KyselyConnection implements DatabaseConnection {
       return true;
     }
     if (sql !== COMMIT && sql !== ROLLBACK) return false;
-    // After a commit that fails it stays, so that no later statement runs outside of it.
+    // A failed commit leaves `#open` set, so that no later statement runs outside the transaction.
     if (sql === COMMIT) await this.#open?.tx.commit();
     else {
       await this.#open?.tx.rollback();
-      // Older releases of kysely roll back while queries still stand in line: those fail within this turn.
+      // Older Kysely releases roll back while queries are still queued. Those fail within this
+      // event-loop tick.
       await new Promise((resolve) => setTimeout(resolve));
     }
     this.#open = undefined;
@@ -265,7 +274,7 @@ export class KyselyConnection implements DatabaseConnection {
     return true;
   }
 
-  /** Writes, and reads in a transaction, are answered whole. */
+  /** Writes, and reads inside a transaction, are buffered rather than streamed. */
   async #rowsOf(
     { sql, parameters, query }: CompiledQuery,
     signal: AbortSignal | undefined,

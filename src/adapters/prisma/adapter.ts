@@ -1,4 +1,4 @@
-/** `PrismaQuorlite`: Prisma's driver adapter, its options and its transactions. */
+/** The Prisma driver adapter, with its options and transactions. */
 import { badRequest } from '../../wire/error.ts';
 import { bindingOf, bindNumbers, hasWholeNumber } from '../cluster-binding.ts';
 import {

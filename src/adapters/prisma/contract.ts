@@ -1,6 +1,9 @@
-/** What Prisma asks of a driver adapter. Its own package for that is not needed: it goes by shapes and names. */
+/**
+ * Prisma's driver adapter interface. Prisma relies only on shapes and names, so its package of
+ * types is not needed.
+ */
 
-/** Prisma's numbers for the types of columns. */
+/** Prisma's column type codes. */
 export const TYPE = {
   int32: 0,
   int64: 1,
@@ -16,24 +19,21 @@ export const TYPE = {
   bytes: 13,
   number: 128,
 } as const;
-/** One of them. */
 export type ColumnType = (typeof TYPE)[keyof typeof TYPE];
 
-/** A statement of Prisma. */
 export interface PrismaQuery {
   readonly sql: string;
   readonly args: readonly unknown[];
   readonly argTypes: readonly { readonly scalarType: string }[];
 }
 
-/** Its rows. */
 export interface PrismaRows {
   columnNames: string[];
   columnTypes: ColumnType[];
   rows: unknown[][];
 }
 
-/** What a connection and a transaction share. */
+/** Methods common to a connection and a transaction. */
 export interface PrismaQueryable {
   readonly provider: 'sqlite';
   readonly adapterName: string;
@@ -41,7 +41,7 @@ export interface PrismaQueryable {
   executeRaw(query: PrismaQuery): Promise<number>;
 }
 
-/** A transaction. With `usePhantomQuery` Prisma sends no COMMIT as text. */
+/** With `usePhantomQuery`, Prisma calls `commit` without also sending a COMMIT statement. */
 export interface PrismaTransaction extends PrismaQueryable {
   readonly options: { usePhantomQuery: true };
   commit(): Promise<void>;

@@ -1,8 +1,11 @@
-/** Which of Prisma's errors (P2002, P2003, P2034 …) each of ours becomes. */
+/** Maps client errors to Prisma's errors (P2002, P2003, P2034 …). */
 import type { QuorliteError } from '../../wire/error.ts';
 import { isClientError, wholeMessage } from '../sqlite-error.ts';
 
-/** Prisma makes its code of `kind`, and shows all of it as `meta.driverAdapterError.cause`. */
+/**
+ * Prisma derives its error code from `kind`, and exposes the object as
+ * `meta.driverAdapterError.cause`.
+ */
 interface Failure {
   readonly kind: string;
   readonly message?: string;
@@ -21,7 +24,7 @@ const CODES: { readonly [kind: string]: string } = {
 const NO_TABLE = /^no such table: (.*)/s;
 const NO_COLUMN = /(?:^no such column: | has no column named )(.*)/s;
 
-/** An error that Prisma knows by its name. */
+/** Prisma recognizes the error by its `name`. */
 export function adapterError(cause: Failure): Error {
   return Object.assign(new Error(cause.message ?? cause.kind), {
     name: 'DriverAdapterError',
@@ -29,12 +32,15 @@ export function adapterError(cause: Failure): Error {
   });
 }
 
-/** Throws a client's error as Prisma wants it, any other as it is. */
+/** Converts a client error to an adapter error. Other errors are rethrown. */
 export function throwAsPrisma(error: unknown): never {
   throw isClientError(error) ? adapterError(failureOf(error)) : error;
 }
 
-/** The same for begin, commit and savepoints, whose errors Prisma passes on without giving them a code. */
+/**
+ * Like `throwAsPrisma`, for begin, commit and savepoints. Prisma passes their errors on without
+ * adding a code.
+ */
 export function throwWithCode(error: unknown): never {
   if (!isClientError(error)) throw error;
   const failure = failureOf(error);
@@ -65,7 +71,7 @@ function ofCluster({ code, message, outcome, retryable }: QuorliteError): Failur
     case 'CONFLICT':
       return { kind: 'TransactionWriteConflict' };
     case 'TRANSACTION_ENDED':
-      // P2034 is what programs run a transaction again on.
+      // Applications retry a transaction on P2034.
       return retryable
         ? { kind: 'TransactionWriteConflict' }
         : { kind: 'TransactionAlreadyClosed', cause: message };

@@ -1,4 +1,4 @@
-/** Applies `prisma/migrations` in the place of `prisma migrate deploy`, which reaches SQLite only as a file. */
+/** Replaces `prisma migrate deploy`, which can open SQLite only as a file. */
 import { quotedText } from '../../export/text/literals.ts';
 import { listFolder, readText } from '../../runtime/local-files.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
@@ -52,7 +52,7 @@ function readFolder(folder: string): MigrationFile[] {
   return names.map((name) => ({ name, sql: readText(`${folder}/${name}/migration.sql`) }));
 }
 
-/** Only an imported database can have one. */
+/** Only an imported database can contain an unfinished migration. */
 function halfApplied(name: string): QuorliteError {
   return new QuorliteError(
     'MIGRATION_MISMATCH',

@@ -1,4 +1,7 @@
-/** How Prisma's dates, decimals, bytes and big integers are stored, and which type it is told for a column. */
+/**
+ * Converts Prisma's dates, decimals, bytes and big integers, and infers the column types that
+ * Prisma needs.
+ */
 import { decodeBase64 } from '../../wire/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { isWholeReal } from '../../wire/whole-reals.ts';
@@ -8,7 +11,7 @@ import { type ColumnType, type PrismaRows, TYPE } from './contract.ts';
 /** An ISO 8601 string that ends in `+00:00`, or milliseconds since the Unix epoch. */
 export type TimestampFormat = 'iso8601' | 'unixepoch-ms';
 
-/** Declared types that say more than the values do. */
+/** Declared types, which take precedence over the types of the values. */
 const DECLARED: readonly (readonly [RegExp, ColumnType])[] = [
   [/^(?:TEXT|CLOB|N?(?:VAR)?CHAR)/i, TYPE.text],
   [/^(?:INTEGER|(?:TINY|SMALL|MEDIUM)?INT|INT2|SERIAL)$/i, TYPE.int32],
@@ -24,7 +27,7 @@ const DECLARED: readonly (readonly [RegExp, ColumnType])[] = [
   [/^TIME$/i, TYPE.time],
 ];
 
-/** Prisma passes as text what JSON cannot hold. */
+/** Prisma passes values that JSON cannot represent as strings. */
 export function toParameter(
   value: unknown,
   type: string | undefined,
@@ -52,7 +55,6 @@ function stored(date: Date, format: TimestampFormat): string | number {
   return format === 'iso8601' ? `${date.toISOString().slice(0, -1)}+00:00` : date.getTime();
 }
 
-/** Rows with the types of their columns. */
 export function toPrismaRows({ columns, rows }: ArrayResult): PrismaRows {
   const columnTypes = columns.map(
     ({ decltype }, i) =>
@@ -65,7 +67,10 @@ export function toPrismaRows({ columns, rows }: ArrayResult): PrismaRows {
   };
 }
 
-/** By the first value; integers only if all are, or fractions would be cut off. */
+/**
+ * Infers from the first non-NULL value. The type is an integer only if all values are, or fractions
+ * would be truncated.
+ */
 function typeOfValues(rows: readonly SqlValue[][], i: number): ColumnType {
   const first = rows.find((row) => row[i] !== null)?.[i];
   if (first === undefined) return TYPE.int32;
@@ -80,7 +85,7 @@ function toPrismaValue(value: SqlValue, type: ColumnType): unknown {
   if (typeof value !== 'number' && typeof value !== 'bigint') return value;
   const number = Number(value);
   if (type === TYPE.dateTime) return new Date(number).toISOString();
-  // A column that is declared JSONB makes a number of the text '1'.
+  // A column declared as JSONB stores the string '1' as a number.
   if (type === TYPE.json) return String(value);
   if (typeof value === 'bigint') return Number.isSafeInteger(number) ? number : String(value);
   return type === TYPE.int32 || type === TYPE.int64 ? Math.trunc(value) : value;

@@ -1,28 +1,35 @@
-/** Which node the proxy gives a request to: the leader, the least busy of the others, or its own copy. */
+/**
+ * The proxy's load balancer: chooses the leader, the least busy follower or the local replica for a
+ * request.
+ */
 import type { Upstream } from '../upstream/upstream.ts';
 
-/** `follower`: any node that is fresh enough will do. `copy`: the proxy's own copy will, too. */
+/**
+ * `follower` accepts any node that is fresh enough. `copy` also accepts the proxy's local replica.
+ */
 export type Preference = 'leader' | 'follower' | 'copy';
 
 const NONE: ReadonlySet<Upstream> = new Set();
 
-/** The nodes of a proxy. */
 export class Pool {
   nodes: readonly Upstream[] = [];
   copy: Upstream | null = null;
-  /** The cluster that the proxy serves; '' before a node has named one. */
+  /** The history id of the cluster that the proxy serves; '' until a node reports one. */
   history = '';
-  /** Null while none is known that can be reached. */
+  /** Null while no reachable leader is known. */
   leader: Upstream | null = null;
-  /** Called whenever something has changed. */
+  /** Called after every change. */
   readonly listeners: Set<() => void> = new Set();
-  #turn = 0;
+  #roundRobin = 0;
 
   get isReady(): boolean {
     return this.nodes.some(({ health }) => health === 'ready');
   }
 
-  /** Takes in what the nodes have said. A leader that was cut off still names itself for a while, so the others count. */
+  /**
+   * Recomputes the leader by a vote of the ready nodes, because a partitioned leader still reports
+   * itself for a while.
+   */
   update(): void {
     const ready = this.nodes.filter(({ health }) => health === 'ready');
     const votes = ({ id }: Upstream): number => ready.filter(({ leader }) => leader === id).length;
@@ -31,7 +38,10 @@ export class Pool {
     for (const listener of [...this.listeners]) listener();
   }
 
-  /** The best node that has not been `tried`. Any node forwards to the leader, and says best why it cannot. */
+  /**
+   * Returns the best node that is not in `tried`. Any node can forward to the leader, or report
+   * precisely why it cannot.
+   */
   choose(preference: Preference, tried: ReadonlySet<Upstream> = NONE): Upstream | null {
     const reader = preference === 'leader' ? null : this.reader(preference, tried);
     if (reader !== null) return reader;
@@ -40,7 +50,7 @@ export class Pool {
     return this.#leastBusy(this.nodes.filter((node) => node.health === health && !tried.has(node)));
   }
 
-  /** Who can take reads off the leader. */
+  /** Returns a node other than the leader that can serve reads. */
   reader(preference: Preference, tried: ReadonlySet<Upstream>): Upstream | null {
     const isFree = (node: Upstream): boolean =>
       node.health === 'ready' && node !== this.leader && !tried.has(node);
@@ -48,7 +58,7 @@ export class Pool {
     return this.#leastBusy(this.nodes.filter(isFree));
   }
 
-  /** The node of that number, if it answers. */
+  /** Returns the node with this id, unless it is down. */
   numbered(id: number): Upstream | null {
     return this.nodes.find((node) => node.id === id && node.health !== 'down') ?? null;
   }
@@ -66,10 +76,10 @@ export class Pool {
     });
   }
 
-  /** Equally busy ones take turns. */
+  /** Ties are broken round-robin. */
   #leastBusy(nodes: readonly Upstream[]): Upstream | null {
     let best: Upstream | null = null;
-    const first = this.#turn++;
+    const first = this.#roundRobin++;
     for (let i = 0; i < nodes.length; i++) {
       const node = nodes[(first + i) % nodes.length]!;
       if (best === null || node.users.size < best.users.size) best = node;

@@ -1,4 +1,6 @@
-/** What the proxy asks nodes, without a token: whether they are ready, who leads, whether they check tokens. */
+/**
+ * Unauthenticated health probes: a node's readiness, its leader, and whether it requires tokens.
+ */
 import { once } from 'node:events';
 import { afterPatience } from '../../client/remote/patience.ts';
 import type { Health } from '../../node/contract.ts';
@@ -9,17 +11,16 @@ import type { AnswerHead, HeaderFields } from '../upstream/answer-parser.ts';
 import { jsonOf } from '../upstream/connection.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
-/** What `/readyz` tells, for which no token is needed. */
+/** The response of `/readyz`. */
 export interface Readiness extends Health {
   readonly id: number;
   readonly leader: number;
   readonly history: string;
 }
 
-/** A node has not answered in time. */
 export class Silence extends Error {}
 
-/** Asks nodes. Every question rejects with `Silence` when it takes too long. */
+/** Every probe rejects with `ProbeTimeout` if it takes too long. */
 export class Prober {
   readonly #timers: Timers;
 
@@ -28,7 +29,7 @@ export class Prober {
   }
 
   async readiness(node: Upstream): Promise<Readiness> {
-    await this.#inTime(node.refresh());
+    await this.#withTimeout(node.refresh());
     const { status, headers, body } = await this.get<Health>(node, '/readyz', {});
     if (typeof body?.ok !== 'boolean' || !Array.isArray(body.reasons)) {
       throw new Error(`not a Quorlite node: unexpected response from /readyz (status ${status})`);
@@ -44,13 +45,16 @@ export class Prober {
     };
   }
 
-  /** A login that is not finished shows it; a request without a token would count as a failed one. */
+  /**
+   * Starts a login and reads the challenge. A request without a token would count as a failed
+   * login.
+   */
   async checksTokens(node: Upstream): Promise<boolean> {
     const socket = node.dial({});
     socket.on('error', () => {});
     socket.once('open', () => socket.send(helloOf()));
     try {
-      const [challenge] = await this.#inTime(once(socket, 'message'));
+      const [challenge] = await this.#withTimeout(once(socket, 'message'));
       return asksForProof(challenge);
     } finally {
       socket.terminate();
@@ -65,20 +69,20 @@ export class Prober {
     const headers = { host: new URL(node.url).host, ...given };
     const sending = node.send({ method: 'GET', target, headers });
     try {
-      const answer = await this.#inTime(sending.answer);
+      const response = await this.#withTimeout(sending.answer);
       return {
-        ...answer,
-        body: (await this.#inTime(jsonOf(answer).catch(() => null))) as T | null,
+        ...response,
+        body: (await this.#withTimeout(jsonOf(response).catch(() => null))) as T | null,
       };
     } finally {
       sending.abort();
     }
   }
 
-  #inTime<T>(answer: Promise<T>): Promise<T> {
+  #withTimeout<T>(response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const late = (): void => reject(new Silence(`no response within ${SILENT_MS} ms`));
-      answer.then(resolve, reject).finally(afterPatience(this.#timers, SILENT_MS, late));
+      const onTimeout = (): void => reject(new Silence(`no response within ${SILENT_MS} ms`));
+      response.then(resolve, reject).finally(afterPatience(this.#timers, SILENT_MS, onTimeout));
     });
   }
 }

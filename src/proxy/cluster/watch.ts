@@ -1,4 +1,7 @@
-/** Which nodes the proxy uses and which it leaves out: it learns members, and shuns silent, open and foreign nodes. */
+/**
+ * Discovers the members and tracks their health. Nodes that are unresponsive, require no token or
+ * belong to another cluster are marked down.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseNodeUrl } from '../../config/address.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -10,14 +13,22 @@ import { type Prober, Silence } from './probe.ts';
 
 type AskStatus = (url: string) => Promise<Pick<LeaderHint, 'members'>>;
 
-/** What a watch is made of. */
 export interface WatchOptions {
   readonly urls: readonly string[];
-  /** Asks a node with the proxy's own token. Without it, members are learnt from what nodes tell clients. */
+  /**
+   * Requests the status with the proxy's own token. Without it, members are learned from the leader
+   * hints that nodes send to clients.
+   */
   readonly askStatus: AskStatus | undefined;
-  /** Other machines can reach the proxy: it must not open to them a node that trusts whoever reaches it. */
+  /**
+   * Whether other machines can reach the proxy. It must then not expose a node that requires no
+   * token.
+   */
   readonly isExposed: boolean;
-  /** What is open to a silent node is ended after so long, or as soon as another one leads. */
+  /**
+   * Connections to an unresponsive node are closed after this long, or as soon as another node
+   * leads.
+   */
   readonly patienceMs: number;
   readonly pool: Pool;
   readonly prober: Prober;
@@ -25,54 +36,58 @@ export interface WatchOptions {
   open(url: string): Upstream;
 }
 
-/** Keeps a pool up to date. */
 export class Watch {
   readonly #options: WatchOptions;
-  readonly #given: readonly Upstream[];
+  readonly #configured: readonly Upstream[];
   #isClosed = false;
 
   constructor(options: WatchOptions) {
     this.#options = options;
-    this.#given = [...new Set(options.urls)].map(options.open);
+    this.#configured = [...new Set(options.urls)].map(options.open);
   }
 
-  /** Resolves when every node has been asked once. */
+  /** Resolves when every configured node has been probed once. */
   async start(): Promise<void> {
     const { pool, prober, askStatus } = this.#options;
-    // Before any is used: the fastest to answer may be the stranger among them.
+    // Probe all nodes before using any: the first to respond may belong to another cluster.
     await Promise.allSettled(
-      this.#given.map(async (node) => {
+      this.#configured.map(async (node) => {
         node.history = (await prober.readiness(node)).history;
       }),
     );
     if (this.#isClosed) return;
-    pool.nodes = this.#given;
-    for (const node of this.#given) void this.#watch(node);
+    pool.nodes = this.#configured;
+    for (const node of this.#configured) void this.#watch(node);
     if (askStatus !== undefined) void this.#askForMembers(askStatus);
   }
 
-  /** A node has said in passing who leads. */
+  /** Records the leader that a node reported in a response. */
   heard(node: Upstream, leader: number): void {
     if (node.leader === leader || node === this.#options.pool.copy) return;
     node.leader = leader;
     this.#update();
   }
 
-  /** A node has named the members. Given addresses stay, and go before advertised ones. */
+  /**
+   * Updates the member list. Configured addresses are retained, and take precedence over advertised
+   * ones.
+   */
   learn(source: Upstream, members: LeaderHint['members']): void {
     const { pool, open, logger } = this.#options;
     if (source.health !== 'ready' || source === pool.copy || this.#isClosed) return;
     const urls = new Set<string>();
     for (const { id, url } of members) {
       const parsed = parseNodeUrl(url);
-      if (!('url' in parsed) || this.#given.some((node) => node.id === id)) continue;
-      // Tokens never take a plain way that the operator has not chosen.
+      if (!('url' in parsed) || this.#configured.some((node) => node.id === id)) continue;
+      // Never send tokens unencrypted unless the operator configured a plain address.
       if (parsed.url.startsWith('https:') || source.url.startsWith('http:')) urls.add(parsed.url);
     }
-    const kept = pool.nodes.filter((node) => urls.delete(node.url) || this.#given.includes(node));
-    if (urls.size === 0 && kept.length === pool.nodes.length) return;
+    const retained = pool.nodes.filter(
+      (node) => urls.delete(node.url) || this.#configured.includes(node),
+    );
+    if (urls.size === 0 && retained.length === pool.nodes.length) return;
     const added = [...urls].map(open);
-    pool.nodes = [...kept, ...added];
+    pool.nodes = [...retained, ...added];
     logger.info('members changed', { nodes: pool.nodes.map(({ url }) => url).join(' ') });
     for (const node of added) void this.#watch(node);
     this.#update();
@@ -81,7 +96,7 @@ export class Watch {
   close(): void {
     const { pool } = this.#options;
     this.#isClosed = true;
-    for (const node of new Set([...this.#given, ...pool.nodes])) node.cut();
+    for (const node of new Set([...this.#configured, ...pool.nodes])) node.cut();
     pool.nodes = [];
   }
 
@@ -94,8 +109,8 @@ export class Watch {
         heardAt = performance.now();
       } catch (error) {
         const { message, code } = error as NodeJS.ErrnoException;
-        this.#note(node, 'down', message || String(code));
-        // One that refuses connections may be finishing its last requests.
+        this.#setHealth(node, 'down', message || String(code));
+        // A node that refuses connections may still be finishing its last requests.
         const isReplaced = error instanceof Silence && pool.leader !== null;
         if (isReplaced || performance.now() - heardAt > patienceMs) node.cut();
       }
@@ -107,7 +122,7 @@ export class Watch {
   async #probe(node: Upstream): Promise<void> {
     const { pool, prober, isExposed } = this.#options;
     const { ok, reasons, id, leader, history } = await prober.readiness(node);
-    if (isExposed && (await this.#isOpenToAll(node))) {
+    if (isExposed && (await this.#lacksAuthentication(node))) {
       throw new Error(
         'the node does not require a token, and other machines can reach this proxy: set secretApi on the nodes, or listen on 127.0.0.1',
       );
@@ -120,11 +135,11 @@ export class Watch {
     }
     node.id = id;
     this.heard(node, leader);
-    this.#note(node, ok ? 'ready' : 'unready', ok ? '' : reasons.join('; '));
+    this.#setHealth(node, ok ? 'ready' : 'unready', ok ? '' : reasons.join('; '));
   }
 
-  /** A node in use that is too busy for another login stays in use, and is asked again. */
-  async #isOpenToAll(node: Upstream): Promise<boolean> {
+  /** A node in use that is too busy for another login stays in use, and is checked again later. */
+  async #lacksAuthentication(node: Upstream): Promise<boolean> {
     const isInUse = node.health !== 'down';
     if (isInUse && !node.hasReconnected) return false;
     try {
@@ -137,18 +152,18 @@ export class Watch {
     }
   }
 
-  /** The cluster that most of the given nodes named last, also those that are away now. */
+  /** The cluster that most configured nodes last reported, including nodes that are down now. */
   #servedHistory(): string {
     const { pool } = this.#options;
     const votes = (history: string): number =>
-      this.#given.filter((node) => history !== '' && node.history === history).length;
+      this.#configured.filter((node) => history !== '' && node.history === history).length;
     for (const { history } of pool.nodes) {
       if (pool.history === '' || votes(history) > votes(pool.history)) pool.history = history;
     }
     return pool.history;
   }
 
-  #note(node: Upstream, health: Health, problem: string): void {
+  #setHealth(node: Upstream, health: Health, problem: string): void {
     if (this.#isClosed) return;
     if (node.health === health && (health !== 'down' || node.problem === problem)) return;
     node.health = health;
@@ -171,15 +186,15 @@ export class Watch {
 
   async #askForMembers(askStatus: AskStatus): Promise<void> {
     const { pool, logger } = this.#options;
-    let told = '';
+    let lastReason = '';
     while (!this.#isClosed) {
       const node = pool.isReady ? pool.choose('leader') : null;
       try {
         if (node !== null) this.learn(node, (await askStatus(node.url)).members);
       } catch (error) {
         const reason = (error as Error).message;
-        if (reason !== told) logger.warn('members unknown', { reason });
-        told = reason;
+        if (reason !== lastReason) logger.warn('members unknown', { reason });
+        lastReason = reason;
       }
       await sleep(node === null ? PROBE_MS : MEMBERS_MS, undefined, { ref: false });
     }

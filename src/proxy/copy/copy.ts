@@ -1,6 +1,7 @@
 /**
- * The proxy's own copy: an observer on a loopback port, behind a secret that never leaves this process. It is used only while
- * it is fed and close to the leader; without it the proxy goes on.
+ * The proxy's local replica: an observer on a loopback port, protected by a secret that never
+ * leaves this process. It is used only while it is replicating with little lag. The proxy also
+ * works without it.
  */
 import { randomBytes } from 'node:crypto';
 import { Credentials } from '../../client/remote/credentials.ts';
@@ -12,24 +13,25 @@ import type { Pool } from '../cluster/pool.ts';
 import { COPY_LAG_MS, PROBE_MS } from '../limits.ts';
 import { Upstream } from '../upstream/upstream.ts';
 
-/** Starts an observer of the cluster with these further keys. */
+/** Starts an observer of the cluster with this additional configuration. */
 export type StartObserver = (config: NodeConfig) => Promise<RunningNode>;
 
-/** Starts the copy and puts it into the pool; resolves to what ends it. */
+/** Starts the replica and adds it to the pool. Resolves to a function that stops it. */
 export async function openCopy(
   start: StartObserver,
   pool: Pool,
   logger: Logger,
 ): Promise<() => Promise<void>> {
   const secretApi = randomBytes(32).toString('hex');
-  // Origins are judged by the cluster, together with the token.
+  // The cluster checks the origin, together with the token.
   const observer = await start({
     listen: '127.0.0.1:0',
     secretApi,
     origins: ['*'],
     console: false,
   });
-  // An observer that has a certificate for the nodes shows it here, too, on a port that this very process holds.
+  // An observer with a client certificate also presents it on this port. This process owns the
+  // port, so no verification is needed.
   const copy = new Upstream(observer.url, async () => ({ rejectUnauthorized: false }));
   copy.credentials = new Credentials(secretApi, findHashing);
   pool.copy = copy;

@@ -1,4 +1,7 @@
-/** How a node's answer gets through the proxy: as it comes, without addresses to dial, and never looking whole when it broke off. */
+/**
+ * Relays a node's response to the client. Member addresses are removed, and a truncated response
+ * never looks complete.
+ */
 import type { ServerResponse } from 'node:http';
 import { finished, Readable, Transform } from 'node:stream';
 import { type Problem, problemHeaders, toProblem } from '../../api/problem.ts';
@@ -13,13 +16,13 @@ import type { Upstream } from '../upstream/upstream.ts';
 import { endToEnd } from './headers.ts';
 import { pathOf } from './routing.ts';
 
-/** An answer whose problem has been read. */
+/** An error response with its parsed body. */
 export interface Refusal {
   readonly answer: NodeAnswer;
   readonly problem: Problem;
 }
 
-/** Streams an answer at the pace of the caller. */
+/** Streams the response with backpressure. */
 export function passAnswer(
   context: ProxyContext,
   node: Upstream,
@@ -33,18 +36,18 @@ export function passAnswer(
   response.writeHead(answer.status, headers);
   const { body } = answer;
   if (!hasFrames && !(body instanceof Readable)) {
-    // Head and text leave in one write.
+    // Sends the head and the body in one write.
     response.end(body.toString('latin1'), 'latin1');
     return;
   }
   const source = body instanceof Readable ? body : Readable.from([body]);
-  const cut = (): void => void response.destroy();
-  finished(source, (error) => error && cut());
+  const destroy = (): void => void response.destroy();
+  finished(source, (error) => error && destroy());
   if (type === EVENT_STREAM) {
-    context.lasting.add(cut);
-    response.on('close', () => context.lasting.delete(cut));
+    context.lasting.add(destroy);
+    response.on('close', () => context.lasting.delete(destroy));
   }
-  if (hasFrames) source.pipe(withoutMembers(context, node)).on('error', cut).pipe(response);
+  if (hasFrames) source.pipe(withoutMembers(context, node)).on('error', destroy).pipe(response);
   else source.pipe(response);
 }
 
@@ -62,28 +65,31 @@ function withoutMembers({ watch }: ProxyContext, node: Upstream): Transform {
   });
 }
 
-/** Passes a refusal on. It says nothing of an earlier attempt that `isInDoubt`. */
+/**
+ * Relays an error response. The error does not cover an earlier attempt, so `isInDoubt` makes the
+ * outcome `unknown`.
+ */
 export function passRefusal(
   { answer, problem }: Refusal,
   isInDoubt: boolean,
   response: ServerResponse,
 ): void {
-  if (hangsUp(response, problem.status)) return;
+  if (dropEventSource(response, problem.status)) return;
   const outcome = isInDoubt && problem.outcome === 'not-applied' ? 'unknown' : problem.outcome;
   const body = JSON.stringify({ ...problem, outcome, leader: undefined });
   const headers = { ...endToEnd(answer.headers), 'content-length': Buffer.byteLength(body) };
   response.writeHead(answer.status, headers).end(body);
 }
 
-/** Answers in the proxy's own name. Any page may read that. */
+/** Responds with the proxy's own error, which any origin may read. */
 export function refuse(response: ServerResponse, error: QuorliteError): void {
-  if (hangsUp(response, error.status)) return;
+  if (dropEventSource(response, error.status)) return;
   const headers = { ...problemHeaders(error), 'access-control-allow-origin': '*' };
   response.writeHead(error.status, headers).end(JSON.stringify(toProblem(error)));
 }
 
-/** An `EventSource` gives up for good after a 503, but comes back after a lost connection. */
-function hangsUp(response: ServerResponse, status: number): boolean {
+/** An `EventSource` gives up permanently after a 503, but reconnects after a lost connection. */
+function dropEventSource(response: ServerResponse, status: number): boolean {
   if (status !== 503 || response.req.headers.accept !== EVENT_STREAM) return false;
   response.destroy();
   return true;

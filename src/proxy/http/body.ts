@@ -1,15 +1,15 @@
-/** How much of a request's body the proxy holds, to route by it and to send it again; `limits.ts` has the numbers. */
+/** Buffers request bodies for routing and retries, within the bounds in `limits.ts`. */
 import type { IncomingMessage } from 'node:http';
 import type { ProxyContext } from '../context.ts';
 import { ALL_KEPT_BYTES, KEPT_BYTES } from '../limits.ts';
 
-/** A body, or its beginning while the rest waits in the request. */
+/** A whole body, or its beginning while the rest remains unread in the request. */
 export interface KeptBody {
   readonly bytes: Buffer;
   readonly isWhole: boolean;
 }
 
-/** Reads what may be kept. The caller takes its length off `keptBytes` when it lets go. */
+/** The caller must subtract the length from `bufferedBytes` when it releases the body. */
 export function keepBody(request: IncomingMessage, context: ProxyContext): Promise<KeptBody> {
   const announced = Number(request.headers['content-length']);
   return new Promise((resolve) => {

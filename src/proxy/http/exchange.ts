@@ -1,6 +1,7 @@
 /**
- * When the proxy sends an HTTP request to another node: if it never left, if a node says that it was not applied, or if it is
- * a read or a keyed write. Any other write whose answer is lost ends with the outcome `unknown`.
+ * Forwards an HTTP request, with failover. A request is retried on another node if it was never
+ * sent, if a node reports that it was not applied, or if it is a read or has an idempotency key.
+ * Any other write whose response is lost fails with the outcome `unknown`.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { PROBLEM_TYPE, type Problem } from '../../api/problem.ts';
@@ -16,13 +17,12 @@ import { type KeptBody, keepBody } from './body.ts';
 import { forwardedHeaders } from './headers.ts';
 import { type Routing, routingOf } from './routing.ts';
 
-/** Serves a request by way of the cluster. */
 export async function forward(
   context: ProxyContext,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const begunAt = performance.now();
+  const startedAt = performance.now();
   const body = await keepBody(request, context);
   try {
     await new Exchange(context, request, response, body).run();
@@ -30,12 +30,12 @@ export async function forward(
     context.keptBytes -= body.bytes.length;
     context.traffic.answered(
       response.headersSent ? response.statusCode : 0,
-      performance.now() - begunAt,
+      performance.now() - startedAt,
     );
   }
 }
 
-/** Whether a status speaks of the node or the caller's token, and so says nothing of the request itself. */
+/** Whether a status concerns the node or the client's token, rather than the request itself. */
 function isRefusal(status: number): boolean {
   return status >= 500 || status === 401 || status === 403 || status === 429;
 }
@@ -47,7 +47,7 @@ class Exchange {
   readonly #body: KeptBody;
   readonly #routing: Routing;
   readonly #tried: Set<Upstream> = new Set();
-  #sending: Sending | null = null;
+  #pending: Sending | null = null;
   /** An attempt may have been applied. */
   #isInDoubt = false;
   #refusal: Refusal | null = null;
@@ -65,8 +65,8 @@ class Exchange {
     this.#routing = routingOf(request, body);
     response.on('close', () => {
       if (response.writableEnded && (body.isWhole || request.readableEnded)) return;
-      this.#sending?.abort();
-      // A caller that is refused early reads why only when it is rid of its body.
+      this.#pending?.abort();
+      // A client that is rejected early reads the error only after it has sent its whole body.
       request.unpipe().resume();
     });
   }
@@ -85,12 +85,12 @@ class Exchange {
         continue;
       }
       this.#tried.add(node);
-      const next = await this.#attempt(node).catch(() => this.#lost());
+      const next = await this.#attempt(node).catch(() => this.#afterConnectionError());
       if (next === 'answered') return;
-      if (next === 'give up' || (this.#sending?.isSent() && !this.#body.isWhole)) break;
+      if (next === 'give up' || (this.#pending?.isSent() && !this.#body.isWhole)) break;
     } while (performance.now() < deadline);
     if (this.#refusal !== null) passRefusal(this.#refusal, this.#isInDoubt, this.#response);
-    else refuse(this.#response, this.#isInDoubt ? answerLost() : clusterAway());
+    else refuse(this.#response, this.#isInDoubt ? responseLost() : clusterAway());
   }
 
   #preference(): Preference | Promise<Preference> {
@@ -101,7 +101,10 @@ class Exchange {
     return admitted ? admitted.then((may) => (may ? 'copy' : 'follower')) : 'follower';
   }
 
-  /** When the holder of a stream is gone, any other node says in the caller's protocol that it is over. */
+  /**
+   * If the node that holds a Hrana stream is gone, any other node reports in Hrana's format that
+   * the stream has expired.
+   */
   #choose(preference: Preference): Upstream | null {
     const { pool } = this.#context;
     const { node } = this.#routing;
@@ -111,9 +114,9 @@ class Exchange {
   }
 
   async #attempt(node: Upstream): Promise<'answered' | 'again' | 'give up'> {
-    if (this.#sending !== null) this.#context.traffic.retries++;
-    this.#sending = this.#send(node);
-    const answer = await this.#sending.answer;
+    if (this.#pending !== null) this.#context.traffic.retries++;
+    this.#pending = this.#send(node);
+    const answer = await this.#pending.answer;
     const { status, headers } = answer;
     const leader = headers['quorlite-leader'];
     if (leader !== undefined) this.#context.watch.heard(node, Number(leader));
@@ -126,16 +129,16 @@ class Exchange {
     if (node === this.#context.pool.copy) return 'again';
     this.#refusal = { answer, problem };
     if (!PASSING.has(problem.code) || this.#routing.node !== 0) return 'give up';
-    return problem.outcome === 'not-applied' ? 'again' : this.#doubt();
+    return problem.outcome === 'not-applied' ? 'again' : this.#afterUnknownOutcome();
   }
 
-  #lost(): 'again' | 'give up' {
-    if (!this.#sending?.isSent()) return 'again';
+  #afterConnectionError(): 'again' | 'give up' {
+    if (!this.#pending?.isSent()) return 'again';
     this.#refusal = null;
-    return this.#doubt();
+    return this.#afterUnknownOutcome();
   }
 
-  #doubt(): 'again' | 'give up' {
+  #afterUnknownOutcome(): 'again' | 'give up' {
     const { effect } = this.#routing;
     if (effect !== 'read') this.#isInDoubt = true;
     return effect === 'write' ? 'give up' : 'again';
@@ -151,7 +154,7 @@ class Exchange {
   }
 }
 
-function answerLost(): QuorliteError {
+function responseLost(): QuorliteError {
   return new QuorliteError(
     'LEADER_CHANGED',
     'the proxy lost its connection to the node before the response',

@@ -8,7 +8,7 @@ function route(method: string, url: string, body: string | Uint8Array = ''): Rou
   return routingOf(request, { bytes: Buffer.from(body), isWhole: true });
 }
 
-test('a key counts only at routes that obey it, and only reads count as reads', () => {
+test('only routes that honour idempotency keys count as keyed, and only reads count as reads', () => {
   const wrong = ROUTES.filter(({ method, path, keyed, access }) => {
     const { effect } = route(method, path);
     return effect === 'keyed' ? !keyed : effect === 'read' && method !== 'GET' && access !== 'read';
@@ -19,7 +19,7 @@ test('a key counts only at routes that obey it, and only reads count as reads', 
   }
 });
 
-test('no text of a statement passes for a baton or a consistency', () => {
+test('SQL cannot be mistaken for a baton or a consistency level', () => {
   const unit = fc.constantFrom('"baton":"7.', '"consistency":"stale"', '\\', '"', '\n', 'baton');
   const property = fc.property(fc.string({ unit }), (sql) => {
     const pipeline = JSON.stringify({ requests: [{ sql }], baton: '2.x' });
@@ -30,7 +30,7 @@ test('no text of a statement passes for a baton or a consistency', () => {
   fc.assert(property, { seed: 1 });
 });
 
-test('frames count as a read only when each of them is one', () => {
+test('a message counts as a read only if all of its frames are reads', () => {
   const stale = [17, 1, 2, 0, 0, 0, 0, 2];
   const write = [16, 2, 0, 0, 0, 0];
   expect(route('POST', '/v1/stream', Uint8Array.from(stale)).preference).toBe('copy');

@@ -1,6 +1,6 @@
 /**
- * Where an HTTP request belongs, and whether the proxy may send it twice. What it does not know goes to the leader, once.
- * Freshness is only a preference here: the node that answers enforces it.
+ * Classifies an HTTP request: its preferred node, and whether it may be retried. Unknown requests
+ * go to the leader, once. Consistency is only a preference here; the responding node enforces it.
  */
 import type { IncomingMessage } from 'node:http';
 import { STREAM_PATH } from '../../wire/stream.ts';
@@ -9,20 +9,19 @@ import { PARSED_BYTES } from '../limits.ts';
 import { preferenceOfMessage } from '../stream/frames.ts';
 import type { KeptBody } from './body.ts';
 
-/** The way of one request. */
 export interface Routing {
   readonly preference: Preference;
-  /** Number of the node that holds its Hrana stream; 0 for none. */
+  /** Id of the node that holds the request's Hrana stream, or 0. */
   readonly node: number;
   /** `keyed`: a write that takes effect once, however often it is sent. */
   readonly effect: 'read' | 'keyed' | 'write';
 }
 
-/** Routes that obey `Idempotency-Key`, in every release that has them. */
+/** Routes that honour `Idempotency-Key` in every release that has them. */
 const KEYED = /^\/v1\/(execute|txn|batch|migrate|settings|(counters|topics)\/[^/]+|cache\/.+)$/;
 const SAFE_METHODS: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OPTIONS']);
 const HRANA = /^\/v\d\/(pipeline|cursor)$/;
-/** In a JSON text such quotes can only be those of a name. */
+/** Quotes inside JSON strings are escaped, so this can only match a property name. */
 const BATON = /"baton"\s*:\s*"(\d+)\./;
 
 /** The path of a request, without the name of the database. */
@@ -31,7 +30,6 @@ export function pathOf({ url = '' }: Pick<IncomingMessage, 'url'>): string {
   return (end < 0 ? url : url.slice(0, end)).replace(/^\/databases\/[^/]+/, '');
 }
 
-/** See the file's comment. */
 export function routingOf(
   request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>,
   body: KeptBody,
@@ -61,7 +59,7 @@ function read(preference: Preference): Routing {
   return { preference, node: 0, effect: 'read' };
 }
 
-/** A session that names no index finds its writes at the leader alone. */
+/** A `session` read without `minIndex` is sure to see its writes only on the leader. */
 function isRelaxed({ consistency, maxLagMs, minIndex }: Fields): boolean {
   if (consistency === 'session') return minIndex !== undefined;
   if (consistency === undefined) return maxLagMs !== undefined;

@@ -1,4 +1,4 @@
-/** Hrana's WebSockets go through the proxy byte for byte, to the node that leads when they open. */
+/** Tunnels Hrana's WebSockets unchanged to the node that leads when they open. */
 import type { IncomingMessage } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
 import { refuseSocket } from '../../runtime/node/upgrade.ts';
@@ -7,7 +7,10 @@ import { headOf } from '../upstream/connection.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { forwardedHeaders } from './headers.ts';
 
-/** Offers an upgrade to one node after the other, until one answers. What the caller sent behind it waits in `client`. */
+/**
+ * Offers the upgrade to each node until one responds. Bytes that the client sent after the request
+ * wait in `client`.
+ */
 export async function tunnel(
   { pool, lasting }: ProxyContext,
   request: IncomingMessage,
@@ -41,7 +44,8 @@ function offer(node: Upstream, request: IncomingMessage, client: Duplex): Promis
     socket.once('data', (first: Buffer) => {
       client.write(first);
       pipeline(socket, client, () => client.destroy());
-      // Behind a refusal, the caller's bytes would be requests that the proxy has not judged.
+      // After a refused upgrade, the node would read the client's bytes as requests that the proxy
+      // has not checked.
       if (first.toString('latin1', 0, 13) === 'HTTP/1.1 101 ') client.pipe(socket);
       else socket.end();
       resolve(true);

@@ -1,4 +1,4 @@
-/** What the proxy reads in frames of the client protocol, and the few that it writes itself. */
+/** Inspects, filters and creates frames of the client protocol for the proxy. */
 import { type FrameBounds, framesOf } from '../../client/remote/frame-splitter.ts';
 import { ClientHandshake } from '../../client/remote/handshake.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
@@ -19,7 +19,6 @@ import type { Preference } from '../cluster/pool.ts';
 /** A read with another flag may depend on its connection. */
 const KNOWN_FLAGS = FLAG_STREAM | FLAG_TABLES | FLAG_CALL;
 
-/** Reads the body of a frame. */
 export function readBody<T>(
   message: Uint8Array,
   { body, end }: FrameBounds,
@@ -28,7 +27,7 @@ export function readBody<T>(
   return read(new ByteReader(message.subarray(body, end)), end - body);
 }
 
-/** A message of one frame. */
+/** Builds a message with a single frame. */
 export function frameOf(
   type: FrameType,
   request = 0,
@@ -41,12 +40,12 @@ export function frameOf(
   return frames.take();
 }
 
-/** Ends a request, or with 0 the connection. */
+/** Fails a request, or the connection if `request` is 0. */
 export function errorFrame(request: number, error: QuorliteError): Uint8Array {
   return frameOf(StreamFrame.error, request, (out) => writeError(out, error));
 }
 
-/** The frames of a message that `keep` wants, as a message; null for none. */
+/** Returns a message with the frames that `keep` accepts, or null if there are none. */
 export function filterFrames(
   message: Uint8Array,
   keep: (frame: FrameBounds) => boolean,
@@ -58,7 +57,10 @@ export function filterFrames(
   return Buffer.concat(kept.map(({ from, end }) => message.subarray(from, end)));
 }
 
-/** Who should answer a frame. The copy gets SQL alone: it would fetch volatile caches with the proxy's own token. */
+/**
+ * The local replica gets only SQL, because it would fetch volatile caches with the proxy's own
+ * token.
+ */
 export function preferenceOf(message: Uint8Array, { type, body, end }: FrameBounds): Preference {
   if (type !== StreamFrame.query || end - body < 2) return 'leader';
   const flags = message[body]!;
@@ -67,7 +69,7 @@ export function preferenceOf(message: Uint8Array, { type, body, end }: FrameBoun
   return (flags & FLAG_CALL) === 0 ? 'copy' : 'follower';
 }
 
-/** Who should answer all frames of a message. */
+/** The strictest preference among the frames of a message. */
 export function preferenceOfMessage(message: Uint8Array): Preference {
   try {
     const all = framesOf(message).map((frame) => preferenceOf(message, frame));
@@ -78,28 +80,31 @@ export function preferenceOfMessage(message: Uint8Array): Preference {
   }
 }
 
-/** Takes the members out of `leader` frames, so that a client knows no address but the proxy's. */
-export function hideMembers(message: Uint8Array, told: (hint: LeaderHint) => void): Uint8Array {
+/** Removes the members from `leader` frames, so that a client knows only the proxy's address. */
+export function hideMembers(message: Uint8Array, onHint: (hint: LeaderHint) => void): Uint8Array {
   const frames = framesOf(message);
   if (!frames.some(({ type }) => type === StreamFrame.leader)) return message;
   const pieces = frames.map((frame) => {
     if (frame.type !== StreamFrame.leader) return message.subarray(frame.from, frame.end);
     const hint = readBody(message, frame, readLeader);
-    told(hint);
+    onHint(hint);
     const hidden = { ...hint, node: 0, members: [] };
     return frameOf(StreamFrame.leader, 0, (out) => writeLeader(out, hidden));
   });
   return Buffer.concat(pieces);
 }
 
-/** Begins a login of the proxy's own. */
+/** The first message of the proxy's own login. */
 export function helloOf(login: ClientHandshake = new ClientHandshake(null)): Uint8Array {
   const frames = new FrameWriter();
   login.hello(frames, crypto.getRandomValues(new Uint8Array(NONCE_BYTES)), 'quorlite proxy');
   return frames.take();
 }
 
-/** Whether the answer to a hello asks for a token. Throws what a node says instead of a challenge. */
+/**
+ * Whether the response to a hello demands a token. Throws the node's error if it sent one instead
+ * of a challenge.
+ */
 export function asksForProof(message: Uint8Array): boolean {
   const frame = framesOf(message)[0]!;
   if (frame.type === StreamFrame.error) throw readBody(message, frame, (input) => readError(input));

@@ -1,4 +1,7 @@
-/** One WebSocket of a relay, and back pressure: whoever fills a socket is not read until that has drained. */
+/**
+ * One WebSocket of a relay, with backpressure: a source that fills a socket is paused until the
+ * socket drains.
+ */
 
 import { json } from 'node:stream/consumers';
 import { WebSocket } from 'ws';
@@ -8,19 +11,18 @@ import { BUFFERED_BYTES } from '../limits.ts';
 import type { HeaderFields } from '../upstream/answer-parser.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
-/** What is told of a socket. */
 export interface PeerEvents {
-  /** Throws to end the socket. */
+  /** May throw, which closes the socket. */
   message(bytes: Uint8Array): void;
-  /** Nothing comes afterwards. */
+  /** The last event. */
   ended(error?: QuorliteError): void;
 }
 
-/** A client or a node, as a relay talks to it. */
+/** The relay's connection to a client or a node. */
 export class Peer {
   readonly #socket: WebSocket;
   #events: PeerEvents | null;
-  /** Sockets that it has filled. */
+  /** The number of pending sends that keep this socket paused. */
   #holds = 0;
 
   constructor(socket: WebSocket, events: PeerEvents) {
@@ -37,7 +39,7 @@ export class Peer {
     });
   }
 
-  /** Connects to a node in a client's name, and says that client's `hello`. */
+  /** Connects to a node on behalf of a client, and sends that client's `hello`. */
   static dial(node: Upstream, headers: HeaderFields, hello: Uint8Array, events: PeerEvents): Peer {
     const socket = node.dial(headers);
     const peer = new Peer(socket, events);
@@ -66,7 +68,7 @@ export class Peer {
     });
   }
 
-  /** Closes behind what was sent, without an event. */
+  /** Closes after the queued messages, without emitting `ended`. */
   close(): void {
     this.#events = null;
     this.#socket.close();

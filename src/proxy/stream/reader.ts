@@ -1,6 +1,7 @@
 /**
- * How the reads of a WebSocket get to a second node without the proxy knowing the token: the client answers that node's
- * challenge itself. A read that is refused there, or lost before its first answer, goes to the client's first node.
+ * Offloads the reads of a WebSocket to a second node. The proxy does not know the token: the client
+ * responds to that node's challenge itself. A read that the second node rejects, or that is lost
+ * before its first response, goes to the client's first node.
  */
 
 import { PASSING } from '../../client/remote/failed-attempt.ts';
@@ -15,37 +16,44 @@ import type { Upstream } from '../upstream/upstream.ts';
 import { asksForProof, errorFrame, filterFrames, frameOf, helloOf, readBody } from './frames.ts';
 import { Peer, type PeerEvents } from './peer.ts';
 
-/** The relay that a reader works for. */
 export interface ReaderOptions {
   readonly client: Peer;
   readonly first: Peer;
   readonly headers: HeaderFields;
   readonly hello: Uint8Array;
-  /** Whether the first node asked for a token: the client would take a node that differs for an impostor. */
+  /**
+   * Whether the first node demanded a token. The client would reject a node that differs as an
+   * impostor.
+   */
   readonly asksForProof: boolean;
-  /** `isRefused`: this node does not let the client in. */
+  /** `isRefused` means that this node rejected the client's login. */
   ended(isRefused: boolean): void;
 }
 
-/** What the first node may not say: this one may be behind, broken, or of an older release. */
-const ELSEWHERE: ReadonlySet<ErrorCode> = new Set([
+/**
+ * Errors that the first node might not return, because this node may be lagging, broken or of an
+ * older release.
+ */
+const RETRY_ON_FIRST_NODE: ReadonlySet<ErrorCode> = new Set([
   ...PASSING,
   'STORAGE_FAILED',
   'BAD_REQUEST',
   'NOT_SUPPORTED',
 ]);
-const ANSWERING = new Uint8Array(0);
+const RESPONDING = new Uint8Array(0);
 
-/** A second connection of one client. */
 export class Reader implements PeerEvents {
   readonly node: Upstream;
   readonly #options: ReaderOptions;
   readonly #peer: Peer;
-  /** Running reads by request id: the frame, until something of its answer has come. */
+  /**
+   * Running reads by request id. The value is the request frame, or `RESPONDING` once the response
+   * has begun.
+   */
   readonly #reads: Map<number, Uint8Array> = new Map();
-  /** At its copy the proxy logs in itself. */
+  /** The proxy logs in to its local replica itself. */
   readonly #ownLogin: ClientHandshake | null;
-  #keptBytes = 0;
+  #bufferedBytes = 0;
   #state: 'login' | 'open' | 'ended' = 'login';
 
   constructor(node: Upstream, options: ReaderOptions) {
@@ -56,13 +64,13 @@ export class Reader implements PeerEvents {
     this.#peer = Peer.dial(node, options.headers, hello, this);
   }
 
-  /** Whether it takes a read, which the caller then sends. */
+  /** Registers a read if there is capacity. The caller then sends it. */
   takes(request: number, frame: Uint8Array): boolean {
-    if (this.#state !== 'open' || this.#keptBytes + frame.length > KEPT_BYTES) return false;
+    if (this.#state !== 'open' || this.#bufferedBytes + frame.length > KEPT_BYTES) return false;
     this.forget(request);
-    // A view would hold its whole message.
+    // Copied, because a view would retain its whole message.
     this.#reads.set(request, Buffer.from(frame));
-    this.#keptBytes += frame.length;
+    this.#bufferedBytes += frame.length;
     return true;
   }
 
@@ -71,7 +79,7 @@ export class Reader implements PeerEvents {
   }
 
   forget(request: number): boolean {
-    this.#keptBytes -= this.#reads.get(request)?.length ?? 0;
+    this.#bufferedBytes -= this.#reads.get(request)?.length ?? 0;
     return this.#reads.delete(request);
   }
 
@@ -81,13 +89,15 @@ export class Reader implements PeerEvents {
 
   message(message: Uint8Array): void {
     const passed = filterFrames(message, (frame) =>
-      frame.request === 0 ? this.#aboutConnection(message, frame) : this.#answer(message, frame),
+      frame.request === 0
+        ? this.#onConnectionFrame(message, frame)
+        : this.#onResponseFrame(message, frame),
     );
     if (passed !== null) this.#options.client.send(passed, this.#peer);
   }
 
-  /** Whether the client gets the frame. */
-  #aboutConnection(message: Uint8Array, frame: FrameBounds): boolean {
+  /** Returns whether to forward the frame to the client. */
+  #onConnectionFrame(message: Uint8Array, frame: FrameBounds): boolean {
     switch (frame.type) {
       case StreamFrame.challenge:
         if (this.#ownLogin !== null) void this.#prove(this.#ownLogin, message, frame);
@@ -109,19 +119,19 @@ export class Reader implements PeerEvents {
     this.#peer.send(frameOf(StreamFrame.proof, 0, (out) => out.raw(proof)));
   }
 
-  /** Whether the client gets the frame. */
-  #answer(message: Uint8Array, frame: FrameBounds): boolean {
+  /** Returns whether to forward the frame to the client. */
+  #onResponseFrame(message: Uint8Array, frame: FrameBounds): boolean {
     const { type, request, body } = frame;
     const read = this.#reads.get(request);
     if (read === undefined) return false;
     this.forget(request);
-    if (type === StreamFrame.error && read !== ANSWERING) {
-      if (!ELSEWHERE.has(errorIn(message, frame).code)) return true;
+    if (type === StreamFrame.error && read !== RESPONDING) {
+      if (!RETRY_ON_FIRST_NODE.has(errorIn(message, frame).code)) return true;
       this.#options.first.send(read, this.#options.client);
       return false;
     }
-    const goesOn = type === StreamFrame.columns || (type === StreamFrame.rows && !message[body]);
-    if (goesOn) this.#reads.set(request, ANSWERING);
+    const hasMore = type === StreamFrame.columns || (type === StreamFrame.rows && !message[body]);
+    if (hasMore) this.#reads.set(request, RESPONDING);
     return true;
   }
 
@@ -133,16 +143,16 @@ export class Reader implements PeerEvents {
     if (this.#state === 'ended') return;
     const { client, first } = this.#options;
     for (const [request, read] of this.#reads) {
-      if (read === ANSWERING) client.send(errorFrame(request, rowsLost()));
+      if (read === RESPONDING) client.send(errorFrame(request, rowsLost()));
       else first.send(read);
     }
     this.close();
     this.#options.ended(isRefused);
   }
 
-  /** Whether rows are on their way, which no other node could continue. */
+  /** Whether rows are in flight. No other node could continue them. */
   get isStreaming(): boolean {
-    return [...this.#reads.values()].includes(ANSWERING);
+    return [...this.#reads.values()].includes(RESPONDING);
   }
 
   close(): void {

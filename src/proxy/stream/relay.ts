@@ -1,6 +1,7 @@
 /**
- * A client's WebSocket through the proxy: which node gets each frame, and when the client is asked to connect again because
- * the leader has moved. Logins pass through, and writes are never repeated here: the client's session does that.
+ * Relays a client's WebSocket: routes each frame to a node, and asks the client to reconnect when
+ * the leader changes. Logins pass through. The relay never retries writes; the client's session
+ * does.
  */
 import type { IncomingMessage } from 'node:http';
 import type { WebSocket } from 'ws';
@@ -28,31 +29,33 @@ import {
 import { Peer, type PeerEvents } from './peer.ts';
 import { Reader } from './reader.ts';
 
-/** Clients that name this feature level answer a challenge on an open connection. */
+/** Clients of this feature level or higher respond to a challenge on an open connection. */
 const SECOND_LOGIN_LEVEL = 2;
-/** The id under which the proxy asks who the client is. */
+/** The request id of the proxy's own `whoami` call. */
 const OWN_REQUEST = Number.MAX_SAFE_INTEGER;
 
-/** The connection at which a client has logged in. */
-interface First {
+/** The connection on which the client logged in. */
+interface FirstConnection {
   readonly node: Upstream;
   readonly peer: Peer;
   readonly hello: Uint8Array;
   readonly logsInAgain: boolean;
 }
 
-/** Carries one client. */
 export class Relay implements PeerEvents {
   readonly #context: ProxyContext;
   readonly #client: Peer;
   readonly #headers: HeaderFields;
-  /** Nodes that cannot be its reader. */
-  readonly #unfit: Set<Upstream> = new Set();
+  /** Nodes that cannot serve this client's reads. */
+  readonly #excluded: Set<Upstream> = new Set();
   readonly #endLogin: () => void;
-  #first: First | null = null;
+  #first: FirstConnection | null = null;
   #reader: Reader | null = null;
   #nextReaderAt = 0;
-  /** It holds as long as the first connection, which the node ends with the token. */
+  /**
+   * Valid for as long as the first connection, which the node closes when the token expires or is
+   * revoked.
+   */
   #mayReadCopy: boolean | 'asked' = false;
   #asksForProof = false;
   #state: 'login' | 'open' | 'leaving' = 'login';
@@ -64,9 +67,9 @@ export class Relay implements PeerEvents {
     this.#headers = Object.fromEntries(
       headers.filter(([name]) => !/^(sec-websocket|content)-/.test(name)),
     );
-    this.#endLogin = boundLogin(request, () => socket.terminate());
-    context.lasting.add(this.#sendAway);
-    context.pool.listeners.add(this.#review);
+    this.#endLogin = limitLogin(request, () => socket.terminate());
+    context.lasting.add(this.#askToReconnect);
+    context.pool.listeners.add(this.#onPoolChange);
   }
 
   message(message: Uint8Array): void {
@@ -77,8 +80,8 @@ export class Relay implements PeerEvents {
   ended(error?: QuorliteError): void {
     if (error !== undefined) this.#client.send(errorFrame(0, error));
     this.#endLogin();
-    this.#context.lasting.delete(this.#sendAway);
-    this.#context.pool.listeners.delete(this.#review);
+    this.#context.lasting.delete(this.#askToReconnect);
+    this.#context.pool.listeners.delete(this.#onPoolChange);
     this.#reader?.close();
     this.#first?.peer.close();
     this.#client.close();
@@ -94,19 +97,19 @@ export class Relay implements PeerEvents {
       this.ended(clusterAway());
       return;
     }
-    const told = ({ leader, members }: LeaderHint): void => {
+    const onHint = ({ leader, members }: LeaderHint): void => {
       this.#context.watch.learn(node, members);
       this.#context.watch.heard(node, leader);
     };
     const peer: Peer = Peer.dial(node, this.#headers, hello, {
-      message: (message) => this.#answered(hideMembers(message, told), peer),
+      message: (message) => this.#onNodeMessage(hideMembers(message, onHint), peer),
       ended: (error) => this.ended(error),
     });
-    this.#unfit.add(node);
+    this.#excluded.add(node);
     this.#first = { node, peer, hello, logsInAgain };
   }
 
-  #answered(message: Uint8Array, peer: Peer): void {
+  #onNodeMessage(message: Uint8Array, peer: Peer): void {
     const isBeginning = this.#state === 'login' || this.#mayReadCopy === 'asked';
     const passed = isBeginning
       ? filterFrames(message, (frame) => this.#followLogin(message, frame, peer))
@@ -114,7 +117,7 @@ export class Relay implements PeerEvents {
     if (passed !== null) this.#client.send(passed, peer);
   }
 
-  /** Whether the client gets the frame. */
+  /** Returns whether to forward the frame to the client. */
   #followLogin(message: Uint8Array, frame: FrameBounds, peer: Peer): boolean {
     const { type, request } = frame;
     if (type === StreamFrame.challenge) this.#asksForProof = asksForProof(message);
@@ -136,10 +139,10 @@ export class Relay implements PeerEvents {
     );
   }
 
-  #distribute(message: Uint8Array, first: First): void {
+  #distribute(message: Uint8Array, first: FirstConnection): void {
     const forReader: Uint8Array[] = [];
     const rest = filterFrames(message, (frame) => {
-      // Else an answer that the client has shaped could pass for the node's word about it.
+      // Otherwise the client could forge the response to the proxy's `whoami` call.
       if (frame.request === OWN_REQUEST) throw new Error('this request id is reserved');
       if (!this.#isForReader(message, frame, first)) return true;
       forReader.push(message.subarray(frame.from, frame.end));
@@ -149,7 +152,7 @@ export class Relay implements PeerEvents {
     if (forReader.length > 0) this.#reader?.send(rest ? Buffer.concat(forReader) : message);
   }
 
-  #isForReader(message: Uint8Array, frame: FrameBounds, first: First): boolean {
+  #isForReader(message: Uint8Array, frame: FrameBounds, first: FirstConnection): boolean {
     const { type, request, from, end } = frame;
     const { leader, copy } = this.#context.pool;
     const reader = this.#reader;
@@ -157,23 +160,24 @@ export class Relay implements PeerEvents {
     if (type === StreamFrame.proof) return true;
     if (type === StreamFrame.credit) return reader?.has(request) ?? false;
     if (type === StreamFrame.cancel) return reader?.forget(request) ?? false;
-    // Who only reads or listens stays: a new leader has enough to do.
-    if (type === StreamFrame.write && leader !== null && leader !== first.node) this.#sendAway();
+    // Clients that only read or subscribe stay connected, to spare a new leader the load.
+    if (type === StreamFrame.write && leader !== null && leader !== first.node)
+      this.#askToReconnect();
     const preference = preferenceOf(message, frame);
     if (preference === 'leader') return false;
     if (reader === null) this.#openReader(first);
     if (reader?.node.health !== 'ready') return false;
-    // A first node that is cut off would not hear of a revocation, and a client may ignore `goodbye`.
+    // A partitioned first node would not learn of a revocation, and a client may ignore `goodbye`.
     const suitsCopy = preference === 'copy' && first.node.health === 'ready';
     if (reader.node === copy && !suitsCopy) return false;
     return reader.takes(request, message.subarray(from, end));
   }
 
-  #openReader({ peer, hello, logsInAgain }: First): void {
+  #openReader({ peer, hello, logsInAgain }: FirstConnection): void {
     if (this.#state !== 'open' || performance.now() < this.#nextReaderAt) return;
     if (this.#mayReadCopy === 'asked') return;
     const { pool } = this.#context;
-    const node = pool.reader(this.#mayReadCopy ? 'copy' : 'follower', this.#unfit);
+    const node = pool.reader(this.#mayReadCopy ? 'copy' : 'follower', this.#excluded);
     if (node === null || (node !== pool.copy && !logsInAgain)) return;
     this.#reader = new Reader(node, {
       client: this.#client,
@@ -182,25 +186,28 @@ export class Relay implements PeerEvents {
       hello,
       asksForProof: this.#asksForProof,
       ended: (isRefused) => {
-        if (isRefused) this.#unfit.add(node);
+        if (isRefused) this.#excluded.add(node);
         this.#reader = null;
         this.#nextReaderAt = performance.now() + READER_PAUSE_MS;
       },
     });
   }
 
-  /** A client with one address cannot leave a node in trouble by itself. */
-  readonly #review = (): void => {
+  /**
+   * Runs when the pool changes. A client with one address cannot leave an unhealthy node by itself.
+   */
+  readonly #onPoolChange = (): void => {
     const { leader, copy } = this.#context.pool;
     const reader = this.#reader;
     const isCopyBetter = this.#mayReadCopy && copy?.health === 'ready' && reader?.node !== copy;
     const isReaderUnfit = reader?.node.health !== 'ready' || reader.node === leader || isCopyBetter;
     if (reader !== null && isReaderUnfit && !reader.isStreaming) reader.ended();
-    if (leader !== null && this.#first && this.#first.node.health !== 'ready') this.#sendAway();
+    if (leader !== null && this.#first && this.#first.node.health !== 'ready')
+      this.#askToReconnect();
   };
 
-  /** Running requests are still answered; the client closes after the last one. */
-  readonly #sendAway = (): void => {
+  /** Running requests still complete. The client disconnects after the last one. */
+  readonly #askToReconnect = (): void => {
     if (this.#state === 'login') {
       this.ended(new QuorliteError('NOT_READY', 'the proxy cannot complete authentication'));
     } else if (this.#state === 'open') {
@@ -210,8 +217,11 @@ export class Relay implements PeerEvents {
   };
 }
 
-/** Cuts a stranger who takes too long or sends too much, also amid a message. Returns what lifts both bounds. */
-function boundLogin({ socket }: IncomingMessage, cut: () => void): () => void {
+/**
+ * Disconnects an unauthenticated client that takes too long or sends too much, even within a
+ * message. Returns a function that lifts both limits.
+ */
+function limitLogin({ socket }: IncomingMessage, cut: () => void): () => void {
   const timer = setTimeout(cut, LOGIN_MS);
   let bytes = 0;
   function count({ length }: Buffer): void {

@@ -8,7 +8,7 @@ test.each([
   ['HEAD', `${OK}content-length: 5\r\n\r\n`, 'done'],
   ['GET', 'HTTP/1.1 304 Not Modified\r\ncontent-length: 5\r\n\r\n', 'done'],
   ['GET', `${OK}\r\nmore`, 'until close'],
-])('%s %j is %s', (method, text, state) => {
+])('the response to %s, %j, leaves the parser in the state %s', (method, text, state) => {
   const parser = new AnswerParser(method);
   parser.push(Buffer.from(text));
   expect(parser.state).toBe(state);
@@ -24,6 +24,6 @@ test.each([
   `${OK}a: b\ncontent-length: 0\r\n\r\n`,
   `${OK}content-length : 0\r\n\r\n`,
   OK.repeat(5000),
-])('malformed answer %# is refused', (text) => {
+])('malformed response %# is rejected', (text) => {
   expect(() => new AnswerParser('GET').push(Buffer.from(text))).toThrow('malformed HTTP response');
 });

@@ -1,15 +1,17 @@
-/** Where a node's answer in HTTP/1.1 ends (RFC 9112, section 6.3). It is strict: the next answer on a connection is another caller's. */
+/**
+ * Parses a node's HTTP/1.1 response (RFC 9112, section 6.3). It is strict, because the next
+ * response on a connection belongs to another client.
+ */
 
 /** Names are in lower case. */
 export type HeaderFields = { [name: string]: string | undefined };
 
-/** What stands before the body. */
 export interface AnswerHead {
   readonly status: number;
   readonly headers: HeaderFields;
 }
 
-/** Longest head, or line between chunks. */
+/** Maximum size of the head, or of a line between chunks. */
 const MAX_TEXT_BYTES = 64 * 1024;
 const STATUS_LINE = /^HTTP\/1\.[01] ([2-5]\d\d)( |\r\n|$)/;
 const HEADER_LINE = /^[\w!#$%&'*+.^`|~-]+:[\t -~\x80-\xff]*$/;
@@ -20,34 +22,37 @@ interface Field {
   readonly value: string;
 }
 
-/** Most lines of a head are those of the head before, and need no second look. */
+/** Cache of the previous head's parsed lines. Most lines repeat from one response to the next. */
 const lastFields: Field[] = [];
 
 type State = 'head' | 'body' | 'until close' | 'size' | 'chunk' | 'chunk end' | 'trailers' | 'done';
 
-/** Reads one answer. */
+/** Parses a single response. */
 export class AnswerParser {
   head: AnswerHead | null = null;
   state: State = 'head';
   readonly #method: string;
-  /** The beginning of a head or a line. */
-  #held: Buffer | null = null;
-  /** Bytes left of the body or the chunk. */
+  /** An incomplete head or line. */
+  #partial: Buffer | null = null;
+  /** Bytes remaining in the body or chunk. */
   #left = 0;
 
   constructor(method: string) {
     this.#method = method;
   }
 
-  /** Takes bytes; returns those of the body among them. Throws for what is malformed, or follows the answer. */
+  /**
+   * Consumes bytes and returns those that belong to the body. Throws for malformed input, or data
+   * after the response.
+   */
   push(more: Buffer): Buffer[] {
-    const bytes = this.#held === null ? more : Buffer.concat([this.#held, more]);
-    this.#held = null;
+    const bytes = this.#partial === null ? more : Buffer.concat([this.#partial, more]);
+    this.#partial = null;
     const pieces: Buffer[] = [];
     for (let at = 0; at < bytes.length; ) {
       if (this.state === 'done') throw malformed('data after the end of the response');
       if (this.#left === 0) {
-        at = this.#text(bytes, at);
+        at = this.#readText(bytes, at);
         continue;
       }
       const piece = bytes.subarray(at, at + this.#left);
@@ -59,13 +64,13 @@ export class AnswerParser {
     return pieces;
   }
 
-  /** Takes a head or a line; returns where it ends. */
-  #text(bytes: Buffer, at: number): number {
+  /** Consumes a head or a line, and returns the offset after it. */
+  #readText(bytes: Buffer, at: number): number {
     const mark = this.state === 'head' ? '\r\n\r\n' : '\r\n';
     const end = bytes.indexOf(mark, at, 'latin1');
     if (end < 0) {
       if (bytes.length - at > MAX_TEXT_BYTES) throw malformed('line too long');
-      this.#held = bytes.subarray(at);
+      this.#partial = bytes.subarray(at);
       return bytes.length;
     }
     const text = bytes.toString('latin1', at, end);
@@ -100,18 +105,18 @@ function parseHead(text: string): AnswerHead {
   const status = STATUS_LINE.exec(text)?.[1];
   if (status === undefined) throw malformed('invalid status line');
   const headers: HeaderFields = {};
-  for (let end = text.indexOf('\r\n'), place = 0; end >= 0; place++) {
+  for (let end = text.indexOf('\r\n'), position = 0; end >= 0; position++) {
     const start = end + 2;
     end = text.indexOf('\r\n', start);
-    const { name, value } = fieldOf(end < 0 ? text.slice(start) : text.slice(start, end), place);
+    const { name, value } = fieldOf(end < 0 ? text.slice(start) : text.slice(start, end), position);
     const before = headers[name];
     headers[name] = typeof before === 'string' ? `${before}, ${value}` : value;
   }
   return { status: Number(status), headers };
 }
 
-function fieldOf(line: string, place: number): Field {
-  const known = lastFields[place];
+function fieldOf(line: string, position: number): Field {
+  const known = lastFields[position];
   if (known?.line === line) return known;
   if (!HEADER_LINE.test(line)) throw malformed('invalid header line');
   const colon = line.indexOf(':');
@@ -120,7 +125,7 @@ function fieldOf(line: string, place: number): Field {
     name: line.slice(0, colon).toLowerCase(),
     value: line.slice(colon + 1).trim(),
   };
-  lastFields[place] = field;
+  lastFields[position] = field;
   return field;
 }
 

@@ -1,40 +1,42 @@
 /**
- * One HTTP connection from the proxy to a node, and when it is used again: after a request that was written whole and an
- * answer that was read whole. The client of `node:http` takes too long for each request.
+ * An HTTP connection from the proxy to a node. It is reused only after a buffered request and a
+ * complete response. The clients of `node:http` and undici cost more CPU per request (decision
+ * 0043).
  */
 import type { Socket } from 'node:net';
 import { Readable, Transform } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { type AnswerHead, AnswerParser, type HeaderFields } from './answer-parser.ts';
 
-/** A request. Its texts are the proxy's own or have passed the server's parser, so they hold no line breaks. */
+/**
+ * All strings come from the proxy or have passed the server's parser, so they contain no line
+ * breaks.
+ */
 export interface NodeRequest {
   readonly method: string;
   readonly target: string;
   readonly headers: HeaderFields;
   readonly body?: Buffer;
-  /** More of the body; `content-length`, if there is one, counts both. */
+  /** The remainder of the body. `content-length`, if present, includes it. */
   readonly rest?: Readable | undefined;
 }
 
-/** An answer; its body is a stream unless it came together with its head. */
+/** The body is a stream unless it arrived together with the head. */
 export interface NodeAnswer extends AnswerHead {
   readonly body: Buffer | Readable;
 }
 
-/** What a connection tells of its request. */
 export interface AnswerEvents {
   answered(answer: NodeAnswer): void;
-  /** The connection is no longer this request's. */
+  /** The request no longer uses the connection. */
   ended(error: Error | null): void;
 }
 
-/** The body as JSON. */
 export async function jsonOf({ body }: NodeAnswer): Promise<unknown> {
   return body instanceof Readable ? json(body) : JSON.parse(body.toString());
 }
 
-/** Request line and headers. `length` stands in the place of any `content-length`. */
+/** Builds the request line and headers. `length` replaces any `content-length` header. */
 export function headOf({ method, target, headers }: NodeRequest, length = ''): string {
   let head = `${method} ${target} HTTP/1.1\r\n${length}`;
   for (const name in headers)
@@ -42,7 +44,7 @@ export function headOf({ method, target, headers }: NodeRequest, length = ''): s
   return `${head}\r\n`;
 }
 
-/** Carries one request at a time. */
+/** Carries one request at a time, without pipelining. */
 export class NodeConnection {
   idleSince = 0;
   readonly #socket: Socket;
@@ -120,7 +122,7 @@ export class NodeConnection {
 
   #openBody(head: AnswerHead, events: AnswerEvents): Readable {
     const body = new Readable({ read: () => void this.#socket.resume() });
-    // Whoever reads it learns of a failure by `finished`, also of one before that.
+    // The consumer detects errors with `finished`, which also reports earlier ones.
     events.answered({ ...head, body: body.on('error', () => {}) });
     return body;
   }

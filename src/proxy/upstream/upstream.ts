@@ -1,4 +1,4 @@
-/** One node as the proxy knows it: how to reach it, what it said last, and who depends on it. */
+/** The proxy's view of one node: its address, last reported state and open connections. */
 import { connect, isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectSecurely } from 'node:tls';
 import { WebSocket } from 'ws';
@@ -10,38 +10,40 @@ import { IDLE_MS } from '../limits.ts';
 import type { HeaderFields } from './answer-parser.ts';
 import { type NodeAnswer, NodeConnection, type NodeRequest } from './connection.ts';
 
-/** `unready` nodes answer, but have no leader, catch up or stop. */
+/** An `unready` node responds, but has no leader, is catching up or is stopping. */
 export type Health = 'ready' | 'unready' | 'down';
 
-/** Whom to trust at a URL with `https:`, and which certificate to show. */
+/** Returns the trusted authorities and the client certificate for an `https:` URL. */
 export type Trust = (url: string) => Promise<ConnectionOptions>;
 
-/** A request on its way. */
 export interface Sending {
   readonly answer: Promise<NodeAnswer>;
-  /** Whether any of it may have reached the node. */
+  /** Whether any part of the request may have reached the node. */
   isSent(): boolean;
   abort(): void;
 }
 
-/** A node, or the proxy's own copy. */
+/** A node, or the proxy's local replica. */
 export class Upstream {
   readonly url: string;
   readonly basePath: string;
-  /** Its number; 0 before it has said so, and for observers. */
+  /** The node id; 0 until the node reports it, and for observers. */
   id = 0;
-  /** Whom it takes for the leader; 0 for nobody. */
+  /** The leader that the node reports, or 0. */
   leader = 0;
-  /** Its cluster; '' before it has said so. */
+  /** The history id of its cluster; '' until the node reports it. */
   history = '';
   health: Health = 'down';
   /** Why it is not ready. */
   problem = '';
-  /** A connection was made since it was last seen to check tokens: it may have met another process. */
+  /**
+   * Whether a connection was opened since the last authentication check. It may have reached a
+   * different process.
+   */
   hasReconnected = false;
-  /** The copy's own; a node has none here. */
+  /** Set only for the local replica. */
   credentials: Credentials | null = null;
-  /** What ends each request and socket that is open to it. */
+  /** One abort callback for each open request and socket. */
   readonly users: Set<() => void> = new Set();
   readonly #trust: Trust | undefined;
   /** Longest idle first. */
@@ -54,17 +56,20 @@ export class Upstream {
     this.#trust = trust;
   }
 
-  /** Closes idle connections and takes renewed certificates. Call it before the first use, and from time to time. */
+  /**
+   * Closes idle connections and reloads certificates. Call it before the first use, and
+   * periodically.
+   */
   async refresh(): Promise<void> {
     const old = performance.now() - IDLE_MS;
     while (this.#idle[0] && this.#idle[0].idleSince < old) this.#idle.shift()!.destroy();
     if (!this.url.startsWith('https:')) return;
     const { host } = addressOfUrl(this.url);
-    // Else a WebSocket would take the name to check from the caller's Host header.
+    // Without `servername`, a WebSocket would verify the name in the client's Host header.
     this.#secure = { ...(await this.#trust?.(this.url)), servername: isIP(host) ? '' : host };
   }
 
-  /** Opens a socket; `connected` is called when the node is known to be at its other end. */
+  /** Opens a socket. `connected` is called once the connection, including TLS, is established. */
   connect(connected: () => void): Socket {
     this.hasReconnected = true;
     const address = addressOfUrl(this.url);
@@ -109,12 +114,12 @@ export class Upstream {
       ...RAFT_SOCKET_OPTIONS,
       ...(this.#secure as object | null),
       headers: headers as Record<string, string>,
-      // The node bounds its answers.
+      // The node limits the size of its responses.
       maxPayload: 0,
     });
   }
 
-  /** Ends all that is open to it. */
+  /** Aborts all requests and closes all connections. */
   cut(): void {
     for (const end of [...this.users]) end();
     for (const connection of this.#idle.splice(0)) connection.destroy();
