@@ -50,7 +50,8 @@ export function driverQuery(
   given: Params | undefined,
   options: QueryOptions | undefined,
 ): DriverQuery {
-  const { sql, params } = statementText(text, given);
+  const { sql, params } =
+    typeof text === 'string' ? { sql: text, params: given } : statementText(text, given);
   const { consistency, minIndex } = options === undefined ? FRESHEST : freshness(options);
   return { sql, params, consistency, minIndex, tables: false, cache: options?.cache };
 }

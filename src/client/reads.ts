@@ -39,7 +39,9 @@ export function createReads(
   integers: IntegerMode,
   callLimits: FillLimits,
 ): Reads {
-  /** One promise per read: `map` runs inside it. */
+  const defaultLimits = callLimits(undefined);
+
+  /** Submits a read. `map` runs inside the driver's callback, so that a read costs one promise. */
   function read<R>(
     text: string | Sql,
     params: Params | undefined,
@@ -59,7 +61,7 @@ export function createReads(
           reject(failure);
         }
       }
-      driver.query(query, callLimits(options), done);
+      driver.query(query, options === undefined ? defaultLimits : callLimits(options), done);
     });
   }
 

@@ -6,7 +6,7 @@
 import { mayCarry } from '../../wire/token-form.ts';
 import { dialHttp, type HttpLinkOptions } from './http-link.ts';
 import { afterPatience } from './patience.ts';
-import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
+import type { ClientLink, ClientRuntime, NodeProblem } from './runtime.ts';
 import { dialWebSocket, type WebSocketConstructor } from './websocket.ts';
 import { whoAnswers } from './who-answers.ts';
 
