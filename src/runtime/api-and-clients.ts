@@ -1,4 +1,4 @@
-/** What a node shows to the outside: its HTTP API, and the server of its clients. */
+/** Builds a node's API servers, for every runtime: HTTP, the client protocol and Hrana. */
 
 import type { Engine } from '../../wasm/engine.ts';
 import { NodeGate } from '../api/access/gate.ts';
@@ -22,14 +22,12 @@ import type { Monitor } from '../telemetry/monitor.ts';
 import type { Stretch } from '../wire/token-proof.ts';
 import { VERSION } from './version.ts';
 
-/** The API of a node and the server of its clients. */
 export interface Faces {
   readonly app: Api;
   readonly stream: StreamServer;
   readonly hrana: HranaDoor;
 }
 
-/** What they are made of. */
 export interface FacesParts {
   readonly resolved: ResolvedConfig;
   readonly platform: Platform;
@@ -40,16 +38,15 @@ export interface FacesParts {
   readonly service: NodeService;
   readonly originPolicy: OriginPolicy;
   readonly basePath: string;
-  /** The base path is that of a router in front, as in `ApiOptions`. */
+  /** The base path belongs to a router in front of the node, as in `ApiOptions`. */
   readonly routed?: boolean;
-  /** Bytes of the longest WebSocket message here; undefined: any. */
+  /** The runtime's maximum WebSocket message size, if it has one. */
   readonly messageBytes: number | undefined;
   readonly console: ConsoleSource | undefined;
-  /** Stretches a token faster than the web's own way. */
+  /** A native PBKDF2, faster than WebCrypto's. */
   readonly stretch?: Stretch;
 }
 
-/** Makes both. */
 export function openFaces(parts: FacesParts): Faces {
   const { resolved, platform, logger, engine, service } = parts;
   const { secretApi: secret, limits } = resolved;
@@ -93,15 +90,16 @@ function openGate({ resolved, platform, logger, service, stretch }: FacesParts):
     audit: level,
     auditValues: values,
   } = resolved;
-  // Who asks for an audit gets it from a quiet log, too.
-  const loudness = ({ log }: ResolvedConfig) => (log === 'warn' || log === 'error' ? log : 'info');
+  // Audit lines are written even if the log level is above `info`.
+  const auditLevel = ({ log }: ResolvedConfig) =>
+    log === 'warn' || log === 'error' ? log : 'info';
   const audit =
     level === 'off'
       ? undefined
       : new Audit({
           level,
           values,
-          write: (fields) => logger[loudness(resolved)]('audit', fields),
+          write: (fields) => logger[auditLevel(resolved)]('audit', fields),
           monotonicMs: () => platform.clock.monotonicMs(),
         });
   const failed = (): void => logger.warn('a request with an invalid token was refused');

@@ -1,4 +1,7 @@
-/** Blobs as Node's `Buffer` where the runtime has one: programs written for other drivers call `toString('hex')` on them. */
+/**
+ * Converts blobs to Node's `Buffer` where it exists, because code written for other drivers calls
+ * `toString('hex')` on them.
+ */
 import type { SqlValue } from '../wire/value.ts';
 
 interface Buffers {
@@ -7,14 +10,13 @@ interface Buffers {
 
 const BUFFERS: Buffers | undefined = Reflect.get(globalThis, 'Buffer');
 
-/** A blob as a `Buffer` over the same bytes; any other value as it is. */
+/** Wraps a blob without copying it. Other values are returned unchanged. */
 export function asBuffer(value: SqlValue): SqlValue {
   return BUFFERS && isBlob(value)
     ? BUFFERS.from(value.buffer, value.byteOffset, value.length)
     : value;
 }
 
-/** The same for the rows of a result. */
 export function withBuffers<R extends { readonly rows: SqlValue[][] }>(result: R): R {
   if (!result.rows.some((row) => row.some(isBlob))) return result;
   return { ...result, rows: result.rows.map((row) => row.map(asBuffer)) };

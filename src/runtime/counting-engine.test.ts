@@ -7,7 +7,7 @@ import { countingEngine } from './counting-engine.ts';
 const ENDLESS =
   'WITH RECURSIVE c(x) AS (VALUES (1) UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c';
 
-test('a deadline ends a read on a clock that stands still', () => {
+test('a read reaches its deadline even if the clock does not advance', () => {
   const engine = countingEngine(loadSqliteEngine());
   const store = createMemoryPageStore({ maxBytes: 2 ** 24 });
   engine.openWriter(store, new CommandHost(), limits());

@@ -1,18 +1,22 @@
-/** When a read is too late where no clock moves while code runs: in Durable Objects, and in simulated time. */
+/**
+ * Read deadlines for runtimes whose clock does not advance while code runs: Durable Objects and
+ * virtual time.
+ */
 import type { Engine, EngineHost } from '../../wasm/engine.ts';
 
-/** What 1,000 instructions of SQLite's machine count for on a clock that stands still, milliseconds. */
-const QUESTION_MS = 0.02;
+/** The time charged for 1,000 SQLite VM instructions while the clock is frozen. */
+const MS_PER_READING = 0.02;
 
 /**
- * The engine with deadlines that end on a clock that stands still: while it does, each time that a running statement asks
- * for the time (every 1,000 instructions) counts for a little. Deadlines bound reads of this node and decide no result.
+ * Wraps an engine so that deadlines expire on a frozen clock. Each clock reading by a statement
+ * (every 1,000 instructions) advances the time slightly. Deadlines bound only local reads, and
+ * never affect replicated results.
  */
 export function countingEngine(engine: Engine): Engine {
   return {
     id: engine.id,
     capabilities: engine.capabilities,
-    // Made when it is asked for.
+    // A getter, because the engine creates it lazily.
     get pageHash() {
       return engine.pageHash;
     },
@@ -33,7 +37,7 @@ function countingHost(host: EngineHost): EngineHost {
         seen = now;
         counted = 0;
       } else {
-        counted += QUESTION_MS;
+        counted += MS_PER_READING;
       }
       return seen + counted;
     },

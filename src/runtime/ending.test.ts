@@ -1,11 +1,10 @@
-/** A node is told to have stopped however its end goes. */
 import { expect, test } from 'vitest';
 import type { NodeService } from '../node/contract.ts';
 import { QuorliteError } from '../wire/error.ts';
 import { lifeOf } from './ending.ts';
 
 test.each(['letGo', 'release'])(
-  'when %s fails, both who asked and who watches hear why',
+  'if %s fails, `shutdown` rejects and `stopped` resolves with the error',
   async (step) => {
     const failure = new QuorliteError('STORAGE_FAILED', 'the storage does not close');
     const service = { shutdown: (done: (error: null) => void) => done(null) } as NodeService;

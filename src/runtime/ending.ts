@@ -1,24 +1,25 @@
-/** In which order a node ends: it hands leadership over, lets clients go, stops, and gives back what it held. */
+/**
+ * Graceful shutdown, shared by all runtimes: transfer leadership, disconnect clients, stop the
+ * node, release resources.
+ */
 import type { NodeService } from '../node/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
 
-/** What a runtime does while its node ends. */
+/** The runtime's steps in a shutdown. */
 export interface Ending {
-  /** Sends clients away, and lets nobody in any more. */
+  /** Closes client connections and refuses new ones. */
   letGo(): Promise<void>;
-  /** Gives back what the node held, which has stopped. */
+  /** Releases resources after the node has stopped. */
   release(): Promise<void>;
 }
 
-/** The end of a node, as its owner has it. */
 export interface Life {
-  /** Settles when the node has stopped: with null after `shutdown`, else with the reason. */
+  /** Resolves when the node has stopped: with null after `shutdown`, otherwise with the failure. */
   readonly stopped: Promise<QuorliteError | null>;
-  /** Hands leadership over, drains, flushes and closes. May be called again. */
+  /** Transfers leadership, drains, flushes and closes. Idempotent. */
   shutdown(): Promise<void>;
 }
 
-/** Watches over `service` until it ends. */
 export function lifeOf(service: NodeService, { letGo, release }: Ending): Life {
   let settle: (failure: QuorliteError | null) => void = () => {};
   const stopped = new Promise<QuorliteError | null>((resolve) => {
@@ -27,7 +28,8 @@ export function lifeOf(service: NodeService, { letGo, release }: Ending): Life {
   service.whenFailed?.(settle);
   let stopping: Promise<void> | null = null;
   async function stop(): Promise<void> {
-    // First, since the writes of clients are served meanwhile, and do not wait for an election behind that.
+    // Transfers leadership first: client writes are still served meanwhile, and need not wait for
+    // an election afterwards.
     await new Promise<void>((resolve) => {
       if (service.handOver === undefined) resolve();
       else service.handOver(resolve);
@@ -42,7 +44,7 @@ export function lifeOf(service: NodeService, { letGo, release }: Ending): Life {
     stopped,
     shutdown() {
       stopping ??= stop().catch((error) => {
-        // A page hears of the end of its worker's node by this alone.
+        // `stopped` is the only way for a web page to learn that its worker's node has stopped.
         settle(asQuorliteError(error));
         throw error;
       });

@@ -1,12 +1,11 @@
-/** Randomness of the system, by the Web Cryptography interface that all runtimes have. */
+/** System entropy from Web Crypto, which all runtimes have. */
 import type { Entropy } from '../platform/contract.ts';
 
-/** Most bytes that `getRandomValues` gives in one call. */
+/** The limit of one `getRandomValues` call. */
 const RANDOM_BYTES_MAX = 65_536;
-/** Small requests are served from a pool: one call of the system for many. Bytes are used once and then wiped. */
+/** Small requests are served from a pool to save system calls. Bytes are wiped after use. */
 const POOL_BYTES = 8192;
 
-/** Entropy of the system. */
 export function createSystemEntropy(): Entropy {
   const pool = new Uint8Array(POOL_BYTES);
   let used = POOL_BYTES;
@@ -30,7 +29,7 @@ export function createSystemEntropy(): Entropy {
 
 function fillFromSystem(out: Uint8Array): void {
   for (let at = 0; at < out.length; at += RANDOM_BYTES_MAX) {
-    // The cast: a Uint8Array over shared memory is refused by the types, and by the call.
+    // The cast excludes shared memory, which `getRandomValues` rejects.
     crypto.getRandomValues(out.subarray(at, at + RANDOM_BYTES_MAX) as Uint8Array<ArrayBuffer>);
   }
 }

@@ -1,4 +1,7 @@
-/** Reads folders and texts where the runtime has files, without an import that bundlers for Workers and pages would stumble on. */
+/**
+ * File access for the ORM migrators. It avoids importing `node:fs`, which would break bundles for
+ * Workers and browsers.
+ */
 import { badRequest, QuorliteError } from '../wire/error.ts';
 
 interface Files {
@@ -6,12 +9,12 @@ interface Files {
   readdirSync(path: string, options: { recursive: boolean }): string[];
 }
 
-/** The text of a file. Throws `BAD_REQUEST`, and `NOT_SUPPORTED` without files. */
+/** Throws `BAD_REQUEST`, or `NOT_SUPPORTED` on a runtime without files. */
 export function readText(path: string): string {
   return reading(path, (files) => files.readFileSync(path, 'utf8'));
 }
 
-/** All paths below a folder, sorted, with `/` between their parts. Throws as `readText`. */
+/** Lists a directory recursively, sorted, with `/` as the separator. Throws like `readText`. */
 export function listFolder(path: string): string[] {
   const paths = reading(path, (files) => files.readdirSync(path, { recursive: true }));
   return paths.map((one) => one.replaceAll('\\', '/')).sort();

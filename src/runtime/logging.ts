@@ -1,21 +1,20 @@
-/**
- * Where a node's log goes unless the configuration says so, and which of its answers are logged and explained, on every
- * runtime.
- */
+/** Sets up a node's logger and statement log. */
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
 import { type StatementHooks, withStatementLog } from '../node/reports/statement-log.ts';
 import type { Platform } from '../platform/contract.ts';
 import { createLogger, type LogFields, type Logger } from '../telemetry/logger.ts';
 
-/** Where a runtime writes lines, and how when the configuration does not say. */
+/** A runtime's log output, with its default format. */
 export interface Lines {
   readonly format: 'json' | 'pretty';
   write(line: string): void;
   readonly fields?: LogFields;
 }
 
-/** The configured logger, or one that writes `lines`. What the configuration gives reason to warn of is told at once. */
+/**
+ * Returns the configured logger, or one that writes to `lines`. Logs the configuration's warnings.
+ */
 export function openLog(
   { log, logFormat, warnings }: ResolvedConfig,
   { clock }: Platform,
@@ -34,7 +33,7 @@ export function openLog(
   return logger;
 }
 
-/** The service as callers get it: its statements are logged, its errors and numbers explained. */
+/** Wraps the service with statement logging and error explanations. */
 export function toldService(
   core: NodeService,
   {

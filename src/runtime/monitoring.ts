@@ -1,4 +1,7 @@
-/** Joins the monitor of a node on a server or in a Worker to its service: version, health, and the calls of its embedded client. */
+/**
+ * Connects a node's monitor to its service, on servers and in Workers: build info, readiness and
+ * embedded client metrics.
+ */
 import { configError } from '../config/problem.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
@@ -9,7 +12,6 @@ import { readName, writeName } from '../telemetry/operation-names.ts';
 import { failureOf } from '../wire/result.ts';
 import { VERSION } from './version.ts';
 
-/** The monitor of a node that starts now. */
 export function openMonitor(
   { id, tracing }: ResolvedConfig,
   { clock, runtime }: Platform,
@@ -45,16 +47,17 @@ export function openMonitor(
 }
 
 /**
- * The service behind the doors, which count for themselves, and that of the embedded client. Its reads take about a microsecond,
- * so they are counted with the clock readings that the statement log makes anyway.
+ * Returns the service for the network endpoints, which count their own requests, and the one for
+ * the embedded client. An embedded read takes about a microsecond, so it is timed with the
+ * statement log's existing clock readings.
  */
 export function monitoredServices(
   monitor: Monitor,
-  tell: (hooks: StatementHooks) => NodeService,
+  wrap: (hooks: StatementHooks) => NodeService,
 ): { readonly service: NodeService; readonly embedded: NodeService } {
   const { meter } = monitor.door('embedded');
-  const service = tell({});
-  const counted = tell({
+  const service = wrap({});
+  const counted = wrap({
     wrote: (request, ms, outcome) => meter.count(writeName(request), ms, failureOf(outcome)),
     read: (request, ms, error) => meter.count(request ? readName(request) : 'stream', ms, error),
   });

@@ -1,8 +1,7 @@
-/** What every runtime hands from a configuration to the node that it opens. */
+/** Maps a configuration to the node options that are the same on every runtime. */
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeOptions } from '../node/node-options.ts';
 
-/** The options of a node that its configuration decides, whatever it runs on. */
 export function nodeSettings(
   resolved: ResolvedConfig,
 ): Pick<

@@ -1,9 +1,8 @@
-/** What every runtime hands from a configuration to the observer that it opens. */
+/** Maps a configuration to the observer options that are the same on every runtime. */
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { ObserverOptions } from '../observer/contract.ts';
 import { must } from '../wire/assert.ts';
 
-/** The options of an observer that its configuration decides, whatever it runs on. */
 export function observerSettings({
   observe,
   token,

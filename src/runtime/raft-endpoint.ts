@@ -1,9 +1,9 @@
-/** The path at which nodes reach each other: `/raft`. */
+/** The Raft endpoint, at which nodes connect to each other. */
 
-/** Path of the Raft endpoint below a node's URL. */
+/** Relative to a node's URL. */
 export const RAFT_PATH = '/raft';
 
-/** The WebSocket URL of the Raft endpoint of a node with this `http`, `https`, `ws` or `wss` URL. */
+/** Returns the endpoint's WebSocket URL for a node's `http`, `https`, `ws` or `wss` URL. */
 export function raftEndpoint(url: string): string {
   const endpoint = new URL(url);
   if (endpoint.protocol === 'http:') endpoint.protocol = 'ws:';

@@ -1,18 +1,17 @@
-/** As much of Bun as is used here: its types come with Bun alone. */
+/** Types for the subset of Bun's API that is used, since Bun's own types are not a dependency. */
 
 /** A WebSocket that `Bun.serve` accepted. */
 export interface BunSocket<T> {
   data: T;
   binaryType: 'uint8array';
   readonly readyState: number;
-  /** Bytes sent; −1 when some are buffered, 0 when the message was dropped. */
+  /** Returns the bytes sent, −1 if some were buffered, or 0 if the message was dropped. */
   send(message: Uint8Array | string): number;
   getBufferedAmount(): number;
   close(code: number, reason: string): void;
   terminate(): void;
 }
 
-/** What `Bun.serve` does with WebSockets. */
 export interface BunSocketHandlers<T> {
   readonly maxPayloadLength: number;
   readonly backpressureLimit: number;
@@ -26,22 +25,23 @@ export interface BunSocketHandlers<T> {
   close(socket: BunSocket<T>, code: number, reason: string): void;
 }
 
-/** A server that `Bun.serve` started. */
 export interface BunServer {
   readonly port: number;
-  /** Turns a request into a WebSocket, which comes to `open` of the handlers. */
+  /** Upgrades a request. The WebSocket is passed to the `open` handler. */
   upgrade(
     request: Request,
     options: { readonly data: unknown; readonly headers?: Record<string, string> },
   ): boolean;
   requestIP(request: Request): { readonly address: string; readonly port: number } | null;
-  /** How long the connection of a request may be silent, seconds; 0 for ever. */
+  /** Sets the idle timeout of a request's connection. 0 disables it. */
   timeout(request: Request, seconds: number): void;
-  /** Stops accepting; resolves when the requests in flight are answered. `cut` closes connections at once. */
+  /**
+   * Stops accepting, and resolves when requests in flight have completed. `cut` closes connections
+   * immediately.
+   */
   stop(cut: boolean): Promise<void>;
 }
 
-/** The namespace `Bun`. */
 export interface BunApi {
   serve(options: {
     readonly hostname: string;
@@ -55,7 +55,6 @@ export interface BunApi {
   }): BunServer;
 }
 
-/** Bun's own interface. */
 export function bunApi(): BunApi {
   return (globalThis as unknown as { readonly Bun: BunApi }).Bun;
 }

@@ -1,7 +1,4 @@
-/**
- * The HTTP server on Bun, one port for the API and the WebSockets of clients and peers, and how long it keeps idle
- * connections.
- */
+/** The HTTP server on Bun: one port for the API and the WebSockets of clients and peers. */
 import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
@@ -21,15 +18,15 @@ import { noSocketHere, offersWebSocket } from '../servers/upgrade-rules.ts';
 import { type BunServer, bunApi } from './api.ts';
 import { type BunMount, createBunMount } from './upgrade.ts';
 
-/** An idle connection is kept a little longer than proxies usually do, so that they never meet a closed one; seconds. */
+/**
+ * Slightly longer than the usual idle timeout of proxies, so that they never reuse a closed
+ * connection.
+ */
 const KEEP_ALIVE_S = 65;
 
 /**
- * Binds the port. Rejects with `CONFIG_INVALID` when it is taken or not allowed, or a limit cannot be kept here, with the fix in
- * the message.
- *
- * @example
- * const server = await listenBun({ host: '127.0.0.1', port: 4001, app, origins, secrets, onRaft, onStream });
+ * Binds the port. Rejects with `CONFIG_INVALID` if it is in use or not permitted, or if Bun cannot
+ * enforce a limit.
  */
 export async function listenBun(options: ListenOptions): Promise<NodeServer> {
   const { host, secrets, limits = DEFAULT_LIMITS } = options;
@@ -53,7 +50,7 @@ function bind(options: ListenOptions, mount: BunMount): BunServer {
     if (upgraded !== null) return upgraded;
     if (offersWebSocket(request.headers.get('upgrade'))) return noSocketHere();
     if (app === undefined) return nothingHere();
-    // An answer may take as long as its own deadline says: only a connection without a request is idle.
+    // A request has its own deadline. The idle timeout applies only between requests.
     server.timeout(request, 0);
     return app.fetch(request, environmentOf(request, server));
   }
@@ -64,7 +61,7 @@ function bind(options: ListenOptions, mount: BunMount): BunServer {
       port,
       development: false,
       idleTimeout: KEEP_ALIVE_S,
-      // The API bounds bodies itself and says so in its own words.
+      // The API limits bodies itself, with its own error.
       maxRequestBodySize: Number.MAX_SAFE_INTEGER,
       fetch: handle,
       error: (error) => problemResponse(asQuorliteError(error, 'unknown')),

@@ -1,4 +1,4 @@
-/** `startNode` on Bun: its own server and WebSockets, files as on Node. */
+/** `startNode` on Bun, with Bun's native server and WebSockets, and Node's file API. */
 import type { NodeConfig } from '../../config/node-config.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';

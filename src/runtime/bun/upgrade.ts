@@ -1,31 +1,36 @@
 /**
- * WebSockets on Bun: how long their messages may be, and how much may wait in one. Who is let in:
- * `../servers/upgrade-rules.ts`.
+ * WebSocket upgrades and links on Bun. The admission rules are in `../servers/upgrade-rules.ts`.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { AcceptedLink, createFetchMount, type FetchMount } from '../servers/accepted-link.ts';
 import { endpointsOf, type UpgradeOptions } from '../servers/upgrade-rules.ts';
 import type { BunServer, BunSocket, BunSocketHandlers } from './api.ts';
 
-/** Upgrades of one node on Bun. */
 export interface BunMount extends FetchMount {
   readonly websocket: BunSocketHandlers<BunLink>;
 }
 
-/** Bytes that Bun may buffer for one socket before it drops messages: those above decide, not Bun. */
+/**
+ * Bun drops messages beyond this buffer size. It is set to the maximum, because higher layers apply
+ * backpressure.
+ */
 const BACKPRESSURE_BYTES = 2 ** 31 - 1;
 const OPEN = 1;
 
-/** Makes the mount: `upgrade` takes what `Bun.serve` hands to `fetch`, and `websocket` goes beside it. */
+/**
+ * `upgrade` takes the arguments of the `fetch` handler of `Bun.serve`, and `websocket` is its
+ * option of that name.
+ */
 export function createBunMount(options: UpgradeOptions): BunMount {
   const endpoints = [...endpointsOf(options).values()];
   const links = new Set<BunLink>();
   const websocket: BunSocketHandlers<BunLink> = {
-    // One bound for all endpoints: each link knows its own.
+    // Bun has one limit for all endpoints. Each link enforces its own.
     maxPayloadLength: Math.max(1, ...endpoints.map((one) => one.messageBytes)),
     backpressureLimit: BACKPRESSURE_BYTES,
     closeOnBackpressureLimit: false,
-    // No pings of Bun's own: the protocols have theirs, and a stalled loop is no dead one.
+    // The protocols have their own pings, and Bun's would mistake a stalled event loop for a dead
+    // peer.
     idleTimeout: 0,
     sendPings: false,
     perMessageDeflate: false,
@@ -49,7 +54,7 @@ export function createBunMount(options: UpgradeOptions): BunMount {
     const protocol = endpoint.offer?.protocol;
     const chosen = protocol && { headers: { 'sec-websocket-protocol': protocol } };
     server.upgrade(request, { data: new BunLink(endpoint, remote), ...chosen });
-    // Bun has answered; it takes no notice of this one.
+    // Bun has already responded, and ignores this response.
     return new Response(null);
   });
   return { ...mount, websocket };
@@ -67,7 +72,7 @@ function serverOf(given: unknown): BunServer {
   );
 }
 
-/** A link over an accepted socket, which tells the link what happens. */
+/** A link over an accepted socket. The mount's handlers forward the socket's events to it. */
 export class BunLink extends AcceptedLink {
   #socket: BunSocket<BunLink> | null = null;
 
@@ -82,7 +87,7 @@ export class BunLink extends AcceptedLink {
 
   protected write(message: Uint8Array | string): void {
     if (this.#socket?.readyState !== OPEN) return;
-    // A message that is lost breaks the promise of a link: its order.
+    // A dropped message would break the link's ordering guarantee.
     if (this.#socket.send(message) === 0 && message.length > 0) this.abandon();
   }
 
@@ -94,7 +99,7 @@ export class BunLink extends AcceptedLink {
     this.#socket?.terminate();
   }
 
-  /** Bun tells of every part that has left; the owner hears when all of it has. */
+  /** Bun reports every partial drain. Only a complete one is forwarded. */
   override drained(): void {
     if (this.bufferedBytes === 0) super.drained();
   }

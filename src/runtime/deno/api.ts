@@ -1,20 +1,17 @@
-/** As much of Deno as is used here: its types come with Deno alone. */
+/** Types for the subset of Deno's API that is used, since Deno's own types are not a dependency. */
 
-/** An address that a connection came from. */
 export interface DenoAddress {
   readonly hostname?: string;
   readonly port?: number;
 }
 
-/** A server that `Deno.serve` started. */
 export interface DenoServer {
   readonly addr: DenoAddress;
   readonly finished: Promise<void>;
-  /** Stops accepting; resolves when the requests in flight are answered. */
+  /** Stops accepting, and resolves when requests in flight have completed. */
   shutdown(): Promise<void>;
 }
 
-/** The namespace `Deno`. */
 export interface DenoApi {
   serve(
     options: {
@@ -36,7 +33,6 @@ export interface DenoApi {
   ): { readonly socket: WebSocket; readonly response: Response };
 }
 
-/** Deno's own interface. */
 export function denoApi(): DenoApi {
   return (globalThis as unknown as { readonly Deno: DenoApi }).Deno;
 }

@@ -1,7 +1,4 @@
-/**
- * The HTTP server on Deno, one port for the API and the WebSockets of clients and peers, and why its port cannot be
- * bound.
- */
+/** The HTTP server on Deno: one port for the API and the WebSockets of clients and peers. */
 import { problemResponse } from '../../api/problem.ts';
 import { formatHostPort } from '../../config/address.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
@@ -20,23 +17,18 @@ import { noSocketHere, offersWebSocket } from '../servers/upgrade-rules.ts';
 import { type DenoAddress, type DenoServer, denoApi } from './api.ts';
 import { createDenoMount } from './upgrade.ts';
 
-/** What Node calls the errors of Deno that are told apart. */
+/** Node's error codes for Deno's error names. */
 const CODES: { readonly [name: string]: string } = {
   AddrInUse: 'EADDRINUSE',
   AddrNotAvailable: 'EADDRNOTAVAIL',
   PermissionDenied: 'EACCES',
 };
 
-/**
- * Binds the port. Rejects with `CONFIG_INVALID` when it is taken or not allowed, with the fix in the message.
- *
- * @example
- * const server = await listenDeno({ host: '127.0.0.1', port: 4001, app, origins, secrets, onRaft, onStream });
- */
+/** Binds the port. Rejects with `CONFIG_INVALID` if it is in use or not permitted. */
 export async function listenDeno(options: ListenOptions): Promise<NodeServer> {
   const { host, port, app, secrets, limits = DEFAULT_LIMITS } = options;
   requireSecrets(host, secrets);
-  // `Deno.serve` waits for headers for ever, and cannot be told otherwise.
+  // `Deno.serve` has no header timeout, so a configured one needs Node's server.
   if (limits.headersMs !== DEFAULT_LIMITS.headersMs) {
     return (await import('../node/server.ts')).listenNode(options);
   }
@@ -73,7 +65,7 @@ function bind(
     signal,
     automaticCompression: false,
     onListen: () => {},
-    onError: explain,
+    onError: errorResponse,
   };
   try {
     return denoApi().serve(settings, handle);
@@ -83,8 +75,8 @@ function bind(
   }
 }
 
-/** What the API itself could not answer. */
-function explain(error: unknown): Response {
+/** Handles errors that escaped the API. */
+function errorResponse(error: unknown): Response {
   if (error instanceof TypeError) {
     return problemResponse(
       new QuorliteError('BAD_REQUEST', `the request is malformed: ${error.message}`),

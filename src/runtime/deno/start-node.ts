@@ -1,4 +1,4 @@
-/** `startNode` on Deno: its own server and WebSockets, files as on Node. */
+/** `startNode` on Deno, with Deno's native server and Node's file API. */
 import type { NodeConfig } from '../../config/node-config.ts';
 import { createWebSocketDialer } from '../node/links.ts';
 import { createNodePlatform } from '../servers/platform.ts';
@@ -24,7 +24,7 @@ export async function startNode(config: NodeConfig = {}): Promise<RunningNode> {
     threads: await openNodeThreads(),
     faces: () => import('../servers/faces.ts'),
     messageBytes: MESSAGE_BYTES,
-    // Deno's own WebSocket holds long messages back: see `findWebSocket`.
+    // Deno's native WebSocket delays long messages: see `findWebSocket`.
     createDialer: createWebSocketDialer,
     listen: listenDeno,
     mount: createDenoMount,

@@ -1,21 +1,22 @@
-/** WebSockets on Deno: by which address a client is known, and how long a request over one may be there. */
+/** WebSocket upgrades and links on Deno. */
 import { GOING_AWAY } from '../close-frame.ts';
 import { AcceptedLink, createFetchMount, type FetchMount } from '../servers/accepted-link.ts';
 import type { Endpoint, UpgradeOptions } from '../servers/upgrade-rules.ts';
 import { type DenoAddress, denoApi } from './api.ts';
 
-/** Deno ends a WebSocket that it accepted with a message of 64 MiB, its header included. */
+/** Deno closes an accepted WebSocket on a message of 64 MiB, including its header. */
 export const MESSAGE_BYTES: number = 64 * 1024 * 1024 - 1024;
 
-/** Makes the mount: `upgrade` takes what `Deno.serve` hands to its handler. */
+/** `upgrade` takes the arguments of the `Deno.serve` handler. */
 export function createDenoMount(options: UpgradeOptions): FetchMount {
   const links = new Set<DenoLink>();
   return createFetchMount(options, links, (request, info, endpoint) => {
-    // Deno does not tell it any more once the request is upgraded.
+    // The address is unavailable after the upgrade.
     const remote = remoteOf(info);
     const protocol = endpoint.offer?.protocol;
     if (protocol !== undefined) offerOnly(request, protocol);
-    // No pings of Deno's own: the protocols have theirs, and a stalled loop is no dead one.
+    // The protocols have their own pings, and Deno's would mistake a stalled event loop for a dead
+    // peer.
     const { socket, response } = denoApi().upgradeWebSocket(request, {
       idleTimeout: 0,
       protocol,
@@ -25,20 +26,23 @@ export function createDenoMount(options: UpgradeOptions): FetchMount {
   });
 }
 
-/** Deno finds a subprotocol only in a list with a blank behind each comma, which `ws` does not send. */
+/**
+ * Deno parses a subprotocol list only if each comma is followed by a space, which `ws` does not
+ * send.
+ */
 function offerOnly(request: Request, protocol: string): void {
   const headers = new Headers(request.headers);
   headers.set('sec-websocket-protocol', protocol);
   Object.defineProperty(request, 'headers', { value: headers });
 }
 
-/** `address:port`, for the log; '' when a framework in between keeps it to itself. */
+/** `address:port` for the log, or '' if a framework does not pass it on. */
 function remoteOf(info: unknown): string {
   const address = (info as { readonly remoteAddr?: DenoAddress } | null | undefined)?.remoteAddr;
   return address === undefined ? '' : `${address.hostname}:${address.port}`;
 }
 
-/** A link over an accepted socket. Deno does not tell when one has drained: `bufferedBytes` is polled. */
+/** A link over an accepted socket. Deno has no drain event, so `bufferedBytes` is polled. */
 class DenoLink extends AcceptedLink {
   readonly #socket: WebSocket;
   readonly #links: Set<DenoLink>;

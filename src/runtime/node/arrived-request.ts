@@ -1,6 +1,7 @@
 /**
- * Which HTTP requests on Node reach the API without a `Request`: those that have arrived whole and have nothing to normalize.
- * Nothing is refused here: all others go through Hono's adapter.
+ * The HTTP fast path on Node. A request that has fully arrived and needs no normalization reaches
+ * the API without a web `Request` object. This file rejects nothing: all other requests go through
+ * Hono's adapter.
  */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { ApiRequest, RequestHeaders } from '../../api/messages.ts';
@@ -8,10 +9,13 @@ import type { ApiRequest, RequestHeaders } from '../../api/messages.ts';
 const METHODS: ReadonlySet<string> = new Set(['POST', 'GET', 'PUT', 'DELETE']);
 const NO_BYTES = new Uint8Array(0);
 
-/** The URL that was last found normal: most requests have the one of the request before. */
+/** Caches the last normalized URL, which most requests repeat. */
 let last = { host: 'localhost', target: '/', url: 'http://localhost/' };
 
-/** Takes the body of `incoming`; null, with nothing taken, for a request that needs the adapter. */
+/**
+ * Consumes the body of `incoming`. Returns null, consuming nothing, if the request needs the
+ * adapter.
+ */
 export function arrivedRequest(
   incoming: IncomingMessage,
   outgoing: ServerResponse,
@@ -19,15 +23,15 @@ export function arrivedRequest(
   const { headers, method = '' } = incoming;
   if (!incoming.complete || incoming.destroyed || !METHODS.has(method)) return null;
   if (method === 'GET' && incoming.readableLength > 0) return null;
-  // Of some headers that come twice Node keeps the first, where `Headers` joins them.
+  // For some repeated headers Node keeps only the first value, whereas `Headers` joins them.
   if (2 * Object.keys(headers).length !== incoming.rawHeaders.length) return null;
   const url = normalUrl(headers.host ?? '', incoming.url ?? '');
   if (url === null) return null;
   const { encrypted } = incoming.socket as { readonly encrypted?: boolean };
-  return new ArrivedRequest(encrypted ? `https${url.slice(4)}` : url, incoming, outgoing);
+  return new BufferedRequest(encrypted ? `https${url.slice(4)}` : url, incoming, outgoing);
 }
 
-/** Null unless the parser of URLs leaves both parts as they are. */
+/** Returns null if URL parsing would change the host or the target. */
 function normalUrl(host: string, target: string): string | null {
   if (host === last.host && target === last.target) return last.url;
   const url = `http://${host}${target}`;
@@ -38,7 +42,7 @@ function normalUrl(host: string, target: string): string | null {
   return last.url;
 }
 
-class ArrivedHeaders implements RequestHeaders {
+class NodeHeaders implements RequestHeaders {
   readonly #headers: IncomingHttpHeaders;
 
   constructor(headers: IncomingHttpHeaders) {
@@ -55,7 +59,7 @@ class ArrivedHeaders implements RequestHeaders {
   }
 }
 
-class ArrivedRequest implements ApiRequest {
+class BufferedRequest implements ApiRequest {
   readonly method: string;
   readonly url: string;
   readonly headers: RequestHeaders;
@@ -67,7 +71,7 @@ class ArrivedRequest implements ApiRequest {
   constructor(url: string, incoming: IncomingMessage, outgoing: ServerResponse) {
     this.method = incoming.method!;
     this.url = url;
-    this.headers = new ArrivedHeaders(incoming.headers);
+    this.headers = new NodeHeaders(incoming.headers);
     this.arrived = incoming.read(incoming.readableLength) ?? NO_BYTES;
     this.#outgoing = outgoing;
   }

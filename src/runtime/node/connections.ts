@@ -1,112 +1,119 @@
 /**
- * When an HTTP connection is cut on Node: its request does not arrive in time, or it does not take its answers;
- * `server.ts` says how long it may take.
+ * Tracks HTTP connections on Node, and closes those that send a request too slowly or do not read
+ * their responses.
  *
- * Node's own means have two gaps. `closeIdleConnections` leaves out connections that have not sent anything yet, so
- * that a server with one of them would never close. And `headersTimeout` counts time in which this process did not read:
- * after a long computation or a suspension it would cut connections whose requests have long arrived. Here only ticks
- * count, of which a stalled loop delivers one at most.
+ * Node's built-in mechanisms have two gaps. `closeIdleConnections` skips connections that have sent
+ * nothing yet, so one of them would keep the server from closing. `headersTimeout` counts time in
+ * which this process was stalled or suspended, and would close connections whose requests arrived
+ * long ago. This file counts timer ticks instead; a stall delivers at most one.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { ReadClient } from '../../node/contract.ts';
 
-/** What connections are allowed, and what happens beyond. */
 export interface ConnectionOptions {
-  /** Sending the headers of a request, milliseconds; counted in ticks of `TICK_MS`. */
+  /** Timeout for receiving the headers, counted in ticks of `TICK_MS`. */
   readonly headersMs: number;
-  /** Sending the whole request, milliseconds. */
+  /** Timeout for receiving the whole request. */
   readonly requestMs: number;
-  /** Bytes of all answers together that clients have not taken. */
+  /** Limit on unread response bytes, across all connections. */
   readonly maxUntakenBytes: number;
-  /** Ends a connection that took longer. */
+  /** Closes a connection that has timed out. */
   expired(socket: Socket): void;
 }
 
-/** The connections of a server; upgraded ones belong to somebody else. */
+/** The HTTP connections of a server. Upgraded connections are no longer tracked. */
 export interface Connections {
-  /** The connection that a request came over, as reads know it; undefined when it is gone. */
+  /** The request's connection, for per-client read limits; undefined if it has closed. */
   clientOf(request: IncomingMessage): ReadClient | undefined;
-  /** Closes connections without a request now, the others after their answers. */
+  /** Closes idle connections now, and the others after their responses. */
   drain(): void;
 }
 
-/** How often connections are looked at. */
 export const TICK_MS = 1_000;
 
-interface Watched extends ReadClient {
-  /** Answers that are not sent yet: of pipelined requests, each waits for those before it. */
+interface ConnectionState extends ReadClient {
+  /** Unsent responses. A pipelined response waits for the earlier ones. */
   readonly answers: Set<ServerResponse>;
   /** Requests in flight: more than one when they are pipelined. */
   requests: number;
-  /** The newest of them. */
+  /** The newest request in flight. */
   request: IncomingMessage | null;
-  /** Bytes read when the connection became idle; −1 before its first request, which is awaited from the start. */
+  /**
+   * Bytes read when the connection became idle. −1 before the first request, whose timeout starts
+   * on connect.
+   */
   idleFrom: number;
-  /** Ticks since it is behind with something. */
+  /** Ticks counted towards the current timeout. */
   ticks: number;
 }
 
-/** Watches `server` from before it listens until it closes. */
+/** Call it before `server` listens. */
 export function watchConnections(server: Server, options: ConnectionOptions): Connections {
-  const connections = new Map<Socket, Watched>();
+  const connections = new Map<Socket, ConnectionState>();
   let draining = false;
   const timer = setInterval(tick, TICK_MS);
   timer.unref();
   server.on('close', () => clearInterval(timer));
 
   function tick(): void {
-    for (const [socket, watched] of connections) {
-      const limit = isBehind(socket, watched);
-      if (limit === 0) watched.ticks = 0;
-      else if (++watched.ticks * TICK_MS > limit) options.expired(socket);
+    for (const [socket, state] of connections) {
+      const limit = currentTimeout(socket, state);
+      if (limit === 0) state.ticks = 0;
+      else if (++state.ticks * TICK_MS > limit) options.expired(socket);
     }
-    cutUntaken();
+    closeSlowReaders();
   }
 
-  /** Clients that never read must not use up the memory of the node: those that hold the most of it go first. */
-  function cutUntaken(): void {
-    let untaken = 0;
-    for (const { bufferedBytes } of connections.values()) untaken += bufferedBytes;
-    if (untaken <= options.maxUntakenBytes) return;
+  /**
+   * Clients that never read must not exhaust memory. Those with the most buffered bytes are closed
+   * first.
+   */
+  function closeSlowReaders(): void {
+    let unread = 0;
+    for (const { bufferedBytes } of connections.values()) unread += bufferedBytes;
+    if (unread <= options.maxUntakenBytes) return;
     const byBytes = [...connections].map(([socket, { bufferedBytes: bytes }]) => ({
       socket,
       bytes,
     }));
     byBytes.sort((a, b) => b.bytes - a.bytes);
     for (const { socket, bytes } of byBytes) {
-      if (untaken <= options.maxUntakenBytes) return;
-      untaken -= bytes;
+      if (unread <= options.maxUntakenBytes) return;
+      unread -= bytes;
       socket.destroy();
     }
   }
 
-  /** The limit of what the connection is behind with, 0 when with nothing. */
-  function isBehind(socket: Socket, { requests, request, idleFrom }: Watched): number {
+  /** The timeout that currently applies to the connection, or 0 for none. */
+  function currentTimeout(
+    socket: Socket,
+    { requests, request, idleFrom }: ConnectionState,
+  ): number {
     if (requests > 0) return request?.complete ? 0 : options.requestMs;
     return socket.bytesRead > idleFrom ? options.headersMs : 0;
   }
 
   server.on('connection', (socket: Socket) => {
-    connections.set(socket, watch());
+    connections.set(socket, newState());
     socket.once('close', () => connections.delete(socket));
   });
   server.on('upgrade', (request: IncomingMessage) => connections.delete(request.socket));
   server.on('request', (request: IncomingMessage, response: ServerResponse) => {
     const { socket } = request;
-    const watched = connections.get(socket);
-    if (watched === undefined) return;
-    watched.requests++;
-    watched.answers.add(response);
-    watched.request = request;
-    watched.ticks = 0;
+    const state = connections.get(socket);
+    if (state === undefined) return;
+    state.requests++;
+    state.answers.add(response);
+    state.request = request;
+    state.ticks = 0;
     response.once('close', () => {
-      watched.requests--;
-      watched.answers.delete(response);
-      watched.ticks = 0;
-      if (watched.requests > 0) return;
-      watched.request = null;
-      watched.idleFrom = socket.bytesRead;
+      state.requests--;
+      state.answers.delete(response);
+      state.ticks = 0;
+      if (state.requests > 0) return;
+      state.request = null;
+      state.idleFrom = socket.bytesRead;
       if (draining) socket.destroySoon();
     });
   });
@@ -120,7 +127,7 @@ export function watchConnections(server: Server, options: ConnectionOptions): Co
   };
 }
 
-function watch(): Watched {
+function newState(): ConnectionState {
   const answers = new Set<ServerResponse>();
   return {
     answers,

@@ -24,11 +24,11 @@ type Accept = (link: Link, remote: string) => LinkEvents;
 
 testTransport('WebSockets on loopback', webSocketMedium);
 
-/** How long a condition may take; only a failing test ever waits that long. */
-const PATIENCE_MS = 15_000;
+/** Only a failing test waits this long. */
+const TIMEOUT_MS = 15_000;
 
 async function until(condition: () => boolean, what: string): Promise<void> {
-  const end = performance.now() + PATIENCE_MS;
+  const end = performance.now() + TIMEOUT_MS;
   while (!condition()) {
     if (performance.now() > end) throw new Error(`waited in vain for ${what}`);
     await new Promise(setImmediate);
@@ -54,7 +54,7 @@ async function webSocketMedium(): Promise<TransportMedium> {
   };
 }
 
-/** A server with a Raft endpoint, as small as it can be. */
+/** A minimal server with a Raft endpoint. */
 class Endpoint implements TransportHost {
   url = '';
   readonly dialer = createWebSocketDialer();
@@ -121,7 +121,7 @@ const BLOCKING_CHILD = `
   });
 `;
 
-/** A program of its own, made of TypeScript that stands beside this file. */
+/** Bundles TypeScript source into a program. Its imports are relative to this file. */
 function bundle(source: string, folder: string): string {
   const outfile = join(folder, 'program.cjs');
   buildSync({
@@ -135,8 +135,8 @@ function bundle(source: string, folder: string): string {
   return outfile;
 }
 
-/** Writes down what a link tells. */
-class Ear implements LinkEvents {
+/** Records a link's events. */
+class Recorder implements LinkEvents {
   readonly told: string[] = [];
   readonly messages: Uint8Array[] = [];
   opened(): void {
@@ -154,101 +154,110 @@ describe('WebSocket links', () => {
   let endpoint: Endpoint | null = null;
   afterEach(() => endpoint?.dispose());
 
-  /** A dialled link and the accepted one at its other end. */
-  async function pair(): Promise<{ near: Link; nearEar: Ear; far: Link; farEar: Ear }> {
+  /** A dialed link and its accepted counterpart. */
+  async function pair(): Promise<{ near: Link; nearEar: Recorder; far: Link; farEar: Recorder }> {
     endpoint = new Endpoint();
     await endpoint.open();
-    const [nearEar, farEar] = [new Ear(), new Ear()];
+    const [nearEvents, farEvents] = [new Recorder(), new Recorder()];
     let far: Link | null = null;
     endpoint.listen((link) => {
       far = link;
-      return farEar;
+      return farEvents;
     });
-    const near = endpoint.dialer.dial(endpoint.url, nearEar);
-    expect(nearEar.told).toEqual([]);
-    await until(() => nearEar.told.length > 0 && far !== null, 'a link');
-    return { near, nearEar, far: far!, farEar };
+    const near = endpoint.dialer.dial(endpoint.url, nearEvents);
+    expect(nearEvents.told).toEqual([]);
+    await until(() => nearEvents.told.length > 0 && far !== null, 'a link');
+    return { near, nearEar: nearEvents, far: far!, farEar: farEvents };
   }
 
-  test('messages stay whole and in order, as plain views of bytes', async () => {
-    const { near, far, nearEar, farEar } = await pair();
+  test('messages arrive whole and in order, as plain Uint8Arrays', async () => {
+    const { near, far, nearEar: nearEvents, farEar: farEvents } = await pair();
     for (const size of [0, 1, 125, 126, 65_535, 65_536, 3_000_000]) {
       near.send(new Uint8Array(size).fill(size % 251));
       far.send(new Uint8Array(size).fill(size % 249));
     }
-    await until(() => nearEar.messages.length === 7 && farEar.messages.length === 7, 'messages');
-    for (const [i, bytes] of farEar.messages.entries()) {
+    await until(
+      () => nearEvents.messages.length === 7 && farEvents.messages.length === 7,
+      'messages',
+    );
+    for (const [i, bytes] of farEvents.messages.entries()) {
       expect(bytes.constructor).toBe(Uint8Array);
       expect(bytes.every((byte) => byte === bytes.length % 251)).toBe(true);
-      expect(nearEar.messages[i]!.length).toBe(bytes.length);
+      expect(nearEvents.messages[i]!.length).toBe(bytes.length);
     }
     expect(near.bufferedBytes).toBe(0);
   });
 
-  test('a close reaches the other side with its reason, after what was sent; the closer hears nothing', async () => {
-    const { near, nearEar, farEar } = await pair();
+  test('a close and its reason follow earlier messages, and only the other side is notified', async () => {
+    const { near, nearEar: nearEvents, farEar: farEvents } = await pair();
     near.send(new Uint8Array([1]));
     near.close(`because of ${'ü'.repeat(200)}`);
     near.send(new Uint8Array([2]));
-    await until(() => farEar.told.length > 0, 'the close');
-    expect(farEar.messages.map((bytes) => [...bytes])).toEqual([[1]]);
-    expect(farEar.told[0]).toMatch(/^closed: because of ü+$/);
-    expect(nearEar.told).toEqual(['opened']);
+    await until(() => farEvents.told.length > 0, 'the close');
+    expect(farEvents.messages.map((bytes) => [...bytes])).toEqual([[1]]);
+    expect(farEvents.told[0]).toMatch(/^closed: because of ü+$/);
+    expect(nearEvents.told).toEqual(['opened']);
   });
 
-  test('a port where nobody listens, and a URL that is none, are failed dials', async () => {
+  test('a closed port and an invalid URL are reported as failed dials', async () => {
     for (const url of ['http://127.0.0.1:1', 'no url at all']) {
-      const ear = new Ear();
-      const link = createWebSocketDialer().dial(url, ear);
-      expect(ear.told).toEqual([]);
-      await until(() => ear.told.length > 0, 'the failure');
-      expect(ear.told.length).toBe(1);
+      const recorder = new Recorder();
+      const link = createWebSocketDialer().dial(url, recorder);
+      expect(recorder.told).toEqual([]);
+      await until(() => recorder.told.length > 0, 'the failure');
+      expect(recorder.told.length).toBe(1);
       link.send(new Uint8Array(1));
       link.close();
     }
   });
 
-  test('closing while dialling is quiet', async () => {
+  test('closing a link during the dial emits no event', async () => {
     endpoint = new Endpoint();
     await endpoint.open();
-    const ear = new Ear();
-    endpoint.dialer.dial(endpoint.url, ear).close('changed my mind');
-    const other = new Ear();
+    const recorder = new Recorder();
+    endpoint.dialer.dial(endpoint.url, recorder).close('changed my mind');
+    const other = new Recorder();
     endpoint.dialer.dial(endpoint.url, other);
     await until(() => other.told.length > 0, 'a later dial to end');
-    expect(ear.told).toEqual([]);
+    expect(recorder.told).toEqual([]);
   });
 
-  test('a stranger is cut off inside a message', async () => {
-    const { near, far, nearEar, farEar } = await pair();
+  test('an unauthenticated sender is disconnected in the middle of an oversized message', async () => {
+    const { near, far, nearEar: nearEvents, farEar: farEvents } = await pair();
     far.limitIncoming?.(4_096);
     near.send(new Uint8Array(20_000_000));
-    await until(() => nearEar.told.length > 1 && farEar.told.length > 0, 'both ends to close');
-    expect(farEar.messages).toEqual([]);
-    expect(farEar.told[0]).toContain('more than 4096 bytes');
+    await until(
+      () => nearEvents.told.length > 1 && farEvents.told.length > 0,
+      'both ends to close',
+    );
+    expect(farEvents.messages).toEqual([]);
+    expect(farEvents.told[0]).toContain('more than 4096 bytes');
   });
 
-  test('what is sent leaves the process before it blocks in the same turn', async () => {
+  test('sent messages leave the process even if it blocks in the same tick', async () => {
     endpoint = new Endpoint();
     await endpoint.open();
-    const ear = new Ear();
+    const recorder = new Recorder();
     endpoint.listen((link) => {
       link.send(new Uint8Array([1]));
-      return ear;
+      return recorder;
     });
-    // The child answers both messages it gets and then blocks for ever: only what it wrote at once can arrive.
+    // The child sends two messages and then blocks forever, so only synchronous writes can arrive.
     const folder = mkdtempSync(join(tmpdir(), 'quorlite-links-'));
     const child = spawn(process.execPath, [bundle(BLOCKING_CHILD, folder), endpoint.url]);
     try {
-      await until(() => ear.messages.length === 2, 'the messages of a process that is blocked');
-      expect(ear.messages.map((bytes) => bytes.length)).toEqual([100_000, 1]);
+      await until(
+        () => recorder.messages.length === 2,
+        'the messages of a process that is blocked',
+      );
+      expect(recorder.messages.map((bytes) => bytes.length)).toEqual([100_000, 1]);
     } finally {
       child.kill('SIGKILL');
       rmSync(folder, { recursive: true });
     }
   });
 
-  test('the endpoint of a URL', () => {
+  test('the Raft endpoint is derived from the node URL', () => {
     expect(raftEndpoint('http://10.0.0.1:4001')).toBe('ws://10.0.0.1:4001/raft');
     expect(raftEndpoint('https://db.example/quorlite/?x=1#y')).toBe(
       'wss://db.example/quorlite/raft',

@@ -1,8 +1,9 @@
 /**
- * Links over WebSockets on Node, through `ws`, and how long the other side may take to close one.
+ * WebSocket links on Node, using `ws`.
  *
- * `send` writes to the kernel before it returns as long as nothing is buffered: `ws` frames synchronously and libuv
- * tries the write at once. A leader relies on it when it sends and then blocks in its own sync (rule D4).
+ * While nothing is buffered, `send` writes to the kernel before it returns: `ws` frames
+ * synchronously, and libuv tries the write immediately. A leader relies on this when it sends and
+ * then blocks in its own sync (rule D4).
  */
 import type { Socket } from 'node:net';
 import { type ClientOptions, WebSocket } from 'ws';
@@ -10,7 +11,7 @@ import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
 import { CLOSE_CODE, closedWith, cutReason } from '../close-frame.ts';
 import { raftEndpoint } from '../raft-endpoint.ts';
 
-/** After `close`, so long the other side may take to answer before the socket is destroyed. */
+/** Timeout of the closing handshake, after which the socket is destroyed. */
 const CLOSE_MS = 1_000;
 
 /** Options that Raft sockets need on both sides; servers pass them to `new WebSocketServer({ noServer: true, … })`. */
@@ -22,21 +23,21 @@ export const RAFT_SOCKET_OPTIONS: {
   closeTimeout: CLOSE_MS,
 };
 
-/** A link over an accepted socket; `listen` says where its events go. */
+/** A link over an accepted socket. `listen` sets its event handlers. */
 export interface AcceptedLink extends Link {
   listen(events: LinkEvents): void;
 }
 
 /**
- * A mask of zeros, which `ws` takes as leave to send bytes as they are. Masks keep scripts in browsers from forging what
- * a proxy on the way may cache; between nodes they would only cost a pass over every log entry.
+ * Leaves the mask at zero, which makes `ws` skip masking. Masks stop browser scripts from poisoning
+ * proxy caches; between nodes they would only cost a pass over every log entry.
  */
-function leaveZero(): void {}
+function zeroMask(): void {}
 
 /**
  * Opens links with WebSockets to `URL/raft`.
  *
- * @param options of `ws`, such as certificate authorities for `https:` URLs, and `maxPayload`, the bytes of a message.
+ * @param options Options of `ws`, such as CAs for `https:` URLs and `maxPayload`.
  */
 export function createWebSocketDialer(options: ClientOptions = {}): Dialer {
   return {
@@ -46,7 +47,7 @@ export function createWebSocketDialer(options: ClientOptions = {}): Dialer {
         const ws = new WebSocket(raftEndpoint(url), {
           ...RAFT_SOCKET_OPTIONS,
           ...options,
-          generateMask: leaveZero,
+          generateMask: zeroMask,
         });
         ws.once('open', () => {
           link.socket?.setNoDelay(true);
@@ -56,7 +57,7 @@ export function createWebSocketDialer(options: ClientOptions = {}): Dialer {
         link.bind(ws, null);
         link.listen(events);
       } catch (error) {
-        // A URL that cannot be dialled is a failed dial like any other.
+        // An invalid URL is reported like any other failed dial.
         setImmediate(() => link.fail(events, (error as Error).message));
       }
       return link;
@@ -65,8 +66,8 @@ export function createWebSocketDialer(options: ClientOptions = {}): Dialer {
 }
 
 /**
- * A link over a WebSocket that a server accepted on the Raft endpoint. `socket` is the one under it: it allows cutting
- * off a stranger in the middle of a message.
+ * A link over an accepted WebSocket. The underlying `socket` allows disconnecting an
+ * unauthenticated sender in the middle of a message.
  *
  * @example
  * server.handleUpgrade(request, socket, head, (ws) => {
@@ -88,12 +89,12 @@ export function linkFromWebSocket(
 
 class WebSocketLink implements AcceptedLink {
   socket: Socket | null = null;
-  /** Whether messages leave as bytes, or as the text that they are in UTF-8. */
+  /** Whether messages are sent as binary frames or as UTF-8 text frames. */
   readonly framing = { binary: true };
   #ws: WebSocket | null = null;
   #events: LinkEvents | null = null;
   #limit: number | null = null;
-  /** What had come over the socket when counting began: the upgrade. */
+  /** Bytes of the upgrade request, which do not count towards the limit. */
   #readBefore = 0;
   #closed = false;
   #failure = '';
@@ -113,20 +114,24 @@ class WebSocketLink implements AcceptedLink {
 
   listen(events: LinkEvents): void {
     this.#events = events;
-    // A ws without a listener drops messages, so this must happen in the turn in which the link was made.
+    // `ws` drops messages that have no listener, so this must run in the tick that created the
+    // link.
     this.#ws?.on('message', (data) => {
       if (!this.#closed) events.message(plainBytes(data as Buffer));
     });
   }
 
-  /** Tells a dialler that this link never came to be. */
+  /** Reports a failed dial. */
   fail(events: LinkEvents, reason: string): void {
     if (this.#closed) return;
     this.#closed = true;
     events.closed(reason);
   }
 
-  /** Watches the stream below: when it has drained, and how much a stranger sends. */
+  /**
+   * Watches the underlying socket for drain events, and counts the bytes received before
+   * authentication.
+   */
   watchSocket(): void {
     const { socket } = this;
     if (socket === null) return;
@@ -171,7 +176,7 @@ class WebSocketLink implements AcceptedLink {
   }
 }
 
-/** The same bytes without Node's methods: `slice` of a Buffer is no copy, which shared code must not meet. */
+/** A plain view of a Buffer. Shared code expects `slice` to copy, which a Buffer's does not. */
 function plainBytes(buffer: Buffer): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }

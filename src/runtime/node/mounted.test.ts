@@ -1,4 +1,4 @@
-/** Nodes inside an existing server, below a path. */
+/** Nodes mounted under a path in an existing server. */
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
@@ -13,7 +13,8 @@ import { startNode } from './start-node.ts';
 const servers: Server[] = [];
 const nodes: RunningNode[] = [];
 
-// Hono's adapter replaces them, as in a user's program; the next file of tests needs the real ones.
+// Hono's adapter replaces these globals, as it does in a user's program. The next test file needs
+// the originals.
 const { Request: realRequest, Response: realResponse } = globalThis;
 afterAll(() => {
   Object.defineProperties(globalThis, {
@@ -30,7 +31,7 @@ afterEach(async () => {
   }
 });
 
-/** A server of somebody else, and where it is. */
+/** Starts an application's server. */
 async function existing(): Promise<{ server: Server; url: string }> {
   const server = createServer();
   servers.push(server);
@@ -39,7 +40,7 @@ async function existing(): Promise<{ server: Server; url: string }> {
   return { server, url: `http://127.0.0.1:${port}` };
 }
 
-/** Starts a node in `server`; upgrades that are not the node's are noted in `refused`. */
+/** Starts a node in `server`. Upgrades that the node does not handle are added to `refused`. */
 async function mount(
   server: Server,
   config: NodeConfig,
@@ -88,7 +89,7 @@ const WAYS: [name: string, listener: (node: RunningNode) => RequestListener][] =
   ['no framework', (node) => getRequestListener(node.fetch)],
 ];
 
-/** Where a page's links and files are, as a browser finds them. */
+/** A page's links and assets, resolved as a browser would. */
 async function linksOf(page: string): Promise<URL[]> {
   const response = await fetch(page);
   const html = await response.text();
@@ -97,7 +98,7 @@ async function linksOf(page: string): Promise<URL[]> {
   return links.map(([, link]) => new URL(link!, new URL(base, response.url)));
 }
 
-test.each(WAYS)('pages below a path have links that lead there: %s', async (_name, listener) => {
+test.each(WAYS)('links of pages served under a path resolve: %s', async (_name, listener) => {
   for (const console of [true, false]) {
     const { server, url } = await existing();
     await mount(server, { advertise: `${url}/db`, console }, listener);
@@ -110,7 +111,7 @@ test.each(WAYS)('pages below a path have links that lead there: %s', async (_nam
   }
 });
 
-test('a node that was not told its path says so', async () => {
+test('a node mounted under an unconfigured path responds with a hint', async () => {
   const { server, url } = await existing();
   await mount(server, {}, all);
   const answer = await fetch(`${url}/db/v1/cluster`);
@@ -127,7 +128,7 @@ test('a node that was not told its path says so', async () => {
 });
 
 test.each(WAYS)(
-  'HTTP and WebSocket below a path: %s',
+  'HTTP and WebSockets work under a path: %s',
   { timeout: 30_000, ...proves('Mounted in your server or Durable Object', 'Node 20') },
   async (_name, listener) => {
     const { server, url } = await existing();
@@ -160,7 +161,7 @@ test.each(WAYS)(
   },
 );
 
-test('three nodes, each in a server of its own, find each other below their paths', async () => {
+test('three nodes mounted under paths of separate servers form a cluster', async () => {
   const homes = await Promise.all([existing(), existing(), existing()]);
   const urls = Object.fromEntries(homes.map(({ url }, i) => [i + 1, `${url}/base/node-${i + 1}`]));
   const started = await Promise.all(
@@ -178,7 +179,7 @@ test('three nodes, each in a server of its own, find each other below their path
   expect(await query(urls[2]!, 'SELECT count(*) FROM t')).toEqual([[3]]);
 }, 60_000);
 
-test('a port of its own behind a proxy, which passes the path on or strips it', async () => {
+test('a node behind a proxy serves requests with and without its path prefix', async () => {
   const advertise = 'http://localhost:1/some/db';
   const config: NodeConfig = { listen: '127.0.0.1:0', advertise, storage: 'memory', log: 'silent' };
   const node = await startNode({ ...config, nodes: { 1: advertise } });

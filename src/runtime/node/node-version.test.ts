@@ -2,13 +2,13 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { requireNode } from './node-version.ts';
 
-test('a Node.js that is too old is refused, with the one to install', () => {
+test('an unsupported Node.js version is rejected', () => {
   for (const version of ['18.20.8', '20.18.3', '19.9.0']) {
     expect(() => requireNode(version)).toThrow(`Node.js ${version} is too old`);
   }
 });
 
-test('the oldest that is let in is that of package.json', () => {
+test('the minimum version matches package.json', () => {
   const { engines } = JSON.parse(readFileSync('package.json', 'utf8')) as {
     readonly engines: { readonly node: string };
   };

@@ -1,10 +1,10 @@
-/** The oldest Node.js that will do, and what is said of an older one. */
+/** The minimum Node.js version check. */
 import { QuorliteError } from '../../wire/error.ts';
 
-/** Oldest Node.js that works, as `engines` in package.json has it. */
+/** Must match `engines` in package.json. */
 const NODE_MIN = [20, 19] as const;
 
-/** Throws `NOT_SUPPORTED` when Node.js is too old, before something that it lacks fails without a word about why. */
+/** Throws `NOT_SUPPORTED` on an old Node.js, before a missing feature causes an obscure failure. */
 export function requireNode(version: string = process.versions.node): void {
   const [major = 0, minor = 0] = version.split('.').map(Number);
   if (major > NODE_MIN[0] || (major === NODE_MIN[0] && minor >= NODE_MIN[1])) return;

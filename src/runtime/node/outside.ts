@@ -1,4 +1,4 @@
-/** What a node needs where others reach it: peers, clients, ports. One that is embedded alone never loads it. */
+/** The network stack on Node, as one lazily loaded chunk. A single embedded node never loads it. */
 export { openNodeFaces } from '../servers/faces.ts';
 export { createWebSocketDialer } from './links.ts';
 export { listenNode } from './server.ts';

@@ -1,4 +1,4 @@
-/** A real node on a real disk whose database is larger than its page memory. */
+/** A real node on a real disk, with a database larger than its page cache. */
 import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,10 +48,10 @@ async function fill(db: Client): Promise<void> {
 }
 
 describe(
-  'a database ten times the page memory',
+  'a database ten times the size of the page cache',
   proves('Databases larger than memory', 'Node 20'),
   () => {
-    test('serves, is checkpointed, and comes back; its scratch ends with it', async () => {
+    test('survives a checkpoint and a restart, and its scratch file is removed at shutdown', async () => {
       const db = await start();
       await fill(db);
       const scratch = join(dataDir, 'pages.scratch');
@@ -74,7 +74,7 @@ describe(
       expect(metric('page_cache_bytes')).toBeLessThanOrEqual(CACHE_PAGES * PAGE_SIZE);
     });
 
-    test('is opened with all pages in memory, and back, whatever it was written with', async () => {
+    test('can be reopened with and without a page cache', async () => {
       await fill(await start());
       await checkpoint();
       await node!.shutdown();

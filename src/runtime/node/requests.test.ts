@@ -1,4 +1,4 @@
-/** Requests that reach the API without a `Request` get what Hono's adapter would have given them. */
+/** The HTTP fast path must behave like Hono's adapter. */
 
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
@@ -112,7 +112,7 @@ const requests = fc
     requestText(`${method} ${target}`, [`host: ${host}`, token, type, more, CLOSE], body, chunked),
   );
 
-/** Status, headers and body, whatever the order of headers and the time. */
+/** The response's lines, ignoring header order and the date. */
 function linesOf(answer: string): string[] {
   return answer
     .split('\r\n')
@@ -120,7 +120,7 @@ function linesOf(answer: string): string[] {
     .sort();
 }
 
-test.each([true, false])('the same answers as through the adapter; token: %s', async (token) => {
+test.each([true, false])('the fast path responds like the adapter; token: %s', async (token) => {
   const [app, other] = [api(token), api(token)];
   const direct = vi.spyOn(app, 'answer');
   const ours = await serve(app);
@@ -143,7 +143,7 @@ test.each([true, false])('the same answers as through the adapter; token: %s', a
   expect([...statuses]).toEqual(expect.arrayContaining(['200', '400', '403', '405', '413']));
 });
 
-test('pipelined writes keep their order, whichever way each takes', async () => {
+test('pipelined writes keep their order across the fast path and the adapter', async () => {
   const service = createRecorder();
   const write = vi.spyOn(service, 'write');
   const server = await serve(
@@ -159,7 +159,7 @@ test('pipelined writes keep their order, whichever way each takes', async () => 
   expect(write.mock.calls.map(([{ timeoutMs }]) => timeoutMs)).toEqual(numbers);
 });
 
-test('a body that has arrived can be read as a stream, and a caller that hangs up is a signal', async () => {
+test('a buffered body can be read as a stream, and a disconnect aborts the signal', async () => {
   const seen: ApiRequest[] = [];
   const server = await serveBy((request) => new Promise(() => seen.push(request)));
   const socket = send(server, requestText('POST /', ['host: localhost'], 'ä'));
@@ -171,7 +171,7 @@ test('a body that has arrived can be read as a stream, and a caller that hangs u
   await once(signal, 'abort');
 });
 
-test('a caller that closes its side behind the request gets what is answered at once', async () => {
+test('a client that half-closes after its request still gets an immediate response', async () => {
   const socket = send(await serve(api(false)), requestText('GET /livez', ['host: localhost'], ''));
   expect(String(await socket.end().toArray())).toContain('200 OK');
 });

@@ -65,7 +65,7 @@ async function listen(options: Partial<ListenOptions> = {}): Promise<NodeServer>
   return server;
 }
 
-/** Sends raw bytes and answers all that comes back until the other side closes. */
+/** Sends raw bytes, and returns everything received until the server closes the connection. */
 function raw(server: NodeServer, text: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(server.port, server.host);
@@ -91,7 +91,7 @@ function dial(server: NodeServer, path: string, headers = {}): Promise<WebSocket
 }
 
 describe('binding', () => {
-  test('a taken port', async () => {
+  test('a port in use is rejected', async () => {
     const { port } = await listen();
     const second = listen({ port });
     await expect(second).rejects.toMatchObject({
@@ -100,7 +100,7 @@ describe('binding', () => {
     });
   });
 
-  test('an address of another machine', async () => {
+  test('an address of another machine is rejected', async () => {
     await expect(listen({ host: '192.0.2.1', secrets: { raft: true, api: true } })).rejects.toThrow(
       'not an address of this machine',
     );
@@ -109,13 +109,13 @@ describe('binding', () => {
   test.each([
     [{ raft: false, api: false }, 'secretRaft and secretApi: set them'],
     [{ raft: true, api: false }, 'needs secretApi: set it'],
-  ])('beyond loopback with %j', async (secrets, message) => {
+  ])('a non-loopback address is rejected with secrets %j', async (secrets, message) => {
     const server = listen({ host: '0.0.0.0', secrets });
     await expect(server).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
     await expect(listen({ host: '::', secrets })).rejects.toThrow(message);
   });
 
-  test('beyond loopback with both', async () => {
+  test('a non-loopback address is allowed with both secrets', async () => {
     const server = await listen({ host: '0.0.0.0', secrets: { raft: true, api: true } });
     expect(server.url).toBe(`http://127.0.0.1:${server.port}`);
     expect((await fetch(`${server.url}/livez`)).status).toBe(200);
@@ -123,7 +123,7 @@ describe('binding', () => {
 });
 
 describe('HTTP', () => {
-  test('requests and answers', async () => {
+  test('a request reaches the API and gets its response', async () => {
     const { url } = await listen();
     const response = await fetch(`${url}/v1/execute`, post({ sql: 'x' }));
     expect(await response.json()).toMatchObject({ rowsAffected: 1, index: 42 });
@@ -149,19 +149,19 @@ describe('HTTP', () => {
     ['GET / HTTP/1.1\r\nhost: a b\r\nconnection: close\r\n\r\n', 400, 'the request is malformed'],
     [`GET / HTTP/1.1\r\nx: ${'x'.repeat(20_000)}\r\n\r\n`, 431, 'the headers exceed'],
     ['GET / HTTP/1.1\r\nhost: evil.example\r\nconnection: close\r\n\r\n', 403, 'Host header'],
-  ])('%j', async (text, status, detail) => {
+  ])('%j gets a problem response', async (text, status, detail) => {
     const answer = await raw(await listen(), text);
     expect(answer).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
     expect(answer.toLowerCase()).toContain('content-type: application/problem+json');
     expect(answer).toContain(detail);
   });
 
-  test('headers that do not come end the connection', async () => {
+  test('incomplete headers time out with status 408', async () => {
     const server = await listen({ limits: { ...DEFAULT_LIMITS, headersMs: 100 } });
     expect(await raw(server, 'GET / HTTP/1.1\r\nhost: l')).toMatch(/^HTTP\/1.1 408 /);
   });
 
-  test('the node hears that clients are cut because there are too many', async () => {
+  test('onFull is called when the connection limit is reached', async () => {
     const full = new Promise<void>((resolve) => {
       const limits = { ...DEFAULT_LIMITS, maxConnections: 1 };
       void listen({ limits, onFull: resolve }).then(async ({ port, host }) => {
@@ -173,14 +173,14 @@ describe('HTTP', () => {
     await full;
   });
 
-  test('clients that never read are cut when their answers use up the memory', async () => {
+  test('clients that never read are disconnected when their responses exceed the buffer limit', async () => {
     const limits = { ...DEFAULT_LIMITS, maxClientBufferBytes: 1024 * 1024 };
     const body = 'x'.repeat(6 * limits.maxClientBufferBytes);
     const answer = async (): Promise<Response> => new Response(body);
     const server = await listen({ limits, app: { fetch: answer, answer } });
     const sockets = [1, 2, 3].map(() => connect(server.port, server.host).pause());
     for (const socket of sockets) socket.write('GET / HTTP/1.1\r\nhost: localhost\r\n\r\n');
-    // Who does not read hears that it was cut only when it sends something.
+    // A client that does not read notices the disconnect only when it sends.
     const timer = setInterval(() => sockets.forEach((socket) => void socket.write('\r\n')), 50);
     const cut = sockets.map((socket) => new Promise((resolve) => socket.on('error', resolve)));
     expect(await Promise.race(cut)).toMatchObject({ code: expect.stringMatching(/RESET|PIPE/) });
@@ -189,7 +189,7 @@ describe('HTTP', () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  test('a stall of this process is not held against a connection', async () => {
+  test('a stall of the server process does not count towards the header timeout', async () => {
     const server = await listen({ limits: { ...DEFAULT_LIMITS, headersMs: 1500 } });
     const socket = connect(server.port, server.host);
     const answers: string[] = [];
@@ -203,7 +203,7 @@ describe('HTTP', () => {
     socket.destroy();
   });
 
-  test('a caller that hangs up stops the wait', async () => {
+  test('a disconnect cancels the pending write', async () => {
     const { url } = await listen();
     service.outcome = null;
     const caller = new AbortController();
@@ -215,7 +215,7 @@ describe('HTTP', () => {
     while (service.givenUp === 0) await new Promise((resolve) => setImmediate(resolve));
   });
 
-  test('an export that the caller leaves is closed', async () => {
+  test('an export is closed when the caller cancels it', async () => {
     const { url } = await listen();
     service.chunks = Array.from({ length: 200 }, () => new Uint8Array(1024 * 1024));
     const response = await fetch(`${url}/v1/export`);
@@ -226,7 +226,7 @@ describe('HTTP', () => {
     expect(service.chunks.length).toBeGreaterThan(0);
   });
 
-  test('a listener for peers alone', async () => {
+  test('a Raft-only listener serves neither HTTP nor clients', async () => {
     const server = await listen({ app: undefined, onStream: undefined });
     expect((await fetch(`${server.url}/livez`)).status).toBe(404);
     await expect(dial(server, '/v1/stream')).rejects.toThrow('404');
@@ -238,7 +238,7 @@ describe('upgrades', () => {
   test.each([
     ['/raft', 'raft'],
     ['/v1/stream?a=1', 'stream'],
-  ])('%s', async (path, name) => {
+  ])('%s is accepted and carries messages', async (path, name) => {
     const ws = await dial(await listen(), path);
     const echo = new Promise<string>((resolve) => ws.once('message', (data) => resolve(`${data}`)));
     ws.send(new TextEncoder().encode('hello'));
@@ -262,20 +262,20 @@ describe('upgrades', () => {
     expect(accepted).toEqual([]);
   });
 
-  test('same and allowed origins', async () => {
+  test('the same origin and allowed origins are accepted', async () => {
     const server = await listen();
     (await dial(server, '/v1/stream', { origin: server.url })).close();
     (await dial(server, '/v1/stream', { origin: 'https://app.example' })).close();
     expect(accepted).toHaveLength(2);
   });
 
-  test('a broken handshake', async () => {
+  test('an invalid handshake gets status 400', async () => {
     const head = 'GET /raft HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\n';
     const answer = await raw(await listen(), `${head}upgrade: websocket\r\n\r\n`);
     expect(answer).toMatch(/^HTTP\/1.1 400 .*\r\n[\s\S]*invalid WebSocket handshake: /);
   });
 
-  test('an offer of another protocol is ignored, as Java and curl --http2 make it', async () => {
+  test('an h2c upgrade offer, as sent by Java and curl --http2, is ignored', async () => {
     const server = await listen();
     const offer = 'upgrade: h2c\r\nhttp2-settings: AAMAAABk\r\ncontent-type: application/json\r\n';
     const body = '{"sql":"x"}';
@@ -298,7 +298,7 @@ describe('upgrades', () => {
     expect(service.writes).toHaveLength(2);
   });
 
-  test('inside an existing server, below a path', async () => {
+  test('the handler takes only its own path in an existing server', async () => {
     const upgrades = createUpgradeHandler({
       origins,
       ...MESSAGE_LIMITS,
@@ -328,7 +328,7 @@ describe('closing', () => {
     });
   }
 
-  test('ends idle connections and WebSockets, lets requests finish', async () => {
+  test('closes idle connections and WebSockets, and lets requests finish', async () => {
     const server = await listen();
     const ws = await dial(server, '/v1/stream');
     const closed = new Promise((resolve) => ws.once('close', (code) => resolve(code)));
@@ -351,7 +351,7 @@ describe('closing', () => {
     await expect(fetch(`${server.url}/livez`)).rejects.toThrow();
   });
 
-  test('cuts what does not end in time', async () => {
+  test('aborts requests that exceed the shutdown timeout', async () => {
     const server = await listen({ limits: { ...DEFAULT_LIMITS, shutdownMs: 50 } });
     service.outcome = null;
     const answer = fetch(`${server.url}/v1/execute`, post({ sql: 'x' })).catch(() => 'cut');

@@ -1,7 +1,4 @@
-/**
- * One port for HTTP, clients and peers on Node; how long a request may take to arrive, how long idle connections are
- * kept, how large headers may be.
- */
+/** The HTTP server on Node: one port for the API and the WebSockets of clients and peers. */
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo, Server as Listener } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -25,27 +22,25 @@ import { ignoreUpgrade } from './ignore-upgrade.ts';
 import { serveRequests } from './requests.ts';
 import { createUpgradeHandler, refuseSocket, type UpgradeHandler } from './upgrade.ts';
 
-/** Receiving a whole request, body included, milliseconds. */
+/** Timeout for receiving a whole request, including its body. */
 const REQUEST_MS = 120_000;
-/** An idle connection is kept a little longer than proxies usually do, so that they never meet a closed one. */
+/**
+ * Slightly longer than the usual idle timeout of proxies, so that they never reuse a closed
+ * connection.
+ */
 const KEEP_ALIVE_MS = 65_000;
 const MAX_HEADER_BYTES = 16 * 1024;
-/** So many clients may leave as much untaken as one may, before some of them are cut. */
+/** The total of unread responses is limited to this multiple of the per-client limit. */
 const SLOW_CLIENTS = 8;
 
-/** A port that takes TLS. It stands apart from `ListenOptions`, which programs without Node's types see. */
+/** Separate from `ListenOptions`, which must compile without Node's types. */
 export interface Secured {
   readonly tls?: Tls | undefined;
 }
 
 const NO_API: Api = { fetch: async () => nothingHere(), answer: async () => nothingHere() };
 
-/**
- * Binds the port. Rejects with `CONFIG_INVALID` when it is taken or not allowed, with the fix in the message.
- *
- * @example
- * const server = await listenNode({ host: '127.0.0.1', port: 4001, app, origins, secrets, onRaft, onStream });
- */
+/** Binds the port. Rejects with `CONFIG_INVALID` if it is in use or not permitted. */
 export async function listenNode(options: ListenOptions & Secured): Promise<NodeServer> {
   const { host, app = NO_API, secrets } = options;
   requireSecrets(host, secrets);
@@ -54,7 +49,10 @@ export async function listenNode(options: ListenOptions & Secured): Promise<Node
   );
 }
 
-/** Binds a port with a node's defences against slow and broken clients, for whoever serves its requests and upgrades. */
+/**
+ * Binds a port with protection against slow and broken clients. The caller supplies the request and
+ * upgrade handlers.
+ */
 export async function listenHttp(
   options: Omit<ListenOptions, keyof UpgradeOptions | 'app' | 'secrets'> &
     Secured &
@@ -66,7 +64,7 @@ export async function listenHttp(
   const listener = serve((incoming) => connections.clientOf(incoming));
   const server = createServer(
     {
-      // `watchConnections` does this without counting time in which the process stood still.
+      // `watchConnections` enforces these timeouts, without counting stalls of this process.
       headersTimeout: 0,
       requestTimeout: 0,
       keepAliveTimeout: KEEP_ALIVE_MS,
@@ -78,13 +76,13 @@ export async function listenHttp(
     headersMs: limits.headersMs,
     requestMs: Math.max(REQUEST_MS, limits.headersMs),
     maxUntakenBytes: SLOW_CLIENTS * limits.maxClientBufferBytes,
-    expired: refuseLate,
+    expired: refuseTimedOut,
   });
   const hasPeers = options.onRaft !== undefined;
-  const front = tls?.front(server, limits, hasPeers);
-  const outer = front?.server ?? server;
+  const tlsListener = tls?.front(server, limits, hasPeers);
+  const outer = tlsListener?.server ?? server;
   limitConnections(outer, limits.maxConnections, options.onFull);
-  server.on('clientError', refuseGarbage);
+  server.on('clientError', refuseUnparsable);
   server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Uint8Array) => {
     if (!offersWebSocket(request.headers.upgrade)) {
       ignoreUpgrade(server, request, socket, head);
@@ -105,18 +103,18 @@ export async function listenHttp(
       stop: () =>
         new Promise<void>((resolve) => {
           outer.close(() => resolve());
-          front?.drain();
+          tlsListener?.drain();
           connections.drain();
         }),
-      cut: () => (front ? front.cut() : server.closeAllConnections()),
+      cut: () => (tlsListener ? tlsListener.cut() : server.closeAllConnections()),
     });
   return boundServer(host, (outer.address() as AddressInfo).port, close, tls ? 'https' : 'http');
 }
 
-/** Whoever is cut hears no reason, so the node has to tell. */
-function limitConnections(server: Listener, most: number, onFull?: () => void): void {
+/** A dropped client gets no reason, so `onFull` lets the node log it. */
+function limitConnections(server: Listener, max: number, onFull?: () => void): void {
   let full = false;
-  server.maxConnections = most;
+  server.maxConnections = max;
   server.on('connection', () => {
     full = false;
   });
@@ -132,7 +130,8 @@ function bind(server: Listener, host: string, port: number): Promise<void> {
       reject(explainBind(error, formatHostPort({ host, port })));
     }
     server.once('error', failed);
-    // The clients of a node that died come all at once; whom the system drops tries again only after seconds.
+    // The clients of a failed node reconnect all together, and a dropped SYN is retried only after
+    // seconds.
     server.listen({ host, port, backlog: server.maxConnections }, () => {
       server.off('error', failed);
       resolve();
@@ -140,13 +139,12 @@ function bind(server: Listener, host: string, port: number): Promise<void> {
   });
 }
 
-/** Headers or a body that do not come. */
-function refuseLate(socket: Duplex): void {
+function refuseTimedOut(socket: Duplex): void {
   refuseSocket(socket, new QuorliteError('BAD_REQUEST', 'the request did not arrive in time'), 408);
 }
 
-/** What Node's parser refuses: garbage and oversized headers. */
-function refuseGarbage(error: NodeJS.ErrnoException, socket: Duplex): void {
+/** Handles errors of Node's HTTP parser: malformed requests and oversized headers. */
+function refuseUnparsable(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy();
     return;

@@ -29,7 +29,7 @@ function breakIdentity(): void {
 }
 
 test.each(['stale', 'session', { maxLagMs: 1000 }, 'linearizable'] as const)(
-  'a database that was just made answers its first read, %j',
+  'a new database serves its first read, with consistency %j',
   async (consistency) => {
     const { client } = await start();
     expect(await client.query('SELECT 1 AS one', [], { consistency })).toEqual([{ one: 1 }]);
@@ -37,7 +37,7 @@ test.each(['stale', 'session', { maxLagMs: 1000 }, 'linearizable'] as const)(
 );
 
 describe('stopped', () => {
-  test('settles with null after a shutdown', async () => {
+  test('resolves with null after a shutdown', async () => {
     const node = await start();
     await node.client.execute('CREATE TABLE t (x)');
     let settled: unknown = 'open';
@@ -50,7 +50,7 @@ describe('stopped', () => {
     expect(await node.stopped).toBeNull();
   });
 
-  test('settles with the reason when the storage fails; what was acknowledged is there after a restart', async () => {
+  test('resolves with the error when storage fails, and acknowledged writes survive a restart', async () => {
     const node = await start();
     await node.client.execute('CREATE TABLE t (x)');
     await node.client.execute('INSERT INTO t VALUES (1)');
@@ -72,7 +72,7 @@ describe('stopped', () => {
     expect(await again.client.query('SELECT x FROM t')).toEqual([{ x: 1 }]);
   });
 
-  test('whoever asks late hears at once', async () => {
+  test('a failure listener added after the failure is called immediately', async () => {
     const node = await start();
     await node.client.execute('CREATE TABLE t (x)');
     breakIdentity();

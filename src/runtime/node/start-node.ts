@@ -24,18 +24,17 @@ export async function startNode(config: NodeConfig = {}): Promise<RunningNode> {
   return runNode(config, await openNodeDriver());
 }
 
-/** A node that is embedded alone has no peers and no port. */
 async function openNodeDriver(): Promise<ServerDriver> {
   return {
     platform: createNodePlatform(),
     threads: await openNodeThreads(),
-    faces: loadOutside,
-    createDialer: async (options) => (await loadOutside()).createWebSocketDialer(options),
-    listen: async (options) => (await loadOutside()).listenNode(options),
+    faces: loadNetworkStack,
+    createDialer: async (options) => (await loadNetworkStack()).createWebSocketDialer(options),
+    listen: async (options) => (await loadNetworkStack()).listenNode(options),
     mount: createUpgradeHandler,
   };
 }
 
-function loadOutside(): Promise<typeof import('./outside.ts')> {
+function loadNetworkStack(): Promise<typeof import('./outside.ts')> {
   return import('./outside.ts');
 }

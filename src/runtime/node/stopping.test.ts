@@ -1,4 +1,4 @@
-/** A leader that stops while clients write: one election that everybody expects, and no call that fails. */
+/** A graceful shutdown of the leader under load causes one planned election and no failed call. */
 import { afterEach, expect, test } from 'vitest';
 import { freePorts } from '../../../test/kit/process-cluster.ts';
 import type { LogFields, Logger } from '../../telemetry/logger.ts';
@@ -14,7 +14,7 @@ afterEach(async () => {
   running.clear();
 });
 
-/** Keeps the roles that a node had. */
+/** A logger that records role changes. */
 function rolesOf(roles: string[]): Logger {
   const note = (event: string, fields: LogFields = {}): void => {
     if (event === 'role') roles.push(String(fields['role']));
@@ -22,7 +22,7 @@ function rolesOf(roles: string[]): Logger {
   return { debug: () => {}, info: note, warn: () => {}, error: () => {} };
 }
 
-test('another node leads before the links of its peers or clients close', async () => {
+test('leadership moves before the connections of peers and clients close', async () => {
   const urls = (await freePorts(IDS.length)).map((port) => `http://127.0.0.1:${port}`);
   const nodes = Object.fromEntries(IDS.map((id, i) => [id, urls[i]!]));
   const roles: string[] = [];
@@ -39,7 +39,8 @@ test('another node leads before the links of its peers or clients close', async 
   const writer = (async () => {
     while (!stopped) await db.execute('INSERT INTO t VALUES (?)', [++written]);
   })();
-  // Of the links between two nodes the one with the smaller replica id dials: the last one accepted all of its.
+  // The node with the smaller replica id dials, so the one with the largest id has accepted all of
+  // its links.
   const { members } = await db.cluster.status();
   const last = members.reduce((a, b) => (b.replica > a.replica ? b : a)).id;
   await db.cluster.transfer(last);

@@ -18,20 +18,18 @@ import {
 } from '../servers/upgrade-rules.ts';
 import { linkFromWebSocket, RAFT_SOCKET_OPTIONS } from './links.ts';
 
-/** Upgrades of one node. */
 export interface UpgradeHandler {
   /**
-   * Takes an upgrade request. False, with the socket untouched, when its path is none of ours: an existing server may
-   * then do with it what it likes.
+   * Handles an upgrade request. Returns false and leaves the socket untouched if the path is not
+   * the node's.
    */
   handle(request: IncomingMessage, socket: Duplex, head: Uint8Array): boolean;
-  /** Refuses new upgrades and asks the sockets of clients to close. */
+  /** Refuses new upgrades and starts closing client sockets. */
   close(): void;
-  /** Cuts what is still open. */
+  /** Destroys the remaining sockets. */
   terminate(): void;
 }
 
-/** Makes the handler. */
 export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
   const { origins } = options;
   const endpoints = new Map<string, Endpoint & { readonly server: WebSocketServer }>();
@@ -58,7 +56,7 @@ export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
     const endpoint = endpointAt(endpoints, pathOf(request.url ?? ''), header);
     if (endpoint === undefined) return false;
     const { server, accept, offer } = endpoint;
-    // Until the WebSocket has listeners of its own, a broken connection must not throw.
+    // A socket error must not throw before the WebSocket has attached its own listeners.
     const ignore = () => {};
     socket.on('error', ignore);
     try {
@@ -91,7 +89,7 @@ export function createUpgradeHandler(options: UpgradeOptions): UpgradeHandler {
   };
 }
 
-/** The best version of Hrana; of other subprotocols the first. */
+/** Picks the best Hrana version, or otherwise the first subprotocol. */
 function handleProtocols([first]: Set<string>, { headers }: IncomingMessage): string {
   return hranaOffer('', (name) => one(headers[name]))?.protocol ?? first!;
 }
@@ -105,7 +103,7 @@ function one(header: string | string[] | undefined): string | null {
   return typeof header === 'string' ? header : null;
 }
 
-/** Answers on a bare socket with a problem, then closes it. `status` where the code's own does not fit. */
+/** Writes a problem response to a raw socket and closes it. `status` overrides the error's own. */
 export function refuseSocket(
   socket: Duplex,
   error: QuorliteError,

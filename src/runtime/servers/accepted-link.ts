@@ -1,4 +1,4 @@
-/** Links over WebSockets that Deno and Bun have accepted, and the upgrades of a node that lead to them. */
+/** Accepted WebSocket links and upgrade handling, shared by Deno and Bun. */
 
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { STOPS } from '../../transport/contract.ts';
@@ -7,10 +7,10 @@ import { fromMessage, toMessage } from '../text-messages.ts';
 import type { Mount } from './driver.ts';
 import { type Endpoint, endpointsOf, judgeUpgrade, type UpgradeOptions } from './upgrade-rules.ts';
 
-/** Code for a message that is larger than its endpoint takes. */
+/** The close code for an oversized message. */
 const TOO_BIG = 1009;
 
-/** What all of them have in common; a runtime adds its socket. */
+/** The runtime-independent part of a link. Subclasses supply the socket. */
 export abstract class AcceptedLink implements Link {
   readonly #endpoint: Endpoint;
   readonly #remote: string;
@@ -26,11 +26,11 @@ export abstract class AcceptedLink implements Link {
   }
 
   abstract readonly bufferedBytes: number;
-  /** Hands a message to the socket, if it is open. */
+  /** Sends a message, if the socket is open. */
   protected abstract write(message: Uint8Array<ArrayBuffer> | string): void;
   /** Starts the closing handshake, if the socket is open. */
   protected abstract finish(code: number, reason: string): void;
-  /** The other side does not answer: nobody waits for it any longer. */
+  /** Drops the connection without waiting for the remote side. */
   abstract abandon(): void;
 
   get isPeer(): boolean {
@@ -51,17 +51,15 @@ export abstract class AcceptedLink implements Link {
     this.#allowed = bytes;
   }
 
-  /** Asks the other side to close, since the node stops; the owner hears of it when it has. */
+  /** Starts the closing handshake for a shutdown. `closed` is emitted when it completes. */
   leave(): void {
     this.finish(GOING_AWAY, STOPS);
   }
 
-  /** The socket is open. */
   protected opened(): void {
     this.#events = this.#endpoint.accept(this, this.#remote, this.#endpoint.offer);
   }
 
-  /** A message came. */
   receive(data: unknown): void {
     if (this.#closed) return;
     const bytes = fromMessage(data, this.#endpoint.offer !== undefined);
@@ -74,24 +72,22 @@ export abstract class AcceptedLink implements Link {
     this.ended(CLOSE_CODE, '');
   }
 
-  /** Whether a message is neither too big nor too much before a proof. */
+  /** Checks the message size limit, and the limit on bytes before authentication. */
   #admits(bytes: number): boolean {
     this.#received += bytes;
     if (this.#allowed !== null && this.#received > this.#allowed) return false;
     return bytes <= this.#endpoint.messageBytes;
   }
 
-  /** What was buffered has left. */
   drained(): void {
     if (!this.#closed) this.#events?.drained?.();
   }
 
-  /** What the runtime says of an error, told when the socket closes without a reason. */
+  /** Records an error, which is reported if the socket closes without a reason. */
   protected failed(reason: string): void {
     this.#failure = reason;
   }
 
-  /** The socket is closed. */
   ended(code: number, reason: string): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -99,12 +95,12 @@ export abstract class AcceptedLink implements Link {
   }
 }
 
-/** A mount for servers that speak `fetch`. */
+/** A mount for servers with a `fetch` handler. */
 export type FetchMount = Mount & Required<Pick<Mount, 'upgrade'>>;
 
 /**
- * Makes it. `accept` answers a request whose upgrade is taken, with what the runtime gave beside the request, and keeps `links`:
- * those that are open.
+ * `accept` responds to an admitted upgrade, given the second argument of the server's handler. The
+ * caller must keep `links` equal to the set of open links.
  */
 export function createFetchMount<L extends AcceptedLink>(
   options: UpgradeOptions,

@@ -1,4 +1,4 @@
-/** What a thread that applies entries runs: the database of the state machine, over pages that the node has. */
+/** The apply thread: runs the state machine's database on pages that the main thread holds. */
 import { engineOfParts } from '../../../wasm/reader-thread/engine-of-parts.ts';
 import { CONTROL } from '../../../wasm/reader-thread/protocol.ts';
 import { Sleeper } from '../../../wasm/reader-thread/sleep.ts';
@@ -8,13 +8,13 @@ import type { FromApplier, ToApplier } from '../../node/replica/apply-protocol.t
 import { applyWork } from '../../state-machine/database/apply-work.ts';
 import { openThreadView } from '../../state-machine/interactive/view-thread.ts';
 
-/** Pages that the thread keeps besides those in the engine's own cache. */
+/** Size of the thread's page cache, in addition to the engine's own. */
 const CACHE_PAGES = 8192;
 
 type Load = Extract<ToApplier, { op: 'load-applier' }>;
 type Apply = Extract<ToApplier, { op: 'apply' }>;
 
-/** Makes the thread out of its first message; gives what takes the others. */
+/** Initializes the thread from its first message. Returns the handler for later messages. */
 export async function openApplier(
   { engine: parts, control, slot, outbox }: Load,
   send: (message: FromApplier, moved?: ArrayBuffer[]) => void,

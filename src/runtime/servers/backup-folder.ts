@@ -1,4 +1,7 @@
-/** How backups are kept in a folder: each object is written beside its place, synced, then given its name. Only its owner may read it. */
+/**
+ * A backup store in a local directory. Each object is written to a temporary file, synced and
+ * renamed. Only the owner can read it.
+ */
 import { randomBytes } from 'node:crypto';
 import type { Dirent } from 'node:fs';
 import { link, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
@@ -6,7 +9,7 @@ import { dirname, join, resolve } from 'node:path';
 import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
-/** A folder, made with the first object. */
+/** The directory is created with the first object. */
 export class FolderStore implements BackupStore {
   readonly label: string;
   readonly #signal: AbortSignal | undefined;
@@ -26,7 +29,7 @@ export class FolderStore implements BackupStore {
         await link(temporary, path);
       } catch {
         if ((await this.get(key, 1)) !== null) return false;
-        // A file system without hard links.
+        // The file system has no hard links.
         await rename(temporary, path);
       }
       return true;
@@ -96,7 +99,7 @@ export class FolderStore implements BackupStore {
       try {
         for (let at = dirname(path); at !== this.label; at = dirname(at)) await rmdir(at);
       } catch {
-        // The first folder that is not empty stays.
+        // Stops at the first directory that is not empty.
       }
     });
   }
@@ -117,18 +120,19 @@ export class FolderStore implements BackupStore {
   }
 }
 
-/** The same memory without the habits of a `Buffer`, whose `slice` does not copy. */
+/** A plain view of a Buffer, whose own `slice` does not copy. */
 export function plain({ buffer, byteOffset, length }: Uint8Array): Bytes {
   return new Uint8Array(buffer as ArrayBuffer, byteOffset, length);
 }
 
-/** Makes names durable, in `folder` and above it up to `top`. */
+/** Syncs `folder` and its ancestors up to `top`. */
 async function syncFolders(folder: string, top: string): Promise<void> {
   try {
     const handle = await open(folder);
     await handle.sync().finally(() => handle.close());
   } catch (error) {
-    // Windows and some network file systems sync no folders, and one above ours may be closed to us.
+    // Windows and some network file systems cannot sync directories, and an ancestor may be
+    // inaccessible.
     if (/^(EIO|ENOSPC|EDQUOT)$/.test((error as NodeJS.ErrnoException).code ?? '')) throw error;
   }
   if (folder.length > top.length) await syncFolders(dirname(folder), top);

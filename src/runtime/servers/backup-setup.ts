@@ -1,4 +1,7 @@
-/** What keeps a server with backups from starting: a wrong address, schedule or key. A store that is away does not. */
+/**
+ * Sets up backups on a server. An invalid address, schedule or key prevents the start; an
+ * unreachable store does not.
+ */
 import { parseIdentities } from '../../backup/format/keys.ts';
 import { NodeBackups } from '../../backup/node-backups.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
@@ -7,7 +10,7 @@ import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import { createServerCodec, openServerStore } from './backup-store.ts';
 
-/** Asks nothing of the store. Throws `CONFIG_INVALID`. */
+/** Does not contact the store. Throws `CONFIG_INVALID`. */
 export async function setUpBackups(
   config: ResolvedBackup,
 ): Promise<BackupSetup & { open: OpenBackups }> {

@@ -1,4 +1,7 @@
-/** Where a server keeps backups, and how hard it compresses them: zlib's fastest level, off the event loop. */
+/**
+ * Backup stores and the backup codec on servers. Compression uses zlib's fastest level, off the
+ * event loop.
+ */
 import { finished } from 'node:stream/promises';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -9,7 +12,7 @@ import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
 import { openByUrl, type StoreOptions } from '../../backup/stores/open.ts';
 import { FolderStore, plain } from './backup-folder.ts';
 
-/** The store behind a folder's path or `s3://…`. Throws `CONFIG_INVALID`. */
+/** Opens the store for a directory path or an `s3://` URL. Throws `CONFIG_INVALID`. */
 export function openServerStore(to: string, options: StoreOptions = {}): BackupStore {
   return openByUrl(to, options, (name) => process.env[name]) ?? new FolderStore(to, options.signal);
 }
@@ -18,17 +21,17 @@ export function openServerStore(to: string, options: StoreOptions = {}): BackupS
 export function createServerCodec(keys: CodecKeys): Promise<Codec> {
   return createCodec(keys, {
     gzip: fastGzip,
-    gunzip: async (bytes) => plain(await promisify(gunzip)(bytes, roomFor(bytes))),
+    gunzip: async (bytes) => plain(await promisify(gunzip)(bytes, gunzipOptions(bytes))),
     turn: () => setImmediate(),
   });
 }
 
-/** `CompressionStream` has no levels, and its own is a slow one. */
+/** `CompressionStream` has no level option, and its default is slow. */
 function fastGzip(): TransformStream<Bytes, Bytes> {
   const packed: Bytes[] = [];
   const zlib = createGzip({ level: 1, chunkSize: 128 * 1024 });
   const ended = finished(zlib.on('data', (chunk) => packed.push(plain(chunk))));
-  // A failure also reaches the write that met it.
+  // The failing write reports the error too.
   ended.catch(() => {});
   return new TransformStream({
     async transform(chunk, controller) {
@@ -43,7 +46,7 @@ function fastGzip(): TransformStream<Bytes, Bytes> {
   });
 }
 
-/** Each chunk is a trip to the thread and back. */
-function roomFor({ length }: Uint8Array): { chunkSize: number; maxOutputLength: number } {
+/** Uses large chunks, because each costs a round trip to the thread pool. */
+function gunzipOptions({ length }: Uint8Array): { chunkSize: number; maxOutputLength: number } {
   return { chunkSize: length + 16 * 1024, maxOutputLength: MAX_OBJECT_BYTES };
 }

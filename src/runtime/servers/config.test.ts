@@ -1,4 +1,4 @@
-/** Secrets and data folders whose names or contents went through editors and other systems. */
+/** Secrets and data directory names that editors or other systems have altered. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,27 +25,27 @@ describe('secrets from files', () => {
     ['Windows line ends', `${SECRET}\r\n`],
     ['UTF-8 with a mark', `\ufeff${SECRET}\r\n`],
     ['UTF-16', Buffer.from(`\ufeff${SECRET}\r\n`, 'utf16le')],
-  ])('%s', (_, bytes) => expect(read(bytes)).toBe(SECRET));
+  ])('a secret is read from a file: %s', (_, bytes) => expect(read(bytes)).toBe(SECRET));
 
-  test('a legacy code page is refused, and the secret not shown', () => {
+  test('a legacy code page is rejected without revealing the secret', () => {
     const bytes = Buffer.from(SECRET, 'latin1');
     expect(() => read(bytes)).toThrow(/secretRaft is file:.*byte 5 of the file is not UTF-8/);
     expect(() => read(bytes)).not.toThrow(/Knoten/);
   });
 
-  test('random bytes stay what they were', () => {
+  test('a file of random bytes is accepted', () => {
     const bytes = Uint8Array.from({ length: 32 }, (_, i) => (i * 37 + 200) & 255);
     expect(read(bytes)).toBe(new TextDecoder().decode(bytes).trim());
   });
 
-  test('an empty file, a folder and a missing file say so', () => {
+  test('an empty file, a directory and a missing file each get a specific error', () => {
     expect(() => read('\r\n')).toThrow('that file is empty');
     expect(() => readSecret(`file:${folder}`, 'token')).toThrow('is a directory');
     expect(() => readSecret('file:no.txt', 'token')).toThrow(`no such file in ${process.cwd()}`);
   });
 });
 
-describe('the data folder', () => {
+describe('the data directory', () => {
   function dataDir(name: string): string {
     return resolveNodeConfig({ dataDir: join(folder, name) }).dataDir;
   }
@@ -54,25 +54,25 @@ describe('the data folder', () => {
     ['C:\new', /dataDir contains a line break.*\\new/],
     ['data\r', /dataDir contains a line break.*\\r/],
     ['M\ufffdnchen', /dataDir .* could not be decoded/],
-  ])('%j is not made, and taken when it is there', (name, message) => {
+  ])('the garbled name %j is rejected unless it exists', (name, message) => {
     expect(() => dataDir(name)).toThrow(message);
     mkdirSync(join(folder, name));
     expect(dataDir(name)).toBe(join(folder, name));
     rmSync(join(folder, name), { recursive: true });
   });
 
-  test('quotes of a file of variables are none of its name', () => {
+  test('a name with quotes from an env file is rejected', () => {
     expect(() => resolveNodeConfig({ dataDir: '"./data"' })).toThrow(/has quotes in its name/);
   });
 
-  test('one that was made with letters lost is not left behind', () => {
+  test('an existing directory with a garbled form of the name is reported', () => {
     mkdirSync(join(folder, 'K\ufffdln'));
     expect(() => dataDir('Köln')).toThrow(/K.ln" does/);
     mkdirSync(join(folder, 'Köln'));
     expect(dataDir('Köln')).toBe(join(folder, 'Köln'));
   });
 
-  test('the same letters composed otherwise are the same folder', () => {
+  test('another Unicode normalization of the name finds the same directory', () => {
     mkdirSync(join(folder, 'Zürich'.normalize('NFD')));
     const found = dataDir('Zürich'.normalize('NFC'));
     expect(existsSync(found)).toBe(true);

@@ -1,4 +1,7 @@
-/** How secrets are read from files and variables (`file:`, `env:`), and what a configuration takes from its machine. */
+/**
+ * Resolves a node's configuration on servers: secrets from `file:` and `env:`, the default page
+ * cache size, and the data directory.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
@@ -17,15 +20,17 @@ import { findDataFolder } from './data-folder.ts';
 import { pageMemoryOf, processMemory } from './page-memory.ts';
 import { whyUnreadable } from './text-file.ts';
 
-/** Where values came from, and whether the caller is a server process (which listens by default). */
+/**
+ * The sources of the values, and whether the caller is a server process, which listens by default.
+ */
 export interface NodeResolveOptions {
   readonly origins?: Origins | undefined;
   readonly server?: boolean | undefined;
 }
 
 /**
- * `resolveConfig` with Node's host name, secrets from files and variables, and page memory that suits this machine where
- * there is a folder for the pages beyond it.
+ * `resolveConfig` with this machine's host name, files and environment. With file storage, the page
+ * cache defaults to a share of the machine's memory.
  */
 export function resolveNodeConfig(
   config: NodeConfig,
@@ -52,7 +57,7 @@ export function resolveNodeConfig(
   };
 }
 
-/** The secret behind `file:PATH` (surrounding white space removed) or `env:NAME`; any other text is the secret itself. */
+/** Resolves `file:PATH` (trimmed) or `env:NAME`. Any other string is the secret itself. */
 export function readSecret(reference: string, key: string, origins?: Origins): string {
   const cut = reference.indexOf(':');
   const kind = reference.slice(0, cut);
@@ -77,7 +82,7 @@ function readSecretFile(path: string, refusal: (problem: string) => Error): stri
   } catch (error) {
     throw refusal(whyUnreadable(error, path));
   }
-  if (isNoText(bytes)) return new TextDecoder().decode(bytes).trim();
+  if (isBinary(bytes)) return new TextDecoder().decode(bytes).trim();
   try {
     return decodeText(bytes, path).trim();
   } catch (error) {
@@ -86,8 +91,8 @@ function readSecretFile(path: string, refusal: (problem: string) => Error): stri
   }
 }
 
-/** Random bytes are a secret too, and every node reads the same from them. */
-function isNoText(bytes: Uint8Array): boolean {
+/** A file of random bytes is a valid secret, since every node decodes it to the same string. */
+function isBinary(bytes: Uint8Array): boolean {
   const marked =
     (bytes[0] === 0xff && bytes[1] === 0xfe) || (bytes[0] === 0xfe && bytes[1] === 0xff);
   return !marked && !isUtf8(bytes) && bytes.some((byte) => byte < 9 || (byte > 13 && byte < 32));

@@ -1,4 +1,4 @@
-/** `connect` on the runtimes that are servers: Node.js, Deno and Bun. */
+/** `connect` on the server runtimes: Node.js, Deno and Bun. */
 
 import type { Client } from '../../client/contract.ts';
 import { provideImporter } from '../../client/importer.ts';
@@ -29,7 +29,7 @@ import { findWebSocket } from './web-socket.ts';
  * await db.close();
  */
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
-  if (isRqlite(urls)) return connectRqlite(urls, trusting([urls].flat(), options));
+  if (isRqlite(urls)) return connectRqlite(urls, rqliteOptions([urls].flat(), options));
   provideImporter(loadImporter);
   const { tls, ...given } = { webSocket: findWebSocket(), ...options };
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
@@ -44,8 +44,8 @@ export function connect(urls: string | readonly string[], options: ConnectOption
   return withMigrationFolders(client);
 }
 
-/** The options with a `fetch` in the place of `tls`. */
-function trusting(urls: readonly string[], options: ConnectOptions): RqliteOptions {
+/** Replaces the `tls` option with a `fetch` that applies it. */
+function rqliteOptions(urls: readonly string[], options: ConnectOptions): RqliteOptions {
   const { tls, ...rest } = options;
   if (tls === undefined) return rest;
   const trust = resolveTls(tls);
@@ -64,7 +64,7 @@ function trusting(urls: readonly string[], options: ConnectOptions): RqliteOptio
   return { ...rest, fetch: async (url, init) => (await open()).fetch(url, init) };
 }
 
-/** Whatever would go round `tls` is refused. */
+/** Rejects options and URLs that would bypass `tls`. */
 function checkTls(urls: readonly string[], options: ConnectOptions): ResolvedTls {
   const tls = resolveTls(options.tls);
   const own = (['webSocket', 'http', 'runtime'] as const).find((name) => options[name]);

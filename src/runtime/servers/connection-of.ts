@@ -1,7 +1,9 @@
 /**
- * Which connection a `fetch` request came over, so that the limits of one client hold for it (`maxClientReads`,
- * `maxClientBufferBytes`). Servers tell by what they hand over beside the request: Hono's adapter for Node its messages, Deno the
- * peer's address, Bun itself. A request that comes alone counts as a connection of its own.
+ * Identifies the connection of a `fetch` request, for the per-client limits (`maxClientReads`,
+ * `maxClientBufferBytes`).
+ * It uses the handler's second argument: Node's request and response from Hono's adapter, the
+ * remote address on Deno, or the server on Bun. Without one, each request counts as its own
+ * connection.
  */
 import type { RequestEnvironment } from '../../api/context.ts';
 import type { ReadClient } from '../../node/contract.ts';
@@ -12,8 +14,8 @@ interface Outgoing {
   once(event: 'close', listener: () => void): unknown;
 }
 
-/** What is used of all of them. */
-interface Beside {
+/** The union of the fields that the runtimes pass. */
+interface ServerContext {
   readonly incoming?: { readonly socket?: { remoteAddress?: string; remotePort?: number } };
   readonly outgoing?: Outgoing;
   readonly remoteAddr?: { readonly hostname?: string; readonly port?: number };
@@ -21,7 +23,7 @@ interface Beside {
 }
 
 class Connection implements ReadClient {
-  /** Answers that are not sent yet, where the server shows them. */
+  /** Unsent responses, if the server exposes them. */
   readonly answers = new Set<Outgoing>();
 
   get bufferedBytes(): number {
@@ -31,19 +33,21 @@ class Connection implements ReadClient {
   }
 }
 
-/** By the peer's address and port. No server says when one closes: it is known for as long as a read or an answer holds it. */
-const known = new Map<string, WeakRef<Connection>>();
-const forgotten = new FinalizationRegistry<string>((peer) => {
-  if (known.get(peer)?.deref() === undefined) known.delete(peer);
+/**
+ * By remote address and port. Servers do not report closes, so an entry lasts while a read or
+ * response references it.
+ */
+const connections = new Map<string, WeakRef<Connection>>();
+const finalizer = new FinalizationRegistry<string>((peer) => {
+  if (connections.get(peer)?.deref() === undefined) connections.delete(peer);
 });
 
-/** What the API is told beside `request`. */
 export function environmentOf(request: Request, given: unknown): RequestEnvironment {
-  const beside = (given ?? {}) as Beside;
-  const peer = peerOf(request, beside);
+  const context = (given ?? {}) as ServerContext;
+  const peer = peerOf(request, context);
   if (peer === null) return {};
-  const client = known.get(peer)?.deref() ?? open(peer);
-  const { outgoing } = beside;
+  const client = connections.get(peer)?.deref() ?? open(peer);
+  const { outgoing } = context;
   if (outgoing !== undefined) {
     client.answers.add(outgoing);
     outgoing.once('close', () => client.answers.delete(outgoing));
@@ -53,22 +57,22 @@ export function environmentOf(request: Request, given: unknown): RequestEnvironm
 
 function open(peer: string): Connection {
   const connection = new Connection();
-  known.set(peer, new WeakRef(connection));
-  forgotten.register(connection, peer);
+  connections.set(peer, new WeakRef(connection));
+  finalizer.register(connection, peer);
   return connection;
 }
 
-function peerOf(request: Request, beside: Beside): string | null {
-  const socket = beside.incoming?.socket;
+function peerOf(request: Request, context: ServerContext): string | null {
+  const socket = context.incoming?.socket;
   if (socket) return peerAt(socket.remoteAddress, socket.remotePort);
-  if (beside.requestIP) {
-    const address = beside.requestIP(request);
+  if (context.requestIP) {
+    const address = context.requestIP(request);
     return peerAt(address?.address, address?.port);
   }
   try {
-    return peerAt(beside.remoteAddr?.hostname, beside.remoteAddr?.port);
+    return peerAt(context.remoteAddr?.hostname, context.remoteAddr?.port);
   } catch {
-    // Deno refuses to tell once the request is closed.
+    // Deno throws once the request is closed.
     return null;
   }
 }

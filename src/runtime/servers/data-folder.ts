@@ -1,16 +1,17 @@
 /**
- * Refuses the name of a data folder that an editor, a shell or a file of variables has damaged: none is made beside the
- * one meant.
+ * Detects a data directory name that an editor, shell or env file has garbled, so that no empty
+ * directory is created beside the intended one.
  */
 import { existsSync } from 'node:fs';
 import { configError, type Origins } from '../../config/problem.ts';
 
 /**
- * The folder that `dataDir` means. Throws `CONFIG_INVALID` for a name that is damaged, unless a folder is called that.
+ * Returns the directory that `dataDir` refers to. Throws `CONFIG_INVALID` for a garbled name,
+ * unless that directory exists.
  */
 export function findDataFolder(dataDir: string, origins: Origins | undefined): string {
   if (existsSync(dataDir)) return dataDir;
-  // The same letters, composed or not: some systems and editors write them anew.
+  // Some systems and editors change the Unicode normalization.
   const composed = [dataDir.normalize('NFC'), dataDir.normalize('NFD')].find(existsSync);
   if (composed !== undefined) return composed;
   const damage = damageOf(dataDir);
@@ -36,7 +37,7 @@ function damageOf(name: string): { readonly problem: string; readonly hint: stri
       hint: 'the source of this value is not UTF-8; save it as UTF-8',
     };
   }
-  // A file that was read as what it is not has made this folder.
+  // An earlier start may have created this directory from a wrongly decoded file.
   const lossy = name.replace(/[^\0-\u007f]/gu, '\ufffd');
   if (lossy === name || !existsSync(lossy)) return null;
   return {

@@ -1,4 +1,6 @@
-/** What differs between the runtimes that are servers: Node, Deno and Bun. Files, which all of them have as Node does, do not. */
+/**
+ * The interface for the differences between Node, Deno and Bun. All three share Node's file API.
+ */
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Dialer } from '../../platform/links.ts';
@@ -6,26 +8,25 @@ import type { ReaderThreads } from '../../platform/reader-threads.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
 
-/** A runtime that is a server. */
 export interface ServerDriver {
   readonly platform: Platform;
-  /** Threads for long reads; absent where there are none. */
+  /** Absent if the runtime has no threads. */
   readonly threads?: ReaderThreads | undefined;
-  /** Bytes of the longest WebSocket message that its server takes; absent: any. */
+  /** The server's maximum WebSocket message size, if it has one. */
   readonly messageBytes?: number | undefined;
-  /** Loads what others see of a node, where somebody can come. */
+  /** Loads the API servers, which a single embedded node never needs. */
   faces(): Promise<typeof import('./faces.ts')>;
-  /** Opens links to peers; `maxPayload` is the bytes of one message. */
+  /** Opens links to peers. `maxPayload` is the maximum message size. */
   createDialer(options: { readonly maxPayload: number }): Dialer | Promise<Dialer>;
-  /** How an observer dials its cluster; absent: with the runtime's WebSocket. */
+  /** An observer's dialer. Defaults to the runtime's WebSocket. */
   readonly dialCluster?: ClientRuntime['dial'] | undefined;
-  /** Of a node that has `tls`: when its certificate ends (milliseconds since 1970), and a look at its files now. */
+  /** Set if the node has `tls`. `expiresAt` is in Unix milliseconds. */
   readonly certificates?:
     | { readonly expiresAt: number | null; reload(): Promise<void> }
     | undefined;
-  /** Binds a port. Rejects with `CONFIG_INVALID` when it is taken or not allowed. */
+  /** Binds a port. Rejects with `CONFIG_INVALID` if it is in use or not permitted. */
   listen(options: ListenOptions): Promise<NodeServer>;
-  /** WebSocket upgrades for a server that somebody else runs. */
+  /** Creates the WebSocket upgrade handlers for an application's own server. */
   mount(options: UpgradeOptions): Mount;
 }
 
@@ -49,17 +50,20 @@ export interface UpgradeSocket {
   destroy(error?: Error): unknown;
 }
 
-/** The upgrades of a node in somebody else's server, in the way of the runtime. */
+/** A node's WebSocket upgrade handlers, in the form that the runtime's server needs. */
 export interface Mount {
-  /** Of Node's servers. */
+  /** For Node's servers. */
   handle?(request: UpgradeRequest, socket: UpgradeSocket, head: Uint8Array): boolean;
-  /** Of servers that speak `fetch`: null when the request is no upgrade of ours. */
+  /**
+   * For servers with a `fetch` handler. Returns null unless the request is an upgrade for this
+   * node.
+   */
   upgrade?(request: Request, server: unknown): Response | null;
-  /** What Bun wants beside. */
+  /** For Bun. */
   readonly websocket?: BunWebSockets | undefined;
-  /** Refuses new upgrades and asks the sockets of clients to close. */
+  /** Refuses new upgrades and starts closing client sockets. */
   close(): void;
-  /** Cuts what is still open. */
+  /** Destroys the remaining sockets. */
   terminate(): void;
 }
 

@@ -11,11 +11,9 @@ import {
 import { QuorliteError } from '../../wire/error.ts';
 
 /**
- * Gives the engine itself, or loads the one with that name. The second engine is loaded by an address that bundlers do
- * not follow, so that nobody ships two; in a bundle it is given as an object.
- *
- * @example
- * const engine = await loadEngine('sqljs'); // engine.id.name === 'sqljs'
+ * Returns an engine object as is, or loads an engine by name. sql.js is imported by a computed URL
+ * that bundlers do not follow, so that bundles do not contain two engines. A bundle must pass it as
+ * an object.
  */
 export async function loadEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<Engine> {
   if (typeof engine === 'object') return engine;
@@ -38,7 +36,7 @@ export async function loadEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<E
   }
 }
 
-/** In a program of one file SQLite lies inside it. */
+/** A single-file bundle has SQLite embedded. */
 async function embeddedSqlite(): Promise<SqliteFiles> {
   const { embeddedFile } = await import('./embedded.ts');
   const sqlite = embeddedFile('sqlite3.wasm');

@@ -10,10 +10,10 @@ const folder = mkdtempSync(join(tmpdir(), 'quorlite-faces-'));
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test('before the node is there, its port says that it lives, and is not ready', async () => {
-  const entrance = new Entrance();
+test('a starting node reports that it is live but not ready', async () => {
+  const api = new Entrance();
   async function ask(path: string): Promise<{ status: number; body: unknown }> {
-    const response = await entrance.fetch(new Request(`http://node/db${path}`));
+    const response = await api.fetch(new Request(`http://node/db${path}`));
     return { status: response.status, body: await response.json() };
   }
   expect(await ask('/livez')).toEqual({ status: 200, body: { ok: true, reasons: [] } });
@@ -24,14 +24,11 @@ test('before the node is there, its port says that it lives, and is not ready', 
   expect(await ask('/v1/query')).toMatchObject({ status: 503, body: { code: 'NOT_READY' } });
 });
 
-test('a missing file is named, and the next request asks for it again', async () => {
+test('a failed load names the missing file, and the next request retries it', async () => {
   const path = join(folder, 'faces.mjs');
-  const entrance = new Entrance();
-  entrance.open(
-    async () => (await import(/* @vite-ignore */ pathToFileURL(path).href)) as Faces,
-    null,
-  );
-  const ask = async (): Promise<Response> => entrance.fetch(new Request('http://node/livez'));
+  const api = new Entrance();
+  api.open(async () => (await import(/* @vite-ignore */ pathToFileURL(path).href)) as Faces, null);
+  const ask = async (): Promise<Response> => api.fetch(new Request('http://node/livez'));
   const refused = await ask();
   expect(refused.status).toBe(503);
   const { code, detail } = (await refused.json()) as { code: string; detail: string };

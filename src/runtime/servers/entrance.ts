@@ -1,4 +1,7 @@
-/** What a bound port answers before the node behind it is there, and after. */
+/**
+ * The request handler of a node's ports and mounts, which exists before the node and its API
+ * servers do.
+ */
 
 import type { Api } from '../../api/app.ts';
 import type { RequestEnvironment } from '../../api/context.ts';
@@ -15,30 +18,30 @@ import type { Faces } from '../api-and-clients.ts';
 const STARTING = 'the node is starting';
 
 /**
- * Serves from the moment that the port is bound; says so until the node is there. Its faces are loaded when somebody comes: a
- * node that is embedded alone never needs them.
+ * Reports that the node is starting until `open` is called. Then loads the API servers on first
+ * use, because a single embedded node never needs them.
  */
 export class Entrance implements Api {
   /** Null until the node has started. */
-  #loadFaces: (() => Promise<Faces>) | null = null;
+  #load: (() => Promise<Faces>) | null = null;
   #loading: Promise<Faces> | null = null;
-  #faces: Faces | null = null;
+  #servers: Faces | null = null;
   #transport: Transport | null = null;
   #isClosed = false;
 
-  /** `loadFaces` is called again after it failed; `transport` is null where nobody is a peer. */
-  open(loadFaces: () => Promise<Faces>, transport: Transport | null): void {
+  /** `load` is retried after a failure. `transport` is null for an observer. */
+  open(load: () => Promise<Faces>, transport: Transport | null): void {
     this.#transport = transport;
-    this.#loadFaces = loadFaces;
+    this.#load = load;
   }
 
   /** Loads the API unless it is loaded or loading. Call it only after `open`. */
   prepare(): Promise<Faces> {
-    this.#loading ??= this.#loadFaces!().then(
-      (faces) => {
-        this.#faces = faces;
-        if (this.#isClosed) faces.stream.close(() => {});
-        return faces;
+    this.#loading ??= this.#load!().then(
+      (servers) => {
+        this.#servers = servers;
+        if (this.#isClosed) servers.stream.close(() => {});
+        return servers;
       },
       (error) => {
         this.#loading = null;
@@ -49,18 +52,18 @@ export class Entrance implements Api {
   }
 
   fetch(request: Request, environment?: RequestEnvironment): Promise<Response> {
-    return this.#ask(request, (app) => app.fetch(request, environment));
+    return this.#withApp(request, (app) => app.fetch(request, environment));
   }
 
   answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer> {
-    return this.#ask(request, (app) => app.answer(request, environment));
+    return this.#withApp(request, (app) => app.answer(request, environment));
   }
 
-  #ask<T>(request: ApiRequest, ask: (app: Api) => Promise<T>): Promise<T | Response> {
-    if (this.#loadFaces === null) return Promise.resolve(starting(request));
-    if (this.#faces !== null) return ask(this.#faces.app);
+  #withApp<T>(request: ApiRequest, handle: (app: Api) => Promise<T>): Promise<T | Response> {
+    if (this.#load === null) return Promise.resolve(starting(request));
+    if (this.#servers !== null) return handle(this.#servers.app);
     return this.prepare().then(
-      ({ app }) => ask(app),
+      ({ app }) => handle(app),
       (error) => problemResponse(asQuorliteError(error, 'not-applied')),
     );
   }
@@ -70,26 +73,26 @@ export class Entrance implements Api {
   }
 
   stream(link: Link, remote: string, offer?: HranaOffer): LinkEvents {
-    if (this.#loadFaces === null) return refuse(link);
+    if (this.#load === null) return refuse(link);
     const accept = ({ stream, hrana }: Faces): LinkEvents =>
       offer ? hrana.accept(link, offer) : stream.accept(link, remote);
-    if (this.#faces !== null) return accept(this.#faces);
-    const taker = this.prepare().then((faces) => () => accept(faces));
-    return acceptLate(link, taker, offer && DEFAULT_LIMITS.maxBodyBytes);
+    if (this.#servers !== null) return accept(this.#servers);
+    const acceptor = this.prepare().then((servers) => () => accept(servers));
+    return acceptLate(link, acceptor, offer && DEFAULT_LIMITS.maxBodyBytes);
   }
 
-  /** Lets clients go as `StreamServer.close` does. */
+  /** Disconnects clients, like `StreamServer.close`. */
   close(done: () => void): void {
     this.#isClosed = true;
-    const faces = this.#faces;
-    if (faces) faces.stream.close(() => void faces.hrana.close().then(done, done));
+    const servers = this.#servers;
+    if (servers) servers.stream.close(() => void servers.hrana.close().then(done, done));
     else done();
   }
 }
 
 function starting(request: ApiRequest): Response {
   const { pathname } = new URL(request.url);
-  // Whoever restarts what is not alive must let it start.
+  // A liveness probe must not restart a node that is still starting.
   if (pathname.endsWith('/livez')) return Response.json({ ok: true, reasons: [] });
   if (pathname.endsWith('/readyz')) {
     return Response.json({ ok: false, reasons: [STARTING] }, { status: 503 });

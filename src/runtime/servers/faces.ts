@@ -1,6 +1,6 @@
 /**
- * What a node in a process shows to peers and clients, with its console and a fast way to stretch tokens. One that is
- * embedded alone never loads it.
+ * The API servers on server runtimes, with the console, the rqlite and Hrana protocols, and native
+ * PBKDF2.
  */
 
 import { pbkdf2Sync } from 'node:crypto';
@@ -8,7 +8,6 @@ import { HRANA, provideProtocol, RQLITE } from '../../api/protocols.ts';
 import { type Faces, type FacesParts, openFaces } from '../api-and-clients.ts';
 import { consoleOf } from './console.ts';
 
-/** Makes them. */
 export function openNodeFaces(parts: Omit<FacesParts, 'console' | 'stretch'>): Faces {
   provideProtocol(RQLITE, () => import('../../api/rqlite/routes.ts'));
   provideProtocol(HRANA, () => import('../../api/hrana/routes.ts'));

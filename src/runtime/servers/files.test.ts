@@ -26,8 +26,8 @@ function kindOf(work: () => unknown): string {
   return 'none';
 }
 
-describe('folder on disk', () => {
-  it('creates itself and its parents', () => {
+describe('a directory on disk', () => {
+  it('is created with its parents', () => {
     const folder = openNodeFolder(join(path, 'a/b/c'));
     expect(folder.list()).toEqual([]);
     expect(folder.label).toBe(join(path, 'a/b/c'));
@@ -52,7 +52,7 @@ describe('folder on disk', () => {
     again.close();
   });
 
-  it('lists, renames, removes', () => {
+  it('lists, renames and removes files', () => {
     const folder = openNodeFolder(path);
     folder.lock();
     for (const name of ['b', 'a']) folder.open(name, { create: true }).close();
@@ -65,7 +65,7 @@ describe('folder on disk', () => {
     folder.unlock();
   });
 
-  it('names the kind of its failures', () => {
+  it('classifies its errors', () => {
     const folder = openNodeFolder(path);
     expect(kindOf(() => folder.open('none', { create: false }))).toBe('not-found');
     expect(kindOf(() => folder.remove('none'))).toBe('not-found');
@@ -73,11 +73,14 @@ describe('folder on disk', () => {
     expect(kindOf(() => openNodeFolder('/dev/null/x'))).toBe('io');
   });
 
-  it.skipIf(process.platform !== 'linux')('ends where no folder can be made', () => {
-    expect(kindOf(() => openNodeFolder('/proc/none'))).toBe('not-found');
-  });
+  it.skipIf(process.platform !== 'linux')(
+    'fails instead of looping where no directory can be created',
+    () => {
+      expect(kindOf(() => openNodeFolder('/proc/none'))).toBe('not-found');
+    },
+  );
 
-  it('syncs on a thread, also when it is closed meanwhile', async () => {
+  it('completes an asynchronous sync even if the file is closed meanwhile', async () => {
     const file = openNodeFolder(path).open('f', { create: true });
     file.write(new Uint8Array(1000), 0);
     let returned = false;
@@ -93,7 +96,7 @@ describe('folder on disk', () => {
   });
 });
 
-/** Starts a process that takes the lock and says `locked`, or says why it could not. */
+/** Starts a process that takes the lock and prints `locked`, or prints the error. */
 async function holder(): Promise<{ said: string; kill: () => Promise<unknown> }> {
   const script = join(path, '..', `quorlite-holder-${process.pid}.mjs`);
   const { outputFiles } = buildSync({
@@ -121,7 +124,7 @@ async function holder(): Promise<{ said: string; kill: () => Promise<unknown> }>
   };
 }
 
-describe('lock of a folder', () => {
+describe('the directory lock', () => {
   it('refuses a second node of this process', () => {
     const first = openNodeFolder(path);
     const second = openNodeFolder(path);
@@ -133,7 +136,7 @@ describe('lock of a folder', () => {
     first.unlock();
   });
 
-  it('can be taken again once it is given back', async () => {
+  it('can be taken again after its release', async () => {
     const folder = openNodeFolder(path);
     for (let i = 0; i < 3; i++) {
       folder.lock();
@@ -152,7 +155,7 @@ describe('lock of a folder', () => {
     folder.unlock();
   });
 
-  it('dies with its process, also by kill -9, and needs no cleaning', async () => {
+  it('is released when its process is killed with SIGKILL', async () => {
     const other = await holder();
     expect(other.said).toBe('locked');
     const folder = openNodeFolder(path);
@@ -163,7 +166,7 @@ describe('lock of a folder', () => {
   });
 });
 
-describe('platform of Node', () => {
+describe('the Node platform', () => {
   it('has clocks, entropy and a boot id', () => {
     const { clock, entropy, osBootId, runtime } = createNodePlatform();
     const before = clock.monotonicMs();

@@ -1,4 +1,4 @@
-/** A folder on a disk, through Node's synchronous file calls. */
+/** `FileFolder` on a real directory, using Node's synchronous file calls. */
 import {
   close,
   closeSync,
@@ -28,12 +28,8 @@ import {
 import { type FolderLock, LOCK_FILE, lockFolder } from './lock.ts';
 
 /**
- * Opens the folder at `path`, which is created when it does not exist. `label` is the absolute path. Take its lock
- * before using it.
- *
- * @example
- * const folder = openNodeFolder('./data/node-1');
- * folder.lock();
+ * Opens the directory at `path`, creating it if necessary. `label` is its absolute path. Lock it
+ * before use.
  */
 export function openNodeFolder(path: string): FileFolder {
   const absolute = resolve(path);
@@ -41,25 +37,29 @@ export function openNodeFolder(path: string): FileFolder {
   return new NodeFolder(absolute);
 }
 
-/** Creates a folder and its missing parents; each new name is synced in its parent (rule D7). */
+/** Creates a directory and its missing parents, and syncs each new name (rule D7). */
 function createFolder(path: string): void {
   if (existsSync(path)) return;
   const parent = dirname(path);
   createFolder(parent);
   try {
-    // Not `recursive`: that never ends where a folder cannot be made though its parent is there (/proc).
+    // `recursive` would loop forever where the parent exists but the directory cannot be created
+    // (/proc).
     mkdirSync(path, { mode: 0o700 });
   } catch (error) {
-    // Another node of this machine was faster.
+    // Another node on this machine created it first.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
   }
   syncDirectory(parent);
 }
 
-/** Freeing a file of more bytes takes the system milliseconds. */
+/** Freeing a larger file blocks for milliseconds. */
 const LARGE_FILE_BYTES = 1024 * 1024;
 
-/** The name is gone at once. The blocks of a large file go with its last descriptor, which a thread closes. */
+/**
+ * Unlinks immediately. A large file's blocks are freed with its last descriptor, which the thread
+ * pool closes.
+ */
 function removeFile(path: string): void {
   const fd = holdIfLarge(path);
   try {
@@ -70,12 +70,12 @@ function removeFile(path: string): void {
 }
 
 function holdIfLarge(path: string): number | null {
-  // There the name of an open file may stay.
+  // On Windows the name of an open file may persist.
   if (process.platform === 'win32') return null;
   try {
     return lstatSync(path).size > LARGE_FILE_BYTES ? openSync(path, 'r') : null;
   } catch {
-    // What cannot be opened may still be removed.
+    // A file that cannot be opened may still be removable.
     return null;
   }
 }
@@ -124,7 +124,7 @@ class NodeFolder implements FileFolder {
       const { bavail, bsize } = statfsSync(this.label);
       return bavail * bsize;
     } catch {
-      // A runtime or a file system without it.
+      // The runtime or file system does not support `statfs`.
       return null;
     }
   }
@@ -154,7 +154,7 @@ class NodeFile implements FileHandle {
   readonly #fd: number;
   readonly #path: string;
   #closed = false;
-  /** Syncs on the thread pool: the descriptor must outlive them. */
+  /** Syncs running on the thread pool. The descriptor must stay open until they finish. */
   #syncs = 0;
 
   constructor(fd: number, path: string) {
@@ -227,7 +227,7 @@ function openExisting(path: string): number | null {
   }
 }
 
-/** Syncs the names in a folder. Windows has no such call and orders its metadata itself. */
+/** Windows cannot sync a directory, and orders its metadata writes itself. */
 function syncDirectory(path: string): void {
   if (process.platform === 'win32') return;
   const fd = openSync(path, 'r');

@@ -1,4 +1,7 @@
-/** When a node sets damaged data aside at its start and joins the others anew: when they do not need it. */
+/**
+ * Auto-heal at startup: moves corrupt data aside and rejoins as a new replica, if the other nodes
+ * do not need that data.
+ */
 import type { Engine } from '../../../wasm/engine.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { engineOf } from '../../node/members/engine-name.ts';
@@ -11,18 +14,17 @@ import { QuorliteError } from '../../wire/error.ts';
 import { moveAside } from './move-aside.ts';
 import type { DiskFolder, OpenStorage } from './storage.ts';
 
-/** What healing needs of the start around it. */
 export interface HealOptions {
   readonly resolved: ResolvedConfig;
   readonly url: string;
   readonly platform: Platform;
   readonly logger: Logger;
   readonly engine: Engine;
-  /** A transport that was not started. */
+  /** Creates a transport without starting it. */
   openTransport(): Promise<Transport>;
 }
 
-/** Asks the others about what is `damaged`, and calls `open` with an empty storage in its place when they do without it. */
+/** Asks the other nodes whether the data is needed. If not, calls `open` with empty storage. */
 export async function heal<T>(
   options: HealOptions,
   disk: DiskFolder,
@@ -32,14 +34,20 @@ export async function heal<T>(
   const { logger } = options;
   const { message } = damaged;
   logger.error('data damaged', { error: message, next: 'asking the other nodes' });
-  const refusal = await ask(options, damaged);
+  const refusal = await askPeers(options, damaged);
   if (refusal !== null) throw stillNeeded(damaged, refusal);
-  const place = moveAside(disk.folder, message);
-  logger.warn('damaged data moved aside: rejoining as a new replica', { reason: message, place });
+  const path = moveAside(disk.folder, message);
+  logger.warn('damaged data moved aside: rejoining as a new replica', {
+    reason: message,
+    place: path,
+  });
   return open(disk.reopen());
 }
 
-async function ask(options: HealOptions, { identity }: DamagedStorage): Promise<string | null> {
+async function askPeers(
+  options: HealOptions,
+  { identity }: DamagedStorage,
+): Promise<string | null> {
   const { resolved, url, platform, engine } = options;
   const transport = await options.openTransport();
   return new Promise((resolve) => {
@@ -59,7 +67,7 @@ async function ask(options: HealOptions, { identity }: DamagedStorage): Promise<
   });
 }
 
-/** Nothing was touched: what is damaged here may be all that is left of something. */
+/** The data is left untouched, because it may be the only copy of some writes. */
 function stillNeeded({ message }: DamagedStorage, refusal: string): QuorliteError {
   return new QuorliteError(
     'CORRUPT',

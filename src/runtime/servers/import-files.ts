@@ -1,19 +1,18 @@
-/** Files on a disk as inputs of an import, and where a stream is put aside: in the system's temporary folder, for its owner alone. */
+/** File inputs for imports. Streams are spooled to a private temporary file. */
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ImportFile } from '../../import/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
-/** Who reads on where the last read ended gets so much at once. */
-const AHEAD_BYTES = 512 * 1024;
+/** Read-ahead for sequential reads. */
+const READ_AHEAD_BYTES = 512 * 1024;
 
-/** A file that somebody has to close. */
 export interface OpenFile extends ImportFile {
   close(): Promise<void>;
 }
 
-/** A pipe is put aside. Throws what the system says. */
+/** A pipe is spooled. Throws system errors unchanged. */
 export async function openFile(path: string, name: string = path): Promise<OpenFile> {
   const handle = await open(path, 'r');
   const stat = await handle.stat();
@@ -21,9 +20,12 @@ export async function openFile(path: string, name: string = path): Promise<OpenF
   return spool(handle.createReadStream(), name);
 }
 
-/** The file has no name, so nothing is left when the process dies. Throws `STORAGE_FAILED`, and what `chunks` throws. */
+/**
+ * The file is unlinked immediately, so a crash leaves nothing behind. Throws `STORAGE_FAILED`, or
+ * the error of `chunks`.
+ */
 export async function spool(chunks: AsyncIterable<Uint8Array>, name: string): Promise<OpenFile> {
-  function noRoom(cause: NodeJS.ErrnoException): never {
+  function spoolFailed(cause: NodeJS.ErrnoException): never {
     throw new QuorliteError(
       'STORAGE_FAILED',
       `${name} cannot be written to ${tmpdir()}: ${cause.code}`,
@@ -34,13 +36,13 @@ export async function spool(chunks: AsyncIterable<Uint8Array>, name: string): Pr
     );
   }
   const path = join(tmpdir(), `quorlite-import-${crypto.randomUUID()}`);
-  const handle = await open(path, 'wx+', 0o600).catch(noRoom);
+  const handle = await open(path, 'wx+', 0o600).catch(spoolFailed);
   try {
-    await rm(path).catch(noRoom);
+    await rm(path).catch(spoolFailed);
     let size = 0;
     for await (const chunk of chunks) {
       for (let at = 0; at < chunk.length; ) {
-        at += (await handle.write(chunk, at, chunk.length - at, size + at).catch(noRoom))
+        at += (await handle.write(chunk, at, chunk.length - at, size + at).catch(spoolFailed))
           .bytesWritten;
       }
       size += chunk.length;
@@ -53,19 +55,19 @@ export async function spool(chunks: AsyncIterable<Uint8Array>, name: string): Pr
 }
 
 function fileOf(handle: FileHandle, name: string, size: number): OpenFile {
-  let held = new Uint8Array(0);
-  let heldAt = 0;
+  let buffer = new Uint8Array(0);
+  let bufferOffset = 0;
   return {
     name,
     size,
     async read(offset, length) {
-      const end = heldAt + held.length;
-      if (offset < heldAt || offset + length > end) {
-        const bytes = new Uint8Array(offset === end ? Math.max(length, AHEAD_BYTES) : length);
-        held = bytes.subarray(0, (await handle.read(bytes, 0, bytes.length, offset)).bytesRead);
-        heldAt = offset;
+      const end = bufferOffset + buffer.length;
+      if (offset < bufferOffset || offset + length > end) {
+        const bytes = new Uint8Array(offset === end ? Math.max(length, READ_AHEAD_BYTES) : length);
+        buffer = bytes.subarray(0, (await handle.read(bytes, 0, bytes.length, offset)).bytesRead);
+        bufferOffset = offset;
       }
-      return held.subarray(offset - heldAt, offset - heldAt + length);
+      return buffer.subarray(offset - bufferOffset, offset - bufferOffset + length);
     },
     close: () => handle.close(),
   };

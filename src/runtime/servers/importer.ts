@@ -1,7 +1,6 @@
-/** `import` on the runtimes that have files, where a stream may have any size. */
+/** Loads the import feature on runtimes with files, where spooling allows streams of any size. */
 import type { Importer } from '../../client/importer.ts';
 
-/** Loads it. */
 export async function loadImporter(): Promise<Importer> {
   const [code, { spool }] = await Promise.all([
     import('../../import/import.ts'),

@@ -1,4 +1,4 @@
-/** What servers refuse before they bind, also those of runtimes that are not here. */
+/** Checks that the Bun and Deno servers make before binding, so they can run on Node. */
 
 import { describe, expect, test } from 'vitest';
 import { MESSAGE_LIMITS } from '../../../test/kit/connection-limits.ts';
@@ -20,14 +20,14 @@ describe.each<[string, (options: ListenOptions) => Promise<NodeServer>]>([
   ['Bun', listenBun],
   ['Deno', listenDeno],
 ])('%s', (_, listen) => {
-  test('an address beyond loopback without secrets', async () => {
+  test('a non-loopback address without secrets is rejected', async () => {
     await expect(listen({ ...OPTIONS, host: '0.0.0.0' })).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
     });
   });
 });
 
-test('a bound that the server of Bun cannot keep', async () => {
+test('Bun rejects limits.headersMs, which it cannot enforce', async () => {
   const limits = { ...DEFAULT_LIMITS, headersMs: DEFAULT_LIMITS.headersMs + 1 };
   await expect(listenBun({ ...OPTIONS, limits })).rejects.toMatchObject({
     code: 'CONFIG_INVALID',

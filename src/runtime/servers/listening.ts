@@ -1,4 +1,7 @@
-/** Why a port cannot be bound, and which addresses need secrets: what listening means on every server runtime. */
+/**
+ * Listener code shared by Node, Deno and Bun: options, required secrets, bind errors and graceful
+ * close.
+ */
 
 import type { Api } from '../../api/app.ts';
 import { problemResponse } from '../../api/problem.ts';
@@ -7,35 +10,38 @@ import { DEFAULT_LIMITS, type NodeLimits } from '../../config/limits.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
 
-/** What `listenNode` needs. `onRaft` and `onStream` as for `createUpgradeHandler`. */
 export interface ListenOptions extends UpgradeOptions {
   /** Without brackets. */
   readonly host: string;
-  /** 0 takes a free one. */
+  /** 0 picks a free port. */
   readonly port: number;
-  /** The API, such as `createApi(…)`; absent on a listener for Raft alone. */
+  /** Absent on a Raft-only listener. */
   readonly app?: Api | undefined;
-  /** Which secrets are set: beyond loopback both are needed. */
+  /** Whether each secret is set. A non-loopback address requires both. */
   readonly secrets: { readonly raft: boolean; readonly api: boolean };
   readonly limits?: NodeLimits | undefined;
-  /** Called when a connection is cut because there are `limits.maxConnections`; once until there is room again. */
+  /**
+   * Called when `limits.maxConnections` drops a connection, and not again until one has been
+   * accepted.
+   */
   readonly onFull?: (() => void) | undefined;
 }
 
 /** A bound port. */
 export interface NodeServer {
-  /** `http://host:port` as it can be reached from here. */
+  /** The URL at which this machine can reach the port. */
   readonly url: string;
   readonly host: string;
   readonly port: number;
   /**
-   * Stops accepting, lets requests in flight end within `limits.shutdownMs`, then cuts what is left. Clients are
-   * asked to close their WebSockets; those of peers are closed by their transport. May be called again.
+   * Stops accepting, gives requests in flight `limits.shutdownMs` to finish, then destroys the
+   * remaining connections. Client WebSockets are closed here, and peer WebSockets by their
+   * transport. Idempotent.
    */
   close(): Promise<void>;
 }
 
-/** Beyond loopback both secrets are needed: throws `CONFIG_INVALID`. */
+/** Throws `CONFIG_INVALID` for a non-loopback address without both secrets. */
 export function requireSecrets(host: string, secrets: ListenOptions['secrets']): void {
   if (isLoopback(host) || (secrets.raft && secrets.api)) return;
   const missing = [secrets.raft ? '' : 'secretRaft', secrets.api ? '' : 'secretApi'].filter(
@@ -48,8 +54,8 @@ export function requireSecrets(host: string, secrets: ListenOptions['secrets']):
 }
 
 /**
- * Throws `CONFIG_INVALID` for a limit that a runtime's own server leaves no way to set, when it is not the default: a
- * bound that silently did nothing would be missed on the day that it is needed.
+ * Throws `CONFIG_INVALID` for a non-default `headersMs` on a runtime that cannot enforce it.
+ * Silently ignoring a limit would be unsafe.
  */
 export function refuseHeadersMs(limits: NodeLimits, runtime: string): void {
   if (limits.headersMs === DEFAULT_LIMITS.headersMs) return;
@@ -59,7 +65,7 @@ export function refuseHeadersMs(limits: NodeLimits, runtime: string): void {
   );
 }
 
-/** The reason why a port cannot be bound, with the fix, as `CONFIG_INVALID`. */
+/** Converts a bind error to `CONFIG_INVALID`, with a remedy. */
 export function explainBind(
   error: { readonly code?: string | undefined; readonly message: string },
   address: string,
@@ -75,7 +81,7 @@ export function explainBind(
   return new QuorliteError('CONFIG_INVALID', `${address} ${reason}`, { cause: error });
 }
 
-/** A port that is bound; `close` is called once. */
+/** Calls `close` at most once. */
 export function boundServer(
   host: string,
   port: number,
@@ -94,7 +100,7 @@ export function boundServer(
   };
 }
 
-/** Lets requests in flight end while `stop` waits for them, and calls `cut` for what is left after `graceMs`. */
+/** Waits for `stop` to drain requests, and calls `cut` if that takes longer than `graceMs`. */
 export async function closeWithin(
   graceMs: number,
   mount: { close(): void; terminate(): void },
@@ -112,13 +118,13 @@ export async function closeWithin(
   }
 }
 
-/** The address under which a listener on every interface is reached from here. */
+/** Maps a wildcard address to loopback. */
 function reachable(host: string): string {
   if (host === '0.0.0.0') return '127.0.0.1';
   return host === '::' ? '::1' : host;
 }
 
-/** The answer of a listener for Raft alone to everything else. */
+/** The response of a Raft-only listener to HTTP requests. */
 export function nothingHere(): Response {
   return problemResponse(new QuorliteError('NOT_FOUND', 'this port is for peers only'));
 }

@@ -1,16 +1,15 @@
 /**
- * The lock that Node takes on Windows, for Bun, whose `open` has no flag for it: a handle that shares its file with nobody. It is
- * gone with the process.
+ * The data directory lock for Bun on Windows, whose `open` lacks Node's exclusive flag. It opens an
+ * unshared handle through FFI, which is released when the process exits.
  */
 import { toNamespacedPath } from 'node:path';
 
-/** Two functions of Windows, as `bun:ffi` calls them. */
+/** Signatures for `bun:ffi`. */
 export const KERNEL_FUNCTIONS = {
   CreateFileW: { args: ['ptr', 'u32', 'u32', 'ptr', 'u32', 'u32', 'ptr'], returns: 'i64' },
   CloseHandle: { args: ['i64'], returns: 'i32' },
 } as const;
 
-/** The functions themselves. */
 export interface Kernel {
   CreateFileW(
     path: Uint8Array,
@@ -24,14 +23,17 @@ export interface Kernel {
   CloseHandle(handle: bigint): number;
 }
 
-/** `FILE_GENERIC_READ | FILE_GENERIC_WRITE`. Numbers from 2^31 on, such as `GENERIC_READ`, do not arrive as they are. */
+/**
+ * `FILE_GENERIC_READ | FILE_GENERIC_WRITE`. Values from 2^31 up, such as `GENERIC_READ`, are not
+ * passed correctly.
+ */
 const READ_AND_WRITE = 0x12019f;
-const SHARED_WITH_NOBODY = 0;
+const NO_SHARING = 0;
 const OPEN_ALWAYS = 4;
 const FILE_ATTRIBUTE_NORMAL = 0x80;
 const INVALID_HANDLE = -1n;
 
-/** Loads them. Null where Bun cannot call functions of the system. */
+/** Returns null if FFI is unavailable. */
 export function loadKernel(): Kernel | null {
   try {
     const { dlopen } = process.getBuiltinModule('bun:ffi') as unknown as {
@@ -43,12 +45,12 @@ export function loadKernel(): Kernel | null {
   }
 }
 
-/** Opens the file at `path`, which is made if need be, for this process alone. Returns what closes it; null when it cannot be had. */
+/** Opens or creates the file exclusively. Returns a function that closes it, or null on failure. */
 export function openAlone(path: string, kernel: Kernel): (() => void) | null {
   const handle = kernel.CreateFileW(
     Buffer.from(`${toNamespacedPath(path)}\0`, 'utf16le'),
     READ_AND_WRITE,
-    SHARED_WITH_NOBODY,
+    NO_SHARING,
     null,
     OPEN_ALWAYS,
     FILE_ATTRIBUTE_NORMAL,

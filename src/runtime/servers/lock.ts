@@ -1,18 +1,19 @@
 /**
- * Keeps a second node out of a data folder: by a lock that the kernel holds, and that is gone when the process is, also
- * after `kill -9`.
+ * The data directory lock. The kernel holds it, so it is released when the process exits, even by
+ * `kill -9`.
  *
- * Node has no call for file locks, so:
+ * Node has no file lock API, so the mechanism depends on the platform:
  *
- *  - Linux: the process listens on an abstract socket named after the folder's device and inode. Binding is atomic and
- *    needs no cleaning. Such names end at the border of a network namespace, and Bun's are a byte shorter than those of
- *    Node and Deno; so, where the system has `flock(1)`, it also locks the lock file through a descriptor that it inherits:
- *    such a lock belongs to the open file, which is ours.
- *  - macOS, the BSDs and Windows: the flag `O_EXLOCK` of open(2), which libuv has on Windows too, takes the lock. Bun's own
- *    `open` does not know it there, and asks Windows for the same (`lock-by-handle.ts`).
- *
- * Deno has one: it locks the file, as `flock(1)` does, and needs no permission beyond the folder's. The socket comes
- * beside it where any address may be listened on, for nodes of other runtimes on a system without `flock(1)`.
+ * - Linux: the process binds an abstract socket named after the directory's device and inode.
+ *   Binding is atomic and needs no cleanup. Such names are local to a network namespace, and Bun's
+ *   are one byte shorter than those of Node and Deno. So `flock(1)`, if installed, also locks the
+ *   lock file through an inherited descriptor. That lock belongs to the open file, which this
+ *   process holds.
+ * - macOS, the BSDs and Windows: the `O_EXLOCK` flag of open(2), which libuv also supports on
+ *   Windows. Bun on Windows lacks it, and uses `lock-by-handle.ts`.
+ * - Deno: its native file lock, which is compatible with `flock(1)` and needs no further
+ *   permission. With full network permission it also binds the socket, to exclude other runtimes on
+ *   systems without `flock(1)`.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -30,10 +31,9 @@ import { join } from 'node:path';
 import { FileError } from '../../platform/files.ts';
 import { type Kernel, loadKernel, openAlone } from './lock-by-handle.ts';
 
-/** Name of the lock file; it stays behind, empty of meaning once nobody holds it. */
+/** The file is never removed. Its existence does not mean that the lock is held. */
 export const LOCK_FILE = 'LOCK';
 
-/** A lock that is held. */
 export interface FolderLock {
   release(): void;
 }
@@ -41,16 +41,16 @@ export interface FolderLock {
 const O_EXLOCK_BSD = 0x20;
 const O_NONBLOCK_BSD = 0x4;
 const O_EXLOCK_WINDOWS = 0x10000000;
-/** What `flock -n` ends with when somebody else holds the lock. */
+/** The exit status of `flock -n` when the lock is held. */
 const FLOCK_CONFLICT = 1;
 
 /**
- * Characters of the socket's name behind its first zero. Node 20 fills the kernel's 108 bytes with zeros while newer ones
- * and Deno bind the name as it is: only a name that fills them is the same to all. Bun takes one byte less.
+ * Length of the socket name after its leading zero. Node 20 pads names to the kernel's 108 bytes,
+ * while newer versions and Deno do not, so only a full-length name is the same for all. Bun allows
+ * one byte less.
  */
 const NAME_CHARS = 'bun' in process.versions ? 106 : 107;
 
-/** A file that Deno has opened. */
 interface DenoFile {
   tryLockSync(exclusive: boolean): boolean;
   truncateSync(length: number): void;
@@ -58,7 +58,7 @@ interface DenoFile {
   close(): void;
 }
 
-/** As much of Deno as locks a file. */
+/** The subset of Deno's API that is needed to lock a file. */
 interface DenoFiles {
   openSync(
     path: string,
@@ -67,7 +67,7 @@ interface DenoFiles {
   readonly permissions: { querySync(what: { readonly name: 'net' }): { readonly state: string } };
 }
 
-/** Locks the folder at `path`; throws `FileError('locked')` when another node has it. */
+/** Throws `FileError('locked')` if another node holds the lock. */
 export function lockFolder(path: string): FolderLock {
   const { Deno } = globalThis as { readonly Deno?: DenoFiles };
   if (Deno !== undefined) return lockOnDeno(path, Deno);
@@ -79,7 +79,7 @@ export function lockFolder(path: string): FolderLock {
 function lockByHandle(path: string, kernel: Kernel): FolderLock {
   const close = openAlone(join(path, LOCK_FILE), kernel);
   if (close !== null) return { release: close };
-  // Says it when nobody may write there at all.
+  // Distinguishes a permission error from a held lock.
   accessSync(path, constants.W_OK);
   throw inUse(path);
 }
@@ -91,7 +91,7 @@ function lockOnDeno(path: string, deno: DenoFiles): FolderLock {
     if (!file.tryLockSync(true)) throw inUse(path);
     const anywhere = deno.permissions.querySync({ name: 'net' }).state === 'granted';
     const server = process.platform === 'linux' && anywhere ? listenFor(path) : null;
-    // By the handle that has the lock: on Windows no other one may write.
+    // Writes through the locking handle, because Windows allows no other.
     file.truncateSync(0);
     file.writeSync(new TextEncoder().encode(`${process.pid}\n`));
     return {
@@ -127,12 +127,12 @@ function lockOnLinux(path: string): FolderLock {
   }
 }
 
-/** Binds the folder's name in the abstract namespace; throws when another node has it. */
+/** Binds the directory's abstract socket. Throws if another node has bound it. */
 function listenFor(path: string): Server {
   const { dev, ino } = statSync(path, { bigint: true });
   const name = '\0' + `quorlite-lock-${dev}-${ino}-`.padEnd(NAME_CHARS, '-');
   const server = createServer((socket) => socket.destroy());
-  // The error comes later; whether it listens is known at once.
+  // The error event is asynchronous, but `listening` is set synchronously.
   server.on('error', () => {});
   server.listen({ path: name, exclusive: true });
   if (!server.listening) throw inUse(path);
@@ -140,7 +140,7 @@ function listenFor(path: string): Server {
   return server;
 }
 
-/** False when another process holds the lock; true also where `flock` does not exist. */
+/** Returns false only if another process holds the lock, and true if `flock` is not installed. */
 function flock(fd: number): boolean {
   const { status } = spawnSync('flock', ['-n', '-x', '3'], {
     stdio: ['ignore', 'ignore', 'ignore', fd],
@@ -163,7 +163,7 @@ function lockByFlag(path: string): FolderLock {
   }
 }
 
-/** Notes who holds the lock, for people; nothing decides by it. */
+/** Records the holder's pid, for error messages only. */
 function writeHolder(fd: number): void {
   ftruncateSync(fd, 0);
   writeSync(fd, `${process.pid}\n`);

@@ -1,4 +1,4 @@
-/** Many clients of one process that connect at the same moment. */
+/** Many clients in one process that connect concurrently. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../client/contract.ts';
 import { startNode } from '../node/start-node.ts';
@@ -12,7 +12,7 @@ function closedLater(client: Client): Client {
   return client;
 }
 
-test('only so many log in to one address at a time, and the next when one gives up', async () => {
+test('concurrent logins are limited per address, and a closed client frees its slot', async () => {
   const dialled: string[] = [];
   class Silent {
     constructor(url: string) {
@@ -20,7 +20,7 @@ test('only so many log in to one address at a time, and the next when one gives 
     }
     close(): void {}
   }
-  // No wait ends: nobody dials twice, or tries a plain request.
+  // Fake timers prevent redials and the HTTP fallback.
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   function open(port: number): Client {
@@ -43,7 +43,7 @@ test('only so many log in to one address at a time, and the next when one gives 
   expect(dialled.slice(LOGINS_AT_ONCE + 1)).toEqual(['1']);
 }, 60_000);
 
-test('all are served, and the keys of their token are derived once', async () => {
+test('all clients are served, and the keys of their token are derived once', async () => {
   const token = 'a secret of more than thirty-two characters';
   const config = { listen: '127.0.0.1:0', storage: 'memory', log: 'silent' } as const;
   const node = await startNode({ ...config, secretApi: token });

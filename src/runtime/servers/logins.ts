@@ -1,7 +1,8 @@
 /**
- * What the clients of one process share when they connect: how many log in to a node at a time, and the keys of their token. A login
- * takes several turns of the loop, and a turn serves every client that is logging in. Thousands at once would need longer than a node
- * waits for a login, be cut off together, and all begin again.
+ * Login state shared by the clients of one process: a concurrency limit per node, and the keys
+ * derived from a token.
+ * A login takes several event-loop ticks, and each tick serves every pending login. Thousands of
+ * concurrent logins would exceed the node's login timeout, fail together and all retry.
  */
 import type { Dialler, Logins } from '../../client/remote/connection.ts';
 import { Credentials } from '../../client/remote/credentials.ts';
@@ -11,37 +12,38 @@ import { openDispatcher } from '../../client/remote/open-dispatcher.ts';
 import type { Reached } from '../../client/remote/remote-client.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 
-/** Logins to one address that are under way. Every node has room for so many. */
+/** Maximum concurrent logins per address. Every node accepts this many. */
 export const LOGINS_AT_ONCE = 256;
 
-interface Line {
+interface LoginQueue {
   readonly running: Set<Dialler>;
   /** Oldest first. */
   readonly waiting: Set<Dialler>;
 }
 
-/** One for each address, so that a node that does not answer holds up no other. */
-const lines = new Map<string, Line>();
+/** One queue per address, so that an unresponsive node does not delay the others. */
+const queues = new Map<string, LoginQueue>();
 
 const logins: Logins = {
   enter(dialler) {
-    const line = lines.get(dialler.url) ?? { running: new Set(), waiting: new Set() };
-    lines.set(dialler.url, line);
-    line.waiting.add(dialler);
-    advance(line);
+    const queue = queues.get(dialler.url) ?? { running: new Set(), waiting: new Set() };
+    queues.set(dialler.url, queue);
+    queue.waiting.add(dialler);
+    advance(queue);
   },
   leave(dialler) {
-    const line = lines.get(dialler.url);
-    if (line === undefined) return;
-    line.waiting.delete(dialler);
-    line.running.delete(dialler);
-    if (line.running.size + line.waiting.size === 0) lines.delete(dialler.url);
-    // Not amid the work of another client; and when all of them close, none is to dial first.
-    else if (line.waiting.size > 0) queueMicrotask(() => advance(line));
+    const queue = queues.get(dialler.url);
+    if (queue === undefined) return;
+    queue.waiting.delete(dialler);
+    queue.running.delete(dialler);
+    if (queue.running.size + queue.waiting.size === 0) queues.delete(dialler.url);
+    // Deferred, so that no dial runs inside another client's call, or starts while all clients are
+    // closing.
+    else if (queue.waiting.size > 0) queueMicrotask(() => advance(queue));
   },
 };
 
-function advance({ running, waiting }: Line): void {
+function advance({ running, waiting }: LoginQueue): void {
   if (running.size >= LOGINS_AT_ONCE) return;
   for (const dialler of waiting) {
     waiting.delete(dialler);
@@ -51,10 +53,13 @@ function advance({ running, waiting }: Line): void {
   }
 }
 
-/** Held by its clients alone: a token is forgotten with the last of them. */
+/** A weak reference, so that the token is released with its last client. */
 let newest: WeakRef<Credentials> | undefined;
 
-/** Those of the client before, if it had the same token: deriving its keys takes milliseconds. */
+/**
+ * Reuses the previous client's credentials for the same token, because key derivation takes
+ * milliseconds.
+ */
 function sharedCredentials(token: string): Credentials {
   const known = newest?.deref();
   if (known?.token === token) return known;
@@ -63,7 +68,10 @@ function sharedCredentials(token: string): Credentials {
   return credentials;
 }
 
-/** Opens a client of this process, over `runtime` where that is not the web's. One with a runtime of its caller shares nothing. */
+/**
+ * Opens a dispatcher with the shared login state. `runtime` replaces the default one, for TLS. A
+ * client with a caller-supplied runtime shares nothing.
+ */
 export function openAmongOthers(reached: Reached, runtime?: ClientRuntime): Dispatcher {
   const { options } = reached;
   if (options.runtime !== undefined) return openDispatcher(reached);

@@ -1,4 +1,6 @@
-/** What to make of a failed migration whose file is at hand: its line, or the text that was applied before. */
+/**
+ * Error handling for migration files: locates the failing line, and tolerates changed line endings.
+ */
 import { createHash } from 'node:crypto';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { beginOfStatement } from '../../state-machine/begin-of-statement.ts';
@@ -7,10 +9,10 @@ import { amendError, QuorliteError } from '../../wire/error.ts';
 import { lookalikeAt } from '../../wire/lookalikes.ts';
 import type { MigrationFile } from './read-migrations.ts';
 
-/** How messages of the cluster name a migration. */
+/** Extracts the migration id from the cluster's error message. */
 const NAMED = /^migration (\d+) "/;
 
-/** The error with the file, and the line where one is known, in front of its message. */
+/** Prefixes the error message with the file, and the line if it is known. */
 export function located(error: unknown, files: readonly MigrationFile[]): unknown {
   if (!(error instanceof QuorliteError)) return error;
   const id = Number(NAMED.exec(error.message)?.[1]);
@@ -31,8 +33,8 @@ export function located(error: unknown, files: readonly MigrationFile[]): unknow
 }
 
 /**
- * The files with the texts that were applied, where these differ by a byte-order mark or by line ends alone: an editor
- * or Git wrote them anew. Null when that is not why `error` came.
+ * Replaces each file's SQL with the applied version if they differ only in a byte-order mark or
+ * line endings, as editors and Git cause. Returns null if that is not the cause of `error`.
  */
 export async function asApplied(
   client: Client,
@@ -47,22 +49,22 @@ export async function asApplied(
   const same = files.map((file) => {
     const hash = applied.get(file.id);
     if (hash === undefined || hash === hashOf(file.sql)) return file;
-    const sql = spellings(file.sql).find((text) => hashOf(text) === hash);
+    const sql = variantsOf(file.sql).find((text) => hashOf(text) === hash);
     changed ||= sql !== undefined;
     return sql === undefined ? file : { ...file, sql };
   });
   return changed ? same : null;
 }
 
-/** The same lines as other editors and systems save them. */
-function spellings(sql: string): string[] {
+/** All variants of `sql` in line endings and byte-order mark. */
+function variantsOf(sql: string): string[] {
   const lines = sql.split(/\r\n|\r|\n/);
   if (lines.at(-1) === '') lines.pop();
-  const texts = ['\n', '\r\n', '\r'].flatMap((end) => {
+  const joined = ['\n', '\r\n', '\r'].flatMap((end) => {
     const text = lines.join(end);
     return [text, `${text}${end}`];
   });
-  return [sql, ...texts].flatMap((text) => [text, `\ufeff${text}`]);
+  return [sql, ...joined].flatMap((text) => [text, `\ufeff${text}`]);
 }
 
 function hashOf(sql: string): string {

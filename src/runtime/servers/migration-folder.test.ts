@@ -1,4 +1,4 @@
-/** Folders of migrations as editors, Git and copies between systems leave them. */
+/** Migration directories, including files altered by editors, Git or other systems. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ function utf16(text: string): Buffer {
   return Buffer.from(`\ufeff${text}`, 'utf16le');
 }
 
-test('in the order of their numbers; other files are left alone', async () => {
+test('migrations run in numeric order, and other files are ignored', async () => {
   save('2_fill.sql', 'INSERT INTO t VALUES (1)');
   save('10_more.SQL', 'INSERT INTO t VALUES (2)');
   save('1_create_t.sql', 'CREATE TABLE t (x)');
@@ -55,7 +55,7 @@ test('in the order of their numbers; other files are left alone', async () => {
   });
 });
 
-describe('refused by name', () => {
+describe('invalid input is rejected with its path', () => {
   test.each([
     ['create.sql', '', 'create.sql is not named NUMBER_NAME.sql'],
     ['1_a.sql.txt', 'SELECT 1', '1_a.sql.txt does not end with .sql'],
@@ -72,7 +72,7 @@ describe('refused by name', () => {
     });
   });
 
-  test('a folder that is not there, one that is a file, a file that is a folder, a number twice', async () => {
+  test('a missing directory, a file as the directory, a directory as a file, and a duplicate number', async () => {
     await expect(db.migrate('no/where')).rejects.toMatchObject({
       code: 'BAD_REQUEST',
       message: `no/where: there is no such directory in ${process.cwd()}`,
@@ -113,7 +113,7 @@ test.each([
   }
 });
 
-describe('errors name file and line', () => {
+describe('errors name the file and line', () => {
   const orders = 'CREATE TABLE t (x UNIQUE);\r\n\r\n-- three; no more\r\n';
   test.each([
     ['a token', `${orders}SELECT 1,\r\n  FORM t;`, 5, 'SQL_ERROR'],
@@ -138,7 +138,7 @@ describe('errors name file and line', () => {
     );
   });
 
-  test('a text that was changed names its file', async () => {
+  test('a modified migration is reported with its file', async () => {
     save('1_a.sql', 'SELECT 1');
     await db.migrate(folder);
     save('1_a.sql', 'SELECT 2');

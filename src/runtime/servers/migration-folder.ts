@@ -1,10 +1,10 @@
-/** Migrations from a folder of SQL files, for the runtimes that have one. */
+/** Migrations from a directory of SQL files. */
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import type { Migration } from '../../wire/operation.ts';
 import type { MigrationFile } from './read-migrations.ts';
 
-/** The client, whose `migrate` also takes the path of a folder. */
+/** Extends the client's `migrate` to accept a directory path. */
 export function withMigrationFolders(client: Client): Client {
   return {
     ...client,
@@ -18,7 +18,7 @@ export function withMigrationFolders(client: Client): Client {
   };
 }
 
-/** Applies files; an error names file and line. */
+/** Applies migration files. Errors name the file and line. */
 export async function migrateFiles(
   client: Client,
   files: readonly MigrationFile[],

@@ -1,6 +1,7 @@
 /**
- * How many folders with damaged data are kept (`damaged-…`), and when only the reason of one; moves data there, or
- * keeps it under second names before `cluster recover`. What a restore replaces is kept until somebody deletes it.
+ * Moves or links the content of a data directory into a subdirectory: corrupt data (`damaged-…`),
+ * and the state before `cluster recover` or a restore. Only `damaged-…` directories are deleted
+ * automatically.
  */
 import {
   copyFileSync,
@@ -16,12 +17,11 @@ import type { FileFolder } from '../../platform/files.ts';
 import { replaceFile } from '../../storage/file-io.ts';
 import { asides, DAMAGED, finishMoving, NOTE, REASON } from './unfinished-move.ts';
 
-/** What a folder held before `cluster recover`. */
 const RECOVERED = 'before-recover-';
 
 /**
- * Moves everything out of the way. One such folder is kept at most, and only its reason when the disk would have no room
- * for as much again. Returns where it is.
+ * Moves all files to a new `damaged-…` directory, replacing any earlier one, and returns its path.
+ * If the disk lacks space for a second copy of the data, only the reason is retained.
  */
 export function moveAside(folder: FileFolder, reason: string): string {
   for (const name of asides(folder, DAMAGED)) rmSync(join(folder.label, name), { recursive: true });
@@ -36,7 +36,10 @@ export function moveAside(folder: FileFolder, reason: string): string {
   return path;
 }
 
-/** Keeps all files under second names, without a copy where the disk can do that. Returns where. */
+/**
+ * Preserves all files as hard links, or as copies if the file system has none. Returns their
+ * directory.
+ */
 export function keepAside(folder: FileFolder, reason: string): string {
   const target = newFolder(folder, RECOVERED, reason);
   for (const name of folder.list()) {
@@ -51,7 +54,10 @@ export function keepAside(folder: FileFolder, reason: string): string {
   return join(folder.label, target);
 }
 
-/** Notes in the `work` of a restore that everything goes out of its way, which `finishMoving` then does. Returns where to. */
+/**
+ * Writes a move marker to the restore's `work` directory, so that `finishMoving` moves the old
+ * files aside. Returns their destination.
+ */
 export function noteRestoreAside(folder: FileFolder, work: FileFolder, reason: string): string {
   const target = newFolder(folder, 'before-restore-', reason);
   replaceFile(work, NOTE, new TextEncoder().encode(target));

@@ -1,4 +1,4 @@
-/** The core of an observer in a process: what `openNode` is for a member. Loaded only where there is one. */
+/** Opens an observer on a server runtime, as `openNode` opens a member. Loaded on demand. */
 
 import type { Engine } from '../../../wasm/engine.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -14,7 +14,6 @@ import { observerSettings } from '../observer-settings.ts';
 import type { ServerDriver } from './driver.ts';
 import { findWebSocket } from './web-socket.ts';
 
-/** What it is made of. */
 export interface ObserverParts {
   readonly resolved: ResolvedConfig;
   readonly platform: Platform;
@@ -24,7 +23,7 @@ export interface ObserverParts {
   readonly driver: Pick<ServerDriver, 'threads' | 'dialCluster'>;
 }
 
-/** Opens it. Rejects with `CONFIG_INVALID`, `STORAGE_FAILED`. */
+/** Rejects with `CONFIG_INVALID` or `STORAGE_FAILED`. */
 export async function openNodeObserver(
   parts: ObserverParts,
 ): Promise<{ readonly core: ObserverService; readonly observing: Observing }> {

@@ -1,4 +1,4 @@
-/** Opens the data folder of a stopped node for going on after a lost majority. */
+/** Opens a stopped node's data directory for `cluster recover`, after the loss of a quorum. */
 import { existsSync } from 'node:fs';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { openSurvivor, type Survivor } from '../../node/recovery/survivor.ts';
@@ -13,10 +13,8 @@ import { createNodePlatform } from './platform.ts';
 import { openStorage } from './storage.ts';
 
 /**
- * Locks and reads the folder of a node. Rejects with `CONFIG_INVALID` when it is in use or holds nothing to go on from.
- *
- * @example
- * const survivor = await openSurvivorFolder(resolveNodeConfig({ id: 2, dataDir: './data/node-2' }), null);
+ * Locks and reads the directory. Rejects with `CONFIG_INVALID` if it is in use or has no data to
+ * recover.
  */
 export async function openSurvivorFolder(
   resolved: ResolvedConfig,

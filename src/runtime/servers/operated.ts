@@ -1,4 +1,7 @@
-/** What operators have of a node in a process, beyond what a Worker offers: slow queries, reloads, numbers of disk and process. */
+/**
+ * Operational features of the server runtimes: the slow query log, configuration reload, and disk
+ * and process metrics.
+ */
 import { statfsSync } from 'node:fs';
 import type { Operations } from '../../api/context.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -12,7 +15,6 @@ import { monitoredServices } from '../monitoring.ts';
 import type { ProcessLog } from './process-log.ts';
 import type { Reloader } from './reload.ts';
 
-/** What that is made of. */
 export interface OperatedParts {
   readonly resolved: ResolvedConfig;
   readonly platform: Platform;
@@ -21,7 +23,10 @@ export interface OperatedParts {
   readonly reloader: Reloader;
 }
 
-/** The services of doors and embedded client, and what answers operators. */
+/**
+ * Returns the instrumented services for the endpoints and the embedded client, and the operations
+ * API.
+ */
 export function operate(
   core: NodeService,
   parts: OperatedParts,
@@ -57,7 +62,10 @@ export function operate(
   };
 }
 
-/** Deno may lack the permission, and a disk may have failed: the other metrics are needed all the more. */
+/**
+ * Deno may lack the permission, or the disk may have failed. The other metrics must still be
+ * served.
+ */
 function ifAllowed(read: () => Metric[]): Metric[] {
   try {
     return read();

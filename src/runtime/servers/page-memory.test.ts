@@ -13,11 +13,11 @@ test.each([
   [512 * MIB, 128 * MIB],
   [1000 * MIB + 1, 250 * MIB],
   [2 ** 43, 65_536 * MIB],
-])('of %d bytes of memory, %d are for pages', (memory, pages) => {
+])('%d bytes of memory give a page cache of %d bytes', (memory, pages) => {
   expect(pageMemoryOf(memory)).toBe(pages);
 });
 
-test('the limit of a container counts, one that is none does not', () => {
+test('a container memory limit is used only if it is set', () => {
   const constrained = vi.spyOn(process, 'constrainedMemory');
   constrained.mockReturnValue(512 * MIB);
   expect(processMemory()).toBe(512 * MIB);
@@ -31,7 +31,7 @@ test('the limit of a container counts, one that is none does not', () => {
   expect(processMemory()).toBe(0);
 });
 
-test('a node with a folder has page memory of its own accord; what it is told holds, 0 included', () => {
+test('file storage gets a default page cache, and a configured size overrides it, including 0', () => {
   const own = pageMemoryOf(processMemory());
   expect(resolveNodeConfig({}).limits.pageCacheBytes).toBe(own);
   expect(resolveNodeConfig({ limits: { maxPendingReads: 5 } }).limits).toMatchObject({

@@ -1,25 +1,22 @@
-/**
- * Which share of a server's memory database pages get when nothing is set, and how much where the memory is unknown.
- */
+/** The default page cache size, derived from the available memory. */
 import { totalmem } from 'node:os';
 import { NODE_LIMITS } from '../../config/limits.ts';
 
 const MIB = 1024 * 1024;
-/** The rest is for the engines, the queues and the system, whose file cache has the pages beyond. */
+/** The rest is for the engines, the queues, and the OS file cache, which holds the other pages. */
 const SHARE = 1 / 4;
-/** Also where the memory is unknown, as on a Deno that may not ask for it. */
-const LEAST_BYTES = 64 * MIB;
+/** Also used if the memory size is unknown, as on Deno without the permission. */
+const MIN_BYTES = 64 * MIB;
 
-/** Bytes of page memory for a process that may use `bytes` of memory. */
 export function pageMemoryOf(bytes: number): number {
   const wanted = Math.floor((bytes * SHARE) / MIB) * MIB;
-  return Math.min(Math.max(wanted, LEAST_BYTES), NODE_LIMITS.pageCacheBytes.max);
+  return Math.min(Math.max(wanted, MIN_BYTES), NODE_LIMITS.pageCacheBytes.max);
 }
 
-/** Bytes of memory that this process may use: the machine's, or its container's where those are fewer; 0 when unknown. */
+/** The lower of the machine's memory and the container's limit, in bytes; 0 if unknown. */
 export function processMemory(): number {
   try {
-    // 0 where nothing constrains the process, or more than there is.
+    // Without a limit, `constrainedMemory` returns 0 or a huge value.
     return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
   } catch {
     return 0;

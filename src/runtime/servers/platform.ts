@@ -1,16 +1,14 @@
-/** What Node gives a node of the cluster: time, timers, entropy. */
+/** The `Platform` of the server runtimes: clock, timers, entropy and OS boot id. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Clock, Platform, TimerHandle, Timers } from '../../platform/contract.ts';
 import { createSystemEntropy } from '../entropy.ts';
 
-/** How the platform behaves toward its process. */
 export interface NodePlatformOptions {
-  /** False lets the process end while timers are pending. Default true: a node runs until it is shut down. */
+  /** False lets the process exit while timers are pending. Default: true. */
   readonly keepAlive?: boolean | undefined;
 }
 
-/** The platform of this process. */
 export function createNodePlatform(options: NodePlatformOptions = {}): Platform {
   return {
     runtime: runtimeName(),
@@ -21,7 +19,7 @@ export function createNodePlatform(options: NodePlatformOptions = {}): Platform 
   };
 }
 
-/** Deno and Bun say which Node they stand in for, too. */
+/** Deno and Bun also report a Node version. */
 function runtimeName(): string {
   const { deno, bun, node } = process.versions;
   if (deno !== undefined) return `deno ${deno}`;
@@ -51,8 +49,8 @@ function createNodeTimers(keepAlive: boolean): Timers {
 }
 
 /**
- * Names this boot of the operating system: an id that the kernel draws. '' where there is none; a time since boot would
- * not do, since a clock that starts over gives two boots the same one, and a relaxed sync mode would trust lost data.
+ * The kernel's random boot id, or '' if there is none. A boot time would be unsafe: a reset clock
+ * gives two boots the same one, and a relaxed sync mode would then trust lost data.
  */
 function readOsBootId(): string {
   try {
@@ -64,7 +62,7 @@ function readOsBootId(): string {
       return execFileSync('/usr/sbin/sysctl', call, { encoding: 'utf8' }).trim();
     }
   } catch {
-    // No id then.
+    // No boot id is available.
   }
   return '';
 }

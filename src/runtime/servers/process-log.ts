@@ -1,24 +1,23 @@
 /**
- * The log of a process, on standard error, and what happens when it cannot be written: a full disk, a reader that is gone or
- * stuck. Lines are then dropped and counted, and the node goes on.
+ * The process's log on standard error. If writing fails or blocks (a full disk, a closed or stuck
+ * reader), lines are dropped and counted, and the node keeps running.
  */
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { createLogger, type LogFields, type Logger } from '../../telemetry/logger.ts';
 
-/** Characters that may wait for a slow reader. */
+/** The maximum number of characters buffered for a slow reader. */
 const MAX_WAITING = 1024 * 1024;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 
-/** What decides about a log. */
 export type LogSettings = Pick<ResolvedConfig, 'log' | 'logFormat'>;
 
-/** Calls back when the text is written, or lost. */
+/** Calls `done` when the write has succeeded or failed. */
 export type WriteText = (text: string, done: (error?: Error | null) => void) => void;
 
 const toStderr: WriteText = (text, done) => {
   const { stderr } = process;
   stderr.write(text, (error) => {
-    // The event follows, and would end the process.
+    // An `error` event follows, which would terminate the process if unhandled.
     if (error && !stderr.listeners('error').includes(ignore)) stderr.on('error', ignore);
     done(error);
   });
@@ -26,17 +25,17 @@ const toStderr: WriteText = (text, done) => {
 
 function ignore(): void {}
 
-/** A logger that neither throws nor waits, and whose settings can change. */
+/** A reconfigurable logger that never throws or blocks. */
 export class ProcessLog implements Logger {
-  /** Lines that were lost. */
+  /** Number of dropped lines. */
   dropped = 0;
   settings!: LogSettings;
   readonly #fields: LogFields;
   readonly #out: WriteText;
   #target!: Logger;
   #waiting = 0;
-  /** So many of the lost lines were told of. */
-  #told = 0;
+  /** Number of dropped lines that have been reported. */
+  #reported = 0;
 
   constructor(settings: LogSettings, fields: LogFields, out: WriteText = toStderr) {
     this.#out = out;
@@ -63,10 +62,10 @@ export class ProcessLog implements Logger {
   readonly warn: Logger['warn'] = (...line) => this.#log('warn', line);
   readonly error: Logger['error'] = (...line) => this.#log('error', line);
 
-  /** Resolves when no line waits, or after about `ms`. */
+  /** Resolves when the buffer is empty, or after about `ms`. */
   async flush(ms: number): Promise<void> {
-    for (let left = ms; left > 0 && this.#waiting > 0; left -= LOOK_MS)
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    for (let left = ms; left > 0 && this.#waiting > 0; left -= POLL_MS)
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 
   #log(level: keyof Logger, line: Parameters<Logger['info']>): void {
@@ -85,14 +84,14 @@ export class ProcessLog implements Logger {
     this.#out(text, (error) => {
       this.#waiting -= text.length;
       if (error) this.dropped++;
-      else if (this.#waiting === 0) this.#tellOfLost();
+      else if (this.#waiting === 0) this.#reportDropped();
     });
     this.#waiting += text.length;
   }
 
-  #tellOfLost(): void {
-    const lines = this.dropped - this.#told;
-    this.#told = this.dropped;
+  #reportDropped(): void {
+    const lines = this.dropped - this.#reported;
+    this.#reported = this.dropped;
     if (lines > 0) this.error('log lines were dropped', { lines });
   }
 }

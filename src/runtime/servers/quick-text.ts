@@ -1,16 +1,15 @@
 /**
- * Long texts on servers: ASCII is decoded in a seventh of the time that `TextDecoder` takes, other UTF-8 in a quarter (Node.js 20),
- * and checked in a thirtieth.
+ * Fast UTF-8 routines from `node:buffer`. On Node.js 20, long ASCII decodes 7 times as fast as with
+ * `TextDecoder`, other UTF-8 4 times, and validation is 30 times as fast.
  */
 import { Buffer, isAscii, isUtf8, transcode } from 'node:buffer';
 import type { QuickText } from '../../wire/bytes.ts';
 
-/** Deno's `TextDecoder` is the faster one. */
+/** On Deno, `TextDecoder` is faster. */
 const TRANSCODES = process.versions['deno'] === undefined;
 /** First byte of a byte-order mark. */
 const MARK = 0xef;
 
-/** What `node:buffer` can do. */
 export const quickText: QuickText = {
   decode(bytes) {
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

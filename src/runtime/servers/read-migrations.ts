@@ -1,4 +1,4 @@
-/** Which files of a folder are migrations, and what is wrong with the names of others. */
+/** Reads and validates the migration files of a directory. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeText } from '../../wire/decode-text.ts';
@@ -8,18 +8,17 @@ import { whyUnreadable } from './text-file.ts';
 
 /** `0001_create_users.sql`: number and name. */
 const FILE_NAME = /^(\d{1,15})[_-](.+)\.sql$/i;
-/** What editors make of such a name: `1_users.sql.txt`, `1_users.txt`, `1_users.sql~`. */
+/** Typical misnamings by editors: `1_users.sql.txt`, `1_users.txt`, `1_users.sql~`. */
 const MISNAMED = /^(\d{1,15})[_-].*\.(txt|\w*sql\b.*)$/i;
 
-/** A migration, and where it was read. */
 export interface MigrationFile extends Migration {
   readonly path: string;
 }
 
 /**
- * Reads the files `NUMBER_NAME.sql` of a folder; hidden files and those that do not end with `.sql` are left alone. Throws
- * `BAD_REQUEST` for a folder that is not there, a file whose name has no number, two with the same, what is no text, and a
- * migration under a wrong ending: beside one with its number it is a copy.
+ * Reads the files named `NUMBER_NAME.sql`, ignoring hidden files and other extensions. Throws
+ * `BAD_REQUEST` for a missing directory, a missing or duplicate number, invalid text, or a misnamed
+ * migration. A misnamed file is ignored as a copy if a valid one has its number.
  */
 export async function readMigrations(folder: string): Promise<MigrationFile[]> {
   function unreadable(path: string, kind: 'file' | 'folder'): (cause: unknown) => never {
@@ -55,7 +54,7 @@ export async function readMigrations(folder: string): Promise<MigrationFile[]> {
   return [...files.values()];
 }
 
-/** The text that is sent and hashed: the mark of UTF-8 belongs to it. */
+/** The SQL that is sent and hashed. It includes a UTF-8 byte-order mark. */
 function sqlOf(bytes: Uint8Array, path: string): string {
   const marked = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
   return `${marked ? '\ufeff' : ''}${decodeText(bytes, path)}`;

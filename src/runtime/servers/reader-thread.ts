@@ -1,4 +1,7 @@
-/** What the threads of a node run on Node, Deno and Bun: long reads, or entries that take long. */
+/**
+ * The entry point of worker threads on Node, Deno and Bun. A thread runs long reads or applies slow
+ * entries.
+ */
 import { parentPort } from 'node:worker_threads';
 import { withFastReads } from '../../../wasm/fast/engine.ts';
 import { loadFastModule } from '../../../wasm/load/node.ts';
@@ -27,6 +30,6 @@ port.on('message', (message: ToThread | ToApplier) => {
 });
 
 async function load(message: Extract<ToApplier, { op: 'load-applier' }>): Promise<void> {
-  apply = await openApplier(message, (answer, moved) => port.postMessage(answer, moved));
+  apply = await openApplier(message, (response, transfer) => port.postMessage(response, transfer));
   port.postMessage({ op: 'ready' });
 }

@@ -1,10 +1,13 @@
-/** Reader threads by `node:worker_threads`, which Node, Deno and Bun have alike. */
+/** Starts worker threads with `node:worker_threads`, on Node, Deno and Bun. */
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import type { ReaderThread, ReaderThreads, ThreadEvents } from '../../platform/reader-threads.ts';
 
-/** The threads of this process; undefined where the entry is a source that the runtime cannot run. */
+/**
+ * Returns undefined if the runtime cannot run the entry module, such as TypeScript source on Node
+ * 20.
+ */
 export async function openNodeThreads(): Promise<ReaderThreads | undefined> {
   const entry = await findEntry();
   return entry === null ? undefined : createNodeThreads(entry);
@@ -21,14 +24,14 @@ export function createNodeThreads(entry: URL): ReaderThreads {
 async function findEntry(): Promise<URL | null> {
   const beside = entryBeside();
   if (beside === null || existsSync(beside)) return beside;
-  // A program of one file has the module inside it.
+  // A single-file bundle has the module embedded.
   const { embeddedFile } = await import('./embedded.ts');
   const text = embeddedFile('reader-thread.js');
   if (text === null) return null;
   return new URL(`data:text/javascript;base64,${Buffer.from(text).toString('base64')}`);
 }
 
-/** Beside this module, in the sources as in the build. */
+/** The entry module is next to this one, both in the source tree and in the build. */
 function entryBeside(): URL | null {
   if (!import.meta.url.endsWith('.ts')) return new URL('./reader-thread.js', import.meta.url);
   const { typescript } = process.features as { readonly typescript?: unknown };
@@ -39,13 +42,13 @@ function entryBeside(): URL | null {
 
 function startThread(entry: URL, events: ThreadEvents): ReaderThread {
   let worker: Worker | null = null;
-  let over = false;
+  let isStopped = false;
   function fail(error: Error): void {
-    if (over) return;
-    over = true;
+    if (isStopped) return;
+    isStopped = true;
     events.failed(error);
   }
-  /** What throws where it is called is told later, as everything else is. */
+  /** Reports synchronous errors asynchronously, like all other thread failures. */
   function attempt(work: () => void): void {
     try {
       work();
@@ -56,7 +59,7 @@ function startThread(entry: URL, events: ThreadEvents): ReaderThread {
   attempt(() => {
     worker = new Worker(entry, { name: 'quorlite reader' });
     worker.on('message', (message) => {
-      if (!over) events.message(message);
+      if (!isStopped) events.message(message);
     });
     worker.on('error', fail);
     worker.on('messageerror', fail);
@@ -64,9 +67,9 @@ function startThread(entry: URL, events: ThreadEvents): ReaderThread {
     worker.unref();
   });
   return {
-    send: (message, moved) => attempt(() => worker?.postMessage(message, moved)),
+    send: (message, transfer) => attempt(() => worker?.postMessage(message, transfer)),
     terminate() {
-      over = true;
+      isStopped = true;
       void worker?.terminate();
     },
   };

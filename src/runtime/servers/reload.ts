@@ -1,4 +1,7 @@
-/** How a running node takes a new configuration: all of it is checked first, and a wrong one changes nothing. */
+/**
+ * Configuration reload. The new configuration is validated in full first, so an invalid one changes
+ * nothing.
+ */
 
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
@@ -11,18 +14,17 @@ import { resolveNodeConfig } from './config.ts';
 import type { ServerDriver } from './driver.ts';
 import type { ProcessLog } from './process-log.ts';
 
-/** The configuration of one running node. */
 export class Reloader {
-  /** Follows `origins`. */
+  /** Updated in place when `origins` changes. */
   readonly originPolicy: OriginPolicy;
-  /** Where a reload that brings no configuration finds one. */
+  /** Supplies the configuration for `reload` without an argument. */
   read: (() => NodeConfig | Promise<NodeConfig>) | undefined;
   readonly #running: ResolvedConfig;
   readonly #log: ProcessLog;
   readonly #certificates: ServerDriver['certificates'];
   #given: NodeConfig;
   #failed = false;
-  #waiting = 0;
+  #restartKeys = 0;
 
   constructor(
     given: NodeConfig,
@@ -32,7 +34,7 @@ export class Reloader {
   ) {
     this.#certificates = certificates;
     this.#given = given;
-    // The command line gives its own log in the place of these.
+    // The CLI passes its own logger in place of the log settings.
     this.#running = Object.assign(running, log.settings);
     this.#log = log;
     this.originPolicy = policyOf(running, running.origins);
@@ -41,8 +43,8 @@ export class Reloader {
   /** Rejects with `CONFIG_INVALID`. */
   async reload(config?: NodeConfig): Promise<Reloaded> {
     try {
-      const reloaded = this.#take(config ?? (await this.read?.()) ?? this.#given);
-      this.#tell(reloaded);
+      const reloaded = this.#apply(config ?? (await this.read?.()) ?? this.#given);
+      this.#report(reloaded);
       await this.#certificates?.reload();
       return reloaded;
     } catch (thrown) {
@@ -53,7 +55,7 @@ export class Reloader {
     }
   }
 
-  #take(config: NodeConfig): Reloaded {
+  #apply(config: NodeConfig): Reloaded {
     const next = resolveNodeConfig(config);
     const policy = policyOf(this.#running, next.origins);
     const reloaded = takeOver(this.#running, next);
@@ -63,23 +65,23 @@ export class Reloader {
     return reloaded;
   }
 
-  #tell({ applied, needRestart }: Reloaded): void {
+  #report({ applied, needRestart }: Reloaded): void {
     this.#failed = false;
-    this.#waiting = needRestart.length;
+    this.#restartKeys = needRestart.length;
     this.#log.info('configuration reloaded', { applied: applied.join(',') });
     if (needRestart.length > 0)
       this.#log.warn('changed keys need a restart', { keys: needRestart.join(',') });
   }
 
   metrics(): Metric[] {
-    const end = this.#certificates?.expiresAt;
+    const expiresAt = this.#certificates?.expiresAt;
     return [
-      ...(end
+      ...(expiresAt
         ? [
             sample(
               'quorlite_tls_certificate_expiry_seconds',
               'Time until the TLS certificate expires',
-              (end - Date.now()) / 1000,
+              (expiresAt - Date.now()) / 1000,
             ),
           ]
         : []),
@@ -91,7 +93,7 @@ export class Reloader {
       sample(
         'quorlite_config_restart_keys',
         'Changed configuration keys that need a restart to take effect',
-        this.#waiting,
+        this.#restartKeys,
       ),
     ];
   }

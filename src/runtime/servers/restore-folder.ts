@@ -1,6 +1,6 @@
 /**
- * Restores a backup into a data folder: which folder counts as empty, what becomes of one that is not, and which node restores with
- * `restoreIfEmpty`. The work is done in a folder inside it, so a restore that fails or is killed changes nothing.
+ * Restores a backup into a data directory, by command or with `restoreIfEmpty`. The restore is
+ * built in a subdirectory, so a failure or crash changes nothing.
  */
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,11 +23,11 @@ import { noteRestoreAside } from './move-aside.ts';
 import type { OpenStorage } from './storage.ts';
 import { finishMoving, RESTORED } from './unfinished-move.ts';
 
-/** Where a restore works until it is whole. */
+/** The subdirectory in which a restore is built. */
 const WORK = 'restore-unfinished';
 const CHECKPOINTS = 'checkpoint';
 
-/** A data folder whose lock the caller holds, its node, and the backups. */
+/** The caller must hold the directory's lock. */
 export interface FolderRestore extends Omit<ReplayPlace, 'prefix' | 'limits'> {
   readonly resolved: ResolvedConfig;
   readonly url: string;
@@ -35,14 +35,13 @@ export interface FolderRestore extends Omit<ReplayPlace, 'prefix' | 'limits'> {
   readonly withoutWebhooks?: boolean | undefined;
 }
 
-/** What came of it. */
 export interface RestoredFolder extends Verification {
   readonly newCluster: string;
-  /** Where the files are that the folder had; null when it had none. */
+  /** The new location of the previous files; null if there were none. */
   readonly movedTo: string | null;
 }
 
-/** Whether it holds nothing, or only what a node leaves that waited for a cluster and never had one. */
+/** Whether the directory is empty, or belongs to a node that never joined a cluster. */
 export function isEmptyFolder(folder: FileFolder): boolean {
   const names = folder.list().filter((name) => !name.startsWith('.'));
   if (names.length === 0) return true;
@@ -50,12 +49,12 @@ export function isEmptyFolder(folder: FileFolder): boolean {
   try {
     return createIdentityStore(folder).load()?.cluster === 0;
   } catch {
-    // What is damaged was something.
+    // A corrupt identity means that the directory had data.
     return false;
   }
 }
 
-/** Restores, and then moves aside what the folder holds. */
+/** Builds the restore, then moves the existing files aside and installs it. */
 export async function restoreFolder(
   options: FolderRestore,
   point: RestorePoint,
@@ -103,7 +102,7 @@ async function build(
   }
 }
 
-/** `backup.restoreIfEmpty`: resolves to the storage to start with. */
+/** Implements `backup.restoreIfEmpty`. Resolves to the storage to start with. */
 export async function restoreAtStart(
   node: Omit<FolderRestore, 'store' | 'codec' | 'folder'> & { readonly storage: OpenStorage },
   backups: BackupSetup,
@@ -130,7 +129,10 @@ export async function restoreAtStart(
   return disk.reopen();
 }
 
-/** Why a node that is to restore only an empty cluster does not; null when it does. A store that does not answer is an error. */
+/**
+ * Returns the reason why this node must not restore, or null if it should. An unreachable store is
+ * an error.
+ */
 export async function whyNotRestore(
   options: FolderRestore,
   openTransport: () => Promise<Transport>,
@@ -139,9 +141,10 @@ export async function whyNotRestore(
   if (!isEmptyFolder(folder)) return 'the data directory is not empty';
   const nodes = new Map(resolved.nodes.map(({ id, url }) => [id, url]));
   const partners = (resolved.foundWith ?? [...nodes.keys()]).filter((id) => id !== resolved.id);
-  const founds = resolved.role === 'voter' && !resolved.expectExisting && resolved.observe === null;
-  const isAsked = resolved.foundWith?.includes(resolved.id) !== false;
-  if (!founds || !isAsked || partners.some((id) => id < resolved.id))
+  const mayBootstrap =
+    resolved.role === 'voter' && !resolved.expectExisting && resolved.observe === null;
+  const isListed = resolved.foundWith?.includes(resolved.id) !== false;
+  if (!mayBootstrap || !isListed || partners.some((id) => id < resolved.id))
     return 'this node gets its data from the other nodes';
   if (partners.length > 0) {
     const question = {

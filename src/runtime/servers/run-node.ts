@@ -1,4 +1,7 @@
-/** Runs a node on any runtime that is a server: configuration, folder, engine, transport, port, API, client. */
+/**
+ * The startup sequence on Node, Deno and Bun: configuration, engine, storage, listeners, node, API
+ * and embedded client.
+ */
 
 import type { Engine } from '../../../wasm/engine.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
@@ -40,7 +43,6 @@ import type { RunningNode } from './running-node.ts';
 import { type OpenStorage, openStorage } from './storage.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
 
-/** `startNode` on a runtime that is a server. */
 export async function runNode(config: NodeConfig, plain: ServerDriver): Promise<RunningNode> {
   const resolved = resolveNodeConfig(config);
   const { platform } = plain;
@@ -52,7 +54,7 @@ export async function runNode(config: NodeConfig, plain: ServerDriver): Promise<
     ? await (await import('../tls/secure-driver.ts')).secureDriver(plain, resolved, logger)
     : plain;
   const reloader = new Reloader(config, resolved, logger, driver.certificates);
-  const operated = { resolved, platform, logger, monitor, reloader };
+  const common = { resolved, platform, logger, monitor, reloader };
   const backups =
     resolved.backup && (await (await import('./backup-setup.ts')).setUpBackups(resolved.backup));
   const engine = await loadEngine(resolved.engine);
@@ -64,7 +66,7 @@ export async function runNode(config: NodeConfig, plain: ServerDriver): Promise<
   );
   const servers: NodeServer[] = [];
   try {
-    return await compose({ ...operated, driver, engine, storage, servers, backups });
+    return await compose({ ...common, driver, engine, storage, servers, backups });
   } catch (error) {
     await Promise.all(servers.map((server) => server.close()));
     storage.close();
@@ -72,7 +74,7 @@ export async function runNode(config: NodeConfig, plain: ServerDriver): Promise<
   }
 }
 
-/** Whether the pages of a member come from its checkpoints one by one, each compared with its hash. */
+/** Whether a member reads checkpoint pages on demand, verifying each against its hash. */
 function checksPages({ limits, observe, storage }: ResolvedConfig, engine: Engine): boolean {
   const inPlace = limits.pageCacheBytes > 0 && storage === 'file' && observe === null;
   return inPlace && engine.pageHash !== undefined;
@@ -88,24 +90,22 @@ interface Parts extends OperatedParts {
 
 async function compose(parts: Parts): Promise<RunningNode> {
   const { driver, resolved, platform, logger, storage, servers } = parts;
-  const entrance = new Entrance();
+  const api = new Entrance();
   const { reloader } = parts;
   const { originPolicy } = reloader;
   const upgrade = {
     origins: originPolicy,
-    onRaft: resolved.observe
-      ? undefined
-      : (link: Link, remote: string) => entrance.raft(link, remote),
-    onStream: entrance.stream.bind(entrance),
+    onRaft: resolved.observe ? undefined : (link: Link, remote: string) => api.raft(link, remote),
+    onStream: api.stream.bind(api),
     raftMessageBytes: resolved.limits.maxFrameBytes,
     streamMessageBytes: resolved.limits.maxBodyBytes,
   };
   const basePath = basePathOf(resolved.advertise);
-  // A proxy in front of our own port may pass the path of our URL on, or strip it.
+  // A reverse proxy may forward or strip the base path.
   await bindAll(
     driver,
     resolved,
-    entrance,
+    api,
     {
       ...upgrade,
       basePaths: [...new Set(['', basePath])],
@@ -113,21 +113,21 @@ async function compose(parts: Parts): Promise<RunningNode> {
     },
     servers,
   );
-  // Port 0 is known only now.
+  // With port 0, the URL is known only after binding.
   const bound = servers[0]?.url ?? '';
   const url = resolved.listen?.port === 0 ? bound : resolved.advertise || bound;
-  // Who listens is asked soon: the first request waits for nothing.
+  // A listening node loads its API eagerly, so that the first request does not wait.
   if (servers.length > 0) await driver.faces();
   const { core, transport, observing } = await openCore(parts, url);
   const { service, embedded, operations } = operate(core, parts);
   const { messageBytes } = driver;
   const own = { ...parts, service, operations, originPolicy, basePath, messageBytes };
-  entrance.open(async () => (await driver.faces()).openNodeFaces(own), transport);
-  if (servers.length > 0) await entrance.prepare();
+  api.open(async () => (await driver.faces()).openNodeFaces(own), transport);
+  if (servers.length > 0) await api.prepare();
   const mount = driver.mount({
     ...upgrade,
     onRaft: resolved.listenRaft ? undefined : upgrade.onRaft,
-    // Other paths of an existing server are not ours, whatever they end with.
+    // In an application's server, only the base path belongs to the node.
     basePaths: [basePath],
   });
   return runningNode({
@@ -136,7 +136,7 @@ async function compose(parts: Parts): Promise<RunningNode> {
     embedded,
     reloader,
     platform,
-    entrance,
+    entrance: api,
     mount,
     servers,
     storage,
@@ -144,16 +144,16 @@ async function compose(parts: Parts): Promise<RunningNode> {
   });
 }
 
-/** What is below the API: a member of a cluster, or somebody who follows one. */
+/** Opens the member or the observer. */
 async function openCore(given: Parts, url: string): Promise<Core> {
-  const parts = given.backups?.config.restoreIfEmpty ? await restored(given, url) : given;
-  await prepared(parts);
+  const parts = given.backups?.config.restoreIfEmpty ? await restoreIfEmpty(given, url) : given;
+  await verifyCheckpoints(parts);
   if (parts.resolved.observe === null) return openMember(parts, url);
   const { openNodeObserver } = await import('./open-observer.ts');
   return { ...(await openNodeObserver(parts)), transport: null };
 }
 
-async function restored(parts: Parts, url: string): Promise<Parts> {
+async function restoreIfEmpty(parts: Parts, url: string): Promise<Parts> {
   const { restoreAtStart } = await import('./restore-folder.ts');
   const storage = await restoreAtStart({ ...parts, url }, parts.backups!, () =>
     openTransport(parts),
@@ -161,8 +161,11 @@ async function restored(parts: Parts, url: string): Promise<Parts> {
   return { ...parts, storage };
 }
 
-/** Checks what is kept, with a turn for whoever asks whether this node is alive. What is damaged is told when it is opened. */
-function prepared({ storage: { snapshots }, platform }: Parts): Promise<void> {
+/**
+ * Verifies the checkpoints, yielding so that liveness probes are served. Corruption is reported
+ * later, when the node opens.
+ */
+function verifyCheckpoints({ storage: { snapshots }, platform }: Parts): Promise<void> {
   return new Promise((resolve) => {
     if (snapshots.prepare === undefined) resolve();
     else
@@ -226,10 +229,10 @@ function deferredDialer(openDialer: () => Promise<Dialer>): Dialer {
   };
 }
 
-/** Opens the member, and once more with an empty storage when its data is damaged and that is what helps. */
+/** Opens the member. If its data is corrupt and `autoHeal` applies, retries with empty storage. */
 async function openMember(parts: Parts, url: string): Promise<Core> {
   const { storage, resolved } = parts;
-  const open = (place: OpenStorage): Promise<Core> => openMemberOn(place, parts, url);
+  const open = (target: OpenStorage): Promise<Core> => openMemberOn(target, parts, url);
   try {
     return await open(storage);
   } catch (error) {
@@ -269,7 +272,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
 async function bindAll(
   driver: ServerDriver,
   resolved: ResolvedConfig,
-  entrance: Entrance,
+  api: Entrance,
   upgrade: UpgradeOptions & Pick<ListenOptions, 'onFull'>,
   servers: NodeServer[],
 ): Promise<void> {
@@ -280,7 +283,7 @@ async function bindAll(
   };
   if (listen) {
     const onRaft = listenRaft ? undefined : upgrade.onRaft;
-    const options = { ...listen, ...upgrade, onRaft, app: entrance, secrets, limits };
+    const options = { ...listen, ...upgrade, onRaft, app: api, secrets, limits };
     servers.push(await driver.listen(options));
   }
   if (listenRaft) {
@@ -302,15 +305,15 @@ function runningNode(parts: {
   observing: Observing | null;
 }): RunningNode {
   const { observing, embedded, reloader } = parts;
-  const { url, service, platform, entrance, mount, servers, storage } = parts;
+  const { url, service, platform, entrance: api, mount, servers, storage } = parts;
   provideImporter(loadImporter);
   const client = withMigrationFolders(createEmbeddedClient(embedded, { platform }));
   let closing: Promise<unknown> = Promise.resolve();
-  const life = lifeOf(service, {
+  const lifecycle = lifeOf(service, {
     async letGo() {
-      // The locks of this process are free at once.
+      // Closing the client first releases its locks immediately.
       await client.close();
-      await new Promise<void>((resolve) => entrance.close(resolve));
+      await new Promise<void>((resolve) => api.close(resolve));
       mount.close();
       closing = Promise.all(servers.map((server) => server.close()));
     },
@@ -321,7 +324,7 @@ function runningNode(parts: {
     },
   });
   return {
-    ...life,
+    ...lifecycle,
     id: service.id,
     url,
     client,
@@ -333,7 +336,7 @@ function runningNode(parts: {
     onApplied: onAppliedOf(service),
     observing,
     fetch: (request, server) =>
-      mount.upgrade?.(request, server) ?? entrance.fetch(request, environmentOf(request, server)),
+      mount.upgrade?.(request, server) ?? api.fetch(request, environmentOf(request, server)),
     websocket: mount.websocket!,
     handleUpgrade(request, socket, head) {
       if (mount.handle !== undefined) return mount.handle(request, socket, head);
@@ -341,6 +344,6 @@ function runningNode(parts: {
         hint: 'pass WebSocket upgrade requests to node.fetch',
       });
     },
-    [Symbol.asyncDispose]: life.shutdown,
+    [Symbol.asyncDispose]: lifecycle.shutdown,
   };
 }

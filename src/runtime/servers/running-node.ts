@@ -1,4 +1,4 @@
-/** A node that runs in a process that is a server: what its owner has of it. */
+/** The public interface of a node on a server runtime. */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Client } from '../../client/contract.ts';
 import type { NodeConfig } from '../../config/node-config.ts';

@@ -1,4 +1,6 @@
-/** Opens the data folder of a node, with all that it keeps there: log, checkpoints, identity, pages beyond memory. */
+/**
+ * Opens a node's storage on the server runtimes: log, checkpoints, identity and page scratch file.
+ */
 
 import { createCrc32c } from '../../../wasm/crc32c/crc32c.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -19,25 +21,25 @@ import { openNodeFolder } from './files.ts';
 import { quickText } from './quick-text.ts';
 import { damageNote, finishMoving } from './unfinished-move.ts';
 
-/** What a node keeps, and how to give the folder back. */
 export interface OpenStorage extends NodeStorage {
-  /** Absent where there is none. */
+  /** Absent for memory storage. */
   readonly disk?: DiskFolder | undefined;
   close(): void;
 }
 
-/** The folder itself, for those who mend what it holds. */
+/** Direct access to the data directory, for repairs and restores. */
 export interface DiskFolder {
   readonly folder: FileFolder;
-  /** Begins an empty log in the place of the one that is there. */
+  /** Deletes the log and opens an empty one. */
   freshLog(): LogStore;
-  /** The storage that the folder holds now. Nothing of this one may be open. */
+  /** Opens the directory's current content. No file of the previous storage may be open. */
   reopen(): OpenStorage;
 }
 
 /**
- * Locks the folder of a node. `checksPages`: whoever opens it checks each page that it reads, and the rest of the
- * checkpoints later. Rejects with `CONFIG_INVALID` when it is in use, `STORAGE_FAILED` when it cannot be.
+ * Locks and opens the data directory. `checksPages`: the caller verifies each page that it reads,
+ * and the rest of the checkpoints later. Rejects with `CONFIG_INVALID` if the directory is in use,
+ * or with `STORAGE_FAILED`.
  */
 export async function openStorage(
   resolved: ResolvedConfig,
@@ -55,13 +57,13 @@ export async function openStorage(
   });
 }
 
-/** Checksums and texts take what servers have for them. */
+/** Installs the faster CRC-32C and UTF-8 routines of the server runtimes. */
 export function speedUpBytes(): void {
   speedUpCrc32c(createCrc32c());
   speedUpTexts(quickText);
 }
 
-interface Place {
+interface StorageOptions {
   readonly folder: FileFolder;
   readonly resolved: ResolvedConfig;
   readonly platform: Platform;
@@ -69,27 +71,27 @@ interface Place {
   readonly syncs: Histogram | undefined;
 }
 
-function storageIn(place: Place): OpenStorage {
-  const { folder, resolved, checksPages } = place;
+function storageIn(options: StorageOptions): OpenStorage {
+  const { folder, resolved, checksPages } = options;
   const inMemory = resolved.storage === 'memory';
   if (!inMemory) finishMoving(folder);
-  // A process that was killed leaves its scratch.
+  // A killed process leaves its scratch file behind.
   removeFileBacking(folder);
   return {
     folder,
     identity: createIdentityStore(folder),
-    log: logIn(place),
+    log: logIn(options),
     snapshots: createSnapshotStore({
       folder,
       checkBytes: checksPages ? CHECKPOINT_START_BYTES : undefined,
     }),
     sync: resolved.sync,
-    ...(inMemory ? {} : onDisk(place)),
+    ...(inMemory ? {} : onDisk(options)),
     close: () => folder.unlock(),
   };
 }
 
-function logIn({ folder, resolved, platform, syncs }: Place): LogStore {
+function logIn({ folder, resolved, platform, syncs }: StorageOptions): LogStore {
   const { clock, timers, entropy } = platform;
   const segmentBytes = resolved.storage === 'memory' ? LOG_FIRST_SEGMENT_BYTES : undefined;
   return createFileLogStore({
@@ -103,33 +105,34 @@ function logIn({ folder, resolved, platform, syncs }: Place): LogStore {
   });
 }
 
-/** What only a folder on a disk has. In one in memory scratch would be memory, too. */
-function onDisk(place: Place): Pick<OpenStorage, 'dataDir' | 'damage' | 'openPages' | 'disk'> {
-  const { folder, resolved } = place;
+/** The parts that only file storage has. A scratch file in memory would save nothing. */
+function onDisk(
+  options: StorageOptions,
+): Pick<OpenStorage, 'dataDir' | 'damage' | 'openPages' | 'disk'> {
+  const { folder, resolved } = options;
   return {
     dataDir: resolved.dataDir,
     damage: () => damageNote(folder),
     openPages: () => openFileBacking(folder),
     disk: {
       folder,
-      reopen: () => storageIn(place),
+      reopen: () => storageIn(options),
       freshLog() {
         for (const name of folder.list()) if (isLogFile(name)) folder.remove(name);
         folder.syncFolder();
-        return logIn(place);
+        return logIn(options);
       },
     },
   };
 }
 
-/** The folder, which is this node's from now on. */
 async function lockedFolder(resolved: ResolvedConfig): Promise<FileFolder> {
   try {
     const folder = await openFolder(resolved);
     folder.lock();
     return folder;
   } catch (error) {
-    // A folder that somebody else uses is a mistake of the configuration, not of the disk.
+    // A locked directory is a configuration error, not a storage failure.
     if (error instanceof FileError && error.kind === 'locked') {
       throw new QuorliteError('CONFIG_INVALID', error.message, { cause: error });
     }

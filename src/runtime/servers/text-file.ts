@@ -1,10 +1,10 @@
-/** Reading the text files that people write: configurations, secrets, scripts, migrations. */
+/** Reads user-written text files: configurations, secrets, scripts and migrations. */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { decodeText } from '../../wire/decode-text.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 
-/** The text of a file. Throws `code`, with a sentence on what is wrong with the file and what to do. */
+/** Throws an error with `code` that explains the problem. */
 export function readTextFile(path: string, code: ErrorCode): string {
   let bytes: Uint8Array;
   try {
@@ -15,7 +15,7 @@ export function readTextFile(path: string, code: ErrorCode): string {
   return decodeText(bytes, path, code);
 }
 
-/** Why a file or folder could not be read, as a part of a sentence. */
+/** Describes a read error, as a sentence fragment. */
 export function whyUnreadable(
   error: unknown,
   path: string,
@@ -25,7 +25,7 @@ export function whyUnreadable(
   const noun = kind === 'folder' ? 'directory' : kind;
   switch (code) {
     case 'ENOENT':
-      // Where a relative path was looked for is what a person in the wrong folder needs to know.
+      // For a relative path, the working directory is the likely mistake.
       return resolve(path) === path
         ? `there is no such ${noun}`
         : `there is no such ${noun} in ${process.cwd()}`;

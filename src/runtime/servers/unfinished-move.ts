@@ -1,24 +1,24 @@
 /**
- * Finishes at a start what `move-aside.ts` began with damaged data and a crash cut off, so that no storage of two
- * halves stays; reads why data was set aside. A note in the folder says what is being moved, and where to: a folder of
- * its own inside the data folder, where a node reads nothing.
+ * Completes the file moves of auto-heal and restores, including at startup after a crash, so that
+ * old and new data never mix. A marker file names the destination, a subdirectory that the node
+ * does not read.
  */
 import { existsSync, readdirSync, readFileSync, renameSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileFolder } from '../../platform/files.ts';
 import { SCRATCH_FILE } from '../../storage/limits.ts';
 
-/** Damaged data that peers replaced. */
+/** Prefix of the directories that hold corrupt data. */
 export const DAMAGED = 'damaged-';
-/** Says, while files are being moved, where to. */
+/** The marker file. It exists during a move, and contains the destination. */
 export const NOTE = 'set-aside';
-/** Says why, in the folder itself. */
+/** The file in the destination that records the reason. */
 export const REASON = 'reason.txt';
 
-/** Holds a restore that is whole, until its files are in their places. */
+/** The directory that holds a complete restore until its files are moved into place. */
 export const RESTORED = 'restore-finished';
 
-/** Finishes a move that a crash cut off; does nothing when there was none. */
+/** Completes a pending move, if there is one. */
 export function finishMoving(folder: FileFolder): void {
   if (folder.exists(NOTE)) moveOut(folder);
   if (folder.exists(RESTORED)) moveIn(folder);
@@ -48,7 +48,7 @@ function moveOut(folder: FileFolder): void {
   folder.syncFolder();
 }
 
-/** Why damaged data was set aside, and where; '' when no such folder is there (any more). */
+/** The reason and location of the last auto-heal, or '' if its directory does not exist. */
 export function damageNote(folder: FileFolder): string {
   const newest = asides(folder, DAMAGED).at(-1);
   if (newest === undefined) return '';
@@ -57,7 +57,7 @@ export function damageNote(folder: FileFolder): string {
   return existsSync(reason) ? `${readFileSync(reason, 'utf8').trim()} (moved to ${path})` : '';
 }
 
-/** The folders of one kind, the oldest first. */
+/** The subdirectories with this prefix, oldest first. */
 export function asides(folder: FileFolder, prefix: string): string[] {
   const names = readdirSync(folder.label, { withFileTypes: true });
   return names

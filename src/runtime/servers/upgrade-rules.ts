@@ -1,4 +1,4 @@
-/** Which WebSockets a server accepts, and at which paths. */
+/** WebSocket routing and admission rules, shared by Node, Deno and Bun. */
 
 import type { OriginPolicy } from '../../api/access/origins.ts';
 import { MAIN_PATH } from '../../api/database-name.ts';
@@ -10,30 +10,34 @@ import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { STREAM_PATH } from '../../wire/stream.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
 
-/** Takes an accepted link; returns where its events go. `remote` is `address:port`, for the log; a client of libSQL has an `offer`. */
+/**
+ * Takes an accepted link and returns its event handlers. `remote` is `address:port`, for the log.
+ * `offer` is set for libSQL clients.
+ */
 export type AcceptLink = (link: Link, remote: string, offer?: HranaOffer) => LinkEvents;
 
-/** What upgrades need. */
 export interface UpgradeOptions {
   readonly origins: OriginPolicy;
-  /** Absent: this listener has no such endpoint. */
+  /** Absent if this listener has no such endpoint. */
   readonly onRaft?: AcceptLink | undefined;
   readonly onStream?: AcceptLink | undefined;
-  /** Paths below which the endpoints are, such as `/db`; default: the root alone. */
+  /** Path prefixes of the endpoints, such as `/db`. Default: only the root. */
   readonly basePaths?: readonly string[] | undefined;
-  /** Bytes of one message of a peer. */
+  /** Maximum size of a peer's message. */
   readonly raftMessageBytes: number;
-  /** Bytes of one request of a client. */
+  /** Maximum size of a client's request. */
   readonly streamMessageBytes: number;
 }
 
-/** One endpoint: who takes its links, and the bytes of a message. */
 export interface Endpoint {
   readonly accept: AcceptLink;
   readonly messageBytes: number;
-  /** Its links are those of peers. Their transport ends them, last of all: a member that stops still needs the others. */
+  /**
+   * Peer links are closed last, by their transport, because a stopping member still needs its
+   * peers.
+   */
   readonly peers: boolean;
-  /** What a client of libSQL has asked for; its messages are text. */
+  /** The Hrana offer of a libSQL client, whose messages are text. */
   readonly offer?: HranaOffer | undefined;
 }
 
@@ -55,7 +59,7 @@ export function endpointsOf(options: UpgradeOptions): ReadonlyMap<string, Endpoi
   return endpoints;
 }
 
-/** The endpoint that an upgrade asks for. Clients of libSQL come to the node's own path, and count as any other client. */
+/** libSQL clients connect to the base path, and are routed to the client endpoint. */
 export function endpointAt<E extends Endpoint>(
   endpoints: ReadonlyMap<string, E>,
   path: string,
@@ -66,12 +70,12 @@ export function endpointAt<E extends Endpoint>(
   return endpoint && { ...endpoint, offer };
 }
 
-/** Whether an `Upgrade` header offers a WebSocket; other offers are ignored, as if they had not been made. */
+/** Other upgrade offers are ignored. */
 export function offersWebSocket(upgrade: string | null | undefined): boolean {
   return /\bwebsocket\b/i.test(upgrade ?? '');
 }
 
-/** Judges an upgrade request: throws what it is refused with. `header` gives null for what is absent. */
+/** Throws if the upgrade must be refused. `header` returns null for a missing header. */
 export function admitUpgrade(
   header: (name: string) => string | null,
   origins: OriginPolicy,
@@ -90,8 +94,8 @@ export function admitUpgrade(
 }
 
 /**
- * What becomes of a `fetch` request: its endpoint, the answer that refuses its upgrade, or null when it is no upgrade or
- * its path is none of ours.
+ * Returns the endpoint of a `fetch` upgrade request, a response that refuses it, or null if it is
+ * not an upgrade for this node.
  */
 export function judgeUpgrade(
   request: Request,
@@ -116,7 +120,7 @@ export function judgeUpgrade(
   }
 }
 
-/** The answer to an upgrade, on a port of our own, that no endpoint is there for. */
+/** The response of the node's own port to an upgrade at an unknown path. */
 export function noSocketHere(): Response {
   return problemResponse(
     new QuorliteError('NOT_FOUND', 'there is no WebSocket endpoint at this path'),

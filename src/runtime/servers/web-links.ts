@@ -1,9 +1,9 @@
-/** Links to other nodes over the web's `WebSocket`. */
+/** Peer links over the standard `WebSocket` API. */
 import { dialWebSocket, type WebSocketConstructor } from '../../client/remote/websocket.ts';
 import type { Dialer } from '../../platform/links.ts';
 import { raftEndpoint } from '../raft-endpoint.ts';
 
-/** Opens links to peers with the runtime's own `WebSocket`, as Bun does. */
+/** Used on Bun. */
 export function createWebDialer(webSocket: WebSocketConstructor = WebSocket): Dialer {
   return {
     dial(url, events) {
@@ -11,7 +11,7 @@ export function createWebDialer(webSocket: WebSocketConstructor = WebSocket): Di
       try {
         endpoint = raftEndpoint(url);
       } catch {
-        // The constructor says what is wrong with it, as a failed dial.
+        // The WebSocket constructor reports the invalid URL as a failed dial.
       }
       return dialWebSocket(webSocket, endpoint, events);
     },

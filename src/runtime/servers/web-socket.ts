@@ -1,10 +1,11 @@
-/** Which WebSocket clients in a process use: the runtime's own, or that of the package `ws`. */
+/** Chooses the WebSocket implementation for clients on server runtimes. */
 import { WebSocket } from 'ws';
 import type { WebSocketConstructor } from '../../client/remote/websocket.ts';
 
 /**
- * The runtime's own `WebSocket`, apart from two runtimes: Node 20 has none, and that of Deno sends a message beyond a
- * kilobyte in two parts and holds the second one back until the other side has acknowledged the first: 40 ms each time.
+ * Returns the native `WebSocket`, with two exceptions that use `ws`. Node 20 has none. Deno's
+ * splits a message over 1 KB in two, and delays the second part until the first is acknowledged,
+ * which costs 40 ms.
  */
 export function findWebSocket(): WebSocketConstructor {
   const isDeno = process.versions['deno'] !== undefined;

@@ -1,4 +1,7 @@
-/** Backups of a node in a Durable Object, to R2 or S3, with the sizes of its spool and parts. Their code comes by an import of the user's. */
+/**
+ * Backups of a Durable Object node to R2 or S3. Users import this separately, so other Workers do
+ * not bundle it.
+ */
 import { createCodec } from '../../backup/format/codec.ts';
 import { parseIdentities } from '../../backup/format/keys.ts';
 import { NodeBackups } from '../../backup/node-backups.ts';
@@ -11,7 +14,7 @@ import type { BackupConfig } from '../../config/backup-config.ts';
 import { configError } from '../../config/problem.ts';
 import type { ObjectBackup } from './config.ts';
 
-/** An object shares 128 MB with its engine. */
+/** Small, because an object shares 128 MB with its engine. */
 const SPOOL_BYTES = 4 * 1024 * 1024;
 const PART_BYTES = 1024 * 1024;
 

@@ -5,13 +5,13 @@ import { configOfEnvironment, resolveObjectConfig, resolveObserverConfig } from 
 
 const SECRETS = { secretRaft: 'x'.repeat(16), secretApi: 'y'.repeat(16) };
 
-test('variables are configuration, bindings are not', () => {
+test('string variables are configuration, and bindings are ignored', () => {
   const env = { QUORLITE: { get: () => {} }, QUORLITE_LOG: 'warn', OTHER: 'x' };
   expect(configOfEnvironment(env)).toEqual({ log: 'warn' });
   expect(() => configOfEnvironment({ QUORLITE_LOGG: 'warn' })).toThrow(/QUORLITE_LOGG/);
 });
 
-test('a database on its own needs no configuration', () => {
+test('a standalone database needs no configuration', () => {
   const { id, limits, nodes, listen } = resolveObjectConfig({}, 1);
   expect({ id, listen, nodes }).toEqual({ id: 1, listen: null, nodes: [{ id: 1, url: '' }] });
   expect(limits.pageCacheBytes).toBeGreaterThan(0);
@@ -21,7 +21,7 @@ test('a database on its own needs no configuration', () => {
   });
 });
 
-test("a node's URL has the path that leads to its object", () => {
+test("a node's URL must have the path of its object", () => {
   const nodes = { 1: 'https://db.example.com', 2: 'https://other.example.com' };
   expect(() => resolveObjectConfig({ ...SECRETS, nodes }, 1)).toThrow(
     /must be https:\/\/db.example.com\/nodes\/1,/,
@@ -30,7 +30,7 @@ test("a node's URL has the path that leads to its object", () => {
   expect(resolveObjectConfig({ ...SECRETS, nodes: right }, 1).advertise).toBe(right[1]);
 });
 
-test('who can be reached needs secrets', () => {
+test('a node that other hosts can reach needs secrets', () => {
   const here = { 1: 'http://127.0.0.1:8787/nodes/1' };
   expect(resolveObjectConfig({ nodes: here }, 1).secretApi).toBe(null);
   const there = { 1: 'https://db.example.com/nodes/1' };
@@ -41,7 +41,7 @@ test('who can be reached needs secrets', () => {
   expect(() => resolveObjectConfig({ nodes: mixed }, 1)).toThrow(/QUORLITE_SECRET_RAFT/);
 });
 
-test('the variables of the other class say which one to bind', () => {
+test('variables meant for the other class give a hint to bind it', () => {
   const observe = ['https://db.example.com'];
   expect(() => resolveObjectConfig({ observe }, 1)).toThrow(
     expect.objectContaining({ hint: expect.stringContaining('QuorliteObserver') }),
@@ -52,6 +52,6 @@ test('the variables of the other class say which one to bind', () => {
   );
 });
 
-test('the hash of the engine is that of the file', () => {
+test('the engine hash constant matches the SQLite file', () => {
   expect(SQLITE_HASH).toBe(loadSqliteEngine().id.hash);
 });

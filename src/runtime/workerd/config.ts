@@ -1,6 +1,6 @@
 /**
- * Limits of a node in a Durable Object (memory, reads, requests, messages, a transaction, log between checkpoints), and
- * which variables of the Worker configure it.
+ * Configuration of a node in a Durable Object: default limits, environment variables and
+ * validation.
  */
 
 import { isLoopback } from '../../config/address.ts';
@@ -17,8 +17,8 @@ import { ALONE, nodePath, type WorkerEnvironment } from './contract.ts';
 const MIB = 1024 * 1024;
 
 /**
- * Limits of a node that shares 128 MB with its engine, and with other objects of the isolate. The pages beyond
- * `pageCacheBytes` are rows of the object's storage. Everything here may be set otherwise.
+ * Default limits for a node that shares 128 MB with its engine and the isolate's other objects.
+ * Pages beyond `pageCacheBytes` are stored as rows. All of these can be overridden.
  */
 export const WORKER_LIMITS: { readonly [name: string]: number } = {
   pageCacheBytes: 16 * MIB,
@@ -38,33 +38,37 @@ export const WORKER_LIMITS: { readonly [name: string]: number } = {
 };
 
 /**
- * What a transaction may take of the engine's memory: clusters founded with an object have it as `hardMemoryBytes`. The
- * instance that reached the soft limit may still be there while the fresh one of the canonical run grows to the hard one;
- * with 8 MiB that each instance has to begin with, the readers' and the page cache that is what fits into 128 MB.
+ * The `hardMemoryBytes` of clusters that an object bootstraps. The engine instance that reached the
+ * soft limit may still exist while the canonical rerun grows to the hard limit. With the initial 8
+ * MiB of each instance, the readers and the page cache, this is what fits in 128 MB.
  */
 export const ENGINE_BYTES: number = 40 * MIB;
 
-/** The platform ends a WebSocket with a message of more than 32 MiB; a little is left for its header. */
+/** The platform closes a WebSocket on a message over 32 MiB. This leaves space for the header. */
 export const MESSAGE_BYTES: number = 32 * MIB - 1024;
 
-/** How much log is kept between checkpoints: all of it is in memory. */
+/** Log bytes between checkpoints. All of them are held in memory. */
 const CHECKPOINT_BYTES = 2 * MIB;
 
 /**
- * A database on its own elects nobody: what its election timeout bounds is a step of a read, a quarter of it, milliseconds.
+ * A standalone database holds no elections. Its election timeout only bounds a read step, to a
+ * quarter of this.
  */
-const LONE_ELECTION_MS = 20_000;
+const STANDALONE_ELECTION_MS = 20_000;
 
-/** `QUORLITE_*` of the Worker's variables and secrets. Bindings, which are no texts, are left out. */
+/** Reads the Worker's `QUORLITE_*` variables and secrets, skipping bindings. */
 export function configOfEnvironment(env: WorkerEnvironment): NodeConfig {
-  const texts: { [name: string]: string } = {};
+  const variables: { [name: string]: string } = {};
   for (const [name, value] of Object.entries(env)) {
-    if (typeof value === 'string') texts[name] = value;
+    if (typeof value === 'string') variables[name] = value;
   }
-  return environmentLayer(texts).values as NodeConfig;
+  return environmentLayer(variables).values as NodeConfig;
 }
 
-/** Checks the configuration of node `id`, or of a database on its own, and fills in defaults. Throws `CONFIG_INVALID`. */
+/**
+ * Validates the configuration of node `id` or a standalone database, and fills in defaults. Throws
+ * `CONFIG_INVALID`.
+ */
 export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConfig {
   const config = id === ALONE ? withoutCluster(given) : given;
   if (config.observe !== undefined) {
@@ -80,7 +84,8 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
     {
       ...config,
       id: id === ALONE ? 1 : id,
-      electionMs: config.electionMs ?? (config.nodes === undefined ? LONE_ELECTION_MS : undefined),
+      electionMs:
+        config.electionMs ?? (config.nodes === undefined ? STANDALONE_ELECTION_MS : undefined),
       listen: false,
       limits: { ...WORKER_LIMITS, ...config.limits },
       checkpoint: { bytes: CHECKPOINT_BYTES, ...config.checkpoint },
@@ -93,7 +98,9 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
   return resolved;
 }
 
-/** What `backups` of `quorlite/backup` gives: a configuration with its code. */
+/**
+ * The result of `backups` from `quorlite/backup`: a configuration together with its implementation.
+ */
 export interface ObjectBackup extends ResolvedBackup {
   readonly open: OpenBackups;
 }
@@ -112,13 +119,13 @@ function resolveBackup(given: unknown): ObjectBackup {
   });
 }
 
-/** What the Worker's variables say of a cluster is for its nodes. */
+/** The Worker's cluster settings do not apply to standalone databases. */
 function withoutCluster(config: NodeConfig): NodeConfig {
   const { nodes, advertise, role, foundWith, expectExisting, secretRaft, ...own } = config;
   return own;
 }
 
-/** The same for an observer: it is nobody's member, so that it has no number. */
+/** Like `resolveObjectConfig`, for an observer, which has no node id. */
 export function resolveObserverConfig(config: NodeConfig): ResolvedConfig {
   if (config.observe === undefined) {
     throw new QuorliteError('CONFIG_INVALID', 'an observer needs node URLs in QUORLITE_OBSERVE', {
@@ -134,7 +141,7 @@ export function resolveObserverConfig(config: NodeConfig): ResolvedConfig {
   });
 }
 
-/** Requests find an object by the path of its node's URL. */
+/** Requests are routed to an object by the path of its node's URL. */
 function checkPath({ id, advertise }: ResolvedConfig): void {
   if (advertise === '' || new URL(advertise).pathname === nodePath(id)) return;
   throw new QuorliteError(
@@ -143,7 +150,7 @@ function checkPath({ id, advertise }: ResolvedConfig): void {
   );
 }
 
-/** A Worker is reachable by everybody. */
+/** A deployed Worker is publicly reachable. */
 function checkSecrets({ id, nodes, advertise, secretRaft, secretApi }: ResolvedConfig): void {
   const missing: string[] = [];
   const isPublic = advertise !== '' && !isLoopback(new URL(advertise).hostname);

@@ -1,4 +1,4 @@
-/** A client inside a Worker: through the binding to its objects, without the network, or of a cluster elsewhere. */
+/** `connect` in a Worker, through a Durable Object binding or to a remote cluster. */
 import type { Client } from '../../client/contract.ts';
 import { type ConnectOptions, connect as connectRemote } from '../../client/remote/lean-connect.ts';
 import { webRuntime } from '../../client/remote/web-runtime.ts';
@@ -24,7 +24,7 @@ export interface WorkerConnectOptions extends ConnectOptions {
   readonly node?: number | undefined;
 }
 
-/** An object without a secret answers to this machine's names alone; the name goes no further than the binding. */
+/** An object without a secret accepts only local host names. This one never leaves the binding. */
 const ORIGIN = 'http://localhost';
 
 /**
@@ -44,20 +44,20 @@ export function connect(
 ): Client {
   const { node = 1, name, ...rest } = options;
   if (typeof target === 'string' || isList(target)) return connectRemote(target, rest);
-  const alone = name !== undefined || isStub(target);
+  const isStandalone = name !== undefined || isStub(target);
   const find = finder(target, node, name);
-  // A stub stays broken once its object has ended in a request; a new one reaches the object that follows.
+  // A stub stays broken if its object is reset during a request, so each request gets a new one.
   const fetchThere = (input: string | URL | Request, init?: RequestInit): Promise<Response> =>
     find().fetch(input instanceof URL ? input.href : input, init);
   const runtime = webRuntime({ webSocket: undefined, token: rest.token, fetch: fetchThere });
-  return connectRemote(ORIGIN + nodePath(alone ? ALONE : node), {
+  return connectRemote(ORIGIN + nodePath(isStandalone ? ALONE : node), {
     ...rest,
     followLeader: false,
     runtime,
   });
 }
 
-/** Gives the object that a client asks. */
+/** Returns a function that gets a stub for the target object. */
 function finder(
   target: ObjectNamespace | ObjectStub,
   node: number,
@@ -75,7 +75,7 @@ function finder(
   return () => databaseOf(target, name);
 }
 
-/** Any property of a stub may be called, as if its object had it; an id is none. */
+/** Every property of a stub looks like a callable RPC method, except `id`. */
 function isStub(target: ObjectNamespace | ObjectStub): target is ObjectStub {
   return typeof (target as Partial<ObjectStub> | undefined)?.id === 'object';
 }

@@ -1,4 +1,4 @@
-/** As much of the Workers platform as is used here; its own types fit. */
+/** Types for the subset of the Workers platform that is used, and the naming of node objects. */
 import type { RowParam } from '../../storage/page-backing/rows.ts';
 
 /** The part of `DurableObjectState` that Quorlite uses. Pass the `ctx` of a Durable Object with SQLite storage. */
@@ -46,7 +46,7 @@ export interface ObjectNamespace {
   get(id: never): Fetcher;
 }
 
-/** A WebSocket of this platform: it must be accepted before it does anything. */
+/** A Workers WebSocket. It is inactive until `accept` is called. */
 export interface WorkerSocket {
   binaryType?: string;
   accept(): void;
@@ -60,24 +60,23 @@ export interface WorkerEnvironment {
   readonly [name: string]: unknown;
 }
 
-/** Name of the binding to the nodes' objects. */
+/** The name of the Durable Object binding. */
 export const BINDING = 'QUORLITE';
 
-/** In place of a node's number: the object is a database on its own, whatever cluster its Worker is configured for. */
+/**
+ * The pseudo node id of a standalone database, which ignores the Worker's cluster configuration.
+ */
 export const ALONE = 0;
 
-/** Path below which node `id` is reached on its Worker. */
 export function nodePath(id: number): string {
   return `/nodes/${id}`;
 }
 
-/** The node that a path names, or null. */
 export function nodeOfPath(path: string): number | null {
   const match = /^\/nodes\/(0|[1-9]\d{0,8})(?:\/|$)/.exec(path);
   return match === null ? null : Number(match[1]);
 }
 
-/** The object that is node `id`. */
 export function objectOf(namespace: ObjectNamespace, id: number): Fetcher {
   return namespace.get(namespace.idFromName(`node-${id}`) as never);
 }

@@ -1,8 +1,8 @@
-/** Databases of their own behind one binding: an object for each name. */
+/** Standalone databases: one Durable Object per name. */
 import { QuorliteError } from '../../wire/error.ts';
 import { ALONE, type Fetcher, nodePath, type ObjectNamespace } from './contract.ts';
 
-/** The object with this name. Throws `BAD_REQUEST` for what is no name, or that of a cluster's node. */
+/** Throws `BAD_REQUEST` for an invalid name, or one that is reserved for cluster nodes. */
 export function databaseOf(namespace: ObjectNamespace, name: string): Fetcher {
   const problem =
     typeof name !== 'string' || name === ''

@@ -1,6 +1,6 @@
 /**
- * How long a node in an object that was woken catches up before it answers, and when it takes a last checkpoint. It is
- * the node as the object's class uses it: the API, the sockets, and whether anybody needs it.
+ * Serves a member or observer in a Durable Object: HTTP and WebSocket handling, activity tracking
+ * for hibernation, and catching up after a wake.
  */
 
 import type { Engine } from '../../../wasm/engine.ts';
@@ -31,65 +31,61 @@ import { ALONE, nodePath } from './contract.ts';
 import { acceptSocket } from './links.ts';
 import { watchEnd } from './watch-end.ts';
 
-/** What a node that was woken takes at most to catch up before it answers, milliseconds. */
+/** The longest that a woken node delays requests to catch up. */
 const CATCH_UP_MS = 5000;
 
-/** A node that stops takes a checkpoint when the next start would apply so many entries. */
+/** A stopping node takes a checkpoint if the next start would replay this many entries. */
 const REPLAY_ENTRIES = 100;
-/** Stopping goes on without a checkpoint that takes longer, milliseconds. */
+/** The longest that a shutdown waits for that checkpoint. */
 const CHECKPOINT_MS = 10_000;
 
-/** A node that runs in an object. */
 export interface ObjectNode {
   readonly service: NodeService;
   readonly platform: Platform;
-  /** Answers HTTP, and upgrades of clients and peers, below the node's path. */
+  /** Handles HTTP requests and WebSocket upgrades under the node's path. */
   fetch(request: Request): Response | Promise<Response>;
-  /** Requests that are being answered, streams and feeds included. Connections that say nothing are no use. */
+  /** Requests in progress, including streams and feeds. Idle connections do not count. */
   readonly uses: number;
-  /** When somebody last asked for something, by the clock of the wall. */
+  /** Wall clock time of the last request. */
   readonly lastUse: number;
-  /** Members that it is configured with. */
+  /** Number of configured members. */
   readonly configured: number;
-  /** Connections of other nodes. */
+  /** Number of incoming peer connections. */
   readonly peers: number;
-  /** Shows what the cluster had a moment ago. */
+  /** Its state is recent. */
   readonly caughtUp: boolean;
-  /** Sleeps when nobody asks it though the cluster goes on: a learner, or an observer. */
+  /** It may hibernate while the cluster keeps running: it is a learner or an observer. */
   readonly naps: boolean;
   shutdown(): Promise<void>;
 }
 
-/** What such a node is made of. */
 export interface HostedParts {
   readonly resolved: ResolvedConfig;
-  /** The number in the paths of its URLs; that of the node, when it has one. */
+  /** The id in its URL path. For a member, this is the node id. */
   readonly place: number;
   readonly platform: Platform;
   readonly logger: Logger;
   readonly monitor: Monitor;
   readonly engine: Engine;
-  /** The member or observer itself. */
+  /** The member or observer. */
   readonly core: NodeService;
-  /** Takes the connections of other nodes; null: nobody connects so. */
+  /** Accepts peer connections; null for an observer. */
   readonly raft: Pick<Transport, 'accept'> | null;
   /**
-   * It may sleep though a cluster goes on: how a read has to be consistent for everything committed meanwhile to be
-   * here behind it. Null: it sleeps only when it is all there is.
+   * If it may hibernate while the cluster keeps running, the consistency level that it waits for
+   * after waking. Null if it hibernates only as the sole member.
    */
   readonly naps: Consistency | null;
-  /** Whether it shows what the cluster had a moment ago. */
+  /** Whether its state is recent. */
   isCurrent(): boolean;
-  /** Entries that the next start would have to apply again. */
+  /** The number of entries that the next start would replay. */
   behindCheckpoint(): number;
 }
 
-/** Puts API and sockets around a node. */
 export function hostNode(parts: HostedParts): ObjectNode {
   return new Hosted(parts);
 }
 
-/** What a WebSocket is opened for. */
 type Endpoint = typeof RAFT_PATH | typeof STREAM_PATH | HranaOffer;
 
 class Hosted implements ObjectNode {
@@ -98,18 +94,18 @@ class Hosted implements ObjectNode {
   readonly configured: number;
   lastUse: number = Date.now();
   peers = 0;
-  /** HTTP requests and streaming answers. */
+  /** HTTP requests and streaming responses in progress. */
   #running = 0;
   readonly #basePath: string;
   readonly #origins: OriginPolicy;
   readonly #raft: HostedParts['raft'];
-  readonly #faces: Faces;
-  readonly #naps: Consistency | null;
+  readonly #api: Faces;
+  readonly #wakeConsistency: Consistency | null;
   readonly #isCurrent: () => boolean;
-  readonly #behindCheckpoint: () => number;
-  /** Of a learner that was woken: settles when it has caught up, or could not. */
-  #fresh: Promise<void> | null = null;
-  readonly #life: Life;
+  readonly #entriesToReplay: () => number;
+  /** Pending while a woken node catches up. Resolves on success or timeout. */
+  #catchingUp: Promise<void> | null = null;
+  readonly #lifecycle: Life;
   #isStopping = false;
 
   constructor(parts: HostedParts) {
@@ -121,9 +117,9 @@ class Hosted implements ObjectNode {
     this.service = embedded;
     this.configured = resolved.nodes.length;
     this.platform = platform;
-    this.#naps = rest.naps;
+    this.#wakeConsistency = rest.naps;
     this.#isCurrent = rest.isCurrent;
-    this.#behindCheckpoint = rest.behindCheckpoint;
+    this.#entriesToReplay = rest.behindCheckpoint;
     this.#basePath = nodePath(rest.place);
     this.#raft = raft;
     this.#origins = createOriginPolicy({
@@ -131,7 +127,7 @@ class Hosted implements ObjectNode {
       url: resolved.advertise,
       authenticated: resolved.secretApi !== null,
     });
-    this.#faces = openFaces({
+    this.#api = openFaces({
       ...parts,
       service,
       originPolicy: this.#origins,
@@ -140,25 +136,28 @@ class Hosted implements ObjectNode {
       messageBytes: MESSAGE_BYTES,
       console: typeof files === 'object' ? () => Promise.resolve(files) : undefined,
     });
-    this.#life = lifeOf(service, { letGo: () => this.#letGo(), release: async () => {} });
+    this.#lifecycle = lifeOf(service, {
+      letGo: () => this.#disconnectClients(),
+      release: async () => {},
+    });
     if (rest.naps === null) return;
-    this.#fresh = this.#catchUp(rest.naps).then(() => {
-      this.#fresh = null;
+    this.#catchingUp = this.#catchUp(rest.naps).then(() => {
+      this.#catchingUp = null;
     });
   }
 
   async fetch(given: Request): Promise<Response> {
-    const request = this.#placed(given);
+    const request = this.#withNodePath(given);
     const path = this.#upgradePath(request);
     if (path === RAFT_PATH) return this.#upgrade(request, path);
     this.#running++;
     this.lastUse = Date.now();
     let streaming = false;
     try {
-      // What was committed while it slept comes first.
-      if (this.#fresh !== null) await this.#fresh;
+      // First catch up with the writes committed during hibernation.
+      if (this.#catchingUp !== null) await this.#catchingUp;
       if (path !== null) return this.#upgrade(request, path);
-      const response = await this.#faces.app.fetch(request);
+      const response = await this.#api.app.fetch(request);
       if (response.body === null || isWhole(response)) return response;
       streaming = true;
       return new Response(
@@ -170,16 +169,15 @@ class Hosted implements ObjectNode {
     }
   }
 
-  /** Who asks for the database of this object, whatever number it has, is asked below the node's path. */
-  #placed(request: Request): Request {
+  /** Rewrites the standalone path to this node's own path, whatever its id is. */
+  #withNodePath(request: Request): Request {
     const url = new URL(request.url);
-    const alone = `${nodePath(ALONE)}/`;
-    if (!url.pathname.startsWith(alone)) return request;
-    url.pathname = `${this.#basePath}/${url.pathname.slice(alone.length)}`;
+    const standalone = `${nodePath(ALONE)}/`;
+    if (!url.pathname.startsWith(standalone)) return request;
+    url.pathname = `${this.#basePath}/${url.pathname.slice(standalone.length)}`;
     return new Request(url, request);
   }
 
-  /** Which endpoint a request wants to upgrade at, or null. */
   #upgradePath({ headers, url }: Request): Endpoint | null {
     if (headers.get('upgrade')?.toLowerCase() !== 'websocket') return null;
     const { pathname } = new URL(url);
@@ -208,7 +206,7 @@ class Hosted implements ObjectNode {
     const remote = headers.get('cf-connecting-ip') ?? 'a Worker';
     if (path === STREAM_PATH) {
       return acceptSocket(
-        (link) => this.#noteUses(this.#faces.stream.accept(link, remote)),
+        (link) => this.#trackActivity(this.#api.stream.accept(link, remote)),
         () => {},
       );
     }
@@ -220,18 +218,18 @@ class Hosted implements ObjectNode {
   }
 
   #acceptHrana(offer: HranaOffer): Response {
-    // What is missing is said before there is a socket.
+    // Throws before the socket is created if Hrana is not installed.
     loaderOf(HRANA);
     requireVersion(offer);
     return acceptSocket(
-      (link) => this.#noteUses(this.#faces.hrana.accept(link, offer)),
+      (link) => this.#trackActivity(this.#api.hrana.accept(link, offer)),
       () => {},
       offer.protocol,
     );
   }
 
-  /** Idle clients ping now and then; that is no use. */
-  #noteUses(events: LinkEvents): LinkEvents {
+  /** Pings from idle clients do not count as activity. */
+  #trackActivity(events: LinkEvents): LinkEvents {
     return {
       opened: () => events.opened(),
       message: (bytes) => {
@@ -243,8 +241,8 @@ class Hosted implements ObjectNode {
   }
 
   get uses(): number {
-    const { running, observers } = this.#faces.stream.stats();
-    return this.#running + running + observers + this.#faces.hrana.uses;
+    const { running, observers } = this.#api.stream.stats();
+    return this.#running + running + observers + this.#api.hrana.uses;
   }
 
   get caughtUp(): boolean {
@@ -252,7 +250,7 @@ class Hosted implements ObjectNode {
   }
 
   get naps(): boolean {
-    if (this.#naps === null) return false;
+    if (this.#wakeConsistency === null) return false;
     const { members, replica } = this.service.status();
     return !members.some((member) => member.voter && member.replica === replica);
   }
@@ -266,19 +264,18 @@ class Hosted implements ObjectNode {
 
   shutdown(): Promise<void> {
     this.#isStopping = true;
-    return this.#life.shutdown();
+    return this.#lifecycle.shutdown();
   }
 
-  async #letGo(): Promise<void> {
-    await new Promise<void>((resolve) => this.#faces.stream.close(resolve));
-    await this.#faces.hrana.close();
-    // The next start is to be quick, and may come soon.
-    if (this.#behindCheckpoint() < REPLAY_ENTRIES) return;
+  async #disconnectClients(): Promise<void> {
+    await new Promise<void>((resolve) => this.#api.stream.close(resolve));
+    await this.#api.hrana.close();
+    // A checkpoint speeds up the next start, which may come soon.
+    if (this.#entriesToReplay() < REPLAY_ENTRIES) return;
     await new Promise<void>((resolve) => this.service.checkpoint(() => resolve(), CHECKPOINT_MS));
   }
 }
 
-/** Bytes of a message that is one ping. */
 const PING_BYTES = 6;
 
 function isPing(message: Uint8Array): boolean {

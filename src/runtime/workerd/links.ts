@@ -1,6 +1,6 @@
 /**
- * Links over the platform's WebSockets, dialled and accepted. A socket here does not say how much it has buffered, so
- * what is in flight is bounded by the node's own windows (`WORKER_LIMITS`).
+ * WebSocket links in Workers. Sockets there do not expose their buffered amount, so only the node's
+ * own windows (`WORKER_LIMITS`) bound the data in flight.
  */
 
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
@@ -10,9 +10,10 @@ import { fromMessage, toMessage } from '../text-messages.ts';
 import type { Fetcher, WorkerSocket } from './contract.ts';
 
 /**
- * Opens links with `fetch` and an upgrade.
+ * Dials by `fetch` with an upgrade.
  *
- * @param fetcherOf The object behind a URL of this very Worker, which cannot reach itself over the network; null for others.
+ * @param fetcherOf Returns the object for a URL of this Worker, which cannot reach itself over the
+ * network, or null for other URLs.
  */
 export function createFetchDialer(fetcherOf: (url: URL) => Fetcher | null): Dialer {
   return {
@@ -45,13 +46,14 @@ async function upgrade(
 }
 
 /**
- * Takes an upgrade request: the answer to it, and the link of this side, for `accept` to say where its events go.
+ * Accepts an upgrade and returns its response. `accept` receives the link and returns its event
+ * handlers.
  *
- * The socket is a plain one, not one that hibernates: a node that serves peers or clients has timers running, and those
- * keep an object awake whatever its sockets are.
+ * The hibernation API is not used: a node that serves peers or clients has running timers, which
+ * keep the object awake anyway.
  *
- * @param ended Called once, when the link is closed from either side.
- * @param protocol The subprotocol that was chosen, whose messages are text.
+ * @param ended Called once, when either side closes the link.
+ * @param protocol The chosen subprotocol, whose messages are text.
  */
 export function acceptSocket(
   accept: (link: Link) => LinkEvents,
@@ -70,7 +72,7 @@ interface PairConstructor {
 }
 
 class SocketLink implements Link {
-  /** Not known on this platform. */
+  /** The platform does not expose it. */
   readonly bufferedBytes = 0;
   #socket: WorkerSocket | null = null;
   #limit: number | null = null;
@@ -84,7 +86,7 @@ class SocketLink implements Link {
     this.#ended = ended;
   }
 
-  /** False when the link was closed meanwhile. */
+  /** Returns false if the link was closed meanwhile. */
   bind(socket: WorkerSocket, events: LinkEvents): boolean {
     socket.binaryType = 'arraybuffer';
     socket.accept();
@@ -109,7 +111,7 @@ class SocketLink implements Link {
     return true;
   }
 
-  /** Tells a dialler that this link never came to be. */
+  /** Reports a failed dial. */
   fail(events: LinkEvents, reason: string): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -121,7 +123,7 @@ class SocketLink implements Link {
     try {
       this.#socket?.send(toMessage(bytes, this.#isText));
     } catch {
-      // It closed meanwhile; the event says so.
+      // The socket has closed, and its close event will follow.
     }
   }
 
@@ -153,7 +155,7 @@ class SocketLink implements Link {
     try {
       this.#socket?.close(CLOSE_CODE, cutReason(reason));
     } catch {
-      // It is closed already.
+      // The socket is already closed.
     }
   }
 }

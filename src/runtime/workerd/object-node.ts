@@ -1,7 +1,4 @@
-/**
- * A node inside a Durable Object: storage in its rows, peers over its sockets, the API behind its `fetch`; when it
- * counts as caught up.
- */
+/** Opens a member in a Durable Object, with row storage and the platform's WebSockets. */
 
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadModuleEngine } from '../../../wasm/load/worker.ts';
@@ -31,21 +28,22 @@ import { hostNode, type ObjectNode } from './hosted.ts';
 import { createFetchDialer } from './links.ts';
 import { createWorkerdPlatform } from './platform.ts';
 
-/** How far behind its leader a member may be that has caught up, milliseconds. */
+/** The maximum lag of a member that counts as caught up. */
 const CAUGHT_UP_MS = 5000;
 
-/** What a node in an object is made of. */
 export interface ObjectNodeOptions {
   readonly resolved: ResolvedConfig;
   readonly storage: ObjectStorage;
-  /** The binding to the other objects; absent: peers are dialled over the network alone. */
+  /**
+   * The binding for reaching the other objects. Without it, peers are dialed only over the network.
+   */
   readonly namespace?: ObjectNamespace | undefined;
 }
 
-/** Starts a node, within this turn. Throws `CONFIG_INVALID`, `CORRUPT`, `STORAGE_FAILED`. */
+/** Starts a node synchronously. Throws `CONFIG_INVALID`, `CORRUPT` or `STORAGE_FAILED`. */
 export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
   const { resolved, storage, namespace } = options;
-  const mayNap = resolved.role === 'learner' && resolved.wakeMs > 0;
+  const mayHibernate = resolved.role === 'learner' && resolved.wakeMs > 0;
   const parts = openObject(resolved, storage);
   const { platform, logger } = parts;
   const transport = createLinkTransport({
@@ -63,7 +61,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     nodes: new Map(resolved.nodes.map((node) => [node.id, node.url])),
     ...parts,
     engineBytes: ENGINE_BYTES,
-    wakeMs: mayNap ? resolved.wakeMs : undefined,
+    wakeMs: mayHibernate ? resolved.wakeMs : undefined,
     mostlyReads: resolved.nodes.length <= 1,
     transport,
   });
@@ -73,7 +71,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     place: resolved.id,
     core,
     raft: transport,
-    naps: mayNap ? 'linearizable' : null,
+    naps: mayHibernate ? 'linearizable' : null,
     isCurrent: () => isCurrent(core),
     behindCheckpoint: () => core.status().index - (parts.storage.snapshots.newest?.index ?? 0),
   });
@@ -85,7 +83,7 @@ function isCurrent(service: NodeService): boolean {
   return lagMs !== null && lagMs <= CAUGHT_UP_MS;
 }
 
-/** What members and observers in an object have alike. */
+/** Opens the parts that members and observers share. */
 export function openObject(
   resolved: ResolvedConfig,
   storage: ObjectStorage,
@@ -101,7 +99,7 @@ export function openObject(
   return { platform, logger, monitor, engine, storage: openObjectStorage(storage) };
 }
 
-/** Log, identity and checkpoints are rows, and so are the pages that memory has no room for. */
+/** The log, identity, checkpoints and evicted pages are all stored as rows. */
 function openObjectStorage({ sql }: ObjectStorage): NodeStorage {
   const folder = openRowFolder(sql, { label: 'Durable Object storage' });
   return {
@@ -114,7 +112,6 @@ function openObjectStorage({ sql }: ObjectStorage): NodeStorage {
   };
 }
 
-/** The engine that a configuration names: by an object, or the default one. */
 function engineOf({ engine }: ResolvedConfig): Engine {
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') return loadModuleEngine();
@@ -123,7 +120,10 @@ function engineOf({ engine }: ResolvedConfig): Engine {
   });
 }
 
-/** The object behind the URL of a node of this Worker, which the network does not lead back to; null for others. */
+/**
+ * The object for a node URL of this Worker, which is not reachable over the network; null for other
+ * URLs.
+ */
 function siblingOf(
   url: URL,
   { advertise }: ResolvedConfig,

@@ -6,7 +6,7 @@ test.each([
   ['has nothing to write', () => Promise.resolve(), ['turn', 'timer']],
   ['takes long to write', () => new Promise<void>(() => {}), ['timer', 'turn']],
   ['fails', () => Promise.reject(new Error('gone')), ['turn', 'timer']],
-])('a turn of a storage that %s comes once', async (_, sync, expected) => {
+])('`soon` calls back once on a storage that %s', async (_, sync, expected) => {
   const { timers } = createWorkerdPlatform({ sync } as unknown as ObjectStorage);
   const order: string[] = [];
   setTimeout(() => order.push('timer'), 0);

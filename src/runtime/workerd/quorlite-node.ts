@@ -1,7 +1,4 @@
-/**
- * When a Durable Object with a node sleeps, and what wakes it, such as an alarm every so often: the class
- * `QuorliteNode`.
- */
+/** The Durable Object class `QuorliteNode`, which starts, hibernates and wakes a node. */
 import { checkRight } from '../../api/access/guard/rights.ts';
 import { problemResponse } from '../../api/problem.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
@@ -21,12 +18,12 @@ import {
 import type { ObjectNode } from './hosted.ts';
 import { openObjectNode } from './object-node.ts';
 
-/** An alarm wakes a member of a cluster that the platform has put away, milliseconds. */
+/** Interval of the alarm that restarts an evicted cluster member. */
 const WATCHDOG_MS = 30_000;
-/** How soon one that could not sleep when its time had come is looked at again, milliseconds. */
-const LOOK_MS = 1000;
-/** A learner that cannot catch up sleeps after so long, milliseconds. */
-const VAIN_MS = 300_000;
+/** The minimum interval between idle checks. */
+const IDLE_CHECK_MS = 1000;
+/** A learner that cannot catch up hibernates after this long. */
+const CATCH_UP_LIMIT_MS = 300_000;
 
 /**
  * The Durable Object class that runs a cluster node or a standalone database. Export it from your Worker, and bind it
@@ -88,11 +85,11 @@ export class QuorliteNode {
     }
   }
 
-  /** For admins. */
+  /** Deletes the database. Requires the `admin` right. */
   async #delete(node: ObjectNode, { url, headers }: Request): Promise<Response> {
-    const answer = await node.fetch(new Request(`${url}/v1/whoami`, { headers }));
-    if (!answer.ok) return answer;
-    checkRight((await answer.json()) as Grant, 'admin');
+    const response = await node.fetch(new Request(`${url}/v1/whoami`, { headers }));
+    if (!response.ok) return response;
+    checkRight((await response.json()) as Grant, 'admin');
     if (node.configured > 1) {
       throw new QuorliteError(
         'CONFLICT',
@@ -103,7 +100,7 @@ export class QuorliteNode {
     if (storage.deleteAll === undefined) {
       throw new QuorliteError('NOT_SUPPORTED', 'this storage cannot be deleted');
     }
-    // Who asks meanwhile waits, and starts a node on the empty storage.
+    // Concurrent requests wait, and then start a node on the empty storage.
     await this.#close(node, async () => {
       await storage.deleteAlarm();
       await storage.deleteAll!();
@@ -113,30 +110,32 @@ export class QuorliteNode {
 
   /** The platform's alarm handler. Restarts a node that was evicted or has a backup due. */
   async alarm(): Promise<void> {
-    if (this.#storedNumber() !== null) await this.#running(null);
-    if (this.#node !== null && !this.#maySleep(this.#node)) await this.#watch();
+    if (this.#storedId() !== null) await this.#running(null);
+    if (this.#node !== null && !this.#maySleep(this.#node)) await this.#armWatchdog();
   }
 
-  /** The node, started if need be; `named` is its number in the path. */
+  /** Returns the node, starting it if necessary. `named` is the id in the request path. */
   async #running(named: number | null): Promise<ObjectNode> {
     if (this.#closing !== null) await this.#closing;
-    return this.#node ?? this.#start(this.#numberOf(named));
+    return this.#node ?? this.#start(this.#resolveId(named));
   }
 
-  /** An object that is a node already stays that node: alone it would go on without its cluster. */
-  #numberOf(named: number | null): number {
+  /**
+   * An object keeps its stored node id, so that a member never runs standalone without its cluster.
+   */
+  #resolveId(named: number | null): number {
     if (named !== null && named !== ALONE) return named;
-    return this.#storedNumber() ?? named ?? 1;
+    return this.#storedId() ?? named ?? 1;
   }
 
   #start(id: number): ObjectNode {
-    this.#storeNumber(id);
+    this.#storeId(id);
     const node = this.openNode(id);
     this.#node = node;
     this.#startedAt = Date.now();
-    if (node.configured > 1 && !node.naps) void this.#watch();
+    if (node.configured > 1 && !node.naps) void this.#armWatchdog();
     else this.#sleepLater(node);
-    // A node that stopped by itself, perhaps already, is started anew by whoever comes next.
+    // After a failure, which may have happened already, the next request restarts the node.
     node.service.whenFailed?.(() => {
       if (this.#node === node) void this.#close(node);
     });
@@ -152,25 +151,25 @@ export class QuorliteNode {
     });
   }
 
-  #watch(): Promise<void> {
+  #armWatchdog(): Promise<void> {
     return this.ctx.storage.setAlarm(Date.now() + WATCHDOG_MS);
   }
 
   /**
-   * Timers and connections keep an object awake: a node that no voter waits for stops when it has nothing to do, and
-   * starts with the next request. Clients connect again when they have something to ask.
+   * Timers and connections keep an object awake, so an idle node that no voter depends on stops.
+   * The next request restarts it, and clients reconnect on their next call.
    */
   #sleepLater(node: ObjectNode): void {
-    const ms = Math.max(node.lastUse + this.sleepMs - Date.now(), LOOK_MS);
+    const ms = Math.max(node.lastUse + this.sleepMs - Date.now(), IDLE_CHECK_MS);
     this.#sleep = setTimeout(() => {
       this.#sleep = null;
-      if (!this.#maySleep(node)) void this.#watch();
+      if (!this.#maySleep(node)) void this.#armWatchdog();
       else if (this.#isIdle(node)) void this.#close(node, () => this.#wakeForBackup(node));
       else this.#sleepLater(node);
     }, ms);
   }
 
-  /** A voter among others never does. */
+  /** A voter in a multi-node cluster never hibernates. */
   #maySleep(node: ObjectNode): boolean {
     return node.naps || node.service.status().members.length <= 1;
   }
@@ -181,10 +180,13 @@ export class QuorliteNode {
     if (node.service.backups?.isReplaying) return false;
     const backup = node.service.backups?.status();
     if (!node.naps) return node.peers === 0 && !(backup?.copying && backup.problem === '');
-    return node.caughtUp || now - this.#startedAt >= VAIN_MS;
+    return node.caughtUp || now - this.#startedAt >= CATCH_UP_LIMIT_MS;
   }
 
-  /** A database that falls asleep with writes that no backup has is woken when one is due. */
+  /**
+   * Sets an alarm for the next backup if the database hibernates with writes that are not backed
+   * up.
+   */
   async #wakeForBackup({ service, naps }: ObjectNode): Promise<void> {
     const backup = service.backups?.status();
     if (backup === undefined || naps || backup.index >= service.status().index) return;
@@ -192,14 +194,14 @@ export class QuorliteNode {
     if (dueAt >= 0) await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
   }
 
-  /** Ends the node, then does `next`; the node after it starts when both are done. */
+  /** Stops the node, then runs `next`. A new node can start only after both. */
   #close(node: ObjectNode, next: () => Promise<void> = async () => {}): Promise<void> {
     if (this.#sleep !== null) clearTimeout(this.#sleep);
     this.#sleep = null;
     this.#node = null;
     const closing = node
       .shutdown()
-      // It failed before, or fails again at the next start, which says why.
+      // Either the node had already failed, or the next start fails again and reports the error.
       .catch(() => {})
       .then(next);
     const over = (): void => {
@@ -209,8 +211,8 @@ export class QuorliteNode {
     return closing;
   }
 
-  /** An alarm comes without a path. */
-  #storedNumber(): number | null {
+  /** The node id is stored because an alarm has no request path. */
+  #storedId(): number | null {
     const { sql } = this.ctx.storage;
     const create = 'CREATE TABLE IF NOT EXISTS own_number (id INTEGER PRIMARY KEY, node INTEGER)';
     [...sql.exec(create)];
@@ -218,8 +220,8 @@ export class QuorliteNode {
     return row === undefined ? null : numberOf(row['node']);
   }
 
-  #storeNumber(id: number): void {
-    if (this.#storedNumber() === id) return;
+  #storeId(id: number): void {
+    if (this.#storedId() === id) return;
     this.ctx.storage.sql.exec('INSERT OR REPLACE INTO own_number (id, node) VALUES (1, ?)', id);
   }
 }

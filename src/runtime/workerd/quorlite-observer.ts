@@ -1,6 +1,6 @@
 /**
- * The Durable Object class of observers, and how old its data may be when it wakes before it catches up. Apart from the
- * class of nodes, so that a Worker without observers does not carry them.
+ * The Durable Object class `QuorliteObserver`. It is separate from `QuorliteNode`, so that Workers
+ * without observers do not bundle their code.
  */
 
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -13,7 +13,7 @@ import { hostNode, type ObjectNode } from './hosted.ts';
 import { openObject } from './object-node.ts';
 import { QuorliteNode } from './quorlite-node.ts';
 
-/** How old what it shows may be before one that was woken catches up, milliseconds. */
+/** The maximum lag at which a woken observer serves without catching up. */
 const FRESH_MS = 1000;
 
 /**
@@ -33,7 +33,7 @@ export class QuorliteObserver extends QuorliteNode {
 
 function openObserverObject(
   resolved: ResolvedConfig,
-  place: number,
+  pathId: number,
   storage: ObjectStorage,
 ): ObjectNode {
   const parts = openObject(resolved, storage);
@@ -41,18 +41,18 @@ function openObserverObject(
     ...observerSettings(resolved),
     ...parts,
     runtime: observerRuntime(parts.platform, WebSocket),
-    // While it is awake it follows; while it is not, it has no connection that could be quiet.
+    // It follows continuously while awake, and has no connection while it hibernates.
     wakeMs: 0,
   });
   return hostNode({
     ...parts,
     resolved,
-    place,
+    place: pathId,
     core: observer,
     raft: null,
     naps: { maxLagMs: FRESH_MS },
     isCurrent: () => observer.readiness().ok,
-    // It takes a checkpoint whenever it stops.
+    // An observer always takes a checkpoint when it stops.
     behindCheckpoint: () => 0,
   });
 }

@@ -1,8 +1,7 @@
-/** Which object a request goes to. */
 import { describe, expect, test } from 'vitest';
 import { createWorker } from './router.ts';
 
-/** Requests that reached objects, by the objects' names. */
+/** Returns the name of the object and the path that a request reaches, or the error status. */
 async function route(url: string, nodes?: string): Promise<string> {
   const env = {
     ...(nodes && { QUORLITE_NODES: nodes }),
@@ -21,7 +20,7 @@ const SERVERS = '1=https://a.example,2=https://b.example';
 const ONE_WORKER = `${SERVERS},3=https://w.example/nodes/3,4=https://w.example/nodes/4`;
 const TWO_WORKERS = '1=https://a.example/nodes/1,2=https://b.example/nodes/2';
 
-describe('requests', () => {
+describe('routing', () => {
   test.each([
     ['https://x.example/v1/query', undefined, 'node-1 /nodes/1/v1/query'],
     ['https://x.example/nodes/2/v1/query', undefined, '404'],
@@ -34,7 +33,7 @@ describe('requests', () => {
     ['https://b.example/livez', TWO_WORKERS, 'node-2 /nodes/2/livez'],
     ['https://b.example/nodes/1/livez', TWO_WORKERS, '404'],
     ['https://custom.example/livez', TWO_WORKERS, '404'],
-  ])('%s of %s', async (url, nodes, expected) => {
+  ])('%s is routed correctly with nodes %s', async (url, nodes, expected) => {
     expect(await route(url, nodes)).toBe(expected);
   });
 });

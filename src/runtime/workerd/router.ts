@@ -1,4 +1,4 @@
-/** The Worker in front of the objects: requests go to the node that their path names, others to the first node. */
+/** The Worker that routes requests to the nodes' Durable Objects. */
 import { problemResponse } from '../../api/problem.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { configOfEnvironment } from './config.ts';
@@ -36,15 +36,15 @@ export function createWorker(): WorkerHandler {
   };
 }
 
-/** A node that is an object of a Worker. */
-interface PlacedNode {
+/** A node that is hosted in a Durable Object. */
+interface ObjectNodeAddress {
   readonly id: number;
-  /** Name and port in its URL; '' when it has none. */
+  /** Host and port of its URL, or '' if it has none. */
   readonly host: string;
 }
 
-/** Nodes by environment: it is the same object for all requests of an isolate. */
-const known = new WeakMap<WorkerEnvironment, readonly PlacedNode[]>();
+/** Cached by `env`, which is the same object for all requests of an isolate. */
+const nodesByEnv = new WeakMap<WorkerEnvironment, readonly ObjectNodeAddress[]>();
 
 async function route(request: Request, env: WorkerEnvironment): Promise<Response> {
   const namespace = env[BINDING] as ObjectNamespace | undefined;
@@ -54,13 +54,13 @@ async function route(request: Request, env: WorkerEnvironment): Promise<Response
       `the binding ${BINDING} is missing: bind the class QuorliteNode to it (durable_objects in wrangler.jsonc)`,
     );
   }
-  let nodes = known.get(env);
-  if (nodes === undefined) known.set(env, (nodes = objectNodes(env)));
+  let nodes = nodesByEnv.get(env);
+  if (nodes === undefined) nodesByEnv.set(env, (nodes = objectNodes(env)));
   const url = new URL(request.url);
-  const here = nodesAt(nodes, url.host);
+  const local = nodesAt(nodes, url.host);
   const named = nodeOfPath(url.pathname);
-  const id = named ?? here[0]?.id;
-  if (id === undefined || here.every((node) => node.id !== id)) {
+  const id = named ?? local[0]?.id;
+  if (id === undefined || local.every((node) => node.id !== id)) {
     throw new QuorliteError(
       'NOT_FOUND',
       `node ${id ?? 1} is not hosted by this Worker at ${url.host}`,
@@ -71,8 +71,8 @@ async function route(request: Request, env: WorkerEnvironment): Promise<Response
   return objectOf(namespace, id).fetch(new Request(url, request));
 }
 
-/** Nodes that are objects, of this Worker or of others, ascending: those whose URL has a node's path. */
-function objectNodes(env: WorkerEnvironment): PlacedNode[] {
+/** The nodes whose URL has the form `/nodes/<id>`, in any Worker, sorted by id. */
+function objectNodes(env: WorkerEnvironment): ObjectNodeAddress[] {
   const { nodes } = configOfEnvironment(env);
   if (nodes === undefined) return [{ id: 1, host: '' }];
   return Object.entries(nodes)
@@ -82,11 +82,12 @@ function objectNodes(env: WorkerEnvironment): PlacedNode[] {
 }
 
 /**
- * Those of this Worker: anybody could name others, which would found a second cluster. A Worker has more names than the
- * one in the configuration; under one of these all are its own, unless they are told apart by their names.
+ * The nodes that this Worker hosts. Starting another Worker's node on request could bootstrap a
+ * second cluster. A Worker has more host names than the configured one; under those it hosts all
+ * nodes only if they share one host.
  */
-function nodesAt(nodes: readonly PlacedNode[], host: string): readonly PlacedNode[] {
-  const here = nodes.filter((node) => node.host === host);
-  if (here.length > 0) return here;
+function nodesAt(nodes: readonly ObjectNodeAddress[], host: string): readonly ObjectNodeAddress[] {
+  const local = nodes.filter((node) => node.host === host);
+  if (local.length > 0) return local;
   return nodes.every((node) => node.host === nodes[0]!.host) ? nodes : [];
 }

@@ -1,4 +1,4 @@
-/** A node in a Durable Object of yours, which decides what reaches it and when it ends. */
+/** `startNode` in an application's own Durable Object, which controls routing and shutdown. */
 import type { Client } from '../../client/contract.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
@@ -69,7 +69,7 @@ export interface WorkerNode {
   shutdown(): Promise<void>;
 }
 
-/** Storages that a node has: a second one on the same rows would destroy what both keep there. */
+/** Storages in use. A second node on the same rows would corrupt the data. */
 const taken = new WeakSet<ObjectStorage>();
 
 /**
@@ -99,7 +99,7 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
   const client = createEmbeddedClient(node.service, { platform: node.platform });
   let stopped: Promise<void> | null = null;
   async function stop(): Promise<void> {
-    // The locks of this object are free at once.
+    // Closing the client first releases its locks immediately.
     await client.close();
     await node.shutdown();
   }
@@ -115,7 +115,7 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
   };
 }
 
-/** The API lies below the node's path. */
+/** Adds the node's path prefix if the request lacks it. */
 async function fetchBelow(node: ObjectNode, id: number, request: Request): Promise<Response> {
   const url = new URL(request.url);
   if (nodeOfPath(url.pathname) !== null) return await node.fetch(request);

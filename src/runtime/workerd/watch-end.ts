@@ -1,15 +1,13 @@
-/** When the body of an answer is over, so that its object may sleep. */
-
-/** The same bytes; `ended` is called once, when there are no more or nobody wants them. */
+/** Passes `body` through, and calls `ended` once when it finishes, fails or is cancelled. */
 export function watchEnd(
   body: ReadableStream<Uint8Array>,
   ended: () => void,
 ): ReadableStream<Uint8Array> {
   const reader = body.getReader();
-  let over = false;
+  let isDone = false;
   function end(): void {
-    if (!over) ended();
-    over = true;
+    if (!isDone) ended();
+    isDone = true;
   }
   return new ReadableStream({
     async pull(controller) {
