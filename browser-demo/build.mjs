@@ -9,7 +9,6 @@ import { basename, dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
-import { buildInFewParts } from '../scripts/fewer-parts.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
 const root = join(here, '..');
@@ -18,12 +17,7 @@ const out = argument('--out') ?? join(root, 'dist', 'demo');
 const MEASURED = [
   { name: 'demo page', files: ['index.html', 'page.css', 'page.js'] },
   { name: 'demo tab page', files: ['tabs.html', 'tabs.css', 'tabs.js'] },
-  {
-    name: 'demo tab worker',
-    files: ['tabs-worker.js'],
-    // What a node in it asks for next.
-    next: /^(open-member|storage-opfs)-/,
-  },
+  { name: 'demo tab worker', files: ['tabs-worker.js'] },
   { name: 'demo worker', files: ['worker.js'] },
 ];
 /** Grows by what the build splits off: code that is loaded when it is needed. */
@@ -105,13 +99,10 @@ async function buildDemo() {
     }),
     build({ ...shared, entryPoints: { page: join(here, 'src', 'page.css') } }),
     build({ ...shared, entryPoints: { tabs: join(here, 'src', 'tabs', 'tabs.css') } }),
-    buildInFewParts({
+    build({
       ...shared,
       ...split,
-      absWorkingDir: root,
       entryPoints: { 'tabs-worker': join(here, 'src', 'tabs', 'worker.ts') },
-      // The demo has no observers.
-      external: ['*/open-observer.ts'],
     }),
   ]);
   for (const { metafile } of builds) {
@@ -139,8 +130,8 @@ async function buildDemo() {
   writeFileSync(join(out, '.nojekyll'), '');
 }
 
-function measure({ name, files, next }) {
-  const all = new Set([...files, ...FILES.filter((file) => next?.test(file))]);
+function measure({ name, files }) {
+  const all = new Set(files);
   for (const file of all) for (const imported of imports.get(file) ?? []) all.add(imported);
   let bytes = 0;
   for (const file of all) bytes += gzipSync(readFileSync(join(out, file)), { level: 9 }).length;

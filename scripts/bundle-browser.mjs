@@ -9,8 +9,6 @@ import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { buildInFewParts } from './fewer-parts.mjs';
-import { flattenImports } from './flat-imports.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const require = createRequire(import.meta.url);
@@ -37,24 +35,6 @@ const NEIGHBOURS = {
   },
 };
 
-/** An import, which a page runs, has copies of what else only the worker has: sharing it would cut the worker's script into more parts. */
-const OWN_COPIES = {
-  name: 'own copies',
-  setup({ onResolve, onLoad }) {
-    onResolve(
-      { filter: /\/(sql-text|pragmas|tokens|crc32c)\.ts$/ },
-      ({ path, importer, resolveDir, pluginData }) => {
-        if (!pluginData?.isCopy && !importer.startsWith(join(root, 'src', 'import'))) return;
-        return { path: join(resolveDir, path), suffix: '?copy' };
-      },
-    );
-    onLoad({ filter: /\.ts$/ }, async ({ path, suffix }) => {
-      if (suffix === '?copy')
-        return { contents: await readFile(path), loader: 'ts', pluginData: { isCopy: true } };
-    });
-  },
-};
-
 /** A plain script has no address of its own but the one of its element. */
 const SCRIPT_URL = {
   define: { 'import.meta.url': 'QUORLITE_SCRIPT_URL' },
@@ -65,10 +45,6 @@ const SCRIPT_URL = {
 
 /** In parts: what few need is loaded when it is needed. */
 const IN_PARTS = { format: 'esm', splitting: true, chunkNames: 'part-[hash]' };
-
-/** The scripts that a page with a node loads for its first answer. */
-export const FIRST_SCRIPTS =
-  /(exports\/browser|browser\/tabs\/worker|open-member|storage-opfs)\.ts$/;
 
 /** What is built. A page and its worker share what both need: the browser has it when the worker asks. */
 export const BROWSER_BUNDLES = [
@@ -97,19 +73,14 @@ export const BROWSER_OPTIONS = {
   target: 'es2022',
   platform: 'browser',
   logLevel: 'error',
-  plugins: [OWN_COPIES, NEIGHBOURS],
+  plugins: [NEIGHBOURS],
 };
 
 /** Builds the bundles into `folder` and puts the engine's files beside them. */
 export async function bundleForBrowsers(folder) {
   mkdirSync(folder, { recursive: true });
-  const options = { ...BROWSER_OPTIONS, outdir: folder, metafile: true, sourcemap: true };
-  const builds = await Promise.all(
-    BROWSER_BUNDLES.map((one) => ({ ...options, ...one })).map((one) =>
-      one.splitting ? buildInFewParts(one, FIRST_SCRIPTS) : build(one),
-    ),
-  );
-  for (const { metafile } of builds) flattenImports(metafile, root);
+  const options = { ...BROWSER_OPTIONS, outdir: folder, sourcemap: true };
+  await Promise.all(BROWSER_BUNDLES.map((bundle) => build({ ...options, ...bundle })));
   writeSqlite(folder);
   for (const path of ENGINE_FILES) copyFileSync(path, join(folder, basename(path)));
 }

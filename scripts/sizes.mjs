@@ -12,9 +12,8 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
-import { BROWSER_BUNDLES, BROWSER_OPTIONS, FIRST_SCRIPTS } from './bundle-browser.mjs';
+import { BROWSER_BUNDLES, BROWSER_OPTIONS } from './bundle-browser.mjs';
 import { buildConsoleFiles } from './bundle-console.mjs';
-import { buildInFewParts } from './fewer-parts.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const RECORDED = join(root, 'scripts', 'sizes.json');
@@ -36,13 +35,7 @@ const BUNDLES = [
   },
   {
     name: 'browser node without SQLite',
-    code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-member.ts';",
-    platform: 'browser',
-    external: [],
-  },
-  {
-    name: 'browser observer without SQLite',
-    code: "export * from './src/runtime/browser/tabs/takeover.ts'; export * from './src/runtime/browser/open-observer.ts';",
+    code: "export * from './src/runtime/browser/tabs/takeover.ts';",
     platform: 'browser',
     external: [],
   },
@@ -78,8 +71,9 @@ async function measure({ name, code, platform, external }) {
 /** The scripts of a page from `dist/browser` until its node has answered; SQLite comes beside them. */
 async function measurePage() {
   const options = { ...BROWSER_OPTIONS, ...BROWSER_BUNDLES[0], outdir: 'bundle' };
-  const result = await buildInFewParts({ ...options, metafile: true, write: false }, FIRST_SCRIPTS);
-  return { name: 'web page until the first result', ...sizeOf(result, FIRST_SCRIPTS) };
+  const result = await build({ ...options, metafile: true, write: false });
+  const entries = /(exports\/browser|browser\/tabs\/worker)\.ts$/;
+  return { name: 'web page until the first result', ...sizeOf(result, entries) };
 }
 
 /** The gzipped size of the entries and their static imports, and their largest inputs. */
