@@ -1,34 +1,30 @@
 /**
- * What a runtime gives a node: time, timers, entropy, files, links. Everything completes by callback, never by
- * promise, so that a virtual runtime can drive whole clusters synchronously.
+ * The services that a runtime provides to a node: clocks, timers and entropy. The core uses
+ * callbacks, never promises, so that the virtual runtime can drive whole clusters synchronously.
  */
 
-/** Two clocks. */
 export interface Clock {
-  /** Milliseconds that never go back; says nothing about the date. */
+  /** Milliseconds since an arbitrary origin. Never decreases. */
   monotonicMs(): number;
   /** Milliseconds since 1970. */
   wallMs(): number;
 }
 
-/** A pending timer. */
 export type TimerHandle = object | number;
 
-/** Callbacks later. */
 export interface Timers {
   /** Calls `callback` once after at least `ms` milliseconds. */
   after(ms: number, callback: () => void): TimerHandle;
   cancel(timer: TimerHandle): void;
-  /** Calls `callback` soon, after pending I/O has had its turn (`setImmediate`, a macrotask). */
+  /** Calls `callback` in a macrotask after pending I/O, like `setImmediate`. */
   soon(callback: () => void): void;
 }
 
-/** Cryptographic randomness (from the seed, in the virtual runtime). */
+/** Cryptographic randomness. The virtual runtime derives it from its seed. */
 export interface Entropy {
   fill(out: Uint8Array): void;
 }
 
-/** A runtime, as a node sees it. */
 export interface Platform {
   /** Such as `node 20.20.2`. */
   readonly runtime: string;

@@ -1,15 +1,15 @@
 /**
- * The file layer under log and checkpoints: one flat folder of files with synchronous access, which Node, Deno, Bun and
- * OPFS all have. Faults are injected here in tests; the virtual runtime implements it with unsynced writes that a crash
- * may keep, lose, tear or reorder.
+ * The file layer under the log and checkpoints: one flat directory with synchronous access, which
+ * Node.js, Deno, Bun and OPFS all provide. Tests inject faults here. In the virtual runtime, a
+ * crash may preserve, lose, tear or reorder unsynced writes.
  *
- * Every method may throw `FileError`. After a failed `sync` the file's state is unknown: the node stops (rule D3).
+ * Every method may throw `FileError`. After a failed `sync` the file's state is unknown, and the
+ * node stops (rule D3).
  */
 
-/** Why a file operation failed. */
 export type FileErrorKind = 'not-found' | 'no-space' | 'io' | 'locked' | 'closed';
 
-/** A failed file operation; the operating system's own error is its `cause`. */
+/** A failed file operation. Its `cause` is the operating system's error. */
 export class FileError extends Error {
   override readonly name = 'FileError';
   readonly kind: FileErrorKind;
@@ -19,22 +19,24 @@ export class FileError extends Error {
   }
 }
 
-/** An open file. */
 export interface FileHandle {
   size(): number;
-  /** Reads up to `out.length` bytes at `position`; returns how many were there. */
+  /** Reads up to `out.length` bytes at `position`. Returns the number of bytes read. */
   read(out: Uint8Array, position: number): number;
-  /** Writes at `position`; returns how many bytes were written (a short write is not an error of its own). */
+  /** Returns the number of bytes written. A short write does not throw. */
   write(bytes: Uint8Array, position: number): number;
   truncate(size: number): void;
-  /** Blocks until data and size are on the medium. */
+  /** Blocks until the data and the size are durable. */
   sync(): void;
-  /** The same on a thread, where the runtime has one; calls back exactly once, never before returning. */
+  /**
+   * Like `sync`, but on another thread if the runtime has one. Calls `done` exactly once,
+   * asynchronously.
+   */
   syncAsync(done: (error: FileError | null) => void): void;
   close(): void;
 }
 
-/** A folder that belongs to one node. */
+/** A directory that belongs to one node. */
 export interface FileFolder {
   /** A name for messages, such as the path. */
   readonly label: string;
@@ -43,11 +45,14 @@ export interface FileFolder {
   exists(name: string): boolean;
   rename(from: string, to: string): void;
   remove(name: string): void;
-  /** Bytes that can still be written; null when that is unknown. Absent where nobody can tell. */
+  /** Free space in bytes. Null or absent if unknown. */
   freeBytes?(): number | null;
   /** Makes creations, renames and removals durable. */
   syncFolder(): void;
-  /** Takes the folder for this process until `unlock`; throws `FileError('locked')` when another one has it. */
+  /**
+   * Locks the directory for this process. Throws `FileError('locked')` if another process holds the
+   * lock.
+   */
   lock(): void;
   unlock(): void;
 }

@@ -1,35 +1,34 @@
-/** Keeps what arrives on a new connection until the code that serves it is loaded, and how much of it. */
+/** Buffers the messages of an incoming link while its handler is being loaded. */
 import type { Link, LinkEvents } from './links.ts';
 
-/** Bytes that are kept for a taker: who opens a link greets, then waits for the answer. */
-const KEPT_BYTES = 64 * 1024;
+/** Enough for a handshake, after which a client waits for the response. */
+const HANDSHAKE_BYTES = 64 * 1024;
 
-/** Takes an accepted link; returns where its events go. */
 export type TakeLink = (link: Link) => LinkEvents;
 
 /**
- * Accepts `link` for a taker that comes later: what arrives meanwhile is handed on in order. Closes the link when there is
- * none after all, or when more comes than `mostBytes`, by default a greeting.
+ * Accepts `link`, and delivers its messages in order once `handler` resolves. Closes the link if
+ * `handler` rejects, or if more than `maxBytes` arrive first.
  */
 export function acceptLate(
   link: Link,
-  taker: Promise<TakeLink>,
-  mostBytes: number = KEPT_BYTES,
+  handler: Promise<TakeLink>,
+  maxBytes: number = HANDSHAKE_BYTES,
 ): LinkEvents {
   let events: LinkEvents | null = null;
   let isClosed = false;
   let bytes = 0;
-  const kept: Uint8Array[] = [];
+  const buffered: Uint8Array[] = [];
   function close(reason: string): void {
     isClosed = true;
-    kept.length = 0;
+    buffered.length = 0;
     link.close(reason);
   }
-  taker.then(
-    (take) => {
+  handler.then(
+    (accept) => {
       if (isClosed) return;
-      events = take(link);
-      for (const message of kept.splice(0)) events.message(message);
+      events = accept(link);
+      for (const message of buffered.splice(0)) events.message(message);
     },
     () => {
       if (!isClosed) close('the handler for this connection cannot be loaded');
@@ -41,14 +40,14 @@ export function acceptLate(
       if (events !== null) events.message(message);
       else if (!isClosed) {
         bytes += message.length;
-        if (bytes > mostBytes) close('too much data before the first response');
-        else kept.push(message);
+        if (bytes > maxBytes) close('too much data before the first response');
+        else buffered.push(message);
       }
     },
     drained: () => events?.drained?.(),
     closed(reason) {
       isClosed = true;
-      kept.length = 0;
+      buffered.length = 0;
       events?.closed(reason);
     },
   };

@@ -1,6 +1,6 @@
 /**
- * Links: ordered, message-preserving byte connections between processes (a WebSocket, a MessagePort, a virtual one).
- * A link may close at any time; what was in flight is then lost.
+ * Links: ordered, message-preserving connections between processes (a WebSocket, a MessagePort, a
+ * virtual link). A link may close at any time, and messages in flight are then lost.
  */
 
 /** An ordered, message-oriented connection between two processes, such as a WebSocket. */

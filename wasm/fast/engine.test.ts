@@ -15,19 +15,19 @@ const LONG =
 const official = loadSqliteEngine();
 const engine = await withFastReads(official, loadFastModule);
 
-describe('our own build', () => {
+describe('fast build', () => {
   testEngineReaders({
     engine,
     createStore: () => createMemoryPageStore(ROOM),
     restoreStore: (source) => restoreMemoryPageStore(source, ROOM),
   });
 
-  test('is the file that its script made', () => {
+  test('matches the hash that its build script recorded', () => {
     const hash = createHash('sha256').update(readFileSync(fastPath())).digest('hex');
     expect(readFileSync(new URL(`${fastPath()}.sha256`), 'utf8').trim()).toBe(hash);
   });
 
-  test('stands in for the official build of this release, and for no other engine', async () => {
+  test("replaces only this release's official build", async () => {
     expect(engine).not.toBe(official);
     expect(engine.id).toBe(official.id);
     const sqljs = loadSqljsEngine();
@@ -49,7 +49,7 @@ describe('our own build', () => {
   });
 });
 
-describe('reads that grow warm', () => {
+describe('switching to the fast build when warm', () => {
   function open(load: LoadFast) {
     const store = createMemoryPageStore(ROOM);
     const host = new CommandHost();
@@ -66,7 +66,7 @@ describe('reads that grow warm', () => {
     return { writer, pool, read };
   }
 
-  test('move once, while an open cursor keeps its snapshot', async () => {
+  test('reads switch once, and an open cursor keeps its snapshot', async () => {
     let loads = 0;
     const { writer, pool, read } = open(() => {
       loads++;
@@ -87,7 +87,7 @@ describe('reads that grow warm', () => {
     expect([loads, pool.instant() === second]).toEqual([1, true]);
   });
 
-  test('stay where they are when the build cannot be loaded', async () => {
+  test('reads stay on the official build if the fast one cannot be loaded', async () => {
     const { pool, read } = open(async () => null);
     const first = pool.instant();
     expect(await read(LONG)).toEqual([[200_000]]);
@@ -98,7 +98,7 @@ describe('reads that grow warm', () => {
 test.each([
   ['the official build', official],
   ['our own build', engine],
-])('%s begins no match that may outlast a short step', (_, build) => {
+])('%s does not start a LIKE match that may exceed a short deadline', (_, build) => {
   const standing = { wallMs: () => 0, random() {}, monotonicMs: () => 0 };
   const readers = build.openReaders(createMemoryPageStore(ROOM), standing, limits());
   const reader = readers.openReader();

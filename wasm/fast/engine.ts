@@ -1,33 +1,39 @@
 /**
- * When the reads of a server move from SQLite's official build to ours, which is compiled for speed: once they have done
- * enough work to pay for loading it. Writes never move.
+ * Switches a server's reads from the official SQLite build to the fast build, once they have done
+ * enough work to justify loading it. Writes always use the official build.
  */
 import { must } from '../../src/wire/assert.ts';
 import type { Engine, EngineHost, ReaderHost } from '../engine.ts';
 import { openFastReaders } from './readers.ts';
 
-/** SHA-256 of the official build whose answers ours gives. */
-const STANDS_IN_FOR = 'b8a92a19f441a90ff2339fe988fbe317c4adf3ed844096f12aee04aa72d58257';
+/** SHA-256 of the official build whose results the fast build reproduces. */
+const OFFICIAL_HASH = 'b8a92a19f441a90ff2339fe988fbe317c4adf3ed844096f12aee04aa72d58257';
 
-/** Looks at the clock after which reads move. They look once in 1,000 instructions, and twice in 16 rows. */
-const WARM_LOOKS = 2000;
+/**
+ * The number of clock reads after which reads switch. A query reads the clock once per 1,000
+ * instructions and twice per 16 rows.
+ */
+const WARM_CLOCK_READS = 2000;
 
-/** Compiles our build; null where that is not possible. Never rejects. */
+/** Compiles the fast build, or resolves to null if that is impossible. Never rejects. */
 export type LoadFast = () => Promise<WebAssembly.Module | null>;
 
-/** `official` with all its reads on our build; any other engine as it is. */
+/** Returns `official` with all reads on the fast build. Any other engine is returned unchanged. */
 export async function withFastReads(official: Engine, load: LoadFast): Promise<Engine> {
-  const sqlite = official.id.hash === STANDS_IN_FOR ? await load() : null;
+  const sqlite = official.id.hash === OFFICIAL_HASH ? await load() : null;
   if (sqlite === null) return official;
   const modules = { sqlite, trampolines: must(official.parts?.modules['trampolines']) };
   return withReaders(official, (...args) => openFastReaders(official, modules, ...args));
 }
 
-/** The same, but reads begin on the official build, whose instances say that they are outdated when ours is loaded. */
+/**
+ * Like `withFastReads`, but reads start on the official build. Its instances report `isOutdated`
+ * once the fast build is loaded.
+ */
 export function withFastReadsWhenWarm(official: Engine, load: LoadFast): Engine {
   let current = official;
-  let looks = 0;
-  async function move(): Promise<void> {
+  let clockReads = 0;
+  async function switchBuild(): Promise<void> {
     current = await withFastReads(official, load);
   }
   return withReaders(official, (store, host, limits): ReaderHost => {
@@ -36,7 +42,7 @@ export function withFastReadsWhenWarm(official: Engine, load: LoadFast): Engine 
       wallMs: () => host.wallMs(),
       random: (out) => host.random(out),
       monotonicMs() {
-        if (++looks === WARM_LOOKS) void move();
+        if (++clockReads === WARM_CLOCK_READS) void switchBuild();
         return host.monotonicMs();
       },
     };

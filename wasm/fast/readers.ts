@@ -1,6 +1,7 @@
 /**
- * Readers on our own build of SQLite: how many pages they cache, and which statements the official build judges. The two
- * differ in the stack that compiling takes, and in the error for `UPDATE … LIMIT`.
+ * Readers on the fast build of SQLite. It differs from the official build in the stack that
+ * compiling uses, and in the error for `UPDATE … LIMIT`. In those cases the official build
+ * validates the statement.
  */
 import {
   type Engine,
@@ -20,20 +21,23 @@ import type { EngineModules } from '../sqlite/instance.ts';
 import { LinkedInstance } from '../sqlite/linked.ts';
 import { ReaderConnection, Readers } from '../sqlite/readers.ts';
 
-/** Pages that the connections of an instance cache together (16 MiB). They do not count towards its memory limit. */
+/**
+ * Size of the page cache that an instance's connections share (16 MiB). It does not count towards
+ * the memory limit.
+ */
 const CACHE_PAGES = 4096;
 
-/** Bytes of this build's stack of 2 MiB. */
+/** Limits in bytes within this build's 2 MiB stack. */
 const STACK = {
-  /** What compiles within these is allowed by the official build, too. */
+  /** A statement that compiles within this limit is also accepted by the official build. */
   certain: STACK_BYTES_MAX / 4,
-  /** What the official build allows compiles within these. */
+  /** Every statement that the official build accepts compiles within this limit. */
   ample: STACK_BYTES_MAX * 4,
   /** See `STACK_FLOOR_BYTES`. */
   floor: 1536 * 1024,
 } as const;
 
-/** What `build/` adds to SQLite. */
+/** The exports that `build/` adds to SQLite. */
 interface FastExports extends SqliteExports {
   sharePageCache(pageBytes: number, pages: number): void;
   chargeFunctions(progress: number): void;
@@ -45,7 +49,7 @@ const startWithCache: StartModule = (...args) => {
   return started;
 };
 
-/** As `official.openReaders`, with the same answers, on `modules`. */
+/** Equivalent to `official.openReaders`, but runs on `modules`. */
 export function openFastReaders(
   official: Engine,
   modules: EngineModules,
@@ -56,7 +60,7 @@ export function openFastReaders(
   const linked = new LinkedInstance({ ...modules, start: startWithCache }, store, host, false);
   const { instance } = linked;
   (instance.x as FastExports).chargeFunctions(instance.callback('progress'));
-  function judge(sql: string): void {
+  function validate(sql: string): void {
     const readers = official.openReaders(store, host, limits);
     try {
       readers.openReader().prepare(sql);
@@ -64,17 +68,17 @@ export function openFastReaders(
       readers.close();
     }
   }
-  return new Readers(linked, () => new FastReader(linked, limits, judge));
+  return new Readers(linked, () => new FastReader(linked, limits, validate));
 }
 
 class FastReader extends ReaderConnection implements Reader {
-  /** Throws what the official build has against a statement. */
-  readonly #judge: (sql: string) => void;
+  /** Compiles a statement on the official build, and throws its error if there is one. */
+  readonly #validate: (sql: string) => void;
   readonly #stack: number;
 
-  constructor(linked: LinkedInstance, limits: EngineLimits, judge: (sql: string) => void) {
+  constructor(linked: LinkedInstance, limits: EngineLimits, validate: (sql: string) => void) {
     super(linked, limits, CACHE_PAGES);
-    this.#judge = judge;
+    this.#validate = validate;
     this.#stack = this.instance.x.emscripten_stack_get_current();
     this.instance.setWord(WORD.stackFloor, this.#stack - STACK.floor);
   }
@@ -88,7 +92,7 @@ class FastReader extends ReaderConnection implements Reader {
     } finally {
       this.instance.setWord(WORD.stackLimit, this.#stack - STACK.ample);
     }
-    this.#judge(sql);
+    this.#validate(sql);
     return super.prepare(sql);
   }
 

@@ -1,4 +1,4 @@
-/** What a `.wasm` file is to those who import it: a compiled module, on runtimes that allow it. */
+/** On workerd, importing a `.wasm` file yields a compiled module. */
 declare module '*.wasm' {
   const module: WebAssembly.Module;
 

@@ -1,4 +1,4 @@
-/** Loads the default engine from files, on runtimes that read files with Node's interface. */
+/** Loads the default engine from files on Node.js, Deno and Bun. */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -10,19 +10,18 @@ import { withProbed } from '../sqlite/known.ts';
 let cached: Engine | undefined;
 let fast: Promise<WebAssembly.Module | null> | undefined;
 
-/** What the default engine is compiled from. */
 export interface SqliteFiles {
   readonly sqlite: Uint8Array<ArrayBuffer>;
   readonly trampolines: Uint8Array<ArrayBuffer>;
 }
 
-/** The default engine of this release's file, read and compiled at the first call and shared afterwards. */
+/** Loads this release's engine. The result is cached. */
 export function loadSqliteEngine(): Engine {
   cached ??= createSqliteEngine(readSqliteModules());
   return cached;
 }
 
-/** The same, of any file. */
+/** Like `loadSqliteEngine`, but also accepts another build of SQLite. */
 export async function loadAnySqliteEngine(files?: SqliteFiles): Promise<Engine> {
   if (cached === undefined) {
     const options = await withProbed(readSqliteModules(files));
@@ -32,8 +31,9 @@ export async function loadAnySqliteEngine(files?: SqliteFiles): Promise<Engine> 
 }
 
 /**
- * Our own build, for reads, compiled at the first call and shared afterwards. Null where its file is missing, as in a program that
- * a bundler made one file of, or where the runtime cannot compile it: the official build gives the same answers.
+ * Compiles the fast build for reads, and caches it. Resolves to null if the runtime cannot compile
+ * it or its file is missing, as in a single-file bundle. The official build returns the same
+ * results.
  */
 export function loadFastModule(): Promise<WebAssembly.Module | null> {
   fast ??= compileFast().catch(() => null);
@@ -44,17 +44,15 @@ async function compileFast(): Promise<WebAssembly.Module> {
   return WebAssembly.compile(await readFile(fastPath()));
 }
 
-/** Where our own build is, in the sources as in the build. */
 export function fastPath(): URL {
   return new URL('../fast/sqlite3-fast.wasm', import.meta.url);
 }
 
-/** The file beside the engine's code, in the sources as in the build, without which there is none. */
 export function trampolinesPath(): URL {
   return new URL('../sqlite/trampolines.wasm', import.meta.url);
 }
 
-/** Compiles the modules of the default engine; the hash is that of `sqlite3.wasm`. */
+/** Compiles the default engine's modules. `hash` is the SHA-256 of `sqlite3.wasm`. */
 export function readSqliteModules(files: SqliteFiles = readSqliteFiles()): {
   sqlite: WebAssembly.Module;
   trampolines: WebAssembly.Module;
@@ -72,7 +70,7 @@ function readSqliteFiles(): SqliteFiles {
   return { sqlite: readFileSync(sqlitePath()), trampolines: readFileSync(trampolinesPath()) };
 }
 
-/** Where `sqlite3.wasm` is: beside the trampolines in the build, while the sources take it from its package. */
+/** The build has a copy of `sqlite3.wasm`. The sources use the file from its npm package. */
 export function sqlitePath(): URL | string {
   const built = new URL('../sqlite/sqlite3.wasm', import.meta.url);
   if (existsSync(built)) return built;

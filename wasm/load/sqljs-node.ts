@@ -1,4 +1,4 @@
-/** Loads the second engine, sql.js, from files, on runtimes that read files with Node's interface. */
+/** Loads the sql.js engine from files on Node.js, Deno and Bun. */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire as requireFrom } from 'node:module';
@@ -9,16 +9,13 @@ import { SQLJS_HASH } from '../sqljs/names.ts';
 
 let cached: Engine | undefined;
 
-/**
- * The sql.js engine, read and compiled at the first call and shared afterwards. sql.js's file lies beside the engine's
- * code in the build, while the sources take it from its package.
- */
+/** The result is cached. */
 export function loadSqljsEngine(): Engine {
   cached ??= createSqljsEngine(readSqljsModules());
   return cached;
 }
 
-/** Reads and compiles the modules of the sql.js engine. Throws when sql.js is not the one of this release. */
+/** Throws if sql.js is not the version of this release. */
 export function readSqljsModules(): SqljsEngineOptions {
   const sqljs = readFileSync(sqljsPath());
   const hash = createHash('sha256').update(sqljs).digest('hex');

@@ -1,6 +1,6 @@
 /**
- * Loads the default engine where WebAssembly comes as modules of the bundle (`workerd`): nothing is compiled at run
- * time. The .wasm files are those that the build puts beside the engine's code.
+ * Loads the default engine on workerd, which imports precompiled modules and forbids compiling at
+ * run time. The build places the .wasm files next to the engine's code.
  */
 import type { Engine } from '../engine.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
@@ -10,7 +10,7 @@ import { SQLITE_HASH } from './sqlite-hash.ts';
 
 let cached: Engine | undefined;
 
-/** The default engine, made at the first call and shared by all objects of the isolate afterwards. */
+/** The engine is shared by all Durable Objects of the isolate. */
 export function loadModuleEngine(): Engine {
   cached ??= createSqliteEngine({ sqlite, trampolines, hash: SQLITE_HASH });
   return cached;

@@ -1,10 +1,9 @@
-/** How a thread gets the SQL engine: made again from its parts. */
+/** Recreates the SQL engine in a thread from its compiled modules. */
 import { must } from '../../src/wire/assert.ts';
 import type { Engine, EngineParts } from '../engine.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
 
-/** Makes the engine. What few threads need is loaded when it is asked for. */
 export async function engineOfParts({ name, hash, modules }: EngineParts): Promise<Engine> {
   const trampolines = must(modules['trampolines']);
   if (name === 'sqlite') {

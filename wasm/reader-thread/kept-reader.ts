@@ -1,15 +1,14 @@
 /**
- * What a thread keeps from one read to the next. Its instance of the engine stays, unless the read failed or made it large, and
- * the connection with its cached pages, while nothing is written.
+ * Reuses a thread's engine instance and connection between reads. The instance is dropped if a read
+ * fails or makes it large. The connection and its page cache are reused until the database changes.
  */
 import type { Engine, EngineHost, Reader, ReaderHost } from '../engine.ts';
 import type { ReadMessage } from './protocol.ts';
 import type { RemotePages } from './remote-pages.ts';
 
-/** An instance that has grown beyond this goes with its read: memory never shrinks. */
-const KEPT_BYTES = 64 * 1024 * 1024;
+/** A larger instance is dropped after its read, because WebAssembly memory never shrinks. */
+const MAX_REUSED_BYTES = 64 * 1024 * 1024;
 
-/** See the file's comment. */
 export class KeptReader {
   readonly #engine: Engine;
   readonly #pages: RemotePages;
@@ -25,13 +24,13 @@ export class KeptReader {
     this.#host = host;
   }
 
-  /** The connection for a read whose pages the store shows by now. */
+  /** Returns the connection for a read. The page store must already show that read's snapshot. */
   take({ epoch, stale, limits }: ReadMessage): Reader {
     const limitsText = JSON.stringify(limits);
     if (limitsText !== this.#limits) this.#drop();
     this.#limits = limitsText;
     this.#readers ??= this.#engine.openReaders(this.#pages, this.#host, limits);
-    // Without a list of stale pages the same epoch may be that of another database.
+    // Without a list of stale pages, the same epoch may belong to a different database.
     if (this.#reader === null || epoch !== this.#epoch || stale === null) {
       this.#reader?.close();
       this.#pages.announce();
@@ -41,9 +40,9 @@ export class KeptReader {
     return this.#reader;
   }
 
-  /** The read has ended. */
+  /** Called when the read has finished. */
   give(failed: boolean): void {
-    if (failed || (this.#readers?.memoryBytes() ?? 0) > KEPT_BYTES) this.#drop();
+    if (failed || (this.#readers?.memoryBytes() ?? 0) > MAX_REUSED_BYTES) this.#drop();
     else this.#reader?.clearStatements();
   }
 

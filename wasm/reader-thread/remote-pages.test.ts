@@ -1,4 +1,4 @@
-/** What a thread sees of the pages is what the pin has, whatever is kept, asked ahead, pushed out or changed. */
+/** A thread sees the pinned pages regardless of caching, read-ahead, eviction and later writes. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { createMemoryPageStore } from '../page-store/memory.ts';
@@ -7,13 +7,13 @@ import { CONTROL, CONTROL_WORDS, PAGE_STATE, SLOT_PAGES } from './protocol.ts';
 import { PagesGone, RemotePages } from './remote-pages.ts';
 import { Sleeper } from './sleep.ts';
 
-/** Both ends in one thread: the owner answers before anybody sleeps. */
+/** Both ends in one thread. The owner responds synchronously, so nothing blocks. */
 class Joined {
   readonly store: PageStore = createMemoryPageStore({ maxBytes: 64 * 1024 * 1024 });
   readonly remote: RemotePages;
   readonly asked: (readonly [first: number, count: number])[] = [];
   pin: Pin | null = null;
-  /** Most pages of one answer. */
+  /** Maximum pages per response. */
   patience = SLOT_PAGES;
   readonly #words: Int32Array;
   readonly #slot: Uint8Array;
@@ -50,7 +50,7 @@ class Joined {
     this.store.write(page, new Uint8Array(PAGE_SIZE).fill(value), value, page);
   }
 
-  /** The next read begins; `known` says whether the owner tells what changed. */
+  /** Starts the next read. `known` is whether the owner reports the changed pages. */
   look(known: boolean): void {
     this.pin?.release();
     this.pin = this.store.pin();
@@ -59,7 +59,7 @@ class Joined {
     this.#seen = epoch;
   }
 
-  /** The first byte of a page, with whether it was there. */
+  /** Returns whether the page exists, and its first byte. */
   read(page: number): readonly [present: boolean, value: number] {
     const out = new Uint8Array(PAGE_SIZE).fill(255);
     const present = this.remote.read(this.remote.epoch, (page - 1) * PAGE_SIZE, out);
@@ -68,8 +68,8 @@ class Joined {
   }
 }
 
-describe('pages in a thread', () => {
-  test('ascending reads ask for more and more, others for few', () => {
+describe('RemotePages', () => {
+  test('read-ahead grows for sequential reads and resets for random ones', () => {
     const joined = new Joined(2 * SLOT_PAGES);
     for (let page = 1; page <= 400; page++) joined.write(page, page % 250);
     joined.store.commit();
@@ -88,7 +88,7 @@ describe('pages in a thread', () => {
     expect(joined.asked).toHaveLength(5);
   });
 
-  test('parts of pages, and reads over their edges', () => {
+  test('reads may cover part of a page or cross page boundaries', () => {
     const joined = new Joined(2 * SLOT_PAGES);
     joined.write(1, 1);
     joined.write(3, 3);
@@ -102,7 +102,7 @@ describe('pages in a thread', () => {
     expect(new Set(header)).toEqual(new Set([1]));
   });
 
-  test('a read that the owner has ended finds no pages', () => {
+  test('a read that the owner has closed throws PagesGone', () => {
     const joined = new Joined(2 * SLOT_PAGES);
     joined.write(1, 1);
     joined.store.commit();
@@ -112,7 +112,7 @@ describe('pages in a thread', () => {
     expect(() => joined.read(1)).toThrow(PagesGone);
   });
 
-  test('any reads, writes, cuts and looks, with a small cache', () => {
+  test('random reads, writes and truncations match the pin with a small cache', () => {
     const page = fc.integer({ min: 1, max: 150 });
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.record({ read: page }) },

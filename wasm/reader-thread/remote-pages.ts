@@ -1,6 +1,6 @@
 /**
- * How a thread gets the database pages that it reads: from a bounded cache, else from their owner, and how many it asks
- * for ahead. What was read in ascending order is asked for ahead, more and more at a time.
+ * A thread's view of the database pages: a bounded cache that is filled from the owner. The
+ * read-ahead window grows while access is sequential.
  */
 import { assert } from '../../src/wire/assert.ts';
 import { Frames } from '../page-store/cached/frames.ts';
@@ -8,20 +8,20 @@ import { PAGE_SIZE, type PageNumber, type PageStore, type Pin } from '../page-st
 import { CONTROL, PAGE_STATE, SLOT_PAGES } from './protocol.ts';
 import type { Sleeper } from './sleep.ts';
 
-/** Pages that are asked for at once where no order is seen. */
-const FEWEST = 8;
-/** What stands for the frame of a page that was never written. */
+/** The read-ahead window for random access, in pages. */
+const MIN_WINDOW = 8;
+/** The frame number of a page that was never written. */
 const ABSENT = -1;
 
-/** Thrown when the owner has ended the read. */
+/** Thrown when the owner has closed the read. */
 export class PagesGone extends Error {
   override readonly name = 'PagesGone';
 }
 
-/** How the thread asks: the answer is in the slot when `answers` has grown. */
+/** Sends a page request. The response is in the slot once `CONTROL.answers` has changed. */
 export type PageAsker = (first: PageNumber, count: number) => void;
 
-/** See the file's comment. Only what readers need of a page store. */
+/** Implements only the part of `PageStore` that readers use. */
 export class RemotePages implements PageStore {
   readonly pageSize: number = PAGE_SIZE;
   epoch = 0;
@@ -30,11 +30,11 @@ export class RemotePages implements PageStore {
   readonly #sleeper: Sleeper;
   readonly #ask: PageAsker;
   readonly #frames: Frames;
-  /** Page → its frame, `ABSENT`, or 0 when the owner has to be asked. */
+  /** Maps a page to its frame, to `ABSENT`, or to 0 if it is not cached. */
   #frameOf: Int32Array = new Int32Array(0);
-  /** The page behind the last answer, and how many that was asked for. */
+  /** The page that follows the last response. */
   #expected = 0;
-  #window = FEWEST;
+  #window = MIN_WINDOW;
   readonly #listeners = new Set<() => void>();
 
   constructor(slot: SharedArrayBuffer, sleeper: Sleeper, ask: PageAsker, cachePages: number) {
@@ -53,7 +53,7 @@ export class RemotePages implements PageStore {
     return this.#frames.bytes;
   }
 
-  /** Shows another pin. Pages in `stale` are forgotten, all of them when it is null. */
+  /** Switches to another pin. Evicts the pages in `stale`, or all pages if it is null. */
   become(epoch: number, pageCount: number, stale: Int32Array | null): void {
     const before = this.#frameOf;
     const after = new Int32Array(pageCount + 1);
@@ -70,12 +70,15 @@ export class RemotePages implements PageStore {
     this.#expected = 0;
   }
 
-  /** Tells instances that are open of the pin that is shown now. They read of it, which may throw `PagesGone`. */
+  /**
+   * Notifies open engine instances of the current pin. They read from it, which may throw
+   * `PagesGone`.
+   */
   announce(): void {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Asks for `page` again when it is read next. */
+  /** Evicts `page`. */
   protected forget(page: PageNumber): void {
     if (page >= this.#frameOf.length) return;
     this.#free(this.#frameOf[page]!);
@@ -114,28 +117,28 @@ export class RemotePages implements PageStore {
     return true;
   }
 
-  /** Asks for `page` and some behind it; gives its frame. */
+  /** Fetches `page` with read-ahead, and returns its frame. */
   #fetch(page: PageNumber): number {
     const ascending = page >= this.#expected && page <= this.#expected + this.#window;
-    this.#window = ascending ? Math.min(2 * this.#window, SLOT_PAGES) : FEWEST;
-    const answered = this.#answerFor(page, Math.min(this.#window, this.pageCount - page + 1));
-    this.#expected = page + answered;
-    // The page itself last: what was asked for ahead must not push it out.
-    for (let i = answered - 1; i >= 0; i--) this.#take(page + i, i);
+    this.#window = ascending ? Math.min(2 * this.#window, SLOT_PAGES) : MIN_WINDOW;
+    const received = this.#request(page, Math.min(this.#window, this.pageCount - page + 1));
+    this.#expected = page + received;
+    // Cache the requested page last, so that read-ahead cannot evict it.
+    for (let i = received - 1; i >= 0; i--) this.#take(page + i, i);
     return this.#frameOf[page]!;
   }
 
-  #answerFor(page: PageNumber, count: number): number {
+  #request(page: PageNumber, count: number): number {
     const { words } = this.#sleeper;
     const before = Atomics.load(words, CONTROL.answers);
     this.#ask(page, count);
     this.#sleeper.whileIs(CONTROL.answers, before);
-    const answered = Atomics.load(words, CONTROL.answered);
-    if (answered < 1) throw new PagesGone('the owner of the pages has ended this read');
-    return answered;
+    const received = Atomics.load(words, CONTROL.answered);
+    if (received < 1) throw new PagesGone('the owner of the pages has ended this read');
+    return received;
   }
 
-  /** Keeps page `i` of the answer. */
+  /** Caches page `i` of the response. */
   #take(page: PageNumber, i: number): void {
     if (this.#frameOf[page] !== 0) return;
     if (Atomics.load(this.#sleeper.words, CONTROL.states + i) === PAGE_STATE.absent) {
@@ -145,7 +148,7 @@ export class RemotePages implements PageStore {
     this.keep(page, this.#slot.subarray(i * PAGE_SIZE, (i + 1) * PAGE_SIZE));
   }
 
-  /** Puts a copy of `bytes` where `page` is read. */
+  /** Copies `bytes` into the cache as `page`. */
   protected keep(page: PageNumber, bytes: Uint8Array): void {
     if (page >= this.#frameOf.length) {
       const longer = new Int32Array(Math.max(2 * this.#frameOf.length, page + 1));
@@ -188,7 +191,7 @@ export class RemotePages implements PageStore {
     throw new Error('a reading thread has one pin');
   }
 
-  /** Nothing is committed here. */
+  /** A reader never commits. */
   onBeforeCommit(): () => void {
     return () => {};
   }

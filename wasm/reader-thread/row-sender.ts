@@ -1,19 +1,17 @@
-/**
- * When a thread sends the rows that it has found: in batches of how many rows and bytes, after how long at the latest.
- */
+/** Batches the rows that a thread sends to its owner. */
 import type { SqlValue } from '../engine.ts';
 import { CONTROL, type FromThread } from './protocol.ts';
 import type { Sleeper } from './sleep.ts';
 
-/** A batch ends with the row that reaches one of these. */
+/** A batch is sent when it reaches either limit. */
 const BATCH_ROWS = 512;
 const BATCH_BYTES = 256 * 1024;
-/** Rows do not wait longer than this for others, milliseconds of engine time. */
+/** A batch is also sent when this much engine time has passed since the previous one. */
 const BATCH_MS = 50;
 
-/** Gathers the rows of one read. */
+/** Collects the rows of one read. */
 export class RowSender {
-  /** Rows and bytes so far. */
+  /** Totals of the read. */
   rows = 0;
   bytes = 0;
   readonly #read: number;
@@ -31,7 +29,7 @@ export class RowSender {
     this.#sentAt = sleeper.engineMs();
   }
 
-  /** Takes a row of `bytes`; may sleep until a batch may go. */
+  /** May block until the owner grants credit for a batch. */
   add(row: SqlValue[], bytes: number, wholeReals: readonly number[] | undefined): void {
     if (wholeReals) (this.#wholeReals ??= new Map()).set(this.#batch.length, wholeReals);
     this.#batch.push(row);
@@ -42,7 +40,6 @@ export class RowSender {
     if (full || this.#sleeper.engineMs() - this.#sentAt >= BATCH_MS) this.flush();
   }
 
-  /** Sends what was gathered. */
   flush(): void {
     if (this.#batch.length === 0) return;
     const { words } = this.#sleeper;

@@ -1,4 +1,4 @@
-/** How a thread runs reads, one after the other, and how many pages it keeps in memory. */
+/** The main loop of a reader thread, which runs one read at a time. */
 import { assert } from '../../src/wire/assert.ts';
 import { QuorliteError } from '../../src/wire/error.ts';
 import { type Engine, type Reader, SqlError, type Statement } from '../engine.ts';
@@ -9,28 +9,22 @@ import { PagesGone, RemotePages } from './remote-pages.ts';
 import { RowSender } from './row-sender.ts';
 import { Sleeper } from './sleep.ts';
 
-/** Bytes of pages that a thread keeps. */
+/** 32 MiB. */
 const CACHE_PAGES = 8192;
-/** A deadline for reads that have none: without one the engine would never look whether it is cancelled. */
+/** The engine checks for cancellation only if a deadline is set. */
 const NO_DEADLINE_MS = 1e15;
 
-/** What a thread has of its runtime. */
+/** The services that a thread needs from its runtime. */
 export interface ThreadHost {
   wallMs(): number;
   monotonicMs(): number;
   random(out: Uint8Array): void;
   send(message: FromThread): void;
-  /** Gives an engine that reads the same, but faster. */
+  /** Returns a faster engine with the same read results. */
   speedUp?(engine: Engine): Promise<Engine>;
 }
 
-/**
- * Makes a thread that reads; gives what takes the owner's messages. What it throws ends the thread.
- *
- * @example
- * const take = createReaderThread(host);
- * parentPort.on('message', take);
- */
+/** Returns the handler for the owner's messages. An exception from it terminates the thread. */
 export function createReaderThread(host: ThreadHost): (message: ToThread) => void {
   let reading: ReadingThread | null = null;
   return (message) => {
@@ -46,7 +40,7 @@ export function createReaderThread(host: ThreadHost): (message: ToThread) => voi
           reading = new ReadingThread(host, engine, message);
           host.send({ op: 'ready' });
         },
-        // Owners hear what a thread throws, and not of promises that were rejected.
+        // The owner is notified of uncaught exceptions, but not of rejected promises.
         (error) => setTimeout(() => fail(error)),
       );
   };
@@ -60,7 +54,7 @@ class ReadingThread {
   readonly #host: ThreadHost;
   readonly #sleeper: Sleeper;
   readonly #pages: RemotePages;
-  readonly #kept: KeptReader;
+  readonly #readerCache: KeptReader;
 
   constructor(host: ThreadHost, engine: Engine, { control, slot }: LoadMessage) {
     this.#host = host;
@@ -68,7 +62,7 @@ class ReadingThread {
     this.#sleeper = sleeper;
     const ask = (first: number, count: number): void => host.send({ op: 'pages', first, count });
     this.#pages = new RemotePages(slot, sleeper, ask, CACHE_PAGES);
-    this.#kept = new KeptReader(engine, this.#pages, {
+    this.#readerCache = new KeptReader(engine, this.#pages, {
       wallMs: () => host.wallMs(),
       random: (out) => host.random(out),
       monotonicMs: () => sleeper.engineMs(),
@@ -83,13 +77,13 @@ class ReadingThread {
     let statement: Statement | null = null;
     let error: ThreadError | null = null;
     try {
-      statement = prepare(this.#kept.take(read), read);
+      statement = prepare(this.#readerCache.take(read), read);
       this.#step(statement, read, rows);
     } catch (thrown) {
       error = this.#errorOf(thrown);
     }
     const columns = columnsOf(statement);
-    this.#kept.give(error !== null);
+    this.#readerCache.give(error !== null);
     rows.flush();
     this.#host.send({ op: 'end', id, columns, error });
   }
@@ -98,7 +92,7 @@ class ReadingThread {
     while (statement.step()) {
       rows.add(statement.row(), statement.rowBytes(), statement.wholeReals);
       if (rows.rows > maxRows || rows.bytes > maxBytes) throw new TooLarge();
-      // A statement without loops may never look at its deadline.
+      // A statement without loops may never check its deadline.
       if (this.#sleeper.cancelled) throw new PagesGone('the owner has ended this read');
     }
   }
@@ -131,12 +125,12 @@ function prepare(reader: Reader, { sql, values, memoryBytes, deadlineMs }: ReadM
   return statement;
 }
 
-/** Asked after the last step, columns are those that it ran with. */
+/** Called after the last step, because SQLite may have recompiled the statement. */
 function columnsOf(statement: Statement | null): { names: string[]; types: (string | null)[] } {
   try {
     return { names: statement?.columnNames() ?? [], types: statement?.columnTypes() ?? [] };
   } catch (error) {
-    // The instance has ended, and the read with it.
+    // The instance has crashed, so the read has failed too.
     if (error instanceof SqlError) return { names: [], types: [] };
     throw error;
   }

@@ -1,12 +1,11 @@
-/** How a thread sleeps until the owner of the pages answers, and how the sleep is left out of engine time. */
+/** Blocks a thread on shared memory, and excludes that time from the engine's clock. */
 import { CONTROL } from './protocol.ts';
 
-/** See the file's comment. */
 export class Sleeper {
   readonly words: Int32Array;
   readonly #now: () => number;
   #sleptMs = 0;
-  /** The read that is running, 0 for none. */
+  /** The ID of the running read, or 0. */
   #read = 0;
 
   constructor(control: SharedArrayBuffer, now: () => number) {
@@ -14,27 +13,25 @@ export class Sleeper {
     this.#now = now;
   }
 
-  /** A read begins. */
   begin(read: number): void {
     this.#read = read;
     this.#sleptMs = 0;
     Atomics.store(this.words, CONTROL.sleptMs, 0);
   }
 
-  /** Whether the owner wants the read no more. */
   get cancelled(): boolean {
     return Atomics.load(this.words, CONTROL.cancelled) === this.#read;
   }
 
   /**
-   * The clock of a read: milliseconds awake, so that its deadline counts engine time; Infinity once it is cancelled, so
-   * that the engine stops where it looks at its deadline.
+   * The read's clock, which excludes time spent blocked. Returns Infinity after cancellation, so
+   * that the engine stops at its next deadline check.
    */
   engineMs(): number {
     return this.cancelled ? Number.POSITIVE_INFINITY : this.#now() - this.#sleptMs;
   }
 
-  /** Sleeps while the word at `index` is `value`. */
+  /** Blocks while the word at `index` equals `value`. */
   whileIs(index: number, value: number): void {
     if (Atomics.load(this.words, index) !== value) return;
     const start = this.#now();

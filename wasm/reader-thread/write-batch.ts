@@ -1,22 +1,20 @@
-/** How many changed pages a thread that applies an entry may be ahead of their owner, in memory that both share. */
+/** The shared-memory ring through which an apply thread sends changed pages to their owner. */
 import { PAGE_SIZE, type PageNumber } from '../page-store.ts';
 import { SLOT_PAGES } from './protocol.ts';
 
-/** Words that tell of a page: its number and both halves of its hash. */
+/** Header words per page: its number and the two halves of its hash. */
 const WORDS = 3;
-/** Batches that the thread may be ahead of the owner. */
+/** The number of batches that the thread may send ahead of the owner. */
 export const WRITES_AHEAD = 4;
-/** Bytes of one batch: first the words of all pages, then the pages. */
+/** A batch holds the headers of all its pages, then their contents. */
 const BATCH_BYTES = SLOT_PAGES * (4 * WORDS + PAGE_SIZE);
-/** Bytes of the memory in which owner and thread share batches. */
 export const OUTBOX_BYTES: number = WRITES_AHEAD * BATCH_BYTES;
 
-/** See the file's comment. */
 export class WriteBatch {
   readonly #words: Int32Array;
   readonly #bytes: Uint8Array;
 
-  /** The batch with a number, which has the room of the one `WRITES_AHEAD` before it. */
+  /** Batch `number` reuses the memory of batch `number - WRITES_AHEAD`. */
   constructor(outbox: SharedArrayBuffer, number: number) {
     const start = (number % WRITES_AHEAD) * BATCH_BYTES;
     this.#words = new Int32Array(outbox, start, WORDS * SLOT_PAGES);
@@ -31,7 +29,7 @@ export class WriteBatch {
     this.#bytes.set(bytes, PAGE_SIZE * i);
   }
 
-  /** Hands the first `count` pages to `write`. */
+  /** Passes the first `count` pages to `write`. */
   take(
     count: number,
     write: (page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number) => void,

@@ -1,4 +1,4 @@
-/** What a thread writes is what the owner has, and what the thread sees, however little it keeps. */
+/** The thread and the owner both see the thread's writes, however small its cache is. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createMemoryPageStore } from '../page-store/memory.ts';
@@ -8,7 +8,7 @@ import { Sleeper } from './sleep.ts';
 import { OUTBOX_BYTES, WriteBatch } from './write-batch.ts';
 import { WrittenPages } from './written-pages.ts';
 
-/** Both ends in one thread: the owner answers before anybody sleeps. */
+/** Both ends in one thread. The owner responds synchronously, so nothing blocks. */
 class Joined {
   readonly owner: PageStore = createMemoryPageStore({ maxBytes: 2 ** 26 });
   readonly thread: WrittenPages;
@@ -66,7 +66,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom<Step>({ op: 'abort' }, { op: 'commit' }) },
 );
 
-test('both ends see the same after every step', () => {
+test('thread and owner match a model store after every step', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
       const { owner, thread } = new Joined();

@@ -1,6 +1,6 @@
 /**
- * Where pages go that a thread changes while it applies an entry. What it writes goes to the owner in batches, who has
- * them from then on and publishes all or none of them; the thread sees its own writes.
+ * The page store of a thread that applies a log entry. Writes are sent in batches to the owner,
+ * which publishes all or none of them. The thread sees its own writes.
  */
 import type { PageNumber } from '../page-store.ts';
 import { SLOT_PAGES } from './protocol.ts';
@@ -8,25 +8,23 @@ import { type PageAsker, RemotePages } from './remote-pages.ts';
 import type { Sleeper } from './sleep.ts';
 import type { WriteBatch } from './write-batch.ts';
 
-/** Where writes go. */
 export interface WriteSender {
-  /** The next batch, as soon as there is room for it. */
+  /** Returns the next batch. Blocks while the ring is full. */
   open(): WriteBatch;
-  /** `count` pages stand in the batch that was opened last. */
+  /** Submits the last opened batch, which holds `count` pages. */
   written(count: number): void;
   truncated(pages: number): void;
   aborted(): void;
 }
 
-/** See the file's comment. */
 export class WrittenPages extends RemotePages {
   readonly #sender: WriteSender;
   #batch: WriteBatch | null = null;
-  /** Pages in it. */
+  /** The number of pages in `#batch`. */
   #gathered = 0;
-  /** Pages that the open transaction wrote; null while none is open. */
+  /** The pages that the open transaction has written, or null outside a transaction. */
   #pending: Set<PageNumber> | null = null;
-  /** Pages before it. */
+  /** The page count before that transaction. */
   #pageCount = 0;
 
   constructor(
@@ -46,7 +44,7 @@ export class WrittenPages extends RemotePages {
     this.#gathered = 0;
   }
 
-  /** As the open transaction sees it, whatever epoch is asked for: nobody else looks here. */
+  /** Always reads the open transaction's view, because this store has no other readers. */
   override read(_epoch: number, offset: number, out: Uint8Array): boolean {
     return super.read(this.epoch, offset, out);
   }
@@ -60,7 +58,7 @@ export class WrittenPages extends RemotePages {
     if (this.#gathered === SLOT_PAGES) this.flush();
   }
 
-  /** Hands over what was gathered: before the owner is asked for a page, or told anything else. */
+  /** Sends the current batch. It must precede any page request or other message to the owner. */
   flush(): void {
     const count = this.#gathered;
     if (count === 0) return;

@@ -1,6 +1,7 @@
 /**
- * The second engine: sql.js's build of SQLite under the host of the default engine, with the same page store, limits and
- * determinism. What differs is what was compiled in: no FTS5, no R-Tree (docs/decisions/0015-the-sqljs-engine.md).
+ * The sql.js engine: sql.js's build of SQLite on the default engine's host, with the same page
+ * store, limits and determinism. It lacks FTS5 and R-Tree
+ * (docs/decisions/0015-the-sqljs-engine.md).
  */
 import type { Engine, EngineCapabilities } from '../engine.ts';
 import { HostedEngine, SQLITE_CAPABILITIES } from '../sqlite/engine.ts';
@@ -9,11 +10,11 @@ import { SQLJS_PLACES } from './places.ts';
 import { sqljsStarter } from './start.ts';
 import { verifySqljs } from './verify.ts';
 
-/** What the engine is made of. The modules are compiled by whoever knows the runtime. */
+/** The compiled modules, provided by a runtime's loader. */
 export interface SqljsEngineOptions {
-  /** `sql-wasm.wasm` of sql.js, the file that `SQLJS_HASH` names. */
+  /** sql.js's `sql-wasm.wasm`, with the hash `SQLJS_HASH`. */
   readonly sqljs: WebAssembly.Module;
-  /** `bridge.wasm` beside this file. */
+  /** `bridge.wasm` in this directory. */
   readonly bridge: WebAssembly.Module;
   /** `trampolines.wasm` of the default engine. */
   readonly trampolines: WebAssembly.Module;
@@ -25,13 +26,7 @@ const CAPABILITIES: EngineCapabilities = {
   rtree: false,
 };
 
-/**
- * Makes the engine from compiled modules. Throws when `sqljs` is another build than the one that this release knows.
- *
- * @example
- * const engine = createSqljsEngine({ sqljs, bridge, trampolines });
- * const writer = engine.openWriter(createMemoryPageStore({ maxBytes: 2 ** 30 }), host, DEFAULT_ENGINE_LIMITS);
- */
+/** Throws if `options.sqljs` is not the build that this release supports. */
 export function createSqljsEngine(options: SqljsEngineOptions): Engine {
   const { sqljs, bridge, trampolines } = options;
   const modules = { sqlite: sqljs, trampolines, start: sqljsStarter(bridge) };

@@ -1,4 +1,4 @@
-/** FTS3 is compiled into sql.js's build; nothing of it can be reached. */
+/** FTS3 is compiled into sql.js's build, but must be unreachable. */
 import { describe, expect, test } from 'vitest';
 import { all, CommandHost, failure, limits } from '../../test/conformance/engine-support.ts';
 import type { SqlValue } from '../engine.ts';
@@ -18,21 +18,21 @@ const REFUSED: readonly (readonly [sql: string, message: RegExp, params: readonl
   ['CREATE VIRTUAL TABLE x USING fts5(a)', /no such module/, []],
 ];
 
-describe('what sql.js brings and nobody gets', () => {
+describe('features removed from sql.js', () => {
   const store = createMemoryPageStore({ maxBytes: 64 * 1024 * 1024 });
   const host = new CommandHost();
   const engine = loadSqljsEngine();
   const writer = engine.openWriter(store, host, limits());
   const reader = engine.openReaders(store, host, limits()).openReader();
 
-  test.each(REFUSED)('%s', (sql, message, params) => {
+  test.each(REFUSED)('%s is rejected', (sql, message, params) => {
     expect(failure(() => all(writer, sql, params)).message).toMatch(message);
     const onReader = failure(() => all(reader, sql, params));
     expect(onReader.message).toMatch(sql.startsWith('CREATE') ? /./ : message);
     expect(all(writer, 'SELECT 1')).toEqual([[1]]);
   });
 
-  test('JSON tables stay', () => {
+  test('JSON table-valued functions remain available', () => {
     expect(all(reader, "SELECT value FROM json_each('[1, 2]')")).toEqual([[1], [2]]);
     expect(all(reader, "SELECT count(*) FROM json_tree('[1, 2]')")).toEqual([[3]]);
   });

@@ -11,7 +11,7 @@ const require = createRequire(import.meta.url);
 const wasm = readFileSync(require.resolve('sql.js/dist/sql-wasm.wasm'));
 const glue = readFileSync(require.resolve('sql.js/dist/sql-wasm.js'), 'utf8');
 
-/** What sql.js's JavaScript says of what it keeps in variables instead of under a name, or does not use. */
+/** Patterns for the exports that sql.js's JavaScript stores in local variables or does not use. */
 const IN_GLUE: Readonly<Record<string, RegExp>> = {
   memory: /=c\.O;/,
   __indirect_function_table: /Z=c\.Q;/,
@@ -35,7 +35,7 @@ const ANSWERS: Readonly<Record<string, RegExp>> = {
   fd_close: /\be:function\(a\)\{try\{var b=R\(a\);hc\(b\);return 0\}/,
 };
 
-test('the hash is that of the installed sql.js, which is pinned', () => {
+test('SQLJS_HASH matches the installed sql.js', () => {
   expect(createHash('sha256').update(wasm).digest('hex')).toBe(SQLJS_HASH);
 });
 
@@ -50,14 +50,14 @@ test.each(Object.entries(SQLJS_IMPORTS))('the import %s is %s', (short, name) =>
   expect(ANSWERS[name]!.source).toContain(`\\b${short}:`);
 });
 
-test('bridge.wasm is what bridge.wat assembles to', async () => {
+test('bridge.wasm matches bridge.wat', async () => {
   const committed = readFileSync(new URL('./bridge.wasm', import.meta.url));
   const assembled: Uint8Array = await assemble('sqljs/bridge.wat');
   expect(Buffer.from(assembled).equals(committed)).toBe(true);
 });
 
 test.each(['sql.js/dist/sql-wasm-debug.wasm', '@sqlite.org/sqlite-wasm/sqlite3.wasm'])(
-  '%s is refused: another build',
+  'another build is rejected: %s',
   (path) => {
     const compile = (file: string | URL): WebAssembly.Module =>
       new WebAssembly.Module(readFileSync(file));

@@ -1,12 +1,12 @@
 /**
- * What the short names in sql.js's module stand for: its linker has shortened the names of imports and exports. They
- * hold for the one build that `SQLJS_HASH` names; a test compares them with sql.js's own JavaScript.
+ * Maps the minified import and export names of sql.js's module to their originals. They are valid
+ * only for the build with `SQLJS_HASH`. A test compares them with sql.js's own JavaScript.
  */
 
 /** SHA-256 of the `sql-wasm.wasm` that these names and the offsets in `layout.ts` belong to: sql.js 1.16.0. */
 export const SQLJS_HASH = '43bbcdd44287e5a2db3b6b5af34b1a3485a7a441285d247976c1ebe3c61f8dbf';
 
-/** Imports that the host answers; all others are files, of which there are none. */
+/** The imports that the host implements. All others are file system calls, which are never used. */
 export const SQLJS_IMPORTS: Readonly<Record<string, string>> = {
   a: '__assert_fail',
   w: '_abort_js',

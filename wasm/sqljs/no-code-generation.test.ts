@@ -1,4 +1,4 @@
-/** Edge runtimes refuse to compile anything at run time: what the engine needs must come as modules. */
+/** Edge runtimes forbid compiling at run time, so the engine must need only precompiled modules. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -14,7 +14,7 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-test('engine, writer, functions, hooks and readers work where WebAssembly and functions cannot be compiled', () => {
+test('the engine works without compiling WebAssembly or JavaScript at run time', () => {
   const require = createRequire(import.meta.url);
   const modules = {
     sqljs: compile(require.resolve('sql.js/dist/sql-wasm.wasm')),

@@ -1,6 +1,7 @@
 /**
- * Starts sql.js's module and makes it look like SQLite's own build. What it exports gets its name back; what it does
- * not export comes from the bridge, which works on SQLite's structures in memory (`bridge.wat`), or from here.
+ * Instantiates sql.js's module and adapts it to the interface of the official build. Its exports
+ * get their original names. Missing exports are implemented by the bridge (`bridge.wat`), which
+ * accesses SQLite's structs in memory, or in this file.
  */
 import { must } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
@@ -20,7 +21,7 @@ import {
 } from './layout.ts';
 import { SQLJS_EXPORTS, SQLJS_IMPORTS } from './names.ts';
 
-/** What sql.js exports, as far as the calls below use it. */
+/** The exports of sql.js that `Calls` uses. */
 interface OwnExports {
   readonly memory: WebAssembly.Memory;
   readonly __indirect_function_table: WebAssembly.Table;
@@ -42,7 +43,7 @@ interface OwnExports {
   ): number;
 }
 
-/** What the bridge exports for the calls below; the rest goes through under SQLite's names. */
+/** The bridge's exports that `Calls` uses. Its other exports already have SQLite's names. */
 interface BridgeExports {
   readonly openFlags: WebAssembly.Global;
   readonly openIndex: WebAssembly.Global;
@@ -64,7 +65,6 @@ const LIMITS = 13;
 const TEMPORARY_IN_MEMORY = 2;
 const MEMORY_DATABASE = ':memory:';
 
-/** A way to start sql.js's module together with `bridge`. */
 export function sqljsStarter(bridge: WebAssembly.Module): StartModule {
   return (module, host, maxPages) => {
     let memory: WebAssembly.Memory | null = null;
@@ -97,9 +97,9 @@ function importsOf(
 ): WebAssembly.Imports {
   const answers = {
     ...hostAnswers(host, memory, maxPages),
-    __assert_fail: ended,
-    _abort_js: ended,
-    proc_exit: ended,
+    __assert_fail: aborted,
+    _abort_js: aborted,
+    proc_exit: aborted,
   };
   const imports: Record<string, Record<string, WebAssembly.ImportValue>> = {};
   for (const { module: from, name } of WebAssembly.Module.imports(module)) {
@@ -108,15 +108,15 @@ function importsOf(
   return imports;
 }
 
-function ended(): never {
+function aborted(): never {
   throw new Error('SQLite ended itself');
 }
 
-/** The calls that are rare enough for JavaScript. */
+/** The missing SQLite functions that are called rarely enough to implement in JavaScript. */
 class Calls {
   readonly #own: OwnExports;
   readonly #bridge: BridgeExports;
-  /** Limits as SQLite was compiled with, from the first connection. */
+  /** SQLite's compile-time limits, read from the first connection. */
   #limits: readonly number[] | null = null;
 
   constructor(own: OwnExports, bridge: BridgeExports) {
@@ -124,16 +124,15 @@ class Calls {
     this.#bridge = bridge;
   }
 
-  /** By the names that the host knows. */
   all(): Record<string, (...args: never[]) => number | undefined> {
     return {
       sqlite3__wasm_config_i: (option: number, value: number) => this.#configure(option, value),
       sqlite3__wasm_db_config_ip: (db: Pointer, option: number, on: number) =>
         this.#switch(db, option, on),
       sqlite3_initialize: () => this.#initialize(),
-      sqlite3_libversion: () => this.#answer('SELECT sqlite_version()'),
+      sqlite3_libversion: () => this.#selectString('SELECT sqlite_version()'),
       sqlite3_compileoption_get: (index: number) =>
-        this.#answer(`SELECT sqlite_compileoption_get(${index})`),
+        this.#selectString(`SELECT sqlite_compileoption_get(${index})`),
       sqlite3_vfs_find: () => this.#word(ADDRESS.vfsList),
       sqlite3_vfs_register: (vfs: Pointer) => this.#registerVfs(vfs),
       sqlite3_vfs_unregister: (vfs: Pointer) => this.#unregisterVfs(vfs),
@@ -160,12 +159,12 @@ class Calls {
     return 0;
   }
 
-  /** SQLite initializes itself with its first connection. */
+  /** SQLite initializes itself when the first connection opens. */
   #initialize(): number {
     return this.#withDatabase(() => 0);
   }
 
-  /** Runs `use` with a database in memory. */
+  /** Runs `use` with a temporary in-memory database. */
   #withDatabase(use: (db: Pointer, out: Pointer) => number): number {
     const own = this.#own;
     const name = this.#text(MEMORY_DATABASE);
@@ -179,8 +178,8 @@ class Calls {
     return result;
   }
 
-  /** A copy of the text that `sql` answers, 0 for NULL. Only for what is asked once: the copy stays. */
-  #answer(sql: string): Pointer {
+  /** Returns a copy of the string that `sql` selects, or 0 for NULL. The copy is never freed. */
+  #selectString(sql: string): Pointer {
     const own = this.#own;
     return this.#withDatabase((db, out) => {
       const text = this.#text(sql);
@@ -220,7 +219,7 @@ class Calls {
     return before;
   }
 
-  /** Makes `vfs` the default one; its xOpen is told what the connection asked for. */
+  /** Makes `vfs` the default, and wraps its `xOpen` to receive the connection's open flags. */
   #registerVfs(vfs: Pointer): number {
     const table = this.#own.__indirect_function_table;
     const index = table.grow(1);
@@ -232,13 +231,13 @@ class Calls {
     return 0;
   }
 
-  /** Takes the default VFS out of the list. */
+  /** Removes the default VFS from the list. */
   #unregisterVfs(vfs: Pointer): number {
     this.#setWord(ADDRESS.vfsList, this.#word(vfs + VFS.next));
     return 0;
   }
 
-  /** Modules that are not in the list `keep` are found no more: nothing has the hash that they get. */
+  /** Hides the modules that are not in `keep` by inverting their stored hashes. */
   #dropModules(db: Pointer, keep: Pointer): number {
     const kept = new Set<string>();
     for (let at = keep; this.#word(at) !== 0; at += 4) {
@@ -264,7 +263,7 @@ class Calls {
     this.#setWord(context + CONTEXT_ERROR, code);
   }
 
-  /** `text` in memory, NUL-terminated; the caller frees it. */
+  /** Allocates a NUL-terminated string, which the caller frees. */
   #text(text: string): Pointer {
     const pointer = this.#own.malloc(3 * text.length + 1);
     const bytes = this.#bytes();

@@ -1,7 +1,7 @@
 /**
- * Refuses a build of sql.js that is not the known one, with the reason, before it sees a database. It tries what the
- * bridge and the host do behind SQLite's back (addresses of its data, offsets in its structures) on a scratch instance
- * and compares it with what SQL says.
+ * Rejects an unknown build of sql.js before it touches a database. The bridge and the host access
+ * SQLite's internal addresses and struct offsets, so each access is tried on a scratch instance and
+ * compared with the results of SQL.
  */
 import { assert } from '../../src/wire/assert.ts';
 import type { EngineHost } from '../engine.ts';
@@ -30,7 +30,7 @@ const VM_STEP = 4;
 const DEFERRED_FKS = 10;
 const ENABLE_FKEY = 1002;
 
-/** Throws when `modules` is not the build that the layout describes. */
+/** Throws if `modules` is not the build that `layout.ts` describes. */
 export function verifySqljs(modules: EngineModules): void {
   const names = new Set(WebAssembly.Module.exports(modules.sqlite).map(({ name }) => name));
   for (const [short, name] of Object.entries(SQLJS_EXPORTS)) {
@@ -74,7 +74,7 @@ class Verifier {
     x.sqlite3_extended_result_codes(this.#db, 1);
   }
 
-  /** The allocator is ours, and `realloc` keeps what a block holds. */
+  /** Checks that the host's allocator is installed and that `realloc` preserves contents. */
   memory(): void {
     const { x, i32 } = this.#instance;
     const realloc = (x as unknown as { realloc(p: Pointer, n: number): Pointer }).realloc;
@@ -161,7 +161,10 @@ class Verifier {
     check('error offsets', x.sqlite3_error_offset(this.#db) === 13);
   }
 
-  /** Progress handler, authorizer and functions are called. The first two end the statement here. */
+  /**
+   * Checks that the progress handler and the authorizer can abort a statement, and that FTS3 is
+   * removed.
+   */
   callbacks(): void {
     const instance = this.#instance;
     const { x } = instance;

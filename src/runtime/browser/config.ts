@@ -1,7 +1,4 @@
-/**
- * How often an observer in a page saves what is new, and which options a node in a browser takes: those of every node,
- * less sockets and folders.
- */
+/** The configuration of a node in a browser, with its validation and defaults. */
 import type { SqliteUrls } from '../../../wasm/load/browser.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { configError } from '../../config/problem.ts';
@@ -34,16 +31,17 @@ export interface BrowserNodeConfig
   readonly links?: BroughtLinks | undefined;
 }
 
-/** What a tab has to know of its node, which may run in a worker or in another tab. */
+/**
+ * The data that a tab needs to connect to its node, which may run in a worker or in another tab.
+ */
 export interface AboutNode {
   readonly id: number;
-  /** Where other tabs reach it. */
+  /** The address at which other tabs reach the node. */
   readonly address: string;
-  /** What its clients show. */
+  /** The token that its clients present. */
   readonly token: string | null;
 }
 
-/** Everything decided. */
 export interface ResolvedBrowserConfig {
   readonly node: ResolvedConfig;
   readonly storage: BrowserStorage;
@@ -51,15 +49,16 @@ export interface ResolvedBrowserConfig {
   readonly links: BroughtLinks | undefined;
 }
 
-/** Keys that only browsers have. */
-const OWN = new Set(['storage', 'wasm', 'worker', 'inWorker', 'links']);
+const BROWSER_KEYS = new Set(['storage', 'wasm', 'worker', 'inWorker', 'links']);
 const KINDS = ['opfs', 'indexeddb', 'memory'];
-/** Pages end without a word, so an observer keeps what is new this often unless it is said, milliseconds. */
+/** Tabs close without a shutdown, so observers write checkpoints more often by default. */
 const OBSERVER_CHECKPOINT_MS = 10_000;
 
 /** Checks `config` and fills in defaults. Throws `CONFIG_INVALID`. */
 export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowserConfig {
-  const shared = Object.fromEntries(Object.entries(config).filter(([key]) => !OWN.has(key)));
+  const shared = Object.fromEntries(
+    Object.entries(config).filter(([key]) => !BROWSER_KEYS.has(key)),
+  );
   const given = config.storage;
   const inMemory = given?.kind === 'memory';
   const node = resolveConfig({
@@ -84,7 +83,6 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
   return { node, storage, wasm: engineUrls(config.wasm), links: config.links };
 }
 
-/** What the tabs that share the node have to know of it. */
 export function aboutNode({ node, storage }: ResolvedBrowserConfig): AboutNode {
   return { id: node.id, address: seatAddress(storage), token: node.secretApi };
 }

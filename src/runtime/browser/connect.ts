@@ -1,4 +1,4 @@
-/** A client in a browser: of servers by WebSocket, and of nodes that run in other tabs of this origin. */
+/** `connect` in a browser: a client of servers, or of nodes in other tabs of this origin. */
 import type { Client } from '../../client/contract.ts';
 import { type ConnectOptions, connect as connectRemote } from '../../client/remote/connect.ts';
 import { browserClientRuntime } from './client-runtime.ts';

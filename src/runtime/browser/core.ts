@@ -8,7 +8,6 @@ import type { ResolvedBrowserConfig } from './config.ts';
 import type { TabLinks } from './links/tab-links.ts';
 import type { OpenedStorage } from './storage/contract.ts';
 
-/** What it is made of. */
 export interface CoreParts {
   readonly config: ResolvedBrowserConfig;
   readonly platform: Platform;
@@ -16,16 +15,15 @@ export interface CoreParts {
   readonly engine: Engine;
   readonly openThreads: OpenThreads | undefined;
   readonly storage: OpenedStorage;
-  /** Links to other tabs; their owner closes them. */
+  /** Closed by the caller. */
   readonly tabs: TabLinks;
 }
 
-/** One that is open. */
 export interface Core {
   readonly service: NodeService;
-  /** Nobody comes in any more; before the service is shut down. */
+  /** Called before the service shuts down. */
   stopListening(): void;
-  /** After the service was shut down. */
+  /** Called after the service has shut down. */
   close(): void;
 }
 

@@ -1,4 +1,3 @@
-/** A member of a cluster in a page or worker, with its transport. */
 import { openNode } from '../../node/service.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';

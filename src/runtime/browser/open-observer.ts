@@ -1,4 +1,3 @@
-/** An observer in a page or worker: it follows servers, or other tabs. Loaded only where there is one. */
 import { openObserver } from '../../observer/service.ts';
 import { observerSettings } from '../observer-settings.ts';
 import { browserClientRuntime } from './client-runtime.ts';
@@ -18,7 +17,7 @@ export function openObserverHere(parts: CoreParts): Core {
     openThreads,
   });
   const endTelling = tellApplied(seatAddress(config.storage), service);
-  // Back from sleep or out of a tunnel: not a second is waited for the next attempt.
+  // Reconnect without waiting for the backoff when the network returns.
   const wake = (): void => service.wake();
   globalThis.addEventListener('online', wake);
   return {

@@ -1,12 +1,8 @@
-/** What a browser gives a node of the cluster: time, timers, entropy; in pages and in workers alike. */
+/** The `Platform` of web pages and workers. */
 import type { Platform, Timers } from '../../platform/contract.ts';
 import { createSystemEntropy } from '../entropy.ts';
 
-/**
- * The platform of this page or worker.
- *
- * @param runtime what nodes' logs call it.
- */
+/** `runtime` is the name that appears in logs. */
 export function createBrowserPlatform(runtime: string = browserName()): Platform {
   return {
     runtime,
@@ -17,7 +13,7 @@ export function createBrowserPlatform(runtime: string = browserName()): Platform
   };
 }
 
-/** Timers whose `soon` is a task of its own, which pages in the background have as early as others. */
+/** `soon` uses a `MessageChannel`, because browsers throttle `setTimeout` in background tabs. */
 export function createBrowserTimers(): Timers {
   const channel = new MessageChannel();
   const queue: (() => void)[] = [];
@@ -32,7 +28,7 @@ export function createBrowserTimers(): Timers {
   };
 }
 
-/** Such as `chrome 147`; `browser` where the browser does not say. */
+/** Such as `chrome 147`, or `browser` for an unknown user agent. */
 function browserName(): string {
   const agent = globalThis.navigator?.userAgent ?? '';
   const match = /(Firefox|Edg|Chrome|Version)\/(\d+)/.exec(agent);

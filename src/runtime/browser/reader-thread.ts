@@ -1,4 +1,4 @@
-/** The script of a worker that reads for a node in a browser. */
+/** Entry point of a reader thread in a browser. */
 import type { FromThread, ToThread } from '../../../wasm/reader-thread/protocol.ts';
 import { createReaderThread } from '../../../wasm/reader-thread/serve.ts';
 import { createSystemEntropy } from '../entropy.ts';

@@ -1,8 +1,10 @@
-/** Reader threads by workers, where the page is isolated: elsewhere browsers share no memory. */
+/**
+ * Reader threads as Web Workers. They need shared memory, which requires cross-origin isolation.
+ */
 import { type OpenThreads, threadPoolOver } from '../../node/reads/thread-pool.ts';
 import type { ReaderThreads } from '../../platform/reader-threads.ts';
 
-/** What a node's pool is made with, loaded where this page or worker may start threads; undefined where it may not. */
+/** Returns undefined if this page or worker cannot have reader threads. */
 export function openBrowserThreads(): OpenThreads | undefined {
   const threads = createBrowserThreads();
   return threads && threadPoolOver(threads);
@@ -10,26 +12,26 @@ export function openBrowserThreads(): OpenThreads | undefined {
 
 function createBrowserThreads(): ReaderThreads | undefined {
   const { crossOriginIsolated, navigator } = globalThis;
-  // Some builds of WebKit say that a page is isolated, and share nothing all the same.
+  // Some WebKit builds report isolation but have no shared memory.
   if (!crossOriginIsolated || typeof SharedArrayBuffer === 'undefined') return undefined;
   if (typeof Worker === 'undefined') return undefined;
   return {
     processors: navigator.hardwareConcurrency,
     start(events) {
-      // Bundlers follow a worker's script only when it is written in this way.
+      // Bundlers detect a worker script only in this exact form.
       const worker = new Worker(new URL('./reader-thread.js', import.meta.url), {
         type: 'module',
         name: 'quorlite reader',
       });
-      let over = false;
+      let terminated = false;
       function fail(reason: unknown): void {
-        if (over) return;
-        over = true;
+        if (terminated) return;
+        terminated = true;
         worker.terminate();
         events.failed(new Error(`the worker failed: ${reason ?? 'its script cannot be loaded'}`));
       }
       worker.onmessage = ({ data }) => {
-        if (!over) events.message(data);
+        if (!terminated) events.message(data);
       };
       worker.onerror = (event: { readonly message?: unknown; preventDefault?(): void }) => {
         event.preventDefault?.();
@@ -39,7 +41,7 @@ function createBrowserThreads(): ReaderThreads | undefined {
       return {
         send: (message, moved = []) => worker.postMessage(message, moved),
         terminate() {
-          over = true;
+          terminated = true;
           worker.terminate();
         },
       };

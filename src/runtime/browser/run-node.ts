@@ -1,5 +1,6 @@
 /**
- * A node in this page or worker: engine, storage, core, client protocol. The caller holds the storage's lock.
+ * Assembles a node in the current web page or worker: storage, core and the server side of the
+ * client protocol.
  */
 import type { Engine } from '../../../wasm/engine.ts';
 import { fetchSqliteEngine, type SqliteUrls } from '../../../wasm/load/browser.ts';
@@ -23,11 +24,10 @@ import { openBrowserThreads } from './reader-threads.ts';
 import type { OpenStorage } from './storage/contract.ts';
 import { loadBrowserStorage } from './storage/storage.ts';
 
-/** A node that runs in this page or worker. */
 export interface HostedNode extends Life {
   readonly id: number;
   readonly service: NodeService;
-  /** Takes a link of a client (the client protocol). */
+  /** Accepts a client's link. */
   accept(link: Link, remote: string): LinkEvents;
 }
 
@@ -50,7 +50,10 @@ export async function loadNode(config: ResolvedBrowserConfig): Promise<LoadedNod
   return { engine, openStorage, openCore };
 }
 
-/** Starts a node here. Rejects with `STORAGE_FAILED`, `CORRUPT`, or `NOT_READY` when a file does not come. */
+/**
+ * The caller must hold the storage's lock. Rejects with `STORAGE_FAILED`, `CORRUPT` or
+ * `NOT_SUPPORTED`.
+ */
 export async function runNode(
   config: ResolvedBrowserConfig,
   { engine, openStorage, openCore }: LoadedNode,

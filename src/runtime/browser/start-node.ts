@@ -1,4 +1,7 @@
-/** Starts a node in a browser: in a worker of its own, shared by the tabs that start the same one. */
+/**
+ * `startNode` in a browser. The node runs in a dedicated worker, and tabs that use the same storage
+ * share it.
+ */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Client } from '../../client/contract.ts';
 import type { OnApplied } from '../../node/contract.ts';
@@ -120,19 +123,24 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   };
 }
 
-/** Pages whose node runs in a worker never load the node itself, nor what checks its configuration. */
+/**
+ * The import is dynamic so that a page whose node runs in a worker does not load the node's code.
+ */
 async function startHost(
   config: BrowserNodeConfig,
   inWorker: boolean,
   events: HostEvents,
 ): Promise<NodeHost> {
   const place = await withStorage(config, inWorker);
-  if (inWorker) return hostInWorker(place, config.links ? onceLinked(events) : events);
+  if (inWorker) return hostInWorker(place, config.links ? withoutReset(events) : events);
   return (await import('./tabs/host-here.ts')).hostHere(place, events);
 }
 
-/** Links that were brought are open once: a node that begins anew would not have them. */
-function onceLinked(events: HostEvents): HostEvents {
+/**
+ * A custom transport is opened only once, so its node does not restart after the site's data was
+ * cleared.
+ */
+function withoutReset(events: HostEvents): HostEvents {
   return {
     ...events,
     stopped: (error, again) => events.stopped(error, again === 'anew' ? null : again),

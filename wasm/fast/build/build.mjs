@@ -1,12 +1,12 @@
 /**
- * Compiles `../sqlite3-fast.wasm`. The file is committed, so only who changes it needs this. The same bytes come out on Debian 12
- * with the packages of `TOOLS`:
+ * Compiles `../sqlite3-fast.wasm`. The file is committed, so this script is needed only to change
+ * it. The build is reproducible on Debian 12 with the packages in `TOOLS`:
  *
  *     apt-get install --no-install-recommends clang-22 lld-22 libclang-rt-22-dev-wasm32 wasi-libc
  *     node wasm/fast/build/build.mjs --check    # compares with the committed file
- *     node wasm/fast/build/build.mjs            # writes it, and its SHA-256 beside it
+ *     node wasm/fast/build/build.mjs            # writes the file and its SHA-256
  *
- * `--out FILE -- -O3` makes a variant for `bench/engine-builds.mjs`.
+ * `--out FILE -- -O3` builds a variant for `bench/engine-builds.mjs`.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -28,7 +28,9 @@ const SQLITE = {
   folder: 'package/deps/sqlite3',
 };
 
-/** `log`, `log2` and `pow` as the official build has them: those of wasi-libc round the last bit otherwise. */
+/**
+ * The official build's `log`, `log2` and `pow`. Those of wasi-libc round the last bit differently.
+ */
 const MATH = {
   fetch: ['apt-get', 'download', '-qq', 'emscripten=3.1.6~dfsg-5'],
   file: 'emscripten_3.1.6~dfsg-5_all.deb',
@@ -37,7 +39,9 @@ const MATH = {
   folder: 'usr/share/emscripten/system/lib/libc/musl',
 };
 
-/** Called for each row of a scan; a call costs more in WebAssembly than the compiler assumes. */
+/**
+ * These run for each row of a scan, and a call costs more in WebAssembly than the compiler assumes.
+ */
 const INLINED = [
   'getCellInfo',
   'sqlite3BtreeNext',
@@ -52,7 +56,7 @@ const INLINED = [
   'sqlite3BtreePayloadFetch',
 ];
 
-/** SQLite's `volatile` guards against threads and x87 registers, of which there are none here. */
+/** SQLite uses `volatile` against threads and x87 registers, neither of which exists here. */
 const FOR_SPEED = [
   '-msimd128',
   '-Dvolatile=',
@@ -64,7 +68,10 @@ const FOR_SPEED = [
   ]),
 ];
 
-/** The stack lies above the static data, as in the official build; `../readers.ts` knows its size. */
+/**
+ * The stack lies above the static data, as in the official build. `../readers.ts` depends on its
+ * size.
+ */
 const LINKER = [
   '--no-entry',
   '--import-memory',
@@ -101,11 +108,11 @@ function take({ fetch, file, sha256, unpack }) {
   run(unpack(file));
 }
 
-/** Gives the path of the module. `flags` are added for SQLite's own source. */
+/** Returns the module's path. `flags` apply only to SQLite's own source. */
 function compile(flags) {
   const clang = ['clang-22', '--target=wasm32-wasi', '-O2', '-w'];
   run([...clang, ...FOR_SPEED, ...flags, '-iquote', SQLITE.folder, '-c', beside('metered.c')]);
-  const exported = [...namesAsked(), 'sharePageCache', 'chargeFunctions'].filter(
+  const exported = [...requiredExports(), 'sharePageCache', 'chargeFunctions'].filter(
     (name) => name !== 'memory',
   );
   run([
@@ -141,7 +148,7 @@ function hashOf(path) {
 }
 
 /** The exports that the host declares in `SqliteExports`, and those that the trampolines import. */
-function namesAsked() {
+function requiredExports() {
   const file = (name) => readFileSync(new URL(`../../sqlite/${name}`, import.meta.url));
   const [, members] = /interface SqliteExports {([^}]*)}/.exec(file('exports.ts'));
   const named = [...members.matchAll(/^ {2}(?:readonly )?(\w+)/gm)].map(([, name]) => name);

@@ -1,4 +1,4 @@
-/** Links that a caller brings for nodes that are neither servers nor tabs of this origin. */
+/** The interface of custom transports (the option `links`). */
 import type { Dialer } from '../../../platform/links.ts';
 import type { AcceptLink } from './tab-links.ts';
 
@@ -19,7 +19,7 @@ export interface OpenLinks extends Dialer {
   close(): void;
 }
 
-/** Whether the node at `url` is reached over links whose suffix this is. */
+/** Whether the host name of `url` ends in `suffix`. */
 export function hasSuffix(url: string, suffix: string): boolean {
   try {
     return new URL(url).hostname.endsWith(suffix);

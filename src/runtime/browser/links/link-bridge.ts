@@ -1,19 +1,20 @@
 /**
- * Links that a page has and a worker uses, such as those over WebRTC, which workers do not have: each goes over a port of
- * its own. What the page could not hand on yet counts as buffered in the worker, too.
+ * Relays a custom transport from a web page to its worker, because workers lack WebRTC. Each link
+ * uses its own `MessagePort`. Bytes that are buffered in the page also count as buffered in the
+ * worker.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import type { BroughtLinks, OpenLinks } from './brought-links.ts';
 import { ACK_BYTES, type LinkMessage, MessageLink } from './message-link.ts';
 import type { AcceptLink } from './tab-links.ts';
 
-/** What a worker asks its page for. */
+/** Requests from the worker to the page. */
 export type LinksAsked =
   | { readonly type: 'openLinks'; readonly self: string }
   | { readonly type: 'dialLink'; readonly url: string; readonly port: MessagePort }
   | { readonly type: 'closeLinks' };
 
-/** A link that came to the page. */
+/** Notifies the worker of an incoming link. */
 export interface LinkCame {
   readonly type: 'acceptLink';
   readonly port: MessagePort;
@@ -22,7 +23,7 @@ export interface LinkCame {
 
 type BridgeMessage = LinkMessage | { readonly kind: 'limit'; readonly bytes: number | null };
 
-/** The worker's side: links with the `suffix` that its page has. */
+/** The worker's side of the relay. */
 export class PageLinks implements BroughtLinks {
   readonly suffix: string;
   readonly #post: (message: LinksAsked, transfer: Transferable[]) => void;
@@ -50,7 +51,6 @@ export class PageLinks implements BroughtLinks {
     };
   }
 
-  /** A link came to the page. */
   accept({ port, remote }: LinkCame): void {
     const accept = this.#accept;
     if (accept === null) port.postMessage({ kind: 'close', reason: 'the node is stopped' });
@@ -58,7 +58,7 @@ export class PageLinks implements BroughtLinks {
   }
 }
 
-/** The page's side of all links of one worker. */
+/** The page's side of the relay. */
 export class LinksForWorker {
   readonly #links: BroughtLinks;
   readonly #post: (message: LinkCame, transfer: Transferable[]) => void;
@@ -69,11 +69,11 @@ export class LinksForWorker {
     this.#post = post;
   }
 
-  /** Does what the worker asks for. Throws what opening throws. */
-  take(asked: LinksAsked): void {
-    switch (asked.type) {
+  /** Throws if the transport cannot be opened. */
+  take(request: LinksAsked): void {
+    switch (request.type) {
       case 'openLinks':
-        this.#open = this.#links.open(asked.self, (link, remote) => {
+        this.#open = this.#links.open(request.self, (link, remote) => {
           const { port1, port2 } = new MessageChannel();
           this.#post({ type: 'acceptLink', port: port2, remote }, [port2]);
           const bridge = new Bridge(port1);
@@ -82,9 +82,9 @@ export class LinksForWorker {
         });
         return;
       case 'dialLink': {
-        const bridge = new Bridge(asked.port);
+        const bridge = new Bridge(request.port);
         if (this.#open === null) bridge.closed('the links are closed');
-        else bridge.carry(this.#open.dial(asked.url, bridge));
+        else bridge.carry(this.#open.dial(request.url, bridge));
         return;
       }
       case 'closeLinks':
@@ -118,12 +118,15 @@ function overPort(port: MessagePort, open: boolean, listen: (link: Link) => Link
   return link;
 }
 
-/** Carries one link of the page over a port; what the link's owner is told goes to the worker. */
+/**
+ * The page's end of one link. It forwards the link's events to the worker, and the worker's
+ * messages to the link.
+ */
 class Bridge implements LinkEvents {
   readonly #port: MessagePort;
   #link: Link | null = null;
-  /** Bytes from the worker that it was not told of yet. */
-  #taken = 0;
+  /** Bytes received from the worker and not yet acknowledged. */
+  #unacknowledged = 0;
 
   constructor(port: MessagePort) {
     this.#port = port;
@@ -131,7 +134,7 @@ class Bridge implements LinkEvents {
 
   carry(link: Link): void {
     this.#link = link;
-    this.#port.onmessage = ({ data }: MessageEvent<BridgeMessage>) => this.#hear(data);
+    this.#port.onmessage = ({ data }: MessageEvent<BridgeMessage>) => this.#receive(data);
   }
 
   opened(): void {
@@ -139,7 +142,7 @@ class Bridge implements LinkEvents {
   }
 
   message(bytes: Uint8Array): void {
-    // A structured clone takes the whole buffer below a view.
+    // A structured clone of a view copies its whole buffer.
     const whole = bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice();
     this.#post({ kind: 'data', bytes: whole });
   }
@@ -153,11 +156,11 @@ class Bridge implements LinkEvents {
     setTimeout(() => this.#port.close(), 0);
   }
 
-  #hear(message: BridgeMessage): void {
+  #receive(message: BridgeMessage): void {
     const link = this.#link!;
     switch (message.kind) {
       case 'data':
-        this.#taken += message.bytes.length;
+        this.#unacknowledged += message.bytes.length;
         link.send(message.bytes);
         if (link.bufferedBytes < ACK_BYTES) this.#acknowledge();
         return;
@@ -174,9 +177,9 @@ class Bridge implements LinkEvents {
   }
 
   #acknowledge(): void {
-    if (this.#taken < ACK_BYTES) return;
-    this.#post({ kind: 'ack', bytes: this.#taken });
-    this.#taken = 0;
+    if (this.#unacknowledged < ACK_BYTES) return;
+    this.#post({ kind: 'ack', bytes: this.#unacknowledged });
+    this.#unacknowledged = 0;
   }
 
   #post(message: LinkMessage): void {

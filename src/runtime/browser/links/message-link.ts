@@ -1,33 +1,30 @@
 /**
- * A link over anything that carries structured messages both ways: a `MessagePort`, or a `BroadcastChannel` and the
- * numbers of two ends. The receiver acknowledges what it took, so that the sender knows what is still on its way.
+ * A link over a two-way channel of structured messages, such as a `MessagePort` or a
+ * `BroadcastChannel`. The receiver acknowledges bytes, so that the sender can compute
+ * `bufferedBytes`.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 
-/** What the two ends of a link say to each other. */
 export type LinkMessage =
   | { readonly kind: 'opened' }
   | { readonly kind: 'data'; readonly bytes: Uint8Array }
   | { readonly kind: 'ack'; readonly bytes: number }
   | { readonly kind: 'close'; readonly reason: string };
 
-/** So many bytes may be taken before they are acknowledged; the sender counts them as gone. */
+/** The receiver acknowledges after this many bytes. The sender does not count them as buffered. */
 export const ACK_BYTES: number = 64 * 1024;
 
-/** One end. Whoever owns the medium calls `receive` and `lost`. */
+/** One end of a link. The owner of the underlying channel calls `receive` and `lost`. */
 export class MessageLink implements Link {
   events: LinkEvents | null = null;
   readonly #post: (message: LinkMessage) => void;
   readonly #ended: () => void;
   #open: boolean;
-  #over = false;
+  #closed = false;
   #unacknowledged = 0;
-  #taken = 0;
+  #received = 0;
 
-  /**
-   * @param options `post` sends; `ended` is called once, when nothing more is to be sent or received; a link that was
-   *   accepted is `open` from the start.
-   */
+  /** `ended` is called once, when the link closes. An accepted link is `open` from the start. */
   constructor(options: {
     readonly open: boolean;
     readonly post: (message: LinkMessage) => void;
@@ -39,27 +36,26 @@ export class MessageLink implements Link {
   }
 
   get bufferedBytes(): number {
-    return this.#over ? 0 : Math.max(0, this.#unacknowledged - ACK_BYTES);
+    return this.#closed ? 0 : Math.max(0, this.#unacknowledged - ACK_BYTES);
   }
 
   send(bytes: Uint8Array): void {
-    if (!this.#open || this.#over) return;
+    if (!this.#open || this.#closed) return;
     this.#unacknowledged += bytes.length;
-    // A structured clone takes the whole buffer below a view.
+    // A structured clone of a view copies its whole buffer.
     const whole = bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice();
     this.#post({ kind: 'data', bytes: whole });
   }
 
   close(reason: string = 'closed'): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#closed) return;
+    this.#closed = true;
     this.#post({ kind: 'close', reason: reason.slice(0, 120) });
     this.#ended();
   }
 
-  /** Takes what the other end said. */
   receive(message: LinkMessage): void {
-    if (this.#over) return;
+    if (this.#closed) return;
     switch (message.kind) {
       case 'opened':
         if (this.#open) return;
@@ -80,27 +76,27 @@ export class MessageLink implements Link {
     }
   }
 
-  /** The other end, or the way to it, is gone. */
+  /** Reports that the other end or the channel is gone. */
   lost(reason: string): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#closed) return;
+    this.#closed = true;
     this.#ended();
     this.events?.closed(reason);
   }
 
   #take(bytes: Uint8Array): void {
-    this.#taken += bytes.length;
-    if (this.#taken >= ACK_BYTES) {
-      this.#post({ kind: 'ack', bytes: this.#taken });
-      this.#taken = 0;
+    this.#received += bytes.length;
+    if (this.#received >= ACK_BYTES) {
+      this.#post({ kind: 'ack', bytes: this.#received });
+      this.#received = 0;
     }
     this.events?.message(bytes);
   }
 }
 
 /**
- * A link over a port, which is this link's alone. An accepted one is open at once; a dialled one when the other side has
- * accepted.
+ * Creates a link that owns `port`. An accepted link is open immediately, and a dialled link once
+ * the other side accepts.
  */
 export function portLink(
   port: MessagePort,
@@ -117,7 +113,7 @@ export function portLink(
   if (options.accepted) port.postMessage({ kind: 'opened' } satisfies LinkMessage);
 }
 
-/** Tells who dialled over `port` that nobody takes the link. */
+/** Rejects a link that was dialled over `port`. */
 export function refusePort(port: MessagePort): void {
   port.postMessage({ kind: 'close', reason: 'the node does not run here' } satisfies LinkMessage);
   port.close();

@@ -1,16 +1,15 @@
 /**
- * How a link's messages go over a WebRTC data channel: in fragments of which size, and how much waits in the channel.
- * Channels carry messages of limited size and refuse what does not fit their buffer, so that a link's messages go in
- * fragments, and no faster than the channel takes them.
+ * A link over a WebRTC data channel. Channels limit the message size and reject data when their
+ * buffer is full, so messages are fragmented and sent with backpressure.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 
-/** Payload of a fragment, bytes; every browser takes messages of 64 KiB. */
+/** Payload size. Every browser supports messages of 64 KiB. */
 const FRAGMENT_BYTES = 32 * 1024;
-/** So much is in the channel at most; below the second number it takes more. */
+/** High and low watermarks of the channel's buffer. */
 const HIGH_BYTES = 256 * 1024;
 const LOW_BYTES = 64 * 1024;
-/** How long a closed link may take to say what it had to. */
+/** Time for a closed link to flush its queue. */
 const LINGER_MS = 2000;
 
 /** First byte of every fragment. */
@@ -32,23 +31,23 @@ export interface Channel {
   close(): void;
 }
 
-/** One end of a link over a channel, which is this link's alone. `events` are set before anything can happen. */
+/** One end of a link. It owns its channel. Set `events` before calling `attach`. */
 export class RtcLink implements Link {
   events: LinkEvents | null = null;
   #channel: Channel | null = null;
   #queue: Uint8Array[] = [];
-  /** Bytes of the first message of the queue that are in the channel already. */
+  /** Bytes of the first queued message that were already passed to the channel. */
   #sent = 0;
   #queuedBytes = 0;
   #parts: Uint8Array[] = [];
   #received = 0;
   #limit: number | null = null;
-  #over = false;
+  #closed = false;
   #closing: string | null = null;
 
-  /** Takes the channel, which may come later than the link. An accepted one may be open already. */
+  /** The channel may be created after the link. An accepted channel may already be open. */
   attach(channel: Channel, accepted: boolean): void {
-    if (this.#over || this.#closing !== null) {
+    if (this.#closed || this.#closing !== null) {
       channel.close();
       return;
     }
@@ -56,7 +55,7 @@ export class RtcLink implements Link {
     channel.binaryType = 'arraybuffer';
     channel.bufferedAmountLowThreshold = LOW_BYTES;
     channel.onopen = () => {
-      if (!accepted && !this.#over) this.events?.opened();
+      if (!accepted && !this.#closed) this.events?.opened();
       this.#pump();
     };
     channel.onmessage = ({ data }: { readonly data: ArrayBuffer }) =>
@@ -64,24 +63,24 @@ export class RtcLink implements Link {
     channel.onclose = () => this.lost('the channel is closed');
     channel.onbufferedamountlow = () => {
       this.#pump();
-      if (this.#queuedBytes === 0 && !this.#over) this.events?.drained?.();
+      if (this.#queuedBytes === 0 && !this.#closed) this.events?.drained?.();
     };
     this.#pump();
   }
 
   get bufferedBytes(): number {
-    return this.#over ? 0 : this.#queuedBytes + (this.#channel?.bufferedAmount ?? 0);
+    return this.#closed ? 0 : this.#queuedBytes + (this.#channel?.bufferedAmount ?? 0);
   }
 
   send(bytes: Uint8Array): void {
-    if (this.#over || this.#closing !== null) return;
+    if (this.#closed || this.#closing !== null) return;
     this.#queue.push(bytes);
     this.#queuedBytes += bytes.length;
     this.#pump();
   }
 
   close(reason: string = 'closed'): void {
-    if (this.#over || this.#closing !== null) return;
+    if (this.#closed || this.#closing !== null) return;
     this.events = null;
     this.#closing = reason.slice(0, 120);
     if (this.#channel === null) this.#end();
@@ -94,9 +93,9 @@ export class RtcLink implements Link {
     this.#checkLimit();
   }
 
-  /** The other end, or the way to it, is gone. */
+  /** Reports that the other end or the connection is gone. */
   lost(reason: string): void {
-    if (this.#over) return;
+    if (this.#closed) return;
     const { events } = this;
     this.#end();
     events?.closed(reason);
@@ -104,14 +103,14 @@ export class RtcLink implements Link {
 
   #pump(): void {
     const channel = this.#channel;
-    if (channel === null || channel.readyState !== 'open' || this.#over) return;
+    if (channel === null || channel.readyState !== 'open' || this.#closed) return;
     try {
       while (this.#queue.length > 0 && channel.bufferedAmount < HIGH_BYTES) this.#sendPart(channel);
       if (this.#closing === null || this.#queue.length > 0) return;
       channel.send(fragment(CLOSE, new TextEncoder().encode(this.#closing)));
       this.#end();
     } catch {
-      // The channel is closing or will not take it: either way nothing more goes over it in order.
+      // The channel is closing or full, so ordered delivery is no longer possible.
       this.lost('sending on the channel failed');
     }
   }
@@ -127,7 +126,7 @@ export class RtcLink implements Link {
   }
 
   #receive(bytes: Uint8Array): void {
-    if (this.#over || this.#closing !== null) return;
+    if (this.#closed || this.#closing !== null) return;
     this.#received += bytes.length;
     if (this.#checkLimit()) return;
     const payload = bytes.subarray(1);
@@ -159,7 +158,7 @@ export class RtcLink implements Link {
     return whole;
   }
 
-  /** Whether the link ended because more came in than may. */
+  /** Closes the link and returns true if it has exceeded the incoming limit. */
   #checkLimit(): boolean {
     if (this.#limit === null || this.#received <= this.#limit) return false;
     this.lost('the peer sent too much data');
@@ -167,13 +166,13 @@ export class RtcLink implements Link {
   }
 
   #end(): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#closed) return;
+    this.#closed = true;
     this.events = null;
     this.#queue = [];
     this.#parts = [];
     this.#queuedBytes = 0;
-    // What is in the channel still leaves before it closes.
+    // The channel sends its buffered data before it closes.
     this.#channel?.close();
   }
 }

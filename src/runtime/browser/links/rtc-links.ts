@@ -1,7 +1,4 @@
-/**
- * What `rtcLinks()` is given to connect browsers of different devices: a way to carry texts, STUN and TURN servers. The
- * code behind it is loaded when it is called for.
- */
+/** `rtcLinks()`: a WebRTC transport between browsers on different devices. */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 import type { BroughtLinks, OpenLinks } from './brought-links.ts';
@@ -19,7 +16,6 @@ export interface RtcOptions {
   readonly configuration?: object | undefined;
 }
 
-/** Ending of the host names of nodes that are reached over WebRTC. */
 const SUFFIX = '.rtc';
 
 /**

@@ -1,23 +1,29 @@
-/** Two pages find each other over a signal that is slow, loses texts or repeats them, with connections that take their time. */
+/**
+ * Two peers connect despite slow connection setup and signaling that delays, loses or duplicates
+ * messages.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createRandom } from '../../virtual/random.ts';
 import { RtcPeer, type SignalBody } from './rtc-peer.ts';
 import type { Connection, Description, NamedChannel } from './rtc-types.ts';
 
-/** A node gives a link up after so long, and dials again. */
+/** A node closes an unopened link after this time, and dials again. */
 const HANDSHAKE_MS = 3000;
-const PATIENT_MS = 300_000;
+const GIVE_UP_MS = 300_000;
 
-interface Weather {
-  /** Of a text, at most; at least half of it. */
+interface Conditions {
+  /** Maximum signaling delay. The minimum is half of it. */
   readonly delayMs: number;
-  /** From both descriptions to a connection. */
+  /** Time from the exchange of descriptions to the connection. */
   readonly connectMs: number;
   readonly loss: number;
   readonly repeats: number;
 }
 
-/** Connects when both ends have each other's description and one of them has an address of the other. */
+/**
+ * Connects when both ends have each other's description and one of them has a candidate of the
+ * other.
+ */
 class ModelConnection implements Connection {
   static readonly all: ModelConnection[] = [];
   connectionState = 'new';
@@ -79,17 +85,17 @@ class ModelConnection implements Connection {
   }
 }
 
-/** Whether they are connected in the end; the second page comes `laterMs` after the first. */
-async function meet(seed: number, weather: Weather, laterMs: number): Promise<boolean> {
+/** Returns whether the peers connect. The second one starts `laterMs` after the first. */
+async function meet(seed: number, conditions: Conditions, laterMs: number): Promise<boolean> {
   const random = createRandom(`rtc ${seed}`);
   const peers: (RtcPeer | undefined)[] = [];
   ModelConnection.all.length = 0;
 
   function carry(from: number, body: SignalBody): void {
-    if (random.chance(weather.loss)) return;
-    const delayMs = random.between(weather.delayMs / 2, weather.delayMs);
+    if (random.chance(conditions.loss)) return;
+    const delayMs = random.between(conditions.delayMs / 2, conditions.delayMs);
     setTimeout(() => peers[1 - from]?.hear(`page ${from}`, body), delayMs);
-    if (random.chance(weather.repeats)) carry(from, body);
+    if (random.chance(conditions.repeats)) carry(from, body);
   }
 
   function keepDialling(peer: RtcPeer): void {
@@ -101,7 +107,7 @@ async function meet(seed: number, weather: Weather, laterMs: number): Promise<bo
   for (const side of [seed % 2, 1 - (seed % 2)]) {
     peers[side] = new RtcPeer({
       offers: side === 0,
-      connect: () => new ModelConnection(weather.connectMs),
+      connect: () => new ModelConnection(conditions.connectMs),
       say: (body) => carry(side, body),
       accept: () => ({ opened() {}, message() {}, closed() {} }),
     });
@@ -110,9 +116,9 @@ async function meet(seed: number, weather: Weather, laterMs: number): Promise<bo
   }
   const isConnected = (): boolean =>
     ModelConnection.all.some(({ connectionState }) => connectionState === 'connected');
-  for (let ms = 0; ms < PATIENT_MS && !isConnected(); ms += 1000)
+  for (let ms = 0; ms < GIVE_UP_MS && !isConnected(); ms += 1000)
     await vi.advanceTimersByTimeAsync(1000);
-  await vi.advanceTimersByTimeAsync(2 * weather.delayMs);
+  await vi.advanceTimersByTimeAsync(2 * conditions.delayMs);
   vi.clearAllTimers();
   return isConnected();
 }
@@ -120,17 +126,17 @@ async function meet(seed: number, weather: Weather, laterMs: number): Promise<bo
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test.each<Weather>([
+test.each<Conditions>([
   { delayMs: 100, connectMs: 100, loss: 0.4, repeats: 0.2 },
   { delayMs: 12_000, connectMs: 100, loss: 0, repeats: 0 },
   { delayMs: 100, connectMs: 14_000, loss: 0, repeats: 0 },
   { delayMs: 6000, connectMs: 6000, loss: 0.3, repeats: 0.2 },
 ])(
-  '%o',
-  async (weather) => {
+  'peers connect under %o',
+  async (conditions) => {
     const lost: number[] = [];
     for (let seed = 0; seed < 20; seed++)
-      if (!(await meet(seed, weather, seed * 700))) lost.push(seed);
+      if (!(await meet(seed, conditions, seed * 700))) lost.push(seed);
     expect(lost).toEqual([]);
   },
   120_000,

@@ -1,58 +1,59 @@
 /**
- * When a WebRTC connection to another node is asked for again, and when it is given up. Another node over WebRTC: one
- * connection at a time, and all links to and from it.
+ * The WebRTC connection to one other node: signaling, retries and timeouts. There is one connection
+ * at a time, and it carries all links between the two nodes.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { hexOf } from '../../../wire/hex.ts';
 import { RtcLink } from './rtc-link.ts';
 import type { Connection, Description } from './rtc-types.ts';
 
-/** What two nodes say to each other before they are connected. */
 export type SignalBody =
-  /** To the one that offers: please do, again if it is the connection `lost` that it believes in. */
+  /**
+   * Asks the offering side for an offer. `lost` is the last failed session, which that side must
+   * replace if it still uses it.
+   */
   | { readonly kind: 'call'; readonly lost: string }
   | { readonly kind: 'offer'; readonly session: string; readonly description: Description }
   | { readonly kind: 'answer'; readonly session: string; readonly description: Description }
   | { readonly kind: 'candidate'; readonly session: string; readonly candidate: unknown };
 
-/** What a peer is made of. */
 export interface PeerParts {
-  /** Whether this side offers connections and the other one asks for them. */
+  /** Whether this side makes offers. The other side requests them with `call`. */
   readonly offers: boolean;
   connect(): Connection;
   say(body: SignalBody): void;
   accept(link: Link): LinkEvents;
 }
 
-/** A call or an offer that nobody answers is said again after so long: the other node may not be there yet. */
-const AGAIN_MS = 500;
+/** Interval for repeating an unanswered call or offer. The other node may not have started yet. */
+const RETRY_MS = 500;
 /**
- * A connection that has not come about so long after the other side was heard is begun anew. The next one has twice the time: a slow
- * signal or a busy device would never get through otherwise.
+ * A session that has not connected this long after the remote description arrived is restarted. The
+ * timeout doubles with each attempt, because slow signaling or a busy device would otherwise never
+ * succeed.
  */
-const PATIENCE_MS = 8000;
-/** Up to this, which is also how long one offer is repeated. */
-const LONGEST_PATIENCE_MS = 64_000;
-/** Candidates that are kept of a connection that is not known or not described yet. */
-const STRAY = 64;
+const CONNECT_TIMEOUT_MS = 8000;
+/** Upper bound of that timeout, and the time for which one offer is repeated. */
+const MAX_CONNECT_TIMEOUT_MS = 64_000;
+/** Limit on buffered ICE candidates for a session that has no remote description yet. */
+const MAX_EARLY_CANDIDATES = 64;
 
-/** Channels that carry links; another one is there only so that a connection can be described without any. */
+/** Channel labels. The presence channel exists only because an offer needs at least one channel. */
 const LINK = 'link';
 const PRESENCE = 'presence';
 
 interface Session {
   readonly id: string;
   readonly connection: Connection;
-  /** When it is given up unless it is connected. */
+  /** Deadline for connecting. */
   until: number;
-  /** The other page, once it is known. */
+  /** The ID of the remote page or worker, once known. */
   agent: string | null;
-  /** Candidates that came before the description that they belong to. */
+  /** ICE candidates that arrived before the remote description. */
   early: unknown[];
   described: boolean;
 }
 
-/** One other node. */
 export class RtcPeer {
   readonly #parts: PeerParts;
   readonly #links: Set<RtcLink> = new Set();
@@ -60,10 +61,10 @@ export class RtcPeer {
   readonly #waiting: Set<RtcLink> = new Set();
   #session: Session | null = null;
   #timer: ReturnType<typeof setTimeout> | null = null;
-  /** The newest connection that ended. */
+  /** The ID of the last dropped session. */
   #lost = '';
-  #patienceMs = PATIENCE_MS;
-  /** Candidates of a connection whose offer comes later. */
+  #connectTimeoutMs = CONNECT_TIMEOUT_MS;
+  /** ICE candidates that arrived before their offer. */
   #stray: { readonly session: string; readonly candidates: unknown[] } = {
     session: '',
     candidates: [],
@@ -73,24 +74,24 @@ export class RtcPeer {
     this.#parts = parts;
   }
 
-  /** Opens a link; it is lost when the connection is. */
+  /** The link closes when the connection is lost. */
   dial(events: LinkEvents): Link {
     const link = new RtcLink();
     link.events = this.#watched(link, events);
-    this.#dropHopeless();
+    this.#dropIfStalled();
     this.#waiting.add(link);
     this.#advance();
     return link;
   }
 
-  /** Takes what the other node's page `agent` said. */
+  /** Handles a signaling message from the remote page or worker `agent`. */
   hear(agent: string, body: SignalBody): void {
     switch (body.kind) {
       case 'call':
-        if (this.#parts.offers) this.#called(agent, body.lost);
+        if (this.#parts.offers) this.#onCall(agent, body.lost);
         return;
       case 'offer':
-        if (!this.#parts.offers) this.#offered(agent, body.session, body.description);
+        if (!this.#parts.offers) this.#onOffer(agent, body.session, body.description);
         return;
       case 'answer': {
         const session = this.#session;
@@ -100,20 +101,21 @@ export class RtcPeer {
         return;
       }
       case 'candidate': {
-        this.#heardCandidate(body.session, body.candidate);
+        this.#onCandidate(body.session, body.candidate);
       }
     }
   }
 
-  #heardCandidate(id: string, candidate: unknown): void {
+  #onCandidate(id: string, candidate: unknown): void {
     const session = this.#session;
     if (session?.id === id) {
       if (session.described) this.#addCandidate(session, candidate);
-      else if (session.early.length < STRAY) session.early.push(candidate);
+      else if (session.early.length < MAX_EARLY_CANDIDATES) session.early.push(candidate);
       return;
     }
     if (this.#stray.session !== id) this.#stray = { session: id, candidates: [] };
-    if (this.#stray.candidates.length < STRAY) this.#stray.candidates.push(candidate);
+    if (this.#stray.candidates.length < MAX_EARLY_CANDIDATES)
+      this.#stray.candidates.push(candidate);
   }
 
   close(): void {
@@ -122,7 +124,7 @@ export class RtcPeer {
     this.#waiting.clear();
     const session = this.#session;
     this.#session = null;
-    // What the links still had to say leaves first.
+    // Let the links flush first.
     if (session !== null) setTimeout(() => session.connection.close(), 100);
   }
 
@@ -140,82 +142,81 @@ export class RtcPeer {
     };
   }
 
-  /** Does what brings the waiting links further, and again later while there are any. */
+  /** Attaches waiting links or requests a connection, and retries while links are waiting. */
   #advance(): void {
     const session = this.#session;
     if (session?.described) this.#attachWaiting(session.connection);
     if (this.#timer !== null || (this.#waiting.size === 0 && this.#session?.described !== false)) {
       return;
     }
-    this.#ask();
+    this.#requestConnection();
     this.#timer = setTimeout(() => {
       this.#timer = null;
       this.#forgetClosed();
-      this.#dropHopeless();
+      this.#dropIfStalled();
       if (this.#waiting.size > 0) this.#advance();
-    }, AGAIN_MS);
+    }, RETRY_MS);
   }
 
-  /** Links that their owner gave up wait for nothing. */
   #forgetClosed(): void {
     for (const link of this.#waiting) if (link.events === null) this.#waiting.delete(link);
     for (const link of this.#links) if (link.events === null) this.#links.delete(link);
   }
 
-  #ask(): void {
+  #requestConnection(): void {
     if (!this.#parts.offers) {
       if (this.#session === null) this.#parts.say({ kind: 'call', lost: this.#lost });
       return;
     }
     const session = this.#session ?? this.#offer();
     const { localDescription } = session.connection;
-    // The first time it is not there yet, and is said as soon as it is.
-    if (localDescription !== null && !session.described) this.#sayDescription(session, 'offer');
+    // On the first attempt the description is not ready. `#offer` sends it when it is.
+    if (localDescription !== null && !session.described) this.#sendDescription(session, 'offer');
   }
 
-  #called(agent: string, lost: string): void {
-    this.#dropHopeless();
+  #onCall(agent: string, lost: string): void {
+    this.#dropIfStalled();
     const session = this.#session;
-    // The page that called is not the one that this connection leads to, or it has lost the connection.
+    // The caller is a different page than the one in this session, or it has lost the connection.
     if (session !== null && ((session.agent ?? agent) !== agent || session.id === lost))
       this.#drop('the peer restarted the connection');
     if (this.#session === null) this.#offer();
-    else if (!this.#session.described) this.#ask();
+    else if (!this.#session.described) this.#requestConnection();
   }
 
   #offer(): Session {
     const connection = this.#parts.connect();
-    const session = this.#begin(randomText(), connection, null);
+    const session = this.#begin(randomSessionId(), connection, null);
     connection.createDataChannel(PRESENCE);
     connection
       .setLocalDescription()
-      .then(() => this.#sayDescription(session, 'offer'))
+      .then(() => this.#sendDescription(session, 'offer'))
       .catch(() => this.#failed(session));
     return session;
   }
 
-  #offered(agent: string, id: string, description: Description): void {
+  #onOffer(agent: string, id: string, description: Description): void {
     const before = this.#session;
     if (before?.id === id) {
-      // The answer got lost, or is under way.
-      if (before.connection.localDescription !== null) this.#sayDescription(before, 'answer');
+      // The SDP answer was lost or is still in flight.
+      if (before.connection.localDescription !== null) this.#sendDescription(before, 'answer');
       return;
     }
-    // Its answer may have been taken, and a second one would not be.
+    // The peer may have accepted this session's SDP answer, and would ignore a second one.
     if (id === this.#lost) {
-      if (before === null) this.#ask();
+      if (before === null) this.#requestConnection();
       return;
     }
     this.#drop('the peer restarted the connection');
     const session = this.#begin(id, this.#parts.connect(), agent);
     this.#describe(session, description, async () => {
       await session.connection.setLocalDescription();
-      this.#sayDescription(session, 'answer');
+      this.#sendDescription(session, 'answer');
     });
   }
 
   #begin(id: string, connection: Connection, agent: string | null): Session {
-    const until = performance.now() + LONGEST_PATIENCE_MS;
+    const until = performance.now() + MAX_CONNECT_TIMEOUT_MS;
     const early = this.#stray.session === id ? this.#stray.candidates : [];
     const session: Session = { id, connection, until, agent, early, described: false };
     this.#session = session;
@@ -224,7 +225,7 @@ export class RtcPeer {
       this.#parts.say({ kind: 'candidate', session: id, candidate });
     };
     connection.onconnectionstatechange = () => {
-      if (connection.connectionState === 'connected') this.#patienceMs = PATIENCE_MS;
+      if (connection.connectionState === 'connected') this.#connectTimeoutMs = CONNECT_TIMEOUT_MS;
       if (/failed|closed/.test(connection.connectionState)) this.#failed(session);
     };
     connection.ondatachannel = ({ channel }) => {
@@ -236,11 +237,11 @@ export class RtcPeer {
     return session;
   }
 
-  /** Takes the other side's description, then what came early; `then` does the rest. */
+  /** Sets the remote description, adds the buffered candidates, then runs `then`. */
   #describe(session: Session, description: Description, then?: () => Promise<void>): void {
     const { connection } = session;
-    session.until = performance.now() + this.#patienceMs;
-    this.#patienceMs = Math.min(2 * this.#patienceMs, LONGEST_PATIENCE_MS);
+    session.until = performance.now() + this.#connectTimeoutMs;
+    this.#connectTimeoutMs = Math.min(2 * this.#connectTimeoutMs, MAX_CONNECT_TIMEOUT_MS);
     connection
       .setRemoteDescription(description)
       .then(async () => {
@@ -253,7 +254,7 @@ export class RtcPeer {
   }
 
   #addCandidate({ connection }: Session, candidate: unknown): void {
-    // One that makes no sense to this browser is not needed.
+    // A candidate that this browser cannot use is ignored.
     connection.addIceCandidate(candidate).catch(() => {});
   }
 
@@ -263,7 +264,7 @@ export class RtcPeer {
     this.#waiting.clear();
   }
 
-  #sayDescription({ id, connection }: Session, kind: 'offer' | 'answer'): void {
+  #sendDescription({ id, connection }: Session, kind: 'offer' | 'answer'): void {
     const { type, sdp } = connection.localDescription!;
     this.#parts.say({ kind, session: id, description: { type, sdp } });
   }
@@ -273,19 +274,19 @@ export class RtcPeer {
   }
 
   /**
-   * What does not answer any more may be gone for good, and what has not come about in time will not: a new connection
-   * finds another way, or out.
+   * Drops a session that is disconnected or past its deadline. A new session may find another
+   * route.
    */
-  #dropHopeless(): void {
+  #dropIfStalled(): void {
     const session = this.#session;
     if (session === null) return;
     const { connectionState } = session.connection;
     if (connectionState === 'connected') return;
-    const late = performance.now() > session.until;
-    if (late || connectionState === 'disconnected') this.#drop('the connection is interrupted');
+    const expired = performance.now() > session.until;
+    if (expired || connectionState === 'disconnected') this.#drop('the connection is interrupted');
   }
 
-  /** Ends the connection with the links over it; those that wait for one go on waiting. */
+  /** Closes the connection and its links. Links that wait for a connection continue to wait. */
   #drop(reason: string): void {
     const session = this.#session;
     if (session === null) return;
@@ -297,6 +298,6 @@ export class RtcPeer {
   }
 }
 
-function randomText(): string {
+function randomSessionId(): string {
   return hexOf(crypto.getRandomValues(new Uint8Array(6)));
 }

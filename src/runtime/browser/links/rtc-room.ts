@@ -1,8 +1,6 @@
 /**
- * Which of two browsers on different devices offers the WebRTC connection, and which one asks for it. How two of them
- * find each other is the caller's: a room over which texts get from one to the other (`RtcSignal`). One connection for
- * each pair of nodes carries all their links; the one whose name comes first in the order of texts offers it, the other
- * one asks for it.
+ * The WebRTC transport of one node. It routes signaling messages to one `RtcPeer` per remote node.
+ * Of two nodes, the one whose host name sorts first makes the offers.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { hexOf } from '../../../wire/hex.ts';
@@ -25,19 +23,18 @@ export interface RtcSignal {
 
 const VERSION = 1;
 
-/** What is said over the signal. */
-interface Said {
+/** The JSON format of a signaling message. */
+interface Envelope {
   readonly quorlite: typeof VERSION;
   readonly from: string;
   readonly to: string;
-  /** Names the page or worker that speaks: a page that is loaded again is another one. */
+  /** Random ID of the sending page or worker. It changes on reload. */
   readonly agent: string;
   readonly body: SignalBody;
 }
 
-/** What it takes. */
 export interface RoomParts {
-  /** URL of the node here. */
+  /** This node's URL. */
   readonly self: string;
   readonly accept: AcceptLink;
   readonly signal: RtcSignal;
@@ -45,7 +42,6 @@ export interface RoomParts {
   readonly connections: ConnectionConstructor;
 }
 
-/** All links of one node. */
 export class RtcRoom implements OpenLinks {
   readonly #parts: RoomParts;
   readonly #self: string;
@@ -56,7 +52,7 @@ export class RtcRoom implements OpenLinks {
   constructor(parts: RoomParts) {
     this.#parts = parts;
     this.#self = nameOf(parts.self);
-    this.#stop = parts.signal.receive((text) => this.#hear(text));
+    this.#stop = parts.signal.receive((text) => this.#receive(text));
   }
 
   dial(url: string, events: LinkEvents): Link {
@@ -76,7 +72,7 @@ export class RtcRoom implements OpenLinks {
       peer = new RtcPeer({
         offers: this.#self < name,
         connect: () => new connections(configuration),
-        say: (body) => this.#say(name, body),
+        say: (body) => this.#send(name, body),
         accept: (link) => accept(link, `rtc ${name}`),
       });
       this.#peers.set(name, peer);
@@ -84,26 +80,32 @@ export class RtcRoom implements OpenLinks {
     return peer;
   }
 
-  #say(to: string, body: SignalBody): void {
-    const said: Said = { quorlite: VERSION, from: this.#self, to, agent: this.#agent, body };
-    this.#parts.signal.send(JSON.stringify(said));
+  #send(to: string, body: SignalBody): void {
+    const envelope: Envelope = {
+      quorlite: VERSION,
+      from: this.#self,
+      to,
+      agent: this.#agent,
+      body,
+    };
+    this.#parts.signal.send(JSON.stringify(envelope));
   }
 
-  #hear(text: string): void {
-    const said = readSaid(text);
-    if (said === null || said.to !== this.#self || said.from === this.#self) return;
-    this.#peer(said.from).hear(said.agent, said.body);
+  #receive(text: string): void {
+    const envelope = parseEnvelope(text);
+    if (envelope === null || envelope.to !== this.#self || envelope.from === this.#self) return;
+    this.#peer(envelope.from).hear(envelope.agent, envelope.body);
   }
 }
 
-/** What others put into the room is none of ours. */
-function readSaid(text: string): Said | null {
+/** Returns null for messages of other applications on the same channel. */
+function parseEnvelope(text: string): Envelope | null {
   try {
-    const said = JSON.parse(text) as Partial<Said> | null;
-    if (said?.quorlite !== VERSION || typeof said.body?.kind !== 'string') return null;
-    const { from, agent, body } = said;
-    const texts = [from, agent, body.kind === 'call' ? body.lost : body.session];
-    return texts.every((one) => typeof one === 'string') ? (said as Said) : null;
+    const envelope = JSON.parse(text) as Partial<Envelope> | null;
+    if (envelope?.quorlite !== VERSION || typeof envelope.body?.kind !== 'string') return null;
+    const { from, agent, body } = envelope;
+    const strings = [from, agent, body.kind === 'call' ? body.lost : body.session];
+    return strings.every((one) => typeof one === 'string') ? (envelope as Envelope) : null;
   } catch {
     return null;
   }

@@ -1,15 +1,15 @@
 /**
- * What of WebRTC is used, as types: pages have it, and the types of workers, which this code is checked with, do not.
+ * The subset of WebRTC's types in use. This code is checked against the worker library, which lacks
+ * them.
  */
 import type { Channel } from './rtc-link.ts';
 
-/** A description of one side's wishes. */
+/** `RTCSessionDescription`. */
 export interface Description {
   readonly type: string;
   readonly sdp: string;
 }
 
-/** A data channel with its name. */
 export interface NamedChannel extends Channel {
   readonly label: string;
 }
@@ -29,10 +29,9 @@ export interface Connection {
   close(): void;
 }
 
-/** How connections are made; undefined where there is no WebRTC. */
 export type ConnectionConstructor = new (configuration: object) => Connection;
 
-/** The runtime's own. */
+/** Returns undefined where WebRTC is unavailable. */
 export function findRtc(): ConnectionConstructor | undefined {
   return (globalThis as { RTCPeerConnection?: ConnectionConstructor }).RTCPeerConnection;
 }

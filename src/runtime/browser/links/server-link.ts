@@ -1,11 +1,11 @@
-/**
- * How a node in a browser dials servers: by WebSocket. Whether one was refused for this page's origin is found out: the
- * browser does not say.
- */
+/** WebSocket links from a browser to a server. */
 import { dialWebSocket } from '../../../client/remote/websocket.ts';
 import type { Link, LinkEvents, LinkProblem } from '../../../platform/links.ts';
 
-/** Dials `url`, of a WebSocket; `refused` says so when it is this page's origin that the server does not know. */
+/**
+ * Browsers hide why a handshake failed, so a failed dial probes the server. A rejected origin is
+ * reported through `refused`.
+ */
 export function dialServer(url: string, events: LinkEvents): Link {
   let isOpen = false;
   async function closed(reason: string): Promise<void> {

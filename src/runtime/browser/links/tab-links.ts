@@ -1,38 +1,37 @@
 /**
- * Links between tabs and workers of one origin, over `BroadcastChannel`: one channel per address, named by it. Each side
- * holds a lock as long as it lives, and the other side waits for that lock: whoever gets it knows at once that the tab is
- * gone, however it ended.
+ * Links between tabs and workers of one origin, with one `BroadcastChannel` per address. Each side
+ * holds a Web Lock for its lifetime, and the other side waits for that lock to detect immediately
+ * that the tab is gone.
  */
 import type { Entropy } from '../../../platform/contract.ts';
 import type { Dialer, Link, LinkEvents } from '../../../platform/links.ts';
 import { hexOf } from '../../../wire/hex.ts';
 import { type LinkMessage, MessageLink } from './message-link.ts';
 
-/** What goes over a channel: between two ends of a link, or a dial to whoever listens. */
 interface TabMessage {
   readonly from: string;
-  /** The agent meant; '' for whoever listens. */
+  /** The receiving agent, or '' for any listener. */
   readonly to: string;
-  /** Number of the link, given by the one who dialled. */
+  /** The link's number, assigned by the dialling side. */
   readonly link: number;
   readonly dialler: boolean;
   readonly body: LinkMessage | { readonly kind: 'dial' } | { readonly kind: 'listening' };
 }
 
-/** Takes a link that another tab dialled. */
+/** Accepts an incoming link and returns its event handlers. */
 export type AcceptLink = (link: Link, remote: string) => LinkEvents;
 
-/** Links of this page or worker to others of its origin. */
 export interface TabLinks extends Dialer {
-  /** Accepts links at `url`. The returned function stops it; links that are open stay so. */
+  /**
+   * Accepts links at `url`. The returned function stops listening and leaves existing links open.
+   */
   listen(url: string, accept: AcceptLink): () => void;
-  /** Closes everything; the other tabs notice. */
   close(): void;
 }
 
 const PREFIX = 'quorlite';
 
-/** Links of this agent (a page or a worker). Other agents see it under a name of chance. */
+/** Creates the links of this agent (a web page or a worker), which gets a random name. */
 export function createTabLinks(entropy: Entropy): TabLinks {
   const id = new Uint8Array(12);
   entropy.fill(id);
@@ -41,15 +40,15 @@ export function createTabLinks(entropy: Entropy): TabLinks {
 
 class Agent implements TabLinks {
   readonly #name: string;
-  readonly #life: AbortController = new AbortController();
-  readonly #ports: Set<Exchange> = new Set();
-  /** Nobody hears of this agent before it holds its lock. */
+  readonly #lifetime: AbortController = new AbortController();
+  readonly #exchanges: Set<Exchange> = new Set();
+  /** Resolves when the agent holds its lock. It sends nothing earlier. */
   readonly #ready: Promise<void>;
   #numbers = 0;
 
   constructor(name: string) {
     this.#name = name;
-    this.#ready = holdLock(lockName(name), this.#life.signal);
+    this.#ready = holdLock(lockName(name), this.#lifetime.signal);
   }
 
   dial(url: string, events: LinkEvents): Link {
@@ -61,18 +60,20 @@ class Agent implements TabLinks {
   }
 
   close(): void {
-    this.#life.abort();
-    for (const port of this.#ports) port.close();
+    this.#lifetime.abort();
+    for (const exchange of this.#exchanges) exchange.close();
   }
 
   #exchange(url: string): Exchange {
-    const port = new Exchange(this.#name, url, this.#ready, () => this.#ports.delete(port));
-    this.#ports.add(port);
-    return port;
+    const exchange = new Exchange(this.#name, url, this.#ready, () =>
+      this.#exchanges.delete(exchange),
+    );
+    this.#exchanges.add(exchange);
+    return exchange;
   }
 }
 
-/** One channel: of the listener at an address with all its links, or of one dialled link. */
+/** One `BroadcastChannel`, used by a listener with all its links or by one dialled link. */
 class Exchange {
   readonly #name: string;
   readonly #ready: Promise<void>;
@@ -97,7 +98,7 @@ class Exchange {
     void this.#ready.then(() => {
       if (over) return;
       this.#accept = accept;
-      // Who dialled before there was somebody dials again.
+      // Agents that dialled before this listener existed dial again.
       this.#post('', 0, false, { kind: 'listening' });
     });
     return () => {
@@ -124,7 +125,7 @@ class Exchange {
       closed: (reason) => events.closed(reason),
     };
     this.#dials = { number, link };
-    this.#found = (name) => {
+    this.#onAccepted = (name) => {
       other = name;
       this.#add(name, number, link);
     };
@@ -132,15 +133,15 @@ class Exchange {
     return link;
   }
 
-  /** Told who answers the dial of this exchange. */
-  #found: (name: string) => void = () => {};
+  /** Called with the name of the agent that accepted the dial. */
+  #onAccepted: (name: string) => void = () => {};
 
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
     this.#ended();
     for (const { link } of this.#links.values()) link.lost('closed');
-    // What was posted in this turn still has to leave.
+    // Let the messages of this event-loop tick go out first.
     setTimeout(() => this.#channel.close(), 0);
   }
 
@@ -155,10 +156,10 @@ class Exchange {
       if (dials !== null) this.#post('', dials.number, true, { kind: 'dial' });
       return;
     }
-    // A message for the end that dialled comes from the one that accepted, and the other way round.
+    // The dialling end takes messages only from the accepting end, and vice versa.
     if ((to === '' && body.kind !== 'close') || dialler !== (dials === null)) return;
     if (dials !== null && body.kind === 'opened' && number === dials.number) {
-      if (!this.#links.has(key(from, number))) this.#found(from);
+      if (!this.#links.has(key(from, number))) this.#onAccepted(from);
     }
     this.#links.get(key(from, number))?.link.receive(body);
   }
@@ -180,11 +181,11 @@ class Exchange {
   }
 
   #add(other: string, number: number, link: MessageLink): void {
-    const life = new AbortController();
-    this.#links.set(key(other, number), { link, life });
-    whenHolderGone(lockName(other), life.signal, () => link.lost('the tab was closed')).catch(
+    const lifetime = new AbortController();
+    this.#links.set(key(other, number), { link, life: lifetime });
+    whenHolderGone(lockName(other), lifetime.signal, () => link.lost('the tab was closed')).catch(
       () => {
-        // Aborted: the link ended by itself.
+        // Aborted because the link has closed.
       },
     );
   }
@@ -204,8 +205,8 @@ function lockName(agent: string): string {
 }
 
 /**
- * Holds a lock until `signal`; resolves when it has it. Without Web Locks (pages without TLS) the silence of the other
- * side has to do.
+ * Resolves when the lock is acquired, and holds it until `signal` aborts. Insecure contexts have no
+ * Web Locks, and rely on timeouts to detect a closed tab.
  */
 function holdLock(name: string, signal: AbortSignal): Promise<void> {
   const { locks } = globalThis.navigator ?? {};
@@ -222,8 +223,9 @@ function holdLock(name: string, signal: AbortSignal): Promise<void> {
 }
 
 /**
- * Calls `free` when the holder of the lock is gone, unless `signal` comes first. A lock that is free from the beginning is one
- * that this agent cannot see: the site's data was cleared between the starts of the two. Then silence has to do.
+ * Calls `free` when the lock's holder is gone, unless `signal` aborts first. If the lock is free
+ * from the start, the site's data was cleared between the starts of the two agents, and they see
+ * different locks. Only timeouts detect a closed tab then.
  */
 async function whenHolderGone(name: string, signal: AbortSignal, free: () => void): Promise<void> {
   const { locks } = globalThis.navigator ?? {};

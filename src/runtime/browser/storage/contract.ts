@@ -1,4 +1,4 @@
-/** What storage in a browser is: a place with a name, and what is opened there. */
+/** The types of browser storage. */
 import type { NodeStorage } from '../../../node/recovery/recover.ts';
 import type { Platform } from '../../../platform/contract.ts';
 import type { SyncMode } from '../../../storage/contract.ts';
@@ -11,15 +11,13 @@ export interface BrowserStorage {
   readonly name: string;
 }
 
-/** What a node keeps, and when that which others must not hear earlier is durable. */
 export interface OpenedStorage extends NodeStorage {
-  /** Whether something that was saved is not durable yet. */
+  /** Whether a saved identity is not yet durable. See `gated-links.ts`. */
   readonly isDirty: () => boolean;
   readonly whenClean: (run: () => void) => void;
   close(): Promise<void>;
 }
 
-/** Opens a storage, which the caller holds the lock of. Rejects with `STORAGE_FAILED` or `NOT_SUPPORTED`. */
 export type OpenStorage = (
   name: string,
   sync: SyncMode,

@@ -1,6 +1,6 @@
 /**
- * Where a page's node keeps its data when nobody says it: in the origin's private files, else in IndexedDB. Private windows of
- * some browsers have such files by name and give none.
+ * Chooses the default storage: OPFS, else IndexedDB. Private windows of some browsers expose the
+ * OPFS API but reject its use.
  */
 import type { BrowserNodeConfig } from '../config.ts';
 import { isPage } from '../tabs/host-in-worker.ts';
@@ -8,7 +8,7 @@ import type { BrowserStorage } from './contract.ts';
 import { notedPlace, notePlace } from './noted-places.ts';
 import { hasOpfs, indexedDb, opfs, storageName } from './places.ts';
 
-/** `config` with a storage that works here. `inWorker`: the node gets a worker, as private files need it. */
+/** Fills in `config.storage`. OPFS is possible only if the node runs in a worker. */
 export async function withStorage(
   config: BrowserNodeConfig,
   inWorker: boolean,
@@ -18,16 +18,16 @@ export async function withStorage(
   return { ...config, storage: inWorker ? await defaultPlace(name) : indexedDb(name) };
 }
 
-/** The place that has the data called `name`, for a node in a worker; at its first start the best one that there is. */
+/** The storage that already holds `name`, or the best available one on the first start. */
 export async function defaultPlace(name: string): Promise<BrowserStorage> {
-  const noted = notedPlace(name);
-  if (noted !== null) return noted;
-  const place = (await givesFiles()) ? opfs(name) : indexedDb(name);
-  notePlace(place);
-  return place;
+  const saved = notedPlace(name);
+  if (saved !== null) return saved;
+  const storage = (await isOpfsUsable()) ? opfs(name) : indexedDb(name);
+  notePlace(storage);
+  return storage;
 }
 
-async function givesFiles(): Promise<boolean> {
+async function isOpfsUsable(): Promise<boolean> {
   if (!hasOpfs()) return false;
   return navigator.storage.getDirectory().then(
     () => true,

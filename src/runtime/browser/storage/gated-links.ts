@@ -1,26 +1,24 @@
 /**
- * Links that say nothing before what the node saved is durable. A storage that cannot wait for its medium (IndexedDB)
- * is then as good as one that can: nobody hears of an identity, a boot or a promise that may be lost (rules D1, M6).
+ * Links that hold back messages until the node's saved state is durable. IndexedDB cannot sync
+ * synchronously, and peers must not learn of an identity, a boot or a bootstrap promise that may
+ * still be lost (rules D1, M6).
  */
 import type { Dialer, Link, LinkEvents } from '../../../platform/links.ts';
 
-/** What is waited for. */
 export interface Gate {
   isDirty(): boolean;
   whenClean(run: () => void): void;
 }
 
-/** A dialer whose links wait for `gate`. */
 export function gatedDialer(dialer: Dialer, gate: Gate): Dialer {
   return { dial: (url, events) => new GatedLink(dialer.dial(url, events), gate) };
 }
 
-/** A link that waits for `gate` before it sends. */
 export function gatedLink(link: Link, gate: Gate): Link {
   return new GatedLink(link, gate);
 }
 
-/** Forwards what a node that accepted a link is told. */
+/** Wraps `accept` so that incoming links are gated. */
 export function acceptGated(
   gate: Gate,
   accept: (link: Link, remote: string) => LinkEvents,

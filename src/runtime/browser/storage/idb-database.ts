@@ -1,13 +1,11 @@
 /**
- * When a change in IndexedDB counts as durable. What is put goes into strict transactions one after the other, and what
- * comes while one is under way is the next. A change is durable when all changes before it are.
+ * An IndexedDB database with a write queue. Changes are batched into strict transactions that run
+ * serially, so they become durable in order.
  */
 import type { QuorliteError } from '../../../wire/error.ts';
 import { idbFailed } from './idb-errors.ts';
 
-/** Object stores of a node's database. */
 export const IDB_STORES = ['log', 'state', 'files', 'blocks'] as const;
-/** The name of one of them. */
 export type IdbStoreName = (typeof IDB_STORES)[number];
 
 type Change =
@@ -21,11 +19,11 @@ interface Batch {
   bytes: number;
 }
 
-/** Bytes after which a transaction takes no more changes. */
+/** A batch is closed when it reaches this size. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 const VERSION = 1;
 
-/** Opens the database, which is made when there is none. Rejects with `STORAGE_FAILED`. */
+/** Opens or creates the database. Rejects with `STORAGE_FAILED`. */
 export async function openIdb(name: string): Promise<IdbDatabase> {
   try {
     const request = indexedDB.open(name, VERSION);
@@ -38,7 +36,7 @@ export async function openIdb(name: string): Promise<IdbDatabase> {
   }
 }
 
-/** Removes a database and all that is in it; waits for those who have it open. Rejects with `STORAGE_FAILED`. */
+/** Deletes the database once all its connections have closed. Rejects with `STORAGE_FAILED`. */
 export async function deleteIdb(name: string): Promise<void> {
   try {
     await result(indexedDB.deleteDatabase(name));
@@ -47,7 +45,6 @@ export async function deleteIdb(name: string): Promise<void> {
   }
 }
 
-/** An open database with its queue of changes. */
 export class IdbDatabase {
   readonly label: string;
   readonly #db: IDBDatabase;
@@ -59,26 +56,25 @@ export class IdbDatabase {
   constructor(name: string, db: IDBDatabase) {
     this.label = `indexeddb:${name}`;
     this.#db = db;
-    // Somebody deletes the database under us: the next transaction says so.
+    // The database is being deleted. The next transaction fails.
     db.onversionchange = () => db.close();
   }
 
-  /** Whether changes wait for their transaction. */
+  /** Whether some changes are not yet durable. */
   get isDirty(): boolean {
     return this.#running || this.#batches.length > 0;
   }
 
-  /** Why no change is taken any more. */
   get failure(): QuorliteError | null {
     return this.#error;
   }
 
-  /** Takes no change any more: something that belongs to this database could not be saved (rule D3). */
+  /** Rejects all further changes, because a write outside the queue has failed (rule D3). */
   fail(error: QuorliteError): void {
     this.#error ??= error;
   }
 
-  /** Puts a value; `value` is asked for when the transaction begins. `bytes` is its size, roughly. */
+  /** `value` is called when the transaction begins. `bytes` is its approximate size. */
   put(store: IdbStoreName, key: IDBValidKey, bytes: number, value: () => unknown): void {
     this.#change(store, { op: 'put', key, value }, bytes);
   }
@@ -87,20 +83,25 @@ export class IdbDatabase {
     this.#change(store, { op: 'delete', key }, 0);
   }
 
-  /** Calls back when all changes so far are durable, never before this returns; in the order of the calls. */
+  /**
+   * Calls `done` asynchronously once all queued changes are durable. Callbacks run in call order.
+   */
   flush(done: Done): void {
     this.#open().dones.push(done);
     this.#schedule();
   }
 
-  /** Calls back as soon as nothing waits, at once when nothing does. Not called after a failure. */
+  /**
+   * Calls `run` when the queue is empty, immediately if it already is. Never calls it after a
+   * failure.
+   */
   whenClean(run: () => void): void {
     if (this.#error !== null) return;
     if (this.isDirty) this.#idle.push(run);
     else run();
   }
 
-  /** Keys and values of a store, ascending. Rejects with `STORAGE_FAILED`. */
+  /** All keys and values of a store, in key order. Rejects with `STORAGE_FAILED`. */
   async all(store: IdbStoreName): Promise<[IDBValidKey, unknown][]> {
     try {
       const objects = this.#db.transaction(store, 'readonly').objectStore(store);
@@ -114,12 +115,12 @@ export class IdbDatabase {
     }
   }
 
-  /** A transaction of its own, strict when it writes, in the order of all others. */
+  /** Starts a strict transaction outside the queue. */
   transaction(store: IdbStoreName, mode: IDBTransactionMode): IDBObjectStore {
     return this.#db.transaction(store, mode, { durability: 'strict' }).objectStore(store);
   }
 
-  /** Closes when everything is durable. */
+  /** Flushes, then closes. */
   close(done: Done): void {
     this.flush((error) => {
       this.#db.close();
@@ -134,7 +135,7 @@ export class IdbDatabase {
     this.#schedule();
   }
 
-  /** The batch that takes changes. */
+  /** The batch that accepts new changes. */
   #open(): Batch {
     let last = this.#batches[this.#batches.length - 1];
     if (last === undefined || last.bytes >= BATCH_BYTES) {
@@ -147,7 +148,7 @@ export class IdbDatabase {
   #schedule(): void {
     if (this.#running) return;
     this.#running = true;
-    // What comes in this turn goes along.
+    // Include the other changes of this event-loop tick.
     queueMicrotask(() => this.#next());
   }
 
@@ -177,7 +178,9 @@ export class IdbDatabase {
     }
   }
 
-  /** After a failure it is unknown what was written: nothing is taken any more (rule D3). */
+  /**
+   * After a failure it is unknown what was written, so all further changes are rejected (rule D3).
+   */
   #failed(batch: Batch, error: unknown): void {
     this.#error ??= idbFailed(this.label, error);
     this.#finish(batch);

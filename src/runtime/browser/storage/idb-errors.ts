@@ -1,7 +1,7 @@
 /** What IndexedDB throws, as a node says it. */
 import { QuorliteError } from '../../../wire/error.ts';
 
-/** `error` of the database `label` as `STORAGE_FAILED`. */
+/** Converts an IndexedDB error to `STORAGE_FAILED`. */
 export function idbFailed(label: string, error: unknown): QuorliteError {
   if (error instanceof QuorliteError) return error;
   const full = error instanceof Error && error.name === 'QuotaExceededError';

@@ -1,11 +1,11 @@
 /**
- * The files of checkpoints in IndexedDB, which are in memory, too. Reading and writing cannot wait, so what is synced
- * is queued, in order, and durable with the database's next flush. For checkpoints, whose owner waits for that flush.
+ * A `FileFolder` for checkpoints in IndexedDB. File access is synchronous, so all files are also
+ * held in memory. A sync only queues changes, and the caller must wait for the database's next
+ * flush.
  */
 import { FileError, type FileFolder, type FileHandle } from '../../../platform/files.ts';
 import type { IdbDatabase } from './idb-database.ts';
 
-/** Bytes of a row. */
 const BLOCK_BYTES = 256 * 1024;
 const ROW_BYTES = 128;
 
@@ -14,35 +14,34 @@ interface Stored {
   readonly size: number;
 }
 
-/** A file, with or without a name. */
-interface Kept {
+interface CachedFile {
   readonly number: number;
   size: number;
   readonly blocks: Uint8Array<ArrayBuffer>[];
   readonly dirty: Set<number>;
 }
 
-/** Reads the folder in `database`. Rejects with `STORAGE_FAILED`. */
+/** Loads all files into memory. Rejects with `STORAGE_FAILED`. */
 export async function openIdbFolder(database: IdbDatabase): Promise<FileFolder> {
-  const names = new Map<string, Kept>();
-  const byNumber = new Map<number, Kept>();
+  const names = new Map<string, CachedFile>();
+  const byNumber = new Map<number, CachedFile>();
   for (const [name, value] of await database.all('files')) {
     const { number, size } = value as Stored;
-    const file: Kept = { number, size, blocks: [], dirty: new Set() };
+    const file: CachedFile = { number, size, blocks: [], dirty: new Set() };
     names.set(String(name), file);
     byNumber.set(number, file);
   }
   for (const [key, value] of await database.all('blocks')) {
     const [number, block] = key as [number, number];
     const file = byNumber.get(number);
-    // Rows of a file that never got its name, or behind the end of one.
+    // Delete blocks of files that never got a durable name, and blocks past the end of a file.
     if (file === undefined || block * BLOCK_BYTES >= file.size) database.delete('blocks', key);
     else blockOf(file, block).set(value as Uint8Array);
   }
   return new IdbFolder(database, names);
 }
 
-function blockOf(file: Kept, block: number): Uint8Array<ArrayBuffer> {
+function blockOf(file: CachedFile, block: number): Uint8Array<ArrayBuffer> {
   for (let next = file.blocks.length; next <= block; next++) {
     file.blocks.push(new Uint8Array(BLOCK_BYTES));
   }
@@ -52,12 +51,12 @@ function blockOf(file: Kept, block: number): Uint8Array<ArrayBuffer> {
 class IdbFolder implements FileFolder {
   readonly label: string;
   readonly #database: IdbDatabase;
-  readonly #names: Map<string, Kept>;
-  /** Names as they are stored, or are about to be. */
+  readonly #names: Map<string, CachedFile>;
+  /** The directory as stored, including queued changes. */
   readonly #stored: Map<string, Stored>;
   #numbers: number;
 
-  constructor(database: IdbDatabase, names: Map<string, Kept>) {
+  constructor(database: IdbDatabase, names: Map<string, CachedFile>) {
     this.label = database.label;
     this.#database = database;
     this.#names = names;
@@ -109,15 +108,15 @@ class IdbFolder implements FileFolder {
     for (const [name, file] of this.#names) this.#store(name, file);
   }
 
-  /** Nobody else has it: the database's owner holds a lock of the origin. */
+  /** The database's owner already holds a Web Lock. */
   lock(): void {
     this.alive();
   }
 
   unlock(): void {}
 
-  /** Queues what was written to a file. */
-  sync(file: Kept): void {
+  /** Queues the file's dirty blocks. */
+  sync(file: CachedFile): void {
     this.alive();
     for (const block of file.dirty) {
       const bytes = (): Uint8Array =>
@@ -142,7 +141,7 @@ class IdbFolder implements FileFolder {
     if (failure !== null) throw new FileError('io', failure.message, failure);
   }
 
-  #store(name: string, { number, size }: Kept): void {
+  #store(name: string, { number, size }: CachedFile): void {
     const stored = this.#stored.get(name);
     if (stored?.number === number && stored.size === size) return;
     const value: Stored = { number, size };
@@ -158,10 +157,10 @@ class IdbFolder implements FileFolder {
 class IdbFile implements FileHandle {
   readonly #folder: IdbFolder;
   readonly #path: string;
-  readonly #file: Kept;
+  readonly #file: CachedFile;
   #closed = false;
 
-  constructor(folder: IdbFolder, path: string, file: Kept) {
+  constructor(folder: IdbFolder, path: string, file: CachedFile) {
     this.#folder = folder;
     this.#path = path;
     this.#file = file;
@@ -193,7 +192,7 @@ class IdbFile implements FileHandle {
       const number = Math.floor(at / BLOCK_BYTES);
       const start = at % BLOCK_BYTES;
       const length = Math.min(bytes.length - done, BLOCK_BYTES - start);
-      // A gap is zero; rows that a truncation left are overwritten.
+      // A gap reads as zeros, so rows that a truncation left must be overwritten.
       for (let gap = file.blocks.length; gap < number; gap++) file.dirty.add(gap);
       blockOf(file, number).set(bytes.subarray(done, done + length), start);
       file.dirty.add(number);
@@ -205,16 +204,16 @@ class IdbFile implements FileHandle {
 
   truncate(size: number): void {
     const file = this.#open();
-    const kept = Math.ceil(size / BLOCK_BYTES);
-    // Blocks that come back are zero; rows behind the end are overwritten then.
-    file.blocks.splice(kept);
-    const last = file.blocks[kept - 1];
-    if (last !== undefined && size < kept * BLOCK_BYTES) {
-      last.fill(0, size - (kept - 1) * BLOCK_BYTES);
-      file.dirty.add(kept - 1);
+    const blockCount = Math.ceil(size / BLOCK_BYTES);
+    // Rows past the end stay stored. They are overwritten with zeros if the file grows again.
+    file.blocks.splice(blockCount);
+    const last = file.blocks[blockCount - 1];
+    if (last !== undefined && size < blockCount * BLOCK_BYTES) {
+      last.fill(0, size - (blockCount - 1) * BLOCK_BYTES);
+      file.dirty.add(blockCount - 1);
     }
-    for (const block of [...file.dirty]) if (block >= kept) file.dirty.delete(block);
-    for (let block = file.blocks.length; block < kept; block++) {
+    for (const block of [...file.dirty]) if (block >= blockCount) file.dirty.delete(block);
+    for (let block = file.blocks.length; block < blockCount; block++) {
       blockOf(file, block);
       file.dirty.add(block);
     }
@@ -239,7 +238,7 @@ class IdbFile implements FileHandle {
     this.#closed = true;
   }
 
-  #open(): Kept {
+  #open(): CachedFile {
     if (this.#closed) throw new FileError('closed', `${this.#path} is closed`);
     this.#folder.alive();
     return this.#file;

@@ -1,4 +1,4 @@
-/** The identity of a storage in IndexedDB, through `idb-keyval` with strict transactions. */
+/** The identity store in IndexedDB, built on `idb-keyval` with strict transactions. */
 import { get, set, type UseStore } from 'idb-keyval';
 import type { Identity, IdentityStore } from '../../../storage/contract.ts';
 import type { QuorliteError } from '../../../wire/error.ts';
@@ -7,18 +7,20 @@ import { idbFailed } from './idb-errors.ts';
 
 const IDENTITY = 'identity';
 
-/** An identity store that cannot wait: what it saved is durable once it is no longer dirty. */
+/** An identity store that saves asynchronously. The identity is durable when `isDirty` is false. */
 export interface IdbIdentityStore extends IdentityStore {
   readonly isDirty: boolean;
-  /** Why nothing is saved any more. */
   readonly failure: QuorliteError | null;
-  /** Calls back as soon as what was saved is durable, at once when it is. Not called after a failure. */
+  /**
+   * Calls `run` once the identity is durable, immediately if it already is. Never calls it after a
+   * failure.
+   */
   whenClean(run: () => void): void;
 }
 
 /**
- * Reads the identity. A node must not be heard of before what it saved is durable (rules D1, M6): `save` returns before,
- * so its owner holds back what the node sends until `whenClean`.
+ * `save` returns before the identity is durable, so the caller must hold back the node's messages
+ * until `whenClean` (rules D1, M6).
  */
 export async function openIdbIdentity(database: IdbDatabase): Promise<IdbIdentityStore> {
   const useStore: UseStore = async (mode, callback) =>
@@ -35,7 +37,7 @@ export async function openIdbIdentity(database: IdbDatabase): Promise<IdbIdentit
       unsaved--;
     } catch (error) {
       failure ??= idbFailed(database.label, error);
-      // The node hears of it with its next write.
+      // The node's next write fails with this error.
       database.fail(failure);
     }
     if (unsaved > 0) return;
@@ -56,7 +58,7 @@ export async function openIdbIdentity(database: IdbDatabase): Promise<IdbIdentit
       if (failure !== null) throw failure;
       current = identity;
       unsaved++;
-      // One after the other: the newest one is the last.
+      // Saves run serially, so that the newest one wins.
       last = last.then(() => save(identity));
     },
     whenClean(run) {

@@ -1,6 +1,6 @@
 /**
- * The log of a node in IndexedDB: an entry per row under its index, term and vote beside them. One strict transaction
- * holds them in the order in which the core asked for them (rules D1, D2).
+ * The Raft log in IndexedDB: one row per entry, keyed by index, and one row for the hard state.
+ * Strict transactions store them in the order that Raft requested (rules D1, D2).
  */
 import type { Clock } from '../../../platform/contract.ts';
 import type { HardState, StorageWrite } from '../../../raft/contract.ts';
@@ -13,14 +13,14 @@ import type { IdbDatabase } from './idb-database.ts';
 type Done = (error: Error | null) => void;
 type Point = { readonly index: LogIndex; readonly term: Term };
 
-/** What a row takes beside its bytes, roughly. */
+/** Approximate overhead per row. */
 const ROW_BYTES = 64;
 const HARD_STATE = 'hard-state';
 const COMPACTED = 'compacted';
 
 /**
- * The log in `database`, read at once since `open` cannot wait. Rejects with `CORRUPT` when a row is damaged or missing
- * (rule D5): transactions are whole, so there is no torn tail here.
+ * Reads the whole log in advance, because `LogStore.open` is synchronous. Transactions are atomic
+ * and leave no torn tail, so any damaged or missing row rejects with `CORRUPT` (rule D5).
  */
 export async function openIdbLog(database: IdbDatabase, clock: Clock): Promise<LogStore> {
   const state = new Map(await database.all('state'));
@@ -46,10 +46,10 @@ class IdbLog implements LogStore {
   #recovered: RecoveredLog | null;
   #hardState: HardState;
   #compacted: Point;
-  /** Bytes of each entry behind `#compacted`. */
+  /** The size of each entry after `#compacted`. */
   readonly #sizes: number[];
   #bytes = 0;
-  /** When each append that is not finished was asked for. */
+  /** Start times of the pending appends. */
   readonly #pending: number[] = [];
 
   constructor(database: IdbDatabase, clock: Clock, recovered: RecoveredLog) {
@@ -75,19 +75,19 @@ class IdbLog implements LogStore {
 
   append({ hardState, entries }: StorageWrite, done: Done): void {
     assert(this.#recovered === null, 'a log is opened before it is used');
-    if (hardState !== null) this.#keepState(hardState);
-    if (entries.length > 0) this.#keepEntries(entries);
+    if (hardState !== null) this.#putHardState(hardState);
+    if (entries.length > 0) this.#putEntries(entries);
     this.#wait(done);
   }
 
-  #keepState({ term, vote, commit }: HardState): void {
+  #putHardState({ term, vote, commit }: HardState): void {
     assert(term >= this.#hardState.term, 'the term never goes back');
     this.#hardState = { term, vote, commit };
     const value = this.#hardState;
     this.#database.put('state', HARD_STATE, ROW_BYTES, () => value);
   }
 
-  #keepEntries(entries: readonly Entry[]): void {
+  #putEntries(entries: readonly Entry[]): void {
     const first = entries[0]!.index;
     const at = first - this.#compacted.index - 1;
     const last = this.#compacted.index + this.#sizes.length;
@@ -103,7 +103,7 @@ class IdbLog implements LogStore {
       assert(index === first + i, 'entries of one write are gapless');
       this.#sizes.push(bytes.length);
       this.#bytes += bytes.length;
-      // A structured clone takes the whole buffer below a view.
+      // A structured clone of a view copies its whole buffer.
       this.#database.put('log', index, bytes.length + ROW_BYTES, () => bytes.slice());
     }
   }
@@ -113,14 +113,14 @@ class IdbLog implements LogStore {
     if (count <= 0) return;
     assert(count <= this.#sizes.length, () => `compacting to ${index}, the log ends before it`);
     this.#forget(this.#sizes.splice(0, count));
-    this.#keepCompacted({ index, term });
+    this.#putCompacted({ index, term });
     this.#database.delete('log', IDBKeyRange.upperBound(index));
   }
 
   reset(index: LogIndex, term: Term, done: Done): void {
     assert(index >= this.#compacted.index, () => `reset to ${index}, which is compacted`);
     this.#forget(this.#sizes.splice(0));
-    this.#keepCompacted({ index, term });
+    this.#putCompacted({ index, term });
     this.#database.delete('log', IDBKeyRange.lowerBound(0));
     this.#wait(done);
   }
@@ -134,7 +134,7 @@ class IdbLog implements LogStore {
     return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest;
   }
 
-  #keepCompacted(point: Point): void {
+  #putCompacted(point: Point): void {
     this.#compacted = point;
     this.#database.put('state', COMPACTED, ROW_BYTES, () => point);
   }

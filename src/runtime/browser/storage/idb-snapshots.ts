@@ -6,7 +6,10 @@ import { openIdbFolder } from './idb-folder.ts';
 
 type Done = (error: Error | null) => void;
 
-/** The checkpoints in `database`. A checkpoint is done when it is durable (rules S1, S4). */
+/**
+ * The file-based checkpoint store over IndexedDB. Each operation completes only after a flush
+ * (rules S1, S4).
+ */
 export async function openIdbSnapshots(database: IdbDatabase): Promise<SnapshotStore> {
   const store = createSnapshotStore({ folder: await openIdbFolder(database) });
 

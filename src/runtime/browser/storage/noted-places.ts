@@ -1,38 +1,37 @@
 /**
- * Remembers where the data of a page's node is, so that a browser which suddenly offers other storage shows no empty
- * database. That happens for a moment, or since an update. Workers cannot note anything, nor can pages without cookies.
+ * Records in `localStorage` which backend holds a node's data. Otherwise a browser that gains or
+ * loses OPFS, temporarily or through an update, would show an empty database. Nothing is recorded
+ * in workers or where cookies are blocked.
  */
 import type { BrowserStorage } from './contract.ts';
 
-interface Notes {
+interface LocalStorage {
   getItem(key: string): string | null;
   setItem(key: string, text: string): void;
   removeItem(key: string): void;
 }
 
-/** The place, null when none is noted. */
 export function notedPlace(name: string): BrowserStorage | null {
-  const kind = withNotes((notes) => notes.getItem(keyOf(name)));
+  const kind = withLocalStorage((storage) => storage.getItem(keyOf(name)));
   return kind === 'opfs' || kind === 'indexeddb' ? { kind, name } : null;
 }
 
-/** Its data is here from now on. */
 export function notePlace({ kind, name }: BrowserStorage): void {
-  withNotes((notes) => notes.setItem(keyOf(name), kind));
+  withLocalStorage((storage) => storage.setItem(keyOf(name), kind));
 }
 
-/** Its data is gone. */
 export function forgetPlace({ kind, name }: BrowserStorage): void {
-  if (notedPlace(name)?.kind === kind) withNotes((notes) => notes.removeItem(keyOf(name)));
+  if (notedPlace(name)?.kind === kind)
+    withLocalStorage((storage) => storage.removeItem(keyOf(name)));
 }
 
 function keyOf(name: string): string {
   return `quorlite:place:${name}`;
 }
 
-function withNotes<T>(use: (notes: Notes) => T): T | null {
+function withLocalStorage<T>(use: (storage: LocalStorage) => T): T | null {
   try {
-    return use((globalThis as unknown as { readonly localStorage: Notes }).localStorage);
+    return use((globalThis as unknown as { readonly localStorage: LocalStorage }).localStorage);
   } catch {
     return null;
   }

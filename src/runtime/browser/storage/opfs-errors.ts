@@ -1,4 +1,4 @@
-/** What the origin private file system throws, as the file layer says it. */
+/** Converts OPFS exceptions to `FileError`. */
 import { FileError, type FileErrorKind } from '../../../platform/files.ts';
 
 const KINDS: Readonly<Record<string, FileErrorKind>> = {
@@ -8,7 +8,6 @@ const KINDS: Readonly<Record<string, FileErrorKind>> = {
   InvalidStateError: 'closed',
 };
 
-/** `error` as a `FileError` about `path`. */
 export function fileError(path: string, error: unknown): FileError {
   if (error instanceof FileError) return error;
   const [name, message] =

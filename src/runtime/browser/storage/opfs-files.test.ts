@@ -10,23 +10,23 @@ const folders = await Promise.all(
 
 testPagesInPrivateFiles(() => folders.pop()!, { effort: 0.3, checkpoints: 4 });
 
-function write(place: FileFolder, name: string, text: string): void {
-  const file = place.open(name, { create: true });
+function write(folder: FileFolder, name: string, text: string): void {
+  const file = folder.open(name, { create: true });
   file.write(new TextEncoder().encode(text), 0);
   file.sync();
   file.close();
 }
 
-function read(place: FileFolder, name: string): string {
-  const file = place.open(name, { create: false });
+function read(folder: FileFolder, name: string): string {
+  const file = folder.open(name, { create: false });
   const bytes = new Uint8Array(file.size());
   file.read(bytes, 0);
   file.close();
   return new TextDecoder().decode(bytes);
 }
 
-describe('a folder of private files', () => {
-  test('keeps names and bytes, and is for one at a time', async () => {
+describe('OPFS folder', () => {
+  test('persists names and contents, and allows one owner at a time', async () => {
     const disk = new PrivateFiles();
     const first = await openOpfsFolder(disk.handle);
     write(first, 'a', 'one');
@@ -42,7 +42,7 @@ describe('a folder of private files', () => {
     expect(read(second, 'c')).toBe('one');
   });
 
-  test('names that were not synced are as before; bytes that lost their name too', async () => {
+  test('a crash restores unsynced names together with their old contents', async () => {
     const disk = new PrivateFiles();
     const first = await openOpfsFolder(disk.handle, { spares: 3 });
     write(first, 'old', 'kept');
@@ -62,16 +62,16 @@ describe('a folder of private files', () => {
     expect(read(third, 'old')).toBe('new');
   });
 
-  test('what is new goes into files that were there before, whose names outlast a power cut', async () => {
+  test('new files use the oldest pool files, which survive a power failure', async () => {
     const disk = new PrivateFiles();
     await openOpfsFolder(disk.handle);
     disk.kill(false);
-    const place = await openOpfsFolder(disk.handle);
+    const folder = await openOpfsFolder(disk.handle);
     const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
     for (const name of names) {
-      write(place, name, `bytes of ${name}`);
-      place.syncFolder();
-      // More files are made meanwhile.
+      write(folder, name, `bytes of ${name}`);
+      folder.syncFolder();
+      // Let the pool grow.
       await new Promise((resolve) => setImmediate(resolve));
     }
     disk.cutPower();
@@ -79,27 +79,27 @@ describe('a folder of private files', () => {
     expect(names.map((name) => read(after, name))).toEqual(names.map((name) => `bytes of ${name}`));
   });
 
-  test('a file that somebody has open keeps its bytes after its name is gone', async () => {
-    const place = await openOpfsFolder(new PrivateFiles().handle, { spares: 1 });
-    write(place, 'a', 'bytes');
-    const open = place.open('a', { create: false });
-    place.remove('a');
-    place.syncFolder();
+  test('an open file stays readable after its removal', async () => {
+    const folder = await openOpfsFolder(new PrivateFiles().handle, { spares: 1 });
+    write(folder, 'a', 'bytes');
+    const open = folder.open('a', { create: false });
+    folder.remove('a');
+    folder.syncFolder();
     await new Promise((resolve) => setImmediate(resolve));
-    write(place, 'b', 'other');
+    write(folder, 'b', 'other');
     const out = new Uint8Array(5);
     expect(open.read(out, 0)).toBe(5);
     expect(new TextDecoder().decode(out)).toBe('bytes');
   });
 
-  test('a full quota is no space', async () => {
+  test('an exceeded quota is reported as no-space', async () => {
     const disk = new PrivateFiles();
-    const place = await openOpfsFolder(disk.handle);
+    const folder = await openOpfsFolder(disk.handle);
     disk.full = true;
-    const file = place.open('a', { create: true });
+    const file = folder.open('a', { create: true });
     expect(() => file.write(new Uint8Array(1), 0)).toThrow(
       expect.objectContaining({ kind: 'no-space' }),
     );
-    expect(() => place.syncFolder()).toThrow(expect.objectContaining({ kind: 'no-space' }));
+    expect(() => folder.syncFolder()).toThrow(expect.objectContaining({ kind: 'no-space' }));
   });
 });

@@ -1,24 +1,27 @@
 /**
- * A folder in the origin private file system, with the synchronous access that only workers have, and how many files
- * are kept open for new names. Opening, renaming and removing files is asynchronous there and this layer is not: so a
- * pool of files is kept open, and an index says which name each of them has. Names are durable with `syncFolder`; a
- * file that loses its name keeps its bytes until then.
+ * A `FileFolder` in the origin private file system (OPFS), using the synchronous access handles
+ * that only workers have.
+ *
+ * OPFS opens, renames and removes files asynchronously, but `FileFolder` is synchronous. The folder
+ * therefore holds a pool of open files, and an index maps names to them. `syncFolder` makes the
+ * names durable. A removed file retains its contents until then.
  */
 import { FileError, type FileFolder, type FileHandle } from '../../../platform/files.ts';
 import { fileError } from './opfs-errors.ts';
 import { OpfsIndex } from './opfs-index.ts';
 
-/** How such a folder is opened. */
 export interface OpfsFolderOptions {
-  /** Files that can be created before the pool has to grow, which takes a turn of the event loop. Default 16. */
+  /**
+   * The number of files that can be created before the pool must grow, which is asynchronous.
+   * Default: 16.
+   */
   readonly spares?: number | undefined;
 }
 
-/** One open file of the pool. */
 interface Pooled {
   readonly number: number;
   readonly access: FileSystemSyncAccessHandle;
-  /** Handles on it. */
+  /** The number of open `FileHandle`s. */
   opens: number;
 }
 
@@ -26,12 +29,8 @@ const INDEX_FILE = 'index';
 const SPARES = 16;
 
 /**
- * Opens the folder at `directory`, which belongs to it alone, for this worker alone. Rejects with `FileError`, kind
- * `locked`, while another worker or tab has it. `unlock` lets go of it.
- *
- * @example
- * const root = await navigator.storage.getDirectory();
- * const folder = await openOpfsFolder(await root.getDirectoryHandle('node-1', { create: true }));
+ * Opens `directory` exclusively until `unlock`. It must contain no other files. Rejects with
+ * `FileError('locked')` while another worker or tab has it open.
  */
 export async function openOpfsFolder(
   directory: FileSystemDirectoryHandle,
@@ -46,7 +45,7 @@ export async function openOpfsFolder(
     return access;
   };
   try {
-    // The index first: who has it has the folder.
+    // The index is opened first, because its exclusive handle is the folder's lock.
     const index = new OpfsIndex(await open(INDEX_FILE), label);
     const pool = new Map<number, Pooled>();
     for await (const name of directory.keys()) {
@@ -68,14 +67,16 @@ class OpfsFolder implements FileFolder {
   readonly #names = new Map<string, Pooled>();
   /** All files by number. */
   readonly #pool: Map<number, Pooled>;
-  /** Files without name and content. */
+  /** Empty files without a name. */
   readonly #spares: Pooled[] = [];
-  /** Files whose names are gone, but maybe not durably, or that are still open. */
+  /**
+   * Removed files that cannot be reused yet, because they are open or their removal is not durable.
+   */
   #nameless: Pooled[] = [];
   readonly #wanted: number;
   readonly #create: (name: string) => Promise<FileSystemSyncAccessHandle>;
   #growing: Promise<void> | null = null;
-  /** Why the pool did not grow. */
+  /** The error of the last attempt to grow the pool. */
   #problem: unknown = null;
   #locked = false;
   #closed = false;
@@ -107,7 +108,7 @@ class OpfsFolder implements FileFolder {
     let file = this.#names.get(name);
     if (file === undefined) {
       if (!options.create) throw new FileError('not-found', `${this.label}/${name} does not exist`);
-      // The oldest: a power cut may take the name of a file that was just made, whatever was flushed.
+      // Take the oldest spare. A power failure may lose a recently created file even after a flush.
       file = this.#spares.sort((a, b) => b.number - a.number).pop();
       if (file === undefined) {
         throw new FileError('io', `${this.label}: no file is ready for ${name}`, this.#problem);
@@ -149,7 +150,7 @@ class OpfsFolder implements FileFolder {
     for (const file of nameless) if (file.opens === 0) this.#empty(file);
   }
 
-  /** Nobody else has it: that was settled when it was opened. */
+  /** Other workers were already excluded when the folder was opened. */
   lock(): void {
     this.#alive();
     if (this.#locked) throw new FileError('locked', `${this.label} is in use by another node`);
@@ -163,7 +164,7 @@ class OpfsFolder implements FileFolder {
     this.#index.close();
   }
 
-  /** Adds files until enough are ready. A failure shows when none is left. */
+  /** Refills the spares. A failure is reported only when `open` finds none. */
   grow(): Promise<void> {
     this.#growing ??= this.#grow().finally(() => {
       this.#growing = null;
@@ -238,7 +239,7 @@ class OpfsFile implements FileHandle {
     this.#do((access) => access.flush());
   }
 
-  /** There is no thread for it: it blocks like `sync`, and calls back later. */
+  /** Blocks like `sync`, because there is no thread for it, and calls `done` asynchronously. */
   syncAsync(done: (error: FileError | null) => void): void {
     let failure: FileError | null = null;
     try {

@@ -1,8 +1,9 @@
 /**
- * Which name belongs to which file of a pool, kept in a file of its own. Two copies take turns, so that a write that does
- * not end leaves the one before it: a change of names is atomic.
+ * The index that maps file names to the files of an OPFS pool. Writes alternate between two slots,
+ * so a torn write leaves the previous version and each update is atomic.
  *
- * Each copy: u32 magic `QLOP`, u32 length and u32 CRC-32C of what follows, JSON `[sequence, [[name, number], …]]`.
+ * Slot format: u32 magic `QLOP`, u32 length and u32 CRC-32C of the payload, then the payload as
+ * JSON: `[sequence, [[name, number], …]]`.
  */
 import { FileError } from '../../../platform/files.ts';
 import { crc32c } from '../../../wire/crc32c.ts';
@@ -10,10 +11,9 @@ import { fileError } from './opfs-errors.ts';
 
 const MAGIC = 0x504f4c51;
 const HEADER_BYTES = 12;
-const COPY_BYTES = 64 * 1024;
-const COPIES = 2;
+const SLOT_BYTES = 64 * 1024;
+const SLOTS = 2;
 
-/** The index of a pool. */
 export class OpfsIndex {
   readonly #access: FileSystemSyncAccessHandle;
   readonly #label: string;
@@ -24,11 +24,10 @@ export class OpfsIndex {
     this.#label = label;
   }
 
-  /** The names as they were saved last; empty at first. */
   load(): Map<string, number> {
     let names = new Map<string, number>();
-    for (let copy = 0; copy < COPIES; copy++) {
-      const found = this.#read(copy);
+    for (let slot = 0; slot < SLOTS; slot++) {
+      const found = this.#read(slot);
       if (found === null || found.sequence < this.#sequence) continue;
       this.#sequence = found.sequence;
       names = found.names;
@@ -36,12 +35,12 @@ export class OpfsIndex {
     return names;
   }
 
-  /** Saves the names; they are durable when this returns. */
+  /** The names are durable when this returns. */
   save(names: ReadonlyMap<string, number>): void {
     const sequence = this.#sequence + 1;
     const text = new TextEncoder().encode(JSON.stringify([sequence, [...names]]));
     const bytes = new Uint8Array(HEADER_BYTES + text.length);
-    if (bytes.length > COPY_BYTES) {
+    if (bytes.length > SLOT_BYTES) {
       throw new FileError('no-space', `${this.#label}: too many files`);
     }
     const view = new DataView(bytes.buffer);
@@ -50,7 +49,7 @@ export class OpfsIndex {
     view.setUint32(8, crc32c(text), true);
     bytes.set(text, HEADER_BYTES);
     try {
-      const at = (sequence % COPIES) * COPY_BYTES;
+      const at = (sequence % SLOTS) * SLOT_BYTES;
       const written = this.#access.write(bytes, { at });
       if (written < bytes.length)
         throw new FileError('io', `a write stopped after ${written} bytes`);
@@ -65,9 +64,9 @@ export class OpfsIndex {
     this.#access.close();
   }
 
-  #read(copy: number): { sequence: number; names: Map<string, number> } | null {
-    const bytes = new Uint8Array(COPY_BYTES);
-    const count = this.#access.read(bytes, { at: copy * COPY_BYTES });
+  #read(slot: number): { sequence: number; names: Map<string, number> } | null {
+    const bytes = new Uint8Array(SLOT_BYTES);
+    const count = this.#access.read(bytes, { at: slot * SLOT_BYTES });
     const view = new DataView(bytes.buffer);
     const length = view.getUint32(4, true);
     if (view.getUint32(0, true) !== MAGIC || HEADER_BYTES + length > count) return null;

@@ -1,6 +1,6 @@
 /**
- * The places where a node in a browser keeps its data: their names, and how long removing one waits for a tab that was
- * closed.
+ * The public storage descriptors (`opfs`, `indexedDb`, `memory`), the names derived from them, and
+ * `removeBrowserStorage`.
  */
 import { QuorliteError } from '../../../wire/error.ts';
 import type { BrowserStorage } from './contract.ts';
@@ -30,13 +30,12 @@ export function memory(name: string = 'node-1'): BrowserStorage {
   return { kind: 'memory', name };
 }
 
-/** Folder of all nodes of an origin, and the beginning of their databases' names. */
+/** The OPFS directory of all nodes of an origin, and the prefix of their IndexedDB databases. */
 export const FOLDER: string = 'quorlite';
 
-/** A tab that was closed lets go of its storage a moment later. */
+/** A closed tab releases its lock with a short delay. */
 const RELEASE_MS = 2_000;
 
-/** Whether this browser has files with synchronous access, which only workers may use. */
 export function hasOpfs(): boolean {
   return (
     typeof globalThis.navigator?.storage?.getDirectory === 'function' &&
@@ -44,22 +43,21 @@ export function hasOpfs(): boolean {
   );
 }
 
-/** The IndexedDB database of a storage. */
 export function databaseName(name: string): string {
   return `${FOLDER}:${name}`;
 }
 
-/** Where clients in other tabs reach the node over a storage. */
+/** The address at which clients in other tabs reach the node that uses this storage. */
 export function seatAddress({ kind, name }: BrowserStorage): string {
   return `node:${kind}:${name}`;
 }
 
-/** The Web Lock that whoever runs the node over a storage holds. */
+/** The Web Lock held by the tab that runs the node. */
 export function seatLock(storage: BrowserStorage): string {
   return `quorlite:${seatAddress(storage)}`;
 }
 
-/** What a node's storage is called unless somebody says it; 0 is an observer. */
+/** The default storage name. ID 0 is an observer. */
 export function storageName(id: number): string {
   return id === 0 ? 'observer' : `node-${id}`;
 }

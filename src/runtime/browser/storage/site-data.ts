@@ -1,37 +1,37 @@
 /**
- * Notices when the site's data is cleared under a running node. When it is cleared, files and databases vanish from
- * under a node, and pages and workers that start later get other Web Locks than those of before: each side believes
- * that it is alone. An empty database tells, whose connection the browser closes then. Files would not do: Chromium
- * stops for seconds for each file that is still open when somebody uses the new ones.
+ * Detects that the site's data was cleared under a running node. The node's files then vanish, and
+ * pages that start later get a separate set of Web Locks, so two tabs could both run the node.
+ *
+ * The sentinel is an empty IndexedDB database, whose connection the browser closes. An OPFS file
+ * would not work, because Chromium stalls for seconds on each old file that is still open when new
+ * files are used.
  */
 import { FOLDER } from './places.ts';
 
 const STORE = 'empty';
 
-/** The data as it was when this was opened. */
 export class SiteData {
-  /** Resolves when it was cleared. */
   readonly cleared: Promise<void>;
-  /** Null where the browser has no databases: then nothing is noticed. */
+  /** Null without IndexedDB. Nothing is detected then. */
   readonly #db: IDBDatabase | null;
-  #tell: () => void = () => {};
+  #resolveCleared: () => void = () => {};
 
   static async open(): Promise<SiteData> {
-    return new SiteData(await openSign().catch(() => null));
+    return new SiteData(await openSentinel().catch(() => null));
   }
 
   private constructor(db: IDBDatabase | null) {
     this.#db = db;
     this.cleared = new Promise((resolve) => {
-      this.#tell = resolve;
+      this.#resolveCleared = resolve;
     });
     if (db === null) return;
-    db.onclose = () => this.#tell();
-    // Somebody deletes this database alone.
+    db.onclose = () => this.#resolveCleared();
+    // Only this database is being deleted.
     db.onversionchange = () => db.close();
   }
 
-  /** Asks the browser: its word that it has closed the connection may still be on its way. */
+  /** Probes the connection, because its `close` event may still be pending. */
   async isCleared(): Promise<boolean> {
     const db = this.#db;
     if (db === null) return false;
@@ -44,7 +44,7 @@ export class SiteData {
         resolve(false);
       }
     });
-    if (!isOpen) this.#tell();
+    if (!isOpen) this.#resolveCleared();
     return !isOpen;
   }
 
@@ -53,7 +53,7 @@ export class SiteData {
   }
 }
 
-function openSign(): Promise<IDBDatabase> {
+function openSentinel(): Promise<IDBDatabase> {
   return new Promise((resolve, reject) => {
     const request = indexedDB.open(FOLDER, 1);
     request.onupgradeneeded = () => void request.result.createObjectStore(STORE);

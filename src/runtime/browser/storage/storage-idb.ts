@@ -1,4 +1,4 @@
-/** A node in a browser that keeps its data in IndexedDB, with all pages in memory. */
+/** Node storage in IndexedDB. All database pages are also held in memory. */
 import type { Platform } from '../../../platform/contract.ts';
 import type { SyncMode } from '../../../storage/contract.ts';
 import type { OpenedStorage } from './contract.ts';
@@ -8,7 +8,7 @@ import { openIdbLog } from './idb-log.ts';
 import { openIdbSnapshots } from './idb-snapshots.ts';
 import { databaseName } from './places.ts';
 
-/** Opens the database of `name`. Rejects with `STORAGE_FAILED`. */
+/** Rejects with `STORAGE_FAILED`. */
 export async function openIndexedDb(
   name: string,
   sync: SyncMode,

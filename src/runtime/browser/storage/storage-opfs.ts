@@ -1,4 +1,4 @@
-/** A node in a browser that keeps its data in files of its origin, which only workers may use. */
+/** Node storage in OPFS, which only dedicated workers can access synchronously. */
 import type { Platform } from '../../../platform/contract.ts';
 import { FileError } from '../../../platform/files.ts';
 import { createSnapshotStore } from '../../../storage/checkpoint/snapshot-store.ts';
@@ -11,12 +11,11 @@ import type { OpenedStorage } from './contract.ts';
 import { openOpfsFolder } from './opfs-files.ts';
 import { FOLDER, hasOpfs } from './places.ts';
 
-/** Whether this is a dedicated worker whose files have synchronous access. */
 function canUseOpfs(): boolean {
   return hasOpfs() && 'createSyncAccessHandle' in FileSystemFileHandle.prototype;
 }
 
-function privateFiles(): Promise<FileSystemDirectoryHandle> {
+function opfsRoot(): Promise<FileSystemDirectoryHandle> {
   return navigator.storage.getDirectory().catch((cause) => {
     throw new QuorliteError('STORAGE_FAILED', `this browser denies access to OPFS: ${cause}`, {
       hint: 'some browsers disable OPFS in private windows: use indexedDb()',
@@ -25,7 +24,7 @@ function privateFiles(): Promise<FileSystemDirectoryHandle> {
   });
 }
 
-/** Opens the folder `name`. Rejects with `CONFIG_INVALID`, `STORAGE_FAILED` or `NOT_SUPPORTED`. */
+/** Rejects with `CONFIG_INVALID`, `STORAGE_FAILED` or `NOT_SUPPORTED`. */
 export async function openOpfs(
   name: string,
   sync: SyncMode,
@@ -38,11 +37,11 @@ export async function openOpfs(
   }
   const { clock, timers, entropy } = platform;
   try {
-    const root = await privateFiles();
+    const root = await opfsRoot();
     const parent = await root.getDirectoryHandle(FOLDER, { create: true });
     const folder = await openOpfsFolder(await parent.getDirectoryHandle(name, { create: true }));
     folder.lock();
-    // A tab that was closed leaves its scratch.
+    // A closed tab leaves its scratch file.
     removeFileBacking(folder);
     return {
       identity: createIdentityStore(folder),

@@ -1,17 +1,20 @@
 /**
- * How pages hear that their node has applied more, whichever tab runs it: over a channel named by its storage. Pages say
- * which tables they look at, and say it again when another tab has taken over.
+ * `onApplied` across tabs, over a `BroadcastChannel` per storage. Pages subscribe to tables, and
+ * subscribe again after a takeover.
  */
 import type { AppliedChange, NodeService } from '../../../node/contract.ts';
 
 type AppliedMessage =
-  /** The node runs now: who listens says so again. */
+  /** The node has started, so listeners must subscribe again. */
   | { readonly kind: 'running' }
-  /** Somebody looks at these tables, null for all. The answer is a change: who looked before may have missed one. */
+  /**
+   * Subscribes to `tables`, or to all if null. The response is always a change, because the
+   * listener may have missed one.
+   */
   | { readonly kind: 'watch'; readonly tables: readonly string[] | null }
   | { readonly kind: 'applied'; readonly watched: string; readonly change: AppliedChange };
 
-/** Tells the pages; the returned function ends it. */
+/** The node's side. Returns a function that stops publishing. */
 export function tellApplied(address: string, service: NodeService): () => void {
   const channel = open(address);
   const post = (message: AppliedMessage): void => channel.postMessage(message);
@@ -19,16 +22,16 @@ export function tellApplied(address: string, service: NodeService): () => void {
   channel.onmessage = ({ data }: MessageEvent<AppliedMessage>) => {
     if (data.kind !== 'watch') return;
     const watched = keyOf(data.tables);
-    const tell = (change: AppliedChange): void => post({ kind: 'applied', watched, change });
-    if (!known.has(watched)) service.onApplied(tell, data.tables);
+    const publish = (change: AppliedChange): void => post({ kind: 'applied', watched, change });
+    if (!known.has(watched)) service.onApplied(publish, data.tables);
     known.add(watched);
-    tell({ index: service.status().index, tables: null });
+    publish({ index: service.status().index, tables: null });
   };
   post({ kind: 'running' });
   return () => channel.close();
 }
 
-/** Hears of it: `NodeService.onApplied` from afar. The listener is called once it is heard of, too. */
+/** The page's side. The listener is also called once when the subscription is registered. */
 export function hearApplied(
   address: string,
   listener: (change: AppliedChange) => void,

@@ -1,26 +1,26 @@
-/** Runs a page's node without a worker of its own (`inWorker: false`): in this very page or worker. */
+/** Runs the node in the calling page or worker (`inWorker: false`). */
 import { aboutNode, type BrowserNodeConfig, resolveBrowserConfig } from '../config.ts';
 import type { HostEvents, NodeHost } from './host-in-worker.ts';
 import { type Seat, takeSeat } from './takeover.ts';
 import { notHere } from './worker-messages.ts';
 
-/** Runs the node here. Throws `CONFIG_INVALID`. */
+/** Throws `CONFIG_INVALID`. */
 export function hostHere(config: BrowserNodeConfig, events: HostEvents): NodeHost {
   const resolved = resolveBrowserConfig(config);
   events.resolved(aboutNode(resolved));
-  const seat: Seat = takeSeat(resolved, {
+  const contender: Seat = takeSeat(resolved, {
     waiting: () => events.waiting(),
     running: () => events.running(),
-    // Another seat would have the locks and the scripts of this very page or worker.
+    // A restart would need a new worker, with new locks.
     stopped: (error) => events.stopped(error, null),
   });
   return {
-    serve: (port) => seat.serve(port),
+    serve: (port) => contender.serve(port),
     async databaseHash() {
-      if (seat.node === null) throw notHere();
-      return seat.node.service.databaseHash();
+      if (contender.node === null) throw notHere();
+      return contender.node.service.databaseHash();
     },
-    shutdown: () => void seat.shutdown(),
+    shutdown: () => void contender.shutdown(),
     close: () => {},
   };
 }

@@ -1,4 +1,3 @@
-/** What a page has asked of its node's worker is answered, also when the worker ends first. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type HostEvents, hostInWorker } from './host-in-worker.ts';
 
@@ -7,7 +6,7 @@ class SilentWorker {
   terminate(): void {}
 }
 
-test('a question for the hash ends with the worker', async () => {
+test('closing the host rejects a pending hash request', async () => {
   vi.stubGlobal('Worker', SilentWorker);
   onTestFinished(() => void vi.unstubAllGlobals());
   const host = hostInWorker({}, {} as HostEvents);

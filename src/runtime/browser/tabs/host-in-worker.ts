@@ -1,4 +1,4 @@
-/** Runs a page's node in a worker of its own, and says what to do when its script cannot be loaded. */
+/** Runs the node in a dedicated worker, and forwards calls and events. */
 import { configError } from '../../../config/problem.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
 import type { AboutNode, BrowserNodeConfig } from '../config.ts';
@@ -13,29 +13,31 @@ import {
   type ToWorker,
 } from './worker-messages.ts';
 
-/** What becomes of a node that this tab has. */
 export interface HostEvents extends SeatEvents {
-  /** The configuration is valid; comes first. */
+  /** The first event. The configuration is valid. */
   resolved(about: AboutNode): void;
 }
 
-/** What runs a node, here or in a worker. */
+/** Runs a node, inline or in a worker. */
 export interface NodeHost {
   /** Serves a client over `port`. */
   serve(port: MessagePort): void;
   databaseHash(): Promise<DatabaseHash>;
-  /** Stops the node; `stopped` is told. */
+  /** Stops the node, then emits `stopped`. */
   shutdown(): void;
-  /** After `stopped`. */
+  /** Releases the host after `stopped`. */
   close(): void;
 }
 
-/** Whether this is a page. */
+/** Whether this code runs in a web page rather than a worker. */
 export function isPage(): boolean {
   return 'document' in globalThis;
 }
 
-/** Runs the node in a worker, which checks the configuration. Throws `CONFIG_INVALID` for what cannot be sent to one. */
+/**
+ * The worker validates the configuration. Throws `CONFIG_INVALID` if it cannot be sent to the
+ * worker.
+ */
 export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): NodeHost {
   const plain = sendable(config);
   const hashes = new Map<number, (answer: DatabaseHash | ErrorText) => void>();
@@ -105,7 +107,7 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
   };
 }
 
-/** Bundlers follow a worker's script only when it is written in this way. */
+/** Bundlers detect a worker script only in this exact form. */
 function startWorker(script: string | URL | undefined): Worker {
   return script === undefined
     ? new Worker(new URL('./worker.js', import.meta.url), { type: 'module', name: 'quorlite' })
@@ -113,7 +115,7 @@ function startWorker(script: string | URL | undefined): Worker {
 }
 
 function notLoaded(script: string | URL | undefined): QuorliteError {
-  // Not in the way of `startWorker`: bundlers would take it along once more.
+  // Avoids the form in `startWorker`, which would make bundlers emit the worker twice.
   const here = import.meta.url;
   const url = new URL(script ?? 'worker.js', script === undefined ? here : location.href);
   return new QuorliteError('STORAGE_FAILED', `the node's worker cannot be loaded from ${url}`, {
@@ -123,7 +125,7 @@ function notLoaded(script: string | URL | undefined): QuorliteError {
   });
 }
 
-/** The configuration as plain data. */
+/** Converts the configuration to cloneable data. */
 function sendable(config: BrowserNodeConfig): BrowserNodeConfig {
   for (const key of ['engine', 'log'] as const) {
     if (typeof config[key] !== 'object') continue;

@@ -1,6 +1,6 @@
 /**
- * When a page starts its node again in another worker, and after which pause: the site's data was cleared, or a file
- * did not come.
+ * Restarts a tab's node in a new worker after the site's data was cleared, or with backoff after a
+ * failed download.
  */
 import { asQuorliteError, type QuorliteError } from '../../../wire/error.ts';
 import type { AboutNode } from '../config.ts';
@@ -9,34 +9,35 @@ import type { HostEvents, NodeHost } from './host-in-worker.ts';
 import type { Again } from './takeover.ts';
 import { notHere } from './worker-messages.ts';
 
-/** Makes a host, at every attempt. */
 export type StartHost = (events: HostEvents) => Promise<NodeHost>;
 
-/** What becomes of the node. Nothing comes after `stopped`. */
+/** No event follows `stopped`. */
 export interface KeptHostEvents {
-  /** The configuration is valid; comes first, and again with every worker. */
+  /** The configuration is valid. This is the first event of every worker. */
   resolved(about: AboutNode): void;
   waiting(): void;
   running(): void;
-  /** The site's data was cleared: the node that there was is gone, and one with an empty database follows. */
+  /** The site's data was cleared. The node restarts with an empty database. */
   anew(): void;
   stopped(error: QuorliteError | null): void;
 }
 
-/** Browsers take a site's data away piece by piece; a worker that starts in the midst of it has a part in both. */
+/**
+ * Browsers clear site data gradually. A worker that starts meanwhile would see a mix of old and new
+ * state.
+ */
 const CLEARING_MS = 1_000;
-/** Pauses before a file is asked for again: from the first to the longest. */
+/** Backoff between download attempts. */
 const FIRST_PAUSE_MS = 1_000;
 const LONGEST_PAUSE_MS = 30_000;
 
-/** See the file's comment. */
 export class KeptHost implements NodeHost {
   readonly #start: StartHost;
   readonly #events: KeptHostEvents;
   #host: NodeHost | null = null;
-  /** Whether the node has run here or elsewhere: from then on nothing that may pass stops it. */
-  #hasBegun = false;
-  #isOver = false;
+  /** Whether the node has run in any tab. From then on, failed downloads are retried. */
+  #hasStarted = false;
+  #isShutDown = false;
   #pauseMs = FIRST_PAUSE_MS;
   #endPause: () => void = () => {};
 
@@ -45,14 +46,14 @@ export class KeptHost implements NodeHost {
     this.#events = events;
   }
 
-  /** Starts the first host. Rejects when there can be none. */
+  /** Starts a host. Rejects if none can be created. */
   async begin(): Promise<void> {
     let host: NodeHost | null = null;
     let hasStopped = false;
     host = await this.#start({
       resolved: (about) => this.#events.resolved(about),
-      waiting: () => this.#begun('waiting'),
-      running: () => this.#begun('running'),
+      waiting: () => this.#started('waiting'),
+      running: () => this.#started('running'),
       stopped: (error, again) => {
         if (hasStopped) return;
         hasStopped = true;
@@ -63,7 +64,7 @@ export class KeptHost implements NodeHost {
     });
     if (hasStopped) host.close();
     else this.#host = host;
-    if (this.#isOver) host.shutdown();
+    if (this.#isShutDown) host.shutdown();
   }
 
   serve(port: MessagePort): void {
@@ -77,7 +78,7 @@ export class KeptHost implements NodeHost {
   }
 
   shutdown(): void {
-    this.#isOver = true;
+    this.#isShutDown = true;
     this.#endPause();
     this.#host?.shutdown();
   }
@@ -86,15 +87,15 @@ export class KeptHost implements NodeHost {
     this.#host?.close();
   }
 
-  #begun(what: 'waiting' | 'running'): void {
-    this.#hasBegun = true;
+  #started(what: 'waiting' | 'running'): void {
+    this.#hasStarted = true;
     this.#events[what]();
   }
 
   async #stopped(error: QuorliteError | null, again: Again | null): Promise<void> {
-    const goesOn = again === 'anew' || (again === 'later' && this.#hasBegun);
-    if (!goesOn || this.#isOver) {
-      this.#events.stopped(goesOn ? null : error);
+    const restarts = again === 'anew' || (again === 'later' && this.#hasStarted);
+    if (!restarts || this.#isShutDown) {
+      this.#events.stopped(restarts ? null : error);
       return;
     }
     if (again === 'anew') {
@@ -105,11 +106,11 @@ export class KeptHost implements NodeHost {
       await this.#pause(this.#pauseMs, 'online');
       this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS);
     }
-    if (this.#isOver) this.#events.stopped(null);
+    if (this.#isShutDown) this.#events.stopped(null);
     else await this.begin().catch((cause) => this.#events.stopped(asQuorliteError(cause)));
   }
 
-  /** Ends with `shutdown`, and with an event of this name. */
+  /** Resolves early on `shutdown`, or on the global event `event`. */
   #pause(ms: number, event?: string): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {

@@ -1,4 +1,7 @@
-/** A tab's way to its node: a port to where it runs here, else a channel to another tab. */
+/**
+ * A tab's connection to its node: a `MessagePort` if this tab runs the node, otherwise a link to
+ * another tab.
+ */
 import type { Client } from '../../../client/contract.ts';
 import { connect } from '../../../client/remote/connect.ts';
 import type { ClientRuntime } from '../../../client/remote/runtime.ts';
@@ -10,18 +13,17 @@ import { createTabLinks, type TabLinks } from '../links/tab-links.ts';
 import { createBrowserPlatform } from '../platform.ts';
 import type { NodeHost } from './host-in-worker.ts';
 
-/** Stands for the node in `connect`: every dial goes to it. */
+/** A placeholder for `connect`. Every dial goes to the tab's node. */
 const NODE_URL = 'http://node.tab';
 
-/** See the file's comment. */
 export class Tab implements ClientRuntime {
   isRunning = false;
   readonly timers: ClientRuntime['timers'];
   readonly entropy: ClientRuntime['entropy'];
   readonly #host: Pick<NodeHost, 'serve'>;
   readonly #tabs: TabLinks;
-  /** Links to another tab. */
-  readonly #away: Map<Link, LinkEvents> = new Map();
+  /** Open links to another tab. */
+  readonly #remoteLinks: Map<Link, LinkEvents> = new Map();
   #about: AboutNode | null = null;
   #client: Client | null = null;
 
@@ -33,12 +35,15 @@ export class Tab implements ClientRuntime {
     this.#tabs = createTabLinks(entropy);
   }
 
-  /** The node, once `isAt` has told it. */
+  /** Available after `setNode`. */
   get about(): AboutNode {
     return must(this.#about, 'the node is known before it is used');
   }
 
-  /** A client of the node that there is now; one for each, since no client works with two clusters. */
+  /**
+   * The client of the current node. A restart with an empty database needs a new one, because a
+   * client is bound to one cluster.
+   */
   get client(): Client {
     const { token } = this.about;
     this.#client ??= connect(NODE_URL, {
@@ -55,25 +60,24 @@ export class Tab implements ClientRuntime {
   }
 
   dial(_url: string, events: LinkEvents): Link {
-    return this.isRunning ? this.#dialHere(events) : this.#dialAway(events);
+    return this.isRunning ? this.#dialLocal(events) : this.#dialRemote(events);
   }
 
-  /** What the node is, and where other tabs reach it. */
   isAt(about: AboutNode): void {
     this.#about = about;
   }
 
-  /** The node runs here from now on: what went to another tab is gone, or comes to this node all the same. */
+  /** Closes the links to the previous tab, so that the client reconnects locally. */
   runs(): void {
     this.isRunning = true;
-    for (const [link, events] of [...this.#away]) {
+    for (const [link, events] of [...this.#remoteLinks]) {
       link.close('this tab runs the node now');
       events.closed('this tab runs the node now');
     }
-    this.#away.clear();
+    this.#remoteLinks.clear();
   }
 
-  /** The node that there was is gone with its database; what was asked of it fails. */
+  /** The node and its database are gone. Pending calls fail. */
   beginsAnew(): void {
     this.isRunning = false;
     void this.#client?.close();
@@ -85,7 +89,7 @@ export class Tab implements ClientRuntime {
     this.#tabs.close();
   }
 
-  #dialHere(events: LinkEvents): Link {
+  #dialLocal(events: LinkEvents): Link {
     const { port1, port2 } = new MessageChannel();
     let dialled: Link | null = null;
     portLink(port1, {
@@ -99,17 +103,17 @@ export class Tab implements ClientRuntime {
     return dialled!;
   }
 
-  #dialAway(events: LinkEvents): Link {
+  #dialRemote(events: LinkEvents): Link {
     const link = this.#tabs.dial(this.about.address, {
       opened: () => events.opened(),
       message: (bytes) => events.message(bytes),
       drained: () => events.drained?.(),
       closed: (reason) => {
-        this.#away.delete(link);
+        this.#remoteLinks.delete(link);
         events.closed(reason);
       },
     });
-    this.#away.set(link, events);
+    this.#remoteLinks.set(link, events);
     return link;
   }
 }

@@ -3,39 +3,40 @@
  * the site's data was cleared do not see the locks of those who started after it.
  */
 
-type SeatMessage =
-  /** Somebody is about to run the node of this address. */
+type ProbeMessage =
+  /** A tab is about to run the node at this address. */
   | { readonly kind: 'asks'; readonly address: string }
-  /** The answer of who runs it. */
+  /** The response of the tab that already runs it. */
   | { readonly kind: 'runs'; readonly address: string };
 
 const CHANNEL = 'quorlite:seats';
 
-/** One seat's part in it. */
+/**
+ * Asks other tabs whether one of them runs the node. Web Locks alone are not enough, because tabs
+ * that started before the site's data was cleared do not see the locks of later tabs.
+ */
 export class SeatTalk {
-  /** Whether another tab has said since `ask` that it runs the node. */
+  /** Whether another tab has responded since the last `ask`. */
   runsElsewhere = false;
   readonly #address: string;
   readonly #channel: BroadcastChannel = new BroadcastChannel(CHANNEL);
   #runsHere = false;
 
-  /** For the node that is reached at `address`. */
   constructor(address: string) {
     this.#address = address;
-    this.#channel.onmessage = ({ data }: MessageEvent<SeatMessage>) => {
+    this.#channel.onmessage = ({ data }: MessageEvent<ProbeMessage>) => {
       if (data.address !== address) return;
       if (data.kind === 'runs') this.runsElsewhere = true;
       else if (this.#runsHere) this.#post('runs');
     };
   }
 
-  /** Asks who has the node's files. */
   ask(): void {
     this.runsElsewhere = false;
     this.#post('asks');
   }
 
-  /** The node runs here from now on: whoever asks is answered. */
+  /** From now on, this tab responds to probes. */
   runs(): void {
     this.#runsHere = true;
   }
@@ -44,7 +45,7 @@ export class SeatTalk {
     this.#channel.close();
   }
 
-  #post(kind: SeatMessage['kind']): void {
-    this.#channel.postMessage({ kind, address: this.#address } satisfies SeatMessage);
+  #post(kind: ProbeMessage['kind']): void {
+    this.#channel.postMessage({ kind, address: this.#address } satisfies ProbeMessage);
   }
 }

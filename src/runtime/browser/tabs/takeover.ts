@@ -1,7 +1,7 @@
 /**
- * Which tab runs a node that several share, and takes over when that one goes: the one that holds the lock of its
- * storage; how soon files in use are tried again. Others wait for the lock and reach the node over a channel meanwhile;
- * when its tab goes, the next one starts it from the same storage, with files that it has loaded before.
+ * Decides which tab runs a shared node: the one that holds the storage's Web Lock. The other tabs
+ * load the engine and queue for the lock. When the running tab closes, the next one starts the node
+ * from the same storage.
  */
 import { FileError } from '../../../platform/files.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
@@ -14,57 +14,61 @@ import { seatAddress, seatLock } from '../storage/places.ts';
 import { SiteData } from '../storage/site-data.ts';
 import { SeatTalk } from './takeover-talk.ts';
 
-/** How it goes on after a seat has stopped, if somebody takes a new one in a new worker. */
+/** Why a stopped contender can be restarted in a new worker. */
 export type Again =
-  /** With an empty database: the site's data was cleared, and what the worker knows of it is of no use. */
+  /**
+   * The site's data was cleared, so the worker's state is invalid. The node restarts with an empty
+   * database.
+   */
   | 'anew'
-  /** A file of the node did not come, which browsers keep in mind for as long as a worker lives. */
+  /** A download failed. Browsers cache failed imports for a worker's lifetime. */
   | 'later';
 
-/** What becomes of a seat. Nothing comes after `stopped`. */
+/** No event follows `stopped`. */
 export interface SeatEvents {
   /** Another tab runs the node. */
   waiting(): void;
   /** The node runs here. */
   running(): void;
-  /** The node has stopped, or could not start; null after `shutdown`. */
+  /** The node has stopped or could not start. `error` is null after `shutdown`. */
   stopped(error: QuorliteError | null, again: Again | null): void;
 }
 
-/** A place in the queue for running a node. */
+/** One tab's position in the queue for running the node. */
 export interface Seat {
   /** The node, while it runs here. */
   readonly node: HostedNode | null;
-  /** Serves a client of the node over `port`; closes it when the node does not run here. */
+  /** Serves a client over `port`, or closes the port if the node does not run here. */
   serve(port: MessagePort): void;
   shutdown(): Promise<void>;
 }
 
-/** Somebody has the node's files without a lock that is seen here: they are tried again after this time. */
+/**
+ * Retry interval while another tab has the node's files open under a lock that this tab cannot see.
+ */
 const RETRY_MS = 1_000;
-/** So long after the site's data was cleared a worker that had it is surely gone. */
-const ENDED_MS = 500;
+/** Time for the page to terminate this worker after the site's data was cleared. */
+const TERMINATE_MS = 500;
 
-/** Queues for the node's lock and runs the node when it has it. */
+/** Queues for the node's lock, and runs the node once the lock is acquired. */
 export function takeSeat(config: ResolvedBrowserConfig, events: SeatEvents): Seat {
-  const seat = new LockedSeat(config, events);
-  seat.start();
-  return seat;
+  const contender = new LockContender(config, events);
+  contender.start();
+  return contender;
 }
 
-/** What a seat has while it queues. */
-interface Place {
+interface Queued {
   readonly data: SiteData;
   readonly talk: SeatTalk;
   readonly loading: Promise<LoadedNode>;
 }
 
-class LockedSeat implements Seat {
+class LockContender implements Seat {
   node: HostedNode | null = null;
   readonly #config: ResolvedBrowserConfig;
   readonly #events: SeatEvents;
-  readonly #life: AbortController = new AbortController();
-  #over: Promise<void> = Promise.resolve();
+  readonly #lifetime: AbortController = new AbortController();
+  #finished: Promise<void> = Promise.resolve();
 
   constructor(config: ResolvedBrowserConfig, events: SeatEvents) {
     this.#config = config;
@@ -72,9 +76,9 @@ class LockedSeat implements Seat {
   }
 
   start(): void {
-    this.#over = this.#take().then(
+    this.#finished = this.#contend().then(
       () => this.#events.stopped(null, null),
-      (error) => this.#events.stopped(asQuorliteError(error), againAfter(error)),
+      (error) => this.#events.stopped(asQuorliteError(error), restartAfter(error)),
     );
   }
 
@@ -85,51 +89,52 @@ class LockedSeat implements Seat {
   }
 
   async shutdown(): Promise<void> {
-    this.#life.abort();
+    this.#lifetime.abort();
     await this.node?.shutdown();
-    await this.#over;
+    await this.#finished;
   }
 
-  /** Resolves after `shutdown`; rejects with the reason when the node stops by itself. */
-  async #take(): Promise<void> {
+  /** Resolves after `shutdown`. Rejects if the node fails. */
+  async #contend(): Promise<void> {
     const { storage } = this.#config;
     const { locks } = globalThis.navigator ?? {};
     const loading = loadNode(this.#config);
-    // Whoever waits for it hears of a failure.
+    // A failure is handled where the promise is awaited.
     loading.catch(() => {});
-    // What is in memory is nobody else's; without locks the storage has to be its own guard.
+    // Memory storage is not shared. Without Web Locks, only the storage's own locking applies.
     if (locks === undefined || storage.kind === 'memory') return this.#run(await loading);
-    // Before the first lock: what is cleared later is noticed.
+    // Opened before the lock is requested, so that any later clearing is detected.
     const data = await SiteData.open();
-    const talk = new SeatTalk(seatAddress(storage));
+    const probe = new SeatTalk(seatAddress(storage));
     const cleared = data.cleared.then(() => {
       throw new DataCleared();
     });
     try {
-      await Promise.race([this.#queue(locks, { data, talk, loading }), cleared]);
+      await Promise.race([this.#queue(locks, { data, talk: probe, loading }), cleared]);
     } catch (error) {
-      if (!isOfStorage(error) || !(await data.isCleared())) throw error;
-      this.#life.abort();
-      // A worker is ended by its page first: Chromium stops whoever closes a file that was taken away, for most of a minute.
-      setTimeout(() => this.node?.shutdown().catch(() => {}), ENDED_MS);
+      if (!mayBeStorageError(error) || !(await data.isCleared())) throw error;
+      this.#lifetime.abort();
+      // Let the page terminate the worker first. Chromium blocks for almost a minute when a cleared
+      // file is closed.
+      setTimeout(() => this.node?.shutdown().catch(() => {}), TERMINATE_MS);
       throw new DataCleared();
     } finally {
-      talk.close();
+      probe.close();
       data.close();
     }
   }
 
-  async #queue(locks: LockManager, place: Place): Promise<void> {
+  async #queue(locks: LockManager, queued: Queued): Promise<void> {
     const name = seatLock(this.#config.storage);
-    const run = (): Promise<void> => this.#runWhenFree(place);
+    const run = (): Promise<void> => this.#runWhenFree(queued);
     const first = await locks.request(name, { ifAvailable: true }, (lock) =>
       lock === null ? WAITS : run(),
     );
     if (first !== WAITS) return;
     this.#events.waiting();
-    // Who lacks a file leaves the node to tabs that have all.
-    await place.loading;
-    const { signal } = this.#life;
+    // A tab that cannot load the engine must not take over.
+    await queued.loading;
+    const { signal } = this.#lifetime;
     try {
       await locks.request(name, { signal }, run);
     } catch (error) {
@@ -137,32 +142,35 @@ class LockedSeat implements Seat {
     }
   }
 
-  /** Runs the node as soon as nobody else has its files, be it by a lock that is not seen here. */
-  async #runWhenFree({ data, talk, loading }: Place): Promise<void> {
-    talk.ask();
+  /**
+   * Runs the node once no other tab has its files open, including tabs whose locks are not visible
+   * here.
+   */
+  async #runWhenFree({ data, talk: probe, loading }: Queued): Promise<void> {
+    probe.ask();
     const loaded = await loading;
-    // A lock of before the clearing is free when its holder goes, whoever has the files since.
+    // A lock from before the clearing says nothing about which tab has the new files.
     if (await data.isCleared()) throw new DataCleared();
-    while (!this.#life.signal.aborted) {
+    while (!this.#lifetime.signal.aborted) {
       try {
-        if (!talk.runsElsewhere) return await this.#run(loaded, talk);
+        if (!probe.runsElsewhere) return await this.#run(loaded, probe);
       } catch (error) {
         if (!isLocked(error)) throw error;
       }
       this.#events.waiting();
-      talk.ask();
+      probe.ask();
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }
 
-  async #run(loaded: LoadedNode, talk?: SeatTalk): Promise<void> {
-    if (this.#life.signal.aborted) return;
+  async #run(loaded: LoadedNode, probe?: SeatTalk): Promise<void> {
+    if (this.#lifetime.signal.aborted) return;
     const node = await runNode(this.#config, loaded);
     this.node = node;
-    talk?.runs();
+    probe?.runs();
     const tabs = createTabLinks(createBrowserPlatform().entropy);
     tabs.listen(seatAddress(this.#config.storage), (link, remote) => node.accept(link, remote));
-    if (this.#life.signal.aborted) void node.shutdown();
+    if (this.#lifetime.signal.aborted) void node.shutdown();
     else this.#events.running();
     const error = await node.stopped;
     if (error !== null) await node.shutdown().catch(() => {});
@@ -172,10 +180,9 @@ class LockedSeat implements Seat {
   }
 }
 
-/** Said instead of a result by whoever has to wait. */
+/** The result of a lock request that found the lock taken. */
 const WAITS = Symbol('waits');
 
-/** The node's files are gone, and everything else that the site had stored. */
 class DataCleared extends QuorliteError {
   constructor() {
     super('STORAGE_FAILED', "the site's data was cleared, including the database", {
@@ -185,13 +192,13 @@ class DataCleared extends QuorliteError {
   }
 }
 
-function againAfter(error: unknown): Again | null {
+function restartAfter(error: unknown): Again | null {
   if (error instanceof DataCleared) return 'anew';
   return error instanceof QuorliteError && error.code === 'NOT_READY' ? 'later' : null;
 }
 
-/** Whether it can come of data that was taken away. */
-function isOfStorage(error: unknown): boolean {
+/** Whether cleared site data could have caused the error. */
+function mayBeStorageError(error: unknown): boolean {
   return !(error instanceof QuorliteError) || /STORAGE_FAILED|CORRUPT/.test(error.code);
 }
 

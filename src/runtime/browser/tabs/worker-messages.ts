@@ -1,23 +1,21 @@
-/** What a page and the worker that runs its node say to each other. */
+/** The messages between a web page and the worker that runs its node. */
 import { QuorliteError } from '../../../wire/error.ts';
 import type { AboutNode, BrowserNodeConfig } from '../config.ts';
 import type { LinkCame, LinksAsked } from '../links/link-bridge.ts';
 import type { Again } from './takeover.ts';
 
-/** From the page. */
 export type ToWorker =
-  /** `links`: the suffix of nodes that are reached through the page, null when there are none. */
+  /** `links` is the host name suffix of the page's custom transport, or null. */
   | { readonly type: 'start'; readonly config: BrowserNodeConfig; readonly links: string | null }
   | LinkCame
-  /** A client of the node, over a port of its own. */
+  /** Serves a client over `port`. */
   | { readonly type: 'serve'; readonly port: MessagePort }
   | { readonly type: 'hash'; readonly call: number }
   | { readonly type: 'shutdown' };
 
-/** From the worker. */
 export type FromWorker =
   | LinksAsked
-  /** The configuration is valid; comes before the node waits or runs. */
+  /** The configuration is valid. Precedes `waiting` and `running`. */
   | { readonly type: 'resolved'; readonly about: AboutNode }
   | { readonly type: 'waiting' }
   | { readonly type: 'running' }
@@ -36,7 +34,7 @@ export interface DatabaseHash {
   readonly hash: string;
 }
 
-/** An error, as plain data. */
+/** A `QuorliteError` as cloneable data. */
 export interface ErrorText {
   readonly code: QuorliteError['code'];
   readonly message: string;
@@ -44,17 +42,14 @@ export interface ErrorText {
   readonly hint: string | undefined;
 }
 
-/** An error as plain data. */
 export function errorText({ code, message, outcome, hint }: QuorliteError): ErrorText {
   return { code, message, outcome, hint };
 }
 
-/** The error that was plain data. */
 export function errorFrom({ code, message, outcome, hint }: ErrorText): QuorliteError {
   return new QuorliteError(code, message, { outcome, hint });
 }
 
-/** Said to who asks for something that only the tab with the node has. */
 export function notHere(): QuorliteError {
   return new QuorliteError('NOT_READY', 'the node does not run in this tab');
 }

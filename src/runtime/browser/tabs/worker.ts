@@ -1,4 +1,4 @@
-/** The script of the worker that runs a page's node. */
+/** Entry point of the worker that runs a web page's node. */
 import { asQuorliteError } from '../../../wire/error.ts';
 import { aboutNode, type BrowserNodeConfig, resolveBrowserConfig } from '../config.ts';
 import { PageLinks } from '../links/link-bridge.ts';
@@ -10,7 +10,7 @@ const worker = globalThis as unknown as {
   onmessage: ((event: MessageEvent<ToWorker>) => void) | null;
 };
 
-let seat: Seat | null = null;
+let contender: Seat | null = null;
 let pageLinks: PageLinks | null = null;
 
 function start(config: BrowserNodeConfig, suffix: string | null): void {
@@ -19,7 +19,7 @@ function start(config: BrowserNodeConfig, suffix: string | null): void {
   }
   const resolved = resolveBrowserConfig({ ...config, links: pageLinks ?? undefined });
   worker.postMessage({ type: 'resolved', about: aboutNode(resolved) });
-  seat = takeSeat(resolved, {
+  contender = takeSeat(resolved, {
     waiting: () => worker.postMessage({ type: 'waiting' }),
     running: () => worker.postMessage({ type: 'running' }),
     stopped: (error, again) =>
@@ -29,8 +29,8 @@ function start(config: BrowserNodeConfig, suffix: string | null): void {
 
 function hash(call: number): void {
   try {
-    if (!seat?.node) throw notHere();
-    worker.postMessage({ type: 'hash', call, answer: seat.node.service.databaseHash() });
+    if (!contender?.node) throw notHere();
+    worker.postMessage({ type: 'hash', call, answer: contender.node.service.databaseHash() });
   } catch (error) {
     worker.postMessage({ type: 'hash', call, answer: errorText(asQuorliteError(error)) });
   }
@@ -53,12 +53,12 @@ worker.onmessage = ({ data }) => {
       pageLinks?.accept(data);
       return;
     case 'serve':
-      seat?.serve(data.port);
+      contender?.serve(data.port);
       return;
     case 'hash':
       hash(data.call);
       return;
     case 'shutdown':
-      void seat?.shutdown();
+      void contender?.shutdown();
   }
 };
