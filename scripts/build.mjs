@@ -12,7 +12,7 @@ import { bundleForBrowsers } from './bundle-browser.mjs';
 import { bundleConsole } from './bundle-console.mjs';
 import { bundleForNode } from './bundle-node.mjs';
 import { shareEngineFiles } from './engine-files.mjs';
-import { leaveOut } from './left-out.mjs';
+import { writeNpmignore } from './npmignore.mjs';
 
 /** Flags that reduce compiling to stripping types. */
 const STRIP = ['--noCheck', '--declaration', 'false', '--isolatedDeclarations', 'false'];
@@ -54,7 +54,7 @@ shareEngineFiles(dist);
 await bundleForNode(join(dist, 'node'));
 await bundleForBrowsers(join(dist, 'browser'));
 await bundleConsole(join(dist, 'console'));
-leaveOut(root);
+writeNpmignore(root);
 // Tests that start processes rebuild when a source is newer than this; what was saved meanwhile is.
 const stamp = join(dist, '.built');
 writeFileSync(stamp, '');

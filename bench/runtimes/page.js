@@ -9,7 +9,6 @@ const place = {
   async rows(count) {
     const urls = {
       hot: '/sqlite3-hot.wasm',
-      cold: '/sqlite3-cold.wasm',
       trampolines: '/trampolines.wasm',
     };
     loops.rows ??= openRows(await fetchSqliteEngine(urls));

@@ -6,7 +6,7 @@
 export type { ConnectOptions } from '../client/remote/connect.ts';
 export type { BrowserNodeConfig } from '../runtime/browser/config.ts';
 export { connect } from '../runtime/browser/connect.ts';
-export type { BroughtLinks, OpenLinks } from '../runtime/browser/links/brought-links.ts';
+export type { BroughtLinks, OpenLinks } from '../runtime/browser/links/custom-links.ts';
 export { type RtcOptions, rtcLinks } from '../runtime/browser/links/rtc-links.ts';
 export type { RtcSignal } from '../runtime/browser/links/rtc-room.ts';
 export { type BrowserNode, startNode } from '../runtime/browser/start-node.ts';

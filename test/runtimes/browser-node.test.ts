@@ -1,10 +1,9 @@
 /** A node in a real browser: one page on each storage, several tabs that share it, three tabs as a cluster. */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
-import { eventually, freePorts } from '../kit/process-cluster.ts';
+import { freePorts } from '../kit/process-cluster.ts';
 import { proves } from '../kit/proves.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
@@ -152,17 +151,14 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     expect(await rowsAfterOneMore()).toBe(2);
   }, 60_000);
 
-  test('the first result needs at most a fifth more than 450 KB, and the rest of SQLite loads afterwards', async () => {
+  test('the first result needs at most a fifth more than 650 KB', async () => {
     await newProfile();
     files.asked.clear();
     const page = await openTab();
     await start(page, "{ storage: Q.memory('a'), log: 'warn' }");
     await page.evaluate("node.client.query('SELECT 1')");
     const loaded = [...files.asked].map((path) => gzipSync(readFileSync(path)).length);
-    expect(loaded.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(450_000 * 1.2);
-    const cold = join(BROWSER_FOLDER, 'sqlite3-cold.wasm');
-    expect(files.asked).not.toContain(cold);
-    await eventually(() => files.asked.has(cold));
+    expect(loaded.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(650_000 * 1.2);
   }, 60_000);
 
   test('has the database hash of Node for the same commands', {

@@ -2,6 +2,7 @@
 import { cpSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../docs/blocks.ts';
 import { eventually } from '../kit/process-cluster.ts';
@@ -73,12 +74,12 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
   test('a tab that waits takes over when the server is gone', async () => {
     cpSync(BROWSER_FOLDER, folder, { recursive: true });
     const first = await openTab();
-    const cold = join(folder, 'sqlite3-cold.wasm');
-    await eventually(() => files.asked.has(cold));
+    const sqlite = join(folder, 'sqlite3-hot.wasm');
     files.asked.clear();
     const second = await openTab();
-    // The last file that a node asks for.
-    await eventually(() => files.asked.has(cold));
+    await eventually(() => files.asked.has(sqlite));
+    // The server records a request before it has sent the response.
+    await sleep(1000);
     files.close();
     await expectTakeover(first, second);
   }, 60_000);
@@ -108,13 +109,12 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
     await tab.goto(`${files.url}/index.html`);
     await tab.waitForFunction('globalThis.node');
     await tab.evaluate("node.client.execute('CREATE VIRTUAL TABLE words USING fts5(text)')");
-    // What a node loads a second after its start is there when somebody needs it.
-    await tab.evaluate("node.client.counter('visits').add()");
-    const kept = "caches.match('/assets/sqlite3-cold.wasm').then((file) => file !== undefined)";
+    const kept = "caches.match('/assets/sqlite3-hot.wasm').then((file) => file !== undefined)";
     await eventually(() => tab.evaluate<boolean>(kept));
     files.close();
     await tab.reload();
     await tab.waitForFunction('globalThis.node');
     expect(await tab.evaluate("node.client.query('SELECT * FROM words')")).toEqual([]);
+    expect(await tab.evaluate("node.client.counter('visits').add()")).toMatchObject({ value: 1 });
   }, 60_000);
 });

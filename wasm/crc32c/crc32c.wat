@@ -1,9 +1,9 @@
 ;; CRC-32C of whole groups of eight bytes, slicing by 8. Eight tables of 256 words are at address 0, the one for the last of
-;; eight bytes first; `crc32c.ts` fills them and puts the bytes behind them.
+;; eight bytes first; `crc32c.ts` fills them and copies the input after them.
 (module
   (memory (export "memory") 6)
 
-  ;; `crc` and the result are inverted, as the algorithm keeps them between two groups.
+  ;; `crc` and the result are inverted, as they are between two groups.
   (func (export "sum") (param $at i32) (param $end i32) (param $crc i32) (result i32)
     (local $low i32) (local $high i32)
     (block $done

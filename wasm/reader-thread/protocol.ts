@@ -81,7 +81,7 @@ export interface ThreadError {
   /**
    * `too-large`: the result exceeds `maxRows` or `maxBytes`. `gone`: the owner has closed the read.
    */
-  readonly kind: SqlErrorKind | 'too-large' | 'gone' | 'lacking';
+  readonly kind: SqlErrorKind | 'too-large' | 'gone';
   readonly code: number;
   readonly codeName: string;
   readonly message: string;

@@ -1,10 +1,9 @@
 /** The main loop of a reader thread, which runs one read at a time. */
 import { assert } from '../../src/wire/assert.ts';
-import { QuorliteError } from '../../src/wire/error.ts';
 import { type Engine, type Reader, SqlError, type Statement } from '../engine.ts';
 import { engineOfParts } from './engine-of-parts.ts';
-import { KeptReader } from './kept-reader.ts';
 import type { FromThread, LoadMessage, ReadMessage, ThreadError, ToThread } from './protocol.ts';
+import { ReaderCache } from './reader-cache.ts';
 import { PagesGone, RemotePages } from './remote-pages.ts';
 import { RowSender } from './row-sender.ts';
 import { Sleeper } from './sleep.ts';
@@ -54,7 +53,7 @@ class ReadingThread {
   readonly #host: ThreadHost;
   readonly #sleeper: Sleeper;
   readonly #pages: RemotePages;
-  readonly #readerCache: KeptReader;
+  readonly #readerCache: ReaderCache;
 
   constructor(host: ThreadHost, engine: Engine, { control, slot }: LoadMessage) {
     this.#host = host;
@@ -62,7 +61,7 @@ class ReadingThread {
     this.#sleeper = sleeper;
     const ask = (first: number, count: number): void => host.send({ op: 'pages', first, count });
     this.#pages = new RemotePages(slot, sleeper, ask, CACHE_PAGES);
-    this.#readerCache = new KeptReader(engine, this.#pages, {
+    this.#readerCache = new ReaderCache(engine, this.#pages, {
       wallMs: () => host.wallMs(),
       random: (out) => host.random(out),
       monotonicMs: () => sleeper.engineMs(),
@@ -101,9 +100,6 @@ class ReadingThread {
     const cause = thrown instanceof SqlError ? thrown.cause : thrown;
     if (thrown instanceof TooLarge) return plainError('too-large');
     if (cause instanceof PagesGone || this.#sleeper.cancelled) return plainError('gone');
-    if (cause instanceof QuorliteError && cause.code === 'NOT_READY') {
-      return { ...plainError('lacking'), message: cause.message };
-    }
     if (!(thrown instanceof SqlError)) throw thrown;
     const { kind, code, codeName, message, offset } = thrown;
     return { kind, code, codeName, message, offset };

@@ -1,8 +1,8 @@
-;; The calls of SQLite that sql.js's build does not export, over SQLite's own structures in its memory.
+;; Implements the SQLite functions that sql.js's build does not export, by accessing SQLite's structs in its memory.
 ;;
-;; The build is one exact file (its hash is checked where it is loaded), so that every offset here is a constant; they are
-;; those of SQLite 3.54.1 for 32-bit WebAssembly. `verify.ts` tries each call when an engine is made and compares it with
-;; what SQL says. Each function does what SQLite's function of that name does, as far as the host uses it.
+;; The loader checks the build's hash, so every offset here is a constant: those of SQLite 3.54.1 for 32-bit WebAssembly.
+;; When an engine is created, `verify.ts` calls each function and compares the result with SQL. Each function behaves like
+;; SQLite's function of the same name, as far as the host uses it.
 ;;
 ;; sqlite3 (a connection):
 ;;     4 first statement |  32 flags (64 bits) |  40 last rowid |  64 error code |  68 error offset |  72 error mask
@@ -23,14 +23,14 @@
   (import "sqljs" "sqlite3_bind_blob" (func $bind_blob (param i32 i32 i32 i32 i32) (result i32)))
   (import "sqljs" "sqlite3_column_double" (func $column_double (param i32 i32) (result f64)))
   (import "sqljs" "sqlite3_prepare_v2" (func $prepare_v2 (param i32 i32 i32 i32 i32) (result i32)))
-  ;; Place in the function table of SQLite's own xRealloc; address of its random generator's state.
+  ;; Table index of SQLite's xRealloc, and the address of its random generator's state.
   (import "sqljs" "reallocIndex" (global $realloc_index i32))
   (import "sqljs" "generator" (global $generator i32))
 
   (type $realloc (func (param i32 i32) (result i32)))
   (type $open (func (param i32 i32 i32 i32 i32) (result i32)))
 
-  ;; ---- memory: SQLite's own xRealloc keeps the size in 8 bytes before a block
+  ;; ---- memory: SQLite's own xRealloc stores the size in the 8 bytes before a block
 
   (func (export "realloc") (param $p i32) (param $n i32) (result i32)
     (local.set $p (call_indirect $functions (type $realloc)
@@ -40,7 +40,7 @@
       (then (i32.sub (local.get $p) (i32.const 8)))
       (else (i32.const 0))))
 
-  ;; ---- opening: sqlite3_open always asks for a file to write; these flags take the place of that
+  ;; ---- opening: sqlite3_open always requests a writable file, so these flags replace its own
 
   (global $open_flags (export "openFlags") (mut i32) (i32.const 6))
   (global $open_index (export "openIndex") (mut i32) (i32.const 0))
@@ -81,7 +81,7 @@
     (i32.store offset=376 (local.get $db) (local.get $arg))
     (call $expire (local.get $db))
     (i32.const 0))
-  ;; SQLITE_DBSTATUS_DEFERRED_FKS alone.
+  ;; SQLITE_DBSTATUS_DEFERRED_FKS only.
   (func (export "sqlite3_db_status") (param $db i32) (param i32) (param $current i32) (param $highest i32) (param i32)
     (result i32)
     (i32.store (local.get $highest) (i32.const 0))
@@ -90,15 +90,15 @@
         (i64.gt_s (i64.load offset=520 (local.get $db)) (i64.const 0))
         (i64.gt_s (i64.load offset=528 (local.get $db)) (i64.const 0))))
     (i32.const 0))
-  ;; Without a buffer: the next call draws from the VFS again.
+  ;; Only without a buffer, which makes the next call reseed from the VFS.
   (func (export "sqlite3_randomness") (param i32 i32)
     (i32.store (global.get $generator) (i32.const 0)))
-  ;; A limit; what SQLite clamps is clamped by the caller.
+  ;; The caller clamps the value as SQLite would.
   (func (export "limit") (param $db i32) (param $id i32) (result i32)
     (i32.load offset=120 (i32.add (local.get $db) (i32.shl (local.get $id) (i32.const 2)))))
   (func (export "setLimit") (param $db i32) (param $id i32) (param $value i32)
     (i32.store offset=120 (i32.add (local.get $db) (i32.shl (local.get $id) (i32.const 2))) (local.get $value)))
-  ;; Switches a bit of the low half of the flags; statements compiled before are compiled again.
+  ;; Sets or clears a bit in the low word of the flags, and expires prepared statements.
   (func (export "setFlag") (param $db i32) (param $bit i32) (param $on i32) (local $flags i32)
     (local.set $flags (i32.load offset=32 (local.get $db)))
     (i32.store offset=32 (local.get $db)
@@ -151,10 +151,10 @@
     (i32.const 0))
   (func (export "sqlite3_bind_null") (param $s i32) (param $i i32) (result i32)
     (call $bind_text (local.get $s) (local.get $i) (i32.const 0) (i32.const 0) (i32.const 0)))
-  ;; An empty blob; longer ones are not in use.
+  ;; Only empty blobs are supported.
   (func (export "sqlite3_bind_zeroblob") (param $s i32) (param $i i32) (param i32) (result i32)
     (call $bind_blob (local.get $s) (local.get $i) (local.get $s) (i32.const 0) (i32.const -1)))
-  ;; Bound as a REAL, then made an INTEGER where it stands.
+  ;; Bound as a REAL, then converted to an INTEGER in place.
   (func (export "sqlite3_bind_int64") (param $s i32) (param $i i32) (param $value i64) (result i32)
     (local $rc i32) (local $mem i32)
     (if (local.tee $rc (call $bind_double (local.get $s) (local.get $i) (f64.const 1)))

@@ -9,7 +9,7 @@ import { resolveBrowserConfig } from '../../../src/runtime/browser/config.ts';
 import { createBrowserPlatform } from '../../../src/runtime/browser/platform.ts';
 import type { BrowserStorage } from '../../../src/runtime/browser/storage/contract.ts';
 import { removeBrowserStorage } from '../../../src/runtime/browser/storage/places.ts';
-import { type Seat, takeSeat } from '../../../src/runtime/browser/tabs/takeover.ts';
+import { type Contender, contendForNode } from '../../../src/runtime/browser/tabs/takeover.ts';
 import type { QuorliteError } from '../../../src/wire/error.ts';
 import type { entryView } from './entry-words.ts';
 import { narrator } from './narrate.ts';
@@ -46,7 +46,7 @@ export function runNodeHere(
 
 class NodeRun implements TabRun {
   readonly #place: Place & { readonly number: number };
-  readonly #seat: Seat;
+  readonly #contender: Contender;
   #client: Client | null = null;
   /** What shows entries; null until the log can be read. */
   #entryView: typeof entryView | null = null;
@@ -71,12 +71,12 @@ class NodeRun implements TabRun {
       wasm: './',
       log: narrator(number, tell),
     });
-    this.#seat = takeSeat(config, {
+    this.#contender = contendForNode(config, {
       waiting: () => {
         this.#waits = true;
       },
       running: () => {
-        const { service } = this.#seat.node!;
+        const { service } = this.#contender.node!;
         this.#client = createEmbeddedClient(service, { platform: createBrowserPlatform() });
         void import('./entry-words.ts').then((words) => {
           this.#entryView = words.entryView;
@@ -97,7 +97,7 @@ class NodeRun implements TabRun {
   }
 
   async stop(): Promise<void> {
-    await this.#seat.shutdown();
+    await this.#contender.shutdown();
   }
 
   /** Stops, and removes what the node kept. */
@@ -107,7 +107,7 @@ class NodeRun implements TabRun {
   }
 
   look(): Seen {
-    const service = this.#seat.node?.service;
+    const service = this.#contender.node?.service;
     if (service === undefined) {
       const waiting = this.#waits
         ? 'the previous tab of this node has not released its storage yet'

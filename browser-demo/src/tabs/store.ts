@@ -3,7 +3,7 @@
  * writing writes.
  */
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
-import { defaultPlace } from '../../../src/runtime/browser/storage/default-storage.ts';
+import { defaultStorage } from '../../../src/runtime/browser/storage/default-storage.ts';
 import { removeBrowserStorage } from '../../../src/runtime/browser/storage/places.ts';
 import { takeNumber, takenNumbers } from './numbers.ts';
 import { forgetPromises, Promises } from './promises.ts';
@@ -98,7 +98,7 @@ function ask(message: Ask): void {
 /** Private files where there are any; `?storage=indexeddb` asks for the other. */
 async function chooseStorage(): Promise<StorageKind> {
   if (parameters.get('storage') === 'indexeddb') return 'indexeddb';
-  return (await defaultPlace(`tabs-of-${size}`)).kind === 'opfs' ? 'opfs' : 'indexeddb';
+  return (await defaultStorage(`tabs-of-${size}`)).kind === 'opfs' ? 'opfs' : 'indexeddb';
 }
 
 /** Takes a number and starts what this tab is. */

@@ -4,7 +4,7 @@
  */
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import type { Platform } from '../../platform/contract.ts';
-import { isTabUrl, tabClientAddress } from './links/peers.ts';
+import { isTabUrl, tabClientAddress } from './links/dialer.ts';
 import { dialServer } from './links/server-link.ts';
 import type { TabLinks } from './links/tab-links.ts';
 

@@ -4,9 +4,9 @@ import type { NodeConfig } from '../../config/node-config.ts';
 import { configError } from '../../config/problem.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import type { BroughtLinks } from './links/brought-links.ts';
+import type { BroughtLinks } from './links/custom-links.ts';
 import type { BrowserStorage } from './storage/contract.ts';
-import { hasOpfs, seatAddress, storageName } from './storage/places.ts';
+import { hasOpfs, nodeAddress, storageName } from './storage/places.ts';
 
 /** Options of `startNode` in a browser: those of `NodeConfig` without ports and directories. All are optional. */
 export interface BrowserNodeConfig
@@ -34,7 +34,7 @@ export interface BrowserNodeConfig
 /**
  * The data that a tab needs to connect to its node, which may run in a worker or in another tab.
  */
-export interface AboutNode {
+export interface NodeInfo {
   readonly id: number;
   /** The address at which other tabs reach the node. */
   readonly address: string;
@@ -83,8 +83,8 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
   return { node, storage, wasm: engineUrls(config.wasm), links: config.links };
 }
 
-export function aboutNode({ node, storage }: ResolvedBrowserConfig): AboutNode {
-  return { id: node.id, address: seatAddress(storage), token: node.secretApi };
+export function nodeInfo({ node, storage }: ResolvedBrowserConfig): NodeInfo {
+  return { id: node.id, address: nodeAddress(storage), token: node.secretApi };
 }
 
 function engineUrls(wasm: BrowserNodeConfig['wasm']): SqliteUrls | undefined {

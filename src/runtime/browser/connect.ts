@@ -2,7 +2,7 @@
 import type { Client } from '../../client/contract.ts';
 import { type ConnectOptions, connect as connectRemote } from '../../client/remote/connect.ts';
 import { browserClientRuntime } from './client-runtime.ts';
-import { isTabUrl } from './links/peers.ts';
+import { isTabUrl } from './links/dialer.ts';
 import { createTabLinks } from './links/tab-links.ts';
 import { createBrowserPlatform } from './platform.ts';
 

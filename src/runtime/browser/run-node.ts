@@ -3,26 +3,23 @@
  * client protocol.
  */
 import type { Engine } from '../../../wasm/engine.ts';
-import { fetchSqliteEngine, type SqliteUrls } from '../../../wasm/load/browser.ts';
+import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
 import { streamLimits } from '../../api/stream/limits.ts';
 import { rareRequests } from '../../api/stream/rare-requests.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { proofsOfSecret } from '../../api/stream/token-proofs.ts';
-import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { type Life, lifeOf } from '../ending.ts';
 import { openLog, toldService } from '../logging.ts';
 import type { ResolvedBrowserConfig } from './config.ts';
-import type { Core, CoreParts, OpenCore } from './core.ts';
-import { isTabUrl, tabClientAddress } from './links/peers.ts';
+import { type Core, type CoreParts, openCore } from './core.ts';
+import { isTabUrl, tabClientAddress } from './links/dialer.ts';
 import { createTabLinks } from './links/tab-links.ts';
-import { loaded } from './missing-file.ts';
 import { createBrowserPlatform } from './platform.ts';
 import { openBrowserThreads } from './reader-threads.ts';
-import type { OpenStorage } from './storage/contract.ts';
-import { loadBrowserStorage } from './storage/storage.ts';
+import { openStorage } from './storage/open-storage.ts';
 
 export interface HostedNode extends Life {
   readonly id: number;
@@ -31,40 +28,18 @@ export interface HostedNode extends Life {
   accept(link: Link, remote: string): LinkEvents;
 }
 
-/** What a node of some configuration needs of the network. */
-export interface LoadedNode {
-  readonly engine: Engine;
-  readonly openStorage: OpenStorage;
-  readonly openCore: OpenCore;
-}
-
-/** Loads it. Rejects with `NOT_READY` when a file does not come, and with `NOT_SUPPORTED`. */
-export async function loadNode(config: ResolvedBrowserConfig): Promise<LoadedNode> {
-  const [engine, openStorage, openCore] = await loaded(
-    Promise.all([
-      loadEngine(config.node.engine, config.wasm),
-      loadBrowserStorage(config.storage.kind),
-      loadCore(config),
-    ]),
-  );
-  return { engine, openStorage, openCore };
-}
-
 /**
  * The caller must hold the storage's lock. Rejects with `STORAGE_FAILED`, `CORRUPT` or
  * `NOT_SUPPORTED`.
  */
-export async function runNode(
-  config: ResolvedBrowserConfig,
-  { engine, openStorage, openCore }: LoadedNode,
-): Promise<HostedNode> {
-  const { node: resolved, storage: place } = config;
+export async function runNode(config: ResolvedBrowserConfig, engine: Engine): Promise<HostedNode> {
+  const resolved = config.node;
   const platform = createBrowserPlatform();
   const logger = openLog(resolved, platform, {
     format: 'pretty',
     write: (line) => globalThis.console.log(line),
   });
-  const storage = await openStorage(place.name, resolved.sync, platform);
+  const storage = await openStorage(config.storage, resolved.sync, platform);
   const tabs = createTabLinks(platform.entropy);
   try {
     const openThreads = openBrowserThreads();
@@ -75,12 +50,6 @@ export async function runNode(
     await storage.close();
     throw error;
   }
-}
-
-/** Members and observers are separate chunks of the bundle. */
-async function loadCore(config: ResolvedBrowserConfig): Promise<OpenCore> {
-  if (config.node.observe !== null) return (await import('./open-observer.ts')).openObserverHere;
-  return (await import('./open-member.ts')).openMember;
 }
 
 function hostedNode(parts: CoreParts, core: Core): HostedNode {
@@ -118,12 +87,13 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
   };
 }
 
-async function loadEngine(
-  engine: ResolvedConfig['engine'],
-  urls: SqliteUrls | undefined,
-): Promise<Engine> {
+/** Rejects with `NOT_READY` if a download fails, or with `NOT_SUPPORTED`. */
+export async function loadEngine({
+  node: { engine },
+  wasm,
+}: ResolvedBrowserConfig): Promise<Engine> {
   if (typeof engine === 'object') return engine;
-  if (engine === 'sqlite') return fetchSqliteEngine(urls);
+  if (engine === 'sqlite') return fetchSqliteEngine(wasm);
   throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {
     hint: "pass the engine object: import { sqljs } from 'quorlite/sqljs'",
   });

@@ -10,10 +10,9 @@ import type { Observing } from '../../observer/observing.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { BrowserNodeConfig } from './config.ts';
 import { withStorage } from './storage/default-storage.ts';
-import { hearApplied } from './tabs/applied-channel.ts';
+import { subscribeApplied } from './tabs/applied-channel.ts';
 import { type HostEvents, hostInWorker, isPage, type NodeHost } from './tabs/host-in-worker.ts';
-import { KeptHost } from './tabs/kept-host.ts';
-import { callNewest } from './tabs/newest.ts';
+import { Supervisor } from './tabs/supervisor.ts';
 import { Tab } from './tabs/tab.ts';
 import type { DatabaseHash } from './tabs/worker-messages.ts';
 
@@ -76,14 +75,14 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   const stopped = new Promise<QuorliteError | null>((resolve) => {
     settle = resolve;
   });
-  const host = new KeptHost((events) => startHost(config, inWorker, events), {
-    resolved: (about) => tab.isAt(about),
+  const host = new Supervisor((events) => startHost(config, inWorker, events), {
+    resolved: (about) => tab.setNode(about),
     waiting: () => started(),
     running() {
-      tab.runs();
+      tab.takeOver();
       started();
     },
-    anew: () => tab.beginsAnew(),
+    reset: () => tab.reset(),
     stopped(error) {
       failed(error ?? new QuorliteError('SHUTTING_DOWN', 'the node was stopped during startup'));
       tab.close();
@@ -97,14 +96,14 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
     tab.close();
     throw error;
   }
-  const client = callNewest(() => tab.client);
+  const client = delegateTo(() => tab.client);
   const shutdown = async (): Promise<void> => {
     await client.close();
     host.shutdown();
     await stopped;
   };
   const onApplied: OnApplied = (listener, tables) => {
-    const stop = hearApplied(tab.about.address, listener, askedTables(listener, tables));
+    const stop = subscribeApplied(tab.about.address, listener, askedTables(listener, tables));
     void stopped.then(stop);
     return stop;
   };
@@ -133,7 +132,7 @@ async function startHost(
 ): Promise<NodeHost> {
   const place = await withStorage(config, inWorker);
   if (inWorker) return hostInWorker(place, config.links ? withoutReset(events) : events);
-  return (await import('./tabs/host-here.ts')).hostHere(place, events);
+  return (await import('./tabs/host-inline.ts')).hostInline(place, events);
 }
 
 /**
@@ -145,4 +144,21 @@ function withoutReset(events: HostEvents): HostEvents {
     ...events,
     stopped: (error, again) => events.stopped(error, again === 'anew' ? null : again),
   };
+}
+
+/**
+ * Returns an object shaped like `current()` whose methods delegate to the value of `current()` at
+ * each call. The client thus survives a restart of the node.
+ */
+function delegateTo<T extends object>(current: () => T): T {
+  const names = Object.keys(current()) as (keyof T)[];
+  const members = names.map((name) => {
+    const member = current()[name];
+    if (typeof member !== 'function') return [name, delegateTo(() => current()[name] as object)];
+    return [
+      name,
+      (...args: unknown[]) => (current()[name] as (...args: unknown[]) => unknown)(...args),
+    ];
+  });
+  return Object.fromEntries(members) as T;
 }

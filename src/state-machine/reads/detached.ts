@@ -27,7 +27,6 @@ export function threadReadError(error: ThreadError, request: ReadRequest): Quorl
   const { kind, code, codeName, message, offset } = error;
   if (kind === 'gone') return null;
   if (kind === 'too-large') return tooLarge(request);
-  if (kind === 'lacking') return new QuorliteError('NOT_READY', message);
   const failed = new SqlError(kind, code, codeName, message, { offset });
   if (kind === 'crash') return lost(failed);
   return readError(failed) as QuorliteError;

@@ -1,5 +1,5 @@
 /*
- * Copying, comparing and searching for the few bytes that most values have. The C library goes byte by byte, and
+ * Copying, comparing and searching tuned for short values. The C library goes byte by byte, and
  * `memory.copy` is a call into the runtime, which pays only for long runs.
  */
 #include <stdint.h>
@@ -32,8 +32,8 @@ __attribute__((no_builtin, noinline)) static void *copyBytes(void *target, const
 }
 
 /*
- * 16 bytes, also beyond the end of a value: `sbrk` in host.c leaves room for that at the end of memory. The empty `asm` hides
- * which object the address is of, so that the compiler draws no conclusions from it.
+ * Loads 16 bytes, possibly past the end of a value: `sbrk` in host.c pads the end of memory for that. The empty `asm` hides
+ * the pointer's provenance, so that the compiler cannot assume that the load is in bounds.
  */
 INLINE v128_t blockAt(const void *at) {
   __asm__("" : "+r"(at));

@@ -1,4 +1,4 @@
-/* What our host expects of a build beside SQLite's interface, under the names that the official build has for it. */
+/* The functions that the host needs beyond SQLite's C interface, named as in the official build. */
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -25,7 +25,7 @@ static int noRandomness(sqlite3_vfs *vfs, int bytes, char *out) {
   return 0;
 }
 
-/* The host registers its file system after SQLite has started, which wants one to be there. */
+/* The host registers its VFS later, but SQLite needs one to initialize. */
 int sqlite3_os_init(void) {
   static sqlite3_vfs none = {.iVersion = 1, .mxPathname = 64, .zName = "none", .xRandomness = noRandomness};
   return sqlite3_vfs_register(&none, 1);

@@ -1,6 +1,6 @@
 /*
- * SQLite's unchanged source, with the functions that look at large values charged as `../../sqlite/trampolines.wat` charges
- * them in the official build. Here that takes no call into another module, and no addresses found by probing.
+ * SQLite's unchanged source, with the functions that scan large values charged as `../../sqlite/trampolines.wat` charges
+ * them in the official build. Here that needs no call into another module and no probed addresses.
  */
 #include "options.h"
 #include "bytes.h"
@@ -8,12 +8,12 @@
 
 #define UNIT_BITS 16
 
-/* The host's progress handler: whether the running read is over its deadline, or may be after so many units of a pattern's work. */
+/* The host's progress handler: returns whether the read is past its deadline, or may be after the given units of pattern matching. */
 static int (*isOver)(void *);
-/* Bytes that do not make a unit yet. */
+/* Bytes left over from the last whole unit. */
 static u32 rest;
 
-/* Other values than texts and blobs are not looked at, which would change them. */
+/* Asking for the size of other types would convert them to text. */
 INLINE u64 sizeOf(sqlite3_value *value) {
   int type = sqlite3_value_type(value);
   return type == SQLITE_TEXT || type == SQLITE_BLOB ? sqlite3_value_bytes(value) : 0;

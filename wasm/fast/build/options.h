@@ -28,7 +28,7 @@
 
 #define SQLITE_OS_OTHER 1
 
-/* `PRAGMA compile_options` describes the cluster's engine, whichever build answers: it names the official compiler. */
+/* `PRAGMA compile_options` describes the cluster's engine, whichever build runs it, so it names the official compiler. */
 #undef __clang_major__
 #undef __clang_minor__
 #undef __clang_patchlevel__

@@ -4,18 +4,18 @@
  * worker.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
-import type { BroughtLinks, OpenLinks } from './brought-links.ts';
+import type { BroughtLinks, OpenLinks } from './custom-links.ts';
 import { ACK_BYTES, type LinkMessage, MessageLink } from './message-link.ts';
 import type { AcceptLink } from './tab-links.ts';
 
 /** Requests from the worker to the page. */
-export type LinksAsked =
+export type LinksRequest =
   | { readonly type: 'openLinks'; readonly self: string }
   | { readonly type: 'dialLink'; readonly url: string; readonly port: MessagePort }
   | { readonly type: 'closeLinks' };
 
 /** Notifies the worker of an incoming link. */
-export interface LinkCame {
+export interface IncomingLink {
   readonly type: 'acceptLink';
   readonly port: MessagePort;
   readonly remote: string;
@@ -26,10 +26,10 @@ type BridgeMessage = LinkMessage | { readonly kind: 'limit'; readonly bytes: num
 /** The worker's side of the relay. */
 export class PageLinks implements BroughtLinks {
   readonly suffix: string;
-  readonly #post: (message: LinksAsked, transfer: Transferable[]) => void;
+  readonly #post: (message: LinksRequest, transfer: Transferable[]) => void;
   #accept: AcceptLink | null = null;
 
-  constructor(suffix: string, post: (message: LinksAsked, transfer: Transferable[]) => void) {
+  constructor(suffix: string, post: (message: LinksRequest, transfer: Transferable[]) => void) {
     this.suffix = suffix;
     this.#post = post;
   }
@@ -51,7 +51,7 @@ export class PageLinks implements BroughtLinks {
     };
   }
 
-  accept({ port, remote }: LinkCame): void {
+  accept({ port, remote }: IncomingLink): void {
     const accept = this.#accept;
     if (accept === null) port.postMessage({ kind: 'close', reason: 'the node is stopped' });
     else overPort(port, true, (link) => accept(link, remote));
@@ -61,16 +61,19 @@ export class PageLinks implements BroughtLinks {
 /** The page's side of the relay. */
 export class LinksForWorker {
   readonly #links: BroughtLinks;
-  readonly #post: (message: LinkCame, transfer: Transferable[]) => void;
+  readonly #post: (message: IncomingLink, transfer: Transferable[]) => void;
   #open: OpenLinks | null = null;
 
-  constructor(links: BroughtLinks, post: (message: LinkCame, transfer: Transferable[]) => void) {
+  constructor(
+    links: BroughtLinks,
+    post: (message: IncomingLink, transfer: Transferable[]) => void,
+  ) {
     this.#links = links;
     this.#post = post;
   }
 
   /** Throws if the transport cannot be opened. */
-  take(request: LinksAsked): void {
+  take(request: LinksRequest): void {
     switch (request.type) {
       case 'openLinks':
         this.#open = this.#links.open(request.self, (link, remote) => {

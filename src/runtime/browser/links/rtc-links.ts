@@ -1,8 +1,7 @@
 /** `rtcLinks()`: a WebRTC transport between browsers on different devices. */
-import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { QuorliteError } from '../../../wire/error.ts';
-import type { BroughtLinks, OpenLinks } from './brought-links.ts';
-import type { RoomParts, RtcRoom, RtcSignal } from './rtc-room.ts';
+import type { BroughtLinks } from './custom-links.ts';
+import { RtcRoom, type RtcSignal } from './rtc-room.ts';
 import { findRtc } from './rtc-types.ts';
 
 /** Options of `rtcLinks`. */
@@ -27,8 +26,6 @@ const SUFFIX = '.rtc';
  * const node = await startNode({ id: 2, nodes, secretRaft, links: rtcLinks({ signal }) });
  */
 export function rtcLinks({ signal, configuration = {} }: RtcOptions): BroughtLinks {
-  // A tab may wait for its turn for hours, and find no network then.
-  void loadRoom().catch(() => {});
   return {
     suffix: SUFFIX,
     open(self, accept) {
@@ -38,54 +35,7 @@ export function rtcLinks({ signal, configuration = {} }: RtcOptions): BroughtLin
           hint: 'call startNode from a web page, which relays WebRTC to the worker',
         });
       }
-      return new LateRoom({ self, accept, signal, configuration, connections });
+      return new RtcRoom({ self, accept, signal, configuration, connections });
     },
   };
-}
-
-async function loadRoom(): Promise<typeof RtcRoom> {
-  return (await import('./rtc-room.ts')).RtcRoom;
-}
-
-/** The links from the moment on when their code is here. Who dials before that is refused, and dials again. */
-class LateRoom implements OpenLinks {
-  readonly #parts: RoomParts;
-  #room: RtcRoom | null = null;
-  #isClosed = false;
-
-  constructor(parts: RoomParts) {
-    this.#parts = parts;
-    void this.#load();
-  }
-
-  dial(url: string, events: LinkEvents): Link {
-    if (this.#room !== null) return this.#room.dial(url, events);
-    let isOpen = true;
-    void this.#load().then((reason) => {
-      if (isOpen) events.closed(reason);
-    });
-    return {
-      bufferedBytes: 0,
-      send: () => {},
-      close: () => {
-        isOpen = false;
-      },
-    };
-  }
-
-  /** Says why nothing could be dialled until now. */
-  async #load(): Promise<string> {
-    try {
-      const Room = await loadRoom();
-      if (!this.#isClosed) this.#room ??= new Room(this.#parts);
-      return 'the WebRTC code was still loading';
-    } catch (error) {
-      return `the WebRTC code cannot be loaded: ${error}`;
-    }
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#room?.close();
-  }
 }

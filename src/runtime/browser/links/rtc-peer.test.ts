@@ -94,7 +94,7 @@ async function meet(seed: number, conditions: Conditions, laterMs: number): Prom
   function carry(from: number, body: SignalBody): void {
     if (random.chance(conditions.loss)) return;
     const delayMs = random.between(conditions.delayMs / 2, conditions.delayMs);
-    setTimeout(() => peers[1 - from]?.hear(`page ${from}`, body), delayMs);
+    setTimeout(() => peers[1 - from]?.receive(`page ${from}`, body), delayMs);
     if (random.chance(conditions.repeats)) carry(from, body);
   }
 
@@ -108,7 +108,7 @@ async function meet(seed: number, conditions: Conditions, laterMs: number): Prom
     peers[side] = new RtcPeer({
       offers: side === 0,
       connect: () => new ModelConnection(conditions.connectMs),
-      say: (body) => carry(side, body),
+      signal: (body) => carry(side, body),
       accept: () => ({ opened() {}, message() {}, closed() {} }),
     });
     keepDialling(peers[side]);

@@ -21,7 +21,7 @@ export interface PeerParts {
   /** Whether this side makes offers. The other side requests them with `call`. */
   readonly offers: boolean;
   connect(): Connection;
-  say(body: SignalBody): void;
+  signal(body: SignalBody): void;
   accept(link: Link): LinkEvents;
 }
 
@@ -85,7 +85,7 @@ export class RtcPeer {
   }
 
   /** Handles a signaling message from the remote page or worker `agent`. */
-  hear(agent: string, body: SignalBody): void {
+  receive(agent: string, body: SignalBody): void {
     switch (body.kind) {
       case 'call':
         if (this.#parts.offers) this.#onCall(agent, body.lost);
@@ -165,7 +165,7 @@ export class RtcPeer {
 
   #requestConnection(): void {
     if (!this.#parts.offers) {
-      if (this.#session === null) this.#parts.say({ kind: 'call', lost: this.#lost });
+      if (this.#session === null) this.#parts.signal({ kind: 'call', lost: this.#lost });
       return;
     }
     const session = this.#session ?? this.#offer();
@@ -222,7 +222,7 @@ export class RtcPeer {
     this.#session = session;
     connection.onicecandidate = ({ candidate }) => {
       if (candidate === null || this.#session !== session) return;
-      this.#parts.say({ kind: 'candidate', session: id, candidate });
+      this.#parts.signal({ kind: 'candidate', session: id, candidate });
     };
     connection.onconnectionstatechange = () => {
       if (connection.connectionState === 'connected') this.#connectTimeoutMs = CONNECT_TIMEOUT_MS;
@@ -266,7 +266,7 @@ export class RtcPeer {
 
   #sendDescription({ id, connection }: Session, kind: 'offer' | 'answer'): void {
     const { type, sdp } = connection.localDescription!;
-    this.#parts.say({ kind, session: id, description: { type, sdp } });
+    this.#parts.signal({ kind, session: id, description: { type, sdp } });
   }
 
   #failed(session: Session): void {

@@ -4,7 +4,7 @@
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { hexOf } from '../../../wire/hex.ts';
-import type { OpenLinks } from './brought-links.ts';
+import type { OpenLinks } from './custom-links.ts';
 import { RtcPeer, type SignalBody } from './rtc-peer.ts';
 import type { ConnectionConstructor } from './rtc-types.ts';
 import type { AcceptLink } from './tab-links.ts';
@@ -72,7 +72,7 @@ export class RtcRoom implements OpenLinks {
       peer = new RtcPeer({
         offers: this.#self < name,
         connect: () => new connections(configuration),
-        say: (body) => this.#send(name, body),
+        signal: (body) => this.#send(name, body),
         accept: (link) => accept(link, `rtc ${name}`),
       });
       this.#peers.set(name, peer);
@@ -94,7 +94,7 @@ export class RtcRoom implements OpenLinks {
   #receive(text: string): void {
     const envelope = parseEnvelope(text);
     if (envelope === null || envelope.to !== this.#self || envelope.from === this.#self) return;
-    this.#peer(envelope.from).hear(envelope.agent, envelope.body);
+    this.#peer(envelope.from).receive(envelope.agent, envelope.body);
   }
 }
 

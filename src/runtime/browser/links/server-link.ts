@@ -1,6 +1,7 @@
 /** WebSocket links from a browser to a server. */
 import { dialWebSocket } from '../../../client/remote/websocket.ts';
-import type { Link, LinkEvents, LinkProblem } from '../../../platform/links.ts';
+import { whoAnswers } from '../../../client/remote/who-answers.ts';
+import type { Link, LinkEvents } from '../../../platform/links.ts';
 
 /**
  * Browsers hide why a handshake failed, so a failed dial probes the server. A rejected origin is
@@ -9,7 +10,7 @@ import type { Link, LinkEvents, LinkProblem } from '../../../platform/links.ts';
 export function dialServer(url: string, events: LinkEvents): Link {
   let isOpen = false;
   async function closed(reason: string): Promise<void> {
-    const problem = isOpen ? null : await problemAt(url);
+    const problem = isOpen ? null : await whoAnswers(url).catch(() => null);
     if (problem !== null && events.refused) events.refused(problem);
     else events.closed(reason);
   }
@@ -21,10 +22,4 @@ export function dialServer(url: string, events: LinkEvents): Link {
     message: (bytes) => events.message(bytes),
     closed: (reason) => void closed(reason),
   });
-}
-
-function problemAt(url: string): Promise<LinkProblem | null> {
-  return import('../../../client/remote/who-answers.ts')
-    .then(({ whoAnswers }) => whoAnswers(url))
-    .catch(() => null);
 }

@@ -1,7 +1,5 @@
 /** The types of browser storage. */
 import type { NodeStorage } from '../../../node/recovery/recover.ts';
-import type { Platform } from '../../../platform/contract.ts';
-import type { SyncMode } from '../../../storage/contract.ts';
 
 /** Identifies a node's storage in a browser. Create it with `opfs`, `indexedDb` or `memory`. */
 export interface BrowserStorage {
@@ -17,9 +15,3 @@ export interface OpenedStorage extends NodeStorage {
   readonly whenClean: (run: () => void) => void;
   close(): Promise<void>;
 }
-
-export type OpenStorage = (
-  name: string,
-  sync: SyncMode,
-  platform: Platform,
-) => Promise<OpenedStorage>;

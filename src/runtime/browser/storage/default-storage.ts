@@ -5,8 +5,8 @@
 import type { BrowserNodeConfig } from '../config.ts';
 import { isPage } from '../tabs/host-in-worker.ts';
 import type { BrowserStorage } from './contract.ts';
-import { notedPlace, notePlace } from './noted-places.ts';
 import { hasOpfs, indexedDb, opfs, storageName } from './places.ts';
+import { saveBackend, savedBackend } from './saved-backend.ts';
 
 /** Fills in `config.storage`. OPFS is possible only if the node runs in a worker. */
 export async function withStorage(
@@ -15,15 +15,15 @@ export async function withStorage(
 ): Promise<BrowserNodeConfig> {
   if (config.storage !== undefined || !isPage()) return config;
   const name = storageName(config.observe === undefined ? (config.id ?? 1) : 0);
-  return { ...config, storage: inWorker ? await defaultPlace(name) : indexedDb(name) };
+  return { ...config, storage: inWorker ? await defaultStorage(name) : indexedDb(name) };
 }
 
 /** The storage that already holds `name`, or the best available one on the first start. */
-export async function defaultPlace(name: string): Promise<BrowserStorage> {
-  const saved = notedPlace(name);
+export async function defaultStorage(name: string): Promise<BrowserStorage> {
+  const saved = savedBackend(name);
   if (saved !== null) return saved;
   const storage = (await isOpfsUsable()) ? opfs(name) : indexedDb(name);
-  notePlace(storage);
+  saveBackend(storage);
   return storage;
 }
 

@@ -14,16 +14,12 @@ export function gatedDialer(dialer: Dialer, gate: Gate): Dialer {
   return { dial: (url, events) => new GatedLink(dialer.dial(url, events), gate) };
 }
 
-export function gatedLink(link: Link, gate: Gate): Link {
-  return new GatedLink(link, gate);
-}
-
 /** Wraps `accept` so that incoming links are gated. */
 export function acceptGated(
   gate: Gate,
   accept: (link: Link, remote: string) => LinkEvents,
 ): (link: Link, remote: string) => LinkEvents {
-  return (link, remote) => accept(gatedLink(link, gate), remote);
+  return (link, remote) => accept(new GatedLink(link, gate), remote);
 }
 
 class GatedLink implements Link {

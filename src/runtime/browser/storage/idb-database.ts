@@ -2,8 +2,7 @@
  * An IndexedDB database with a write queue. Changes are batched into strict transactions that run
  * serially, so they become durable in order.
  */
-import type { QuorliteError } from '../../../wire/error.ts';
-import { idbFailed } from './idb-errors.ts';
+import { QuorliteError } from '../../../wire/error.ts';
 
 export const IDB_STORES = ['log', 'state', 'files', 'blocks'] as const;
 export type IdbStoreName = (typeof IDB_STORES)[number];
@@ -196,5 +195,19 @@ function result<T>(request: IDBRequest<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error ?? new Error('the request failed'));
+  });
+}
+
+/** Converts an IndexedDB error to `STORAGE_FAILED`. */
+export function idbFailed(label: string, error: unknown): QuorliteError {
+  if (error instanceof QuorliteError) return error;
+  const full = error instanceof Error && error.name === 'QuotaExceededError';
+  const message = error instanceof Error ? error.message || error.name : String(error);
+  return new QuorliteError('STORAGE_FAILED', `${label}: ${message}`, {
+    outcome: 'unknown',
+    hint: full
+      ? "the browser's quota is full: free some space or request persistent storage; no acknowledged write is lost"
+      : "the browser's storage failed: reload the page",
+    cause: error,
   });
 }

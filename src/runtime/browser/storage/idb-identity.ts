@@ -2,8 +2,7 @@
 import { get, set, type UseStore } from 'idb-keyval';
 import type { Identity, IdentityStore } from '../../../storage/contract.ts';
 import type { QuorliteError } from '../../../wire/error.ts';
-import type { IdbDatabase } from './idb-database.ts';
-import { idbFailed } from './idb-errors.ts';
+import { type IdbDatabase, idbFailed } from './idb-database.ts';
 
 const IDENTITY = 'identity';
 

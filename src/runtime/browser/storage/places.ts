@@ -4,7 +4,8 @@
  */
 import { QuorliteError } from '../../../wire/error.ts';
 import type { BrowserStorage } from './contract.ts';
-import { forgetPlace } from './noted-places.ts';
+import { deleteIdb } from './idb-database.ts';
+import { forgetBackend } from './saved-backend.ts';
 
 /**
  * Stores a node's data in the origin private file system (OPFS). The database may be larger than memory. The node must
@@ -48,13 +49,13 @@ export function databaseName(name: string): string {
 }
 
 /** The address at which clients in other tabs reach the node that uses this storage. */
-export function seatAddress({ kind, name }: BrowserStorage): string {
+export function nodeAddress({ kind, name }: BrowserStorage): string {
   return `node:${kind}:${name}`;
 }
 
 /** The Web Lock held by the tab that runs the node. */
-export function seatLock(storage: BrowserStorage): string {
-  return `quorlite:${seatAddress(storage)}`;
+export function nodeLockName(storage: BrowserStorage): string {
+  return `quorlite:${nodeAddress(storage)}`;
 }
 
 /** The default storage name. ID 0 is an observer. */
@@ -76,7 +77,7 @@ export async function removeBrowserStorage(storage: BrowserStorage): Promise<voi
   const signal = AbortSignal.timeout(RELEASE_MS);
   let isOurs = false;
   try {
-    await locks.request(seatLock(storage), { signal }, () => {
+    await locks.request(nodeLockName(storage), { signal }, () => {
       isOurs = true;
       return remove(storage);
     });
@@ -95,14 +96,11 @@ export async function removeBrowserStorage(storage: BrowserStorage): Promise<voi
 
 async function remove(storage: BrowserStorage): Promise<void> {
   await removeData(storage);
-  forgetPlace(storage);
+  forgetBackend(storage);
 }
 
 async function removeData({ kind, name }: BrowserStorage): Promise<void> {
-  if (kind === 'indexeddb') {
-    const { deleteIdb } = await import('./idb-database.ts');
-    return deleteIdb(databaseName(name));
-  }
+  if (kind === 'indexeddb') return deleteIdb(databaseName(name));
   try {
     const root = await navigator.storage.getDirectory();
     const folder = await root.getDirectoryHandle(FOLDER, { create: true });

@@ -15,7 +15,7 @@ type AppliedMessage =
   | { readonly kind: 'applied'; readonly watched: string; readonly change: AppliedChange };
 
 /** The node's side. Returns a function that stops publishing. */
-export function tellApplied(address: string, service: NodeService): () => void {
+export function publishApplied(address: string, service: NodeService): () => void {
   const channel = open(address);
   const post = (message: AppliedMessage): void => channel.postMessage(message);
   const known = new Set<string>();
@@ -32,7 +32,7 @@ export function tellApplied(address: string, service: NodeService): () => void {
 }
 
 /** The page's side. The listener is also called once when the subscription is registered. */
-export function hearApplied(
+export function subscribeApplied(
   address: string,
   listener: (change: AppliedChange) => void,
   tables: readonly string[] | null,

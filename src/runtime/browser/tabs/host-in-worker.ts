@@ -1,21 +1,21 @@
 /** Runs the node in a dedicated worker, and forwards calls and events. */
 import { configError } from '../../../config/problem.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
-import type { AboutNode, BrowserNodeConfig } from '../config.ts';
-import { type LinksAsked, LinksForWorker } from '../links/link-bridge.ts';
-import type { SeatEvents } from './takeover.ts';
+import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
+import { LinksForWorker, type LinksRequest } from '../links/link-bridge.ts';
+import type { ContenderEvents } from './takeover.ts';
 import {
   type DatabaseHash,
-  type ErrorText,
+  type ErrorData,
   errorFrom,
   type FromWorker,
-  notHere,
+  notInThisTab,
   type ToWorker,
 } from './worker-messages.ts';
 
-export interface HostEvents extends SeatEvents {
+export interface HostEvents extends ContenderEvents {
   /** The first event. The configuration is valid. */
-  resolved(about: AboutNode): void;
+  resolved(about: NodeInfo): void;
 }
 
 /** Runs a node, inline or in a worker. */
@@ -40,13 +40,13 @@ export function isPage(): boolean {
  */
 export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): NodeHost {
   const plain = sendable(config);
-  const hashes = new Map<number, (answer: DatabaseHash | ErrorText) => void>();
+  const hashes = new Map<number, (answer: DatabaseHash | ErrorData) => void>();
   let calls = 0;
   const worker = startWorker(config.worker);
   const post = (message: ToWorker, transfer: Transferable[] = []): void =>
     worker.postMessage(message, transfer);
   const links = config.links && new LinksForWorker(config.links, post);
-  function ask(asked: LinksAsked): void {
+  function ask(asked: LinksRequest): void {
     try {
       links?.take(asked);
     } catch (error) {
@@ -102,7 +102,7 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
     close: () => {
       links?.close();
       worker.terminate();
-      for (const answer of hashes.values()) answer(notHere());
+      for (const answer of hashes.values()) answer(notInThisTab());
     },
   };
 }

@@ -7,7 +7,7 @@ import { connect } from '../../../client/remote/connect.ts';
 import type { ClientRuntime } from '../../../client/remote/runtime.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { must } from '../../../wire/assert.ts';
-import type { AboutNode } from '../config.ts';
+import type { NodeInfo } from '../config.ts';
 import { portLink } from '../links/message-link.ts';
 import { createTabLinks, type TabLinks } from '../links/tab-links.ts';
 import { createBrowserPlatform } from '../platform.ts';
@@ -24,7 +24,7 @@ export class Tab implements ClientRuntime {
   readonly #tabs: TabLinks;
   /** Open links to another tab. */
   readonly #remoteLinks: Map<Link, LinkEvents> = new Map();
-  #about: AboutNode | null = null;
+  #about: NodeInfo | null = null;
   #client: Client | null = null;
 
   constructor(host: Pick<NodeHost, 'serve'>) {
@@ -36,7 +36,7 @@ export class Tab implements ClientRuntime {
   }
 
   /** Available after `setNode`. */
-  get about(): AboutNode {
+  get about(): NodeInfo {
     return must(this.#about, 'the node is known before it is used');
   }
 
@@ -63,12 +63,12 @@ export class Tab implements ClientRuntime {
     return this.isRunning ? this.#dialLocal(events) : this.#dialRemote(events);
   }
 
-  isAt(about: AboutNode): void {
+  setNode(about: NodeInfo): void {
     this.#about = about;
   }
 
   /** Closes the links to the previous tab, so that the client reconnects locally. */
-  runs(): void {
+  takeOver(): void {
     this.isRunning = true;
     for (const [link, events] of [...this.#remoteLinks]) {
       link.close('this tab runs the node now');
@@ -78,7 +78,7 @@ export class Tab implements ClientRuntime {
   }
 
   /** The node and its database are gone. Pending calls fail. */
-  beginsAnew(): void {
+  reset(): void {
     this.isRunning = false;
     void this.#client?.close();
     this.#client = null;

@@ -3,39 +3,39 @@
  * load the engine and queue for the lock. When the running tab closes, the next one starts the node
  * from the same storage.
  */
+import type { Engine } from '../../../../wasm/engine.ts';
 import { FileError } from '../../../platform/files.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
 import type { ResolvedBrowserConfig } from '../config.ts';
 import { portLink, refusePort } from '../links/message-link.ts';
 import { createTabLinks } from '../links/tab-links.ts';
 import { createBrowserPlatform } from '../platform.ts';
-import { type HostedNode, type LoadedNode, loadNode, runNode } from '../run-node.ts';
-import { seatAddress, seatLock } from '../storage/places.ts';
+import { type HostedNode, loadEngine, runNode } from '../run-node.ts';
+import { nodeAddress, nodeLockName } from '../storage/places.ts';
 import { SiteData } from '../storage/site-data.ts';
-import { SeatTalk } from './takeover-talk.ts';
 
 /** Why a stopped contender can be restarted in a new worker. */
-export type Again =
+export type RestartReason =
   /**
    * The site's data was cleared, so the worker's state is invalid. The node restarts with an empty
    * database.
    */
   | 'anew'
-  /** A download failed. Browsers cache failed imports for a worker's lifetime. */
+  /** The worker's script or the engine could not be downloaded. */
   | 'later';
 
 /** No event follows `stopped`. */
-export interface SeatEvents {
+export interface ContenderEvents {
   /** Another tab runs the node. */
   waiting(): void;
   /** The node runs here. */
   running(): void;
   /** The node has stopped or could not start. `error` is null after `shutdown`. */
-  stopped(error: QuorliteError | null, again: Again | null): void;
+  stopped(error: QuorliteError | null, again: RestartReason | null): void;
 }
 
 /** One tab's position in the queue for running the node. */
-export interface Seat {
+export interface Contender {
   /** The node, while it runs here. */
   readonly node: HostedNode | null;
   /** Serves a client over `port`, or closes the port if the node does not run here. */
@@ -51,7 +51,7 @@ const RETRY_MS = 1_000;
 const TERMINATE_MS = 500;
 
 /** Queues for the node's lock, and runs the node once the lock is acquired. */
-export function takeSeat(config: ResolvedBrowserConfig, events: SeatEvents): Seat {
+export function contendForNode(config: ResolvedBrowserConfig, events: ContenderEvents): Contender {
   const contender = new LockContender(config, events);
   contender.start();
   return contender;
@@ -59,18 +59,18 @@ export function takeSeat(config: ResolvedBrowserConfig, events: SeatEvents): Sea
 
 interface Queued {
   readonly data: SiteData;
-  readonly talk: SeatTalk;
-  readonly loading: Promise<LoadedNode>;
+  readonly talk: OwnerProbe;
+  readonly loading: Promise<Engine>;
 }
 
-class LockContender implements Seat {
+class LockContender implements Contender {
   node: HostedNode | null = null;
   readonly #config: ResolvedBrowserConfig;
-  readonly #events: SeatEvents;
+  readonly #events: ContenderEvents;
   readonly #lifetime: AbortController = new AbortController();
   #finished: Promise<void> = Promise.resolve();
 
-  constructor(config: ResolvedBrowserConfig, events: SeatEvents) {
+  constructor(config: ResolvedBrowserConfig, events: ContenderEvents) {
     this.#config = config;
     this.#events = events;
   }
@@ -98,14 +98,14 @@ class LockContender implements Seat {
   async #contend(): Promise<void> {
     const { storage } = this.#config;
     const { locks } = globalThis.navigator ?? {};
-    const loading = loadNode(this.#config);
+    const loading = loadEngine(this.#config);
     // A failure is handled where the promise is awaited.
     loading.catch(() => {});
     // Memory storage is not shared. Without Web Locks, only the storage's own locking applies.
     if (locks === undefined || storage.kind === 'memory') return this.#run(await loading);
     // Opened before the lock is requested, so that any later clearing is detected.
     const data = await SiteData.open();
-    const probe = new SeatTalk(seatAddress(storage));
+    const probe = new OwnerProbe(nodeAddress(storage));
     const cleared = data.cleared.then(() => {
       throw new DataCleared();
     });
@@ -125,7 +125,7 @@ class LockContender implements Seat {
   }
 
   async #queue(locks: LockManager, queued: Queued): Promise<void> {
-    const name = seatLock(this.#config.storage);
+    const name = nodeLockName(this.#config.storage);
     const run = (): Promise<void> => this.#runWhenFree(queued);
     const first = await locks.request(name, { ifAvailable: true }, (lock) =>
       lock === null ? WAITS : run(),
@@ -148,12 +148,12 @@ class LockContender implements Seat {
    */
   async #runWhenFree({ data, talk: probe, loading }: Queued): Promise<void> {
     probe.ask();
-    const loaded = await loading;
+    const engine = await loading;
     // A lock from before the clearing says nothing about which tab has the new files.
     if (await data.isCleared()) throw new DataCleared();
     while (!this.#lifetime.signal.aborted) {
       try {
-        if (!probe.runsElsewhere) return await this.#run(loaded, probe);
+        if (!probe.runsElsewhere) return await this.#run(engine, probe);
       } catch (error) {
         if (!isLocked(error)) throw error;
       }
@@ -163,13 +163,13 @@ class LockContender implements Seat {
     }
   }
 
-  async #run(loaded: LoadedNode, probe?: SeatTalk): Promise<void> {
+  async #run(engine: Engine, probe?: OwnerProbe): Promise<void> {
     if (this.#lifetime.signal.aborted) return;
-    const node = await runNode(this.#config, loaded);
+    const node = await runNode(this.#config, engine);
     this.node = node;
     probe?.runs();
     const tabs = createTabLinks(createBrowserPlatform().entropy);
-    tabs.listen(seatAddress(this.#config.storage), (link, remote) => node.accept(link, remote));
+    tabs.listen(nodeAddress(this.#config.storage), (link, remote) => node.accept(link, remote));
     if (this.#lifetime.signal.aborted) void node.shutdown();
     else this.#events.running();
     const error = await node.stopped;
@@ -192,7 +192,7 @@ class DataCleared extends QuorliteError {
   }
 }
 
-function restartAfter(error: unknown): Again | null {
+function restartAfter(error: unknown): RestartReason | null {
   if (error instanceof DataCleared) return 'anew';
   return error instanceof QuorliteError && error.code === 'NOT_READY' ? 'later' : null;
 }
@@ -206,4 +206,51 @@ function mayBeStorageError(error: unknown): boolean {
 function isLocked(error: unknown): boolean {
   const { cause } = error as Error;
   return cause instanceof FileError && cause.kind === 'locked';
+}
+
+type ProbeMessage =
+  /** A tab is about to run the node at this address. */
+  | { readonly kind: 'asks'; readonly address: string }
+  /** The response of the tab that already runs it. */
+  | { readonly kind: 'runs'; readonly address: string };
+
+const CHANNEL = 'quorlite:seats';
+
+/**
+ * Asks other tabs whether one of them runs the node. Web Locks alone are not enough, because tabs
+ * that started before the site's data was cleared do not see the locks of later tabs.
+ */
+class OwnerProbe {
+  /** Whether another tab has responded since the last `ask`. */
+  runsElsewhere = false;
+  readonly #address: string;
+  readonly #channel: BroadcastChannel = new BroadcastChannel(CHANNEL);
+  #runsHere = false;
+
+  constructor(address: string) {
+    this.#address = address;
+    this.#channel.onmessage = ({ data }: MessageEvent<ProbeMessage>) => {
+      if (data.address !== address) return;
+      if (data.kind === 'runs') this.runsElsewhere = true;
+      else if (this.#runsHere) this.#post('runs');
+    };
+  }
+
+  ask(): void {
+    this.runsElsewhere = false;
+    this.#post('asks');
+  }
+
+  /** From now on, this tab responds to probes. */
+  runs(): void {
+    this.#runsHere = true;
+  }
+
+  close(): void {
+    this.#channel.close();
+  }
+
+  #post(kind: ProbeMessage['kind']): void {
+    this.#channel.postMessage({ kind, address: this.#address } satisfies ProbeMessage);
+  }
 }

@@ -1,29 +1,29 @@
 /** The messages between a web page and the worker that runs its node. */
 import { QuorliteError } from '../../../wire/error.ts';
-import type { AboutNode, BrowserNodeConfig } from '../config.ts';
-import type { LinkCame, LinksAsked } from '../links/link-bridge.ts';
-import type { Again } from './takeover.ts';
+import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
+import type { IncomingLink, LinksRequest } from '../links/link-bridge.ts';
+import type { RestartReason } from './takeover.ts';
 
 export type ToWorker =
   /** `links` is the host name suffix of the page's custom transport, or null. */
   | { readonly type: 'start'; readonly config: BrowserNodeConfig; readonly links: string | null }
-  | LinkCame
+  | IncomingLink
   /** Serves a client over `port`. */
   | { readonly type: 'serve'; readonly port: MessagePort }
   | { readonly type: 'hash'; readonly call: number }
   | { readonly type: 'shutdown' };
 
 export type FromWorker =
-  | LinksAsked
+  | LinksRequest
   /** The configuration is valid. Precedes `waiting` and `running`. */
-  | { readonly type: 'resolved'; readonly about: AboutNode }
+  | { readonly type: 'resolved'; readonly about: NodeInfo }
   | { readonly type: 'waiting' }
   | { readonly type: 'running' }
-  | { readonly type: 'hash'; readonly call: number; readonly answer: DatabaseHash | ErrorText }
+  | { readonly type: 'hash'; readonly call: number; readonly answer: DatabaseHash | ErrorData }
   | {
       readonly type: 'stopped';
-      readonly error: ErrorText | null;
-      readonly again: Again | null;
+      readonly error: ErrorData | null;
+      readonly again: RestartReason | null;
     };
 
 /** A hash of the whole database. All replicas have the same hash at the same log index. */
@@ -35,21 +35,21 @@ export interface DatabaseHash {
 }
 
 /** A `QuorliteError` as cloneable data. */
-export interface ErrorText {
+export interface ErrorData {
   readonly code: QuorliteError['code'];
   readonly message: string;
   readonly outcome: QuorliteError['outcome'];
   readonly hint: string | undefined;
 }
 
-export function errorText({ code, message, outcome, hint }: QuorliteError): ErrorText {
+export function errorData({ code, message, outcome, hint }: QuorliteError): ErrorData {
   return { code, message, outcome, hint };
 }
 
-export function errorFrom({ code, message, outcome, hint }: ErrorText): QuorliteError {
+export function errorFrom({ code, message, outcome, hint }: ErrorData): QuorliteError {
   return new QuorliteError(code, message, { outcome, hint });
 }
 
-export function notHere(): QuorliteError {
+export function notInThisTab(): QuorliteError {
   return new QuorliteError('NOT_READY', 'the node does not run in this tab');
 }

@@ -1,16 +1,16 @@
 /** Entry point of the worker that runs a web page's node. */
 import { asQuorliteError } from '../../../wire/error.ts';
-import { aboutNode, type BrowserNodeConfig, resolveBrowserConfig } from '../config.ts';
+import { type BrowserNodeConfig, nodeInfo, resolveBrowserConfig } from '../config.ts';
 import { PageLinks } from '../links/link-bridge.ts';
-import { type Seat, takeSeat } from './takeover.ts';
-import { errorText, type FromWorker, notHere, type ToWorker } from './worker-messages.ts';
+import { type Contender, contendForNode } from './takeover.ts';
+import { errorData, type FromWorker, notInThisTab, type ToWorker } from './worker-messages.ts';
 
 const worker = globalThis as unknown as {
   postMessage(message: FromWorker, transfer?: Transferable[]): void;
   onmessage: ((event: MessageEvent<ToWorker>) => void) | null;
 };
 
-let contender: Seat | null = null;
+let contender: Contender | null = null;
 let pageLinks: PageLinks | null = null;
 
 function start(config: BrowserNodeConfig, suffix: string | null): void {
@@ -18,21 +18,21 @@ function start(config: BrowserNodeConfig, suffix: string | null): void {
     pageLinks = new PageLinks(suffix, (asked, transfer) => worker.postMessage(asked, transfer));
   }
   const resolved = resolveBrowserConfig({ ...config, links: pageLinks ?? undefined });
-  worker.postMessage({ type: 'resolved', about: aboutNode(resolved) });
-  contender = takeSeat(resolved, {
+  worker.postMessage({ type: 'resolved', about: nodeInfo(resolved) });
+  contender = contendForNode(resolved, {
     waiting: () => worker.postMessage({ type: 'waiting' }),
     running: () => worker.postMessage({ type: 'running' }),
     stopped: (error, again) =>
-      worker.postMessage({ type: 'stopped', error: error && errorText(error), again }),
+      worker.postMessage({ type: 'stopped', error: error && errorData(error), again }),
   });
 }
 
 function hash(call: number): void {
   try {
-    if (!contender?.node) throw notHere();
+    if (!contender?.node) throw notInThisTab();
     worker.postMessage({ type: 'hash', call, answer: contender.node.service.databaseHash() });
   } catch (error) {
-    worker.postMessage({ type: 'hash', call, answer: errorText(asQuorliteError(error)) });
+    worker.postMessage({ type: 'hash', call, answer: errorData(asQuorliteError(error)) });
   }
 }
 
@@ -44,7 +44,7 @@ worker.onmessage = ({ data }) => {
       } catch (error) {
         worker.postMessage({
           type: 'stopped',
-          error: errorText(asQuorliteError(error)),
+          error: errorData(asQuorliteError(error)),
           again: null,
         });
       }

@@ -1,6 +1,6 @@
 /** The Raft dialer of a node in a browser, and the addresses of nodes in tabs. */
 import type { Dialer, Link, LinkEvents } from '../../../platform/links.ts';
-import { hasSuffix } from './brought-links.ts';
+import { hasSuffix } from './custom-links.ts';
 import { dialServer } from './server-link.ts';
 import type { TabLinks } from './tab-links.ts';
 

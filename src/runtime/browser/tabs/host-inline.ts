@@ -1,14 +1,14 @@
 /** Runs the node in the calling page or worker (`inWorker: false`). */
-import { aboutNode, type BrowserNodeConfig, resolveBrowserConfig } from '../config.ts';
+import { type BrowserNodeConfig, nodeInfo, resolveBrowserConfig } from '../config.ts';
 import type { HostEvents, NodeHost } from './host-in-worker.ts';
-import { type Seat, takeSeat } from './takeover.ts';
-import { notHere } from './worker-messages.ts';
+import { type Contender, contendForNode } from './takeover.ts';
+import { notInThisTab } from './worker-messages.ts';
 
 /** Throws `CONFIG_INVALID`. */
-export function hostHere(config: BrowserNodeConfig, events: HostEvents): NodeHost {
+export function hostInline(config: BrowserNodeConfig, events: HostEvents): NodeHost {
   const resolved = resolveBrowserConfig(config);
-  events.resolved(aboutNode(resolved));
-  const contender: Seat = takeSeat(resolved, {
+  events.resolved(nodeInfo(resolved));
+  const contender: Contender = contendForNode(resolved, {
     waiting: () => events.waiting(),
     running: () => events.running(),
     // A restart would need a new worker, with new locks.
@@ -17,7 +17,7 @@ export function hostHere(config: BrowserNodeConfig, events: HostEvents): NodeHos
   return {
     serve: (port) => contender.serve(port),
     async databaseHash() {
-      if (contender.node === null) throw notHere();
+      if (contender.node === null) throw notInThisTab();
       return contender.node.service.databaseHash();
     },
     shutdown: () => void contender.shutdown(),

@@ -11,17 +11,17 @@ interface LocalStorage {
   removeItem(key: string): void;
 }
 
-export function notedPlace(name: string): BrowserStorage | null {
+export function savedBackend(name: string): BrowserStorage | null {
   const kind = withLocalStorage((storage) => storage.getItem(keyOf(name)));
   return kind === 'opfs' || kind === 'indexeddb' ? { kind, name } : null;
 }
 
-export function notePlace({ kind, name }: BrowserStorage): void {
+export function saveBackend({ kind, name }: BrowserStorage): void {
   withLocalStorage((storage) => storage.setItem(keyOf(name), kind));
 }
 
-export function forgetPlace({ kind, name }: BrowserStorage): void {
-  if (notedPlace(name)?.kind === kind)
+export function forgetBackend({ kind, name }: BrowserStorage): void {
+  if (savedBackend(name)?.kind === kind)
     withLocalStorage((storage) => storage.removeItem(keyOf(name)));
 }
 

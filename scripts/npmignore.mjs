@@ -12,7 +12,7 @@ const NEIGHBOUR = /(['"])(\.\.?\/[^'"\n]+)\1/g;
 const MODULE = /\.(js|d\.ts)$/;
 
 /** Writes `.npmignore` files for everything that no entry of `package.json` in `root` reaches. */
-export function leaveOut(root) {
+export function writeNpmignore(root) {
   const dist = join(root, 'dist');
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const needed = new Set();

@@ -3,22 +3,22 @@
  * failed download.
  */
 import { asQuorliteError, type QuorliteError } from '../../../wire/error.ts';
-import type { AboutNode } from '../config.ts';
+import type { NodeInfo } from '../config.ts';
 import { refusePort } from '../links/message-link.ts';
 import type { HostEvents, NodeHost } from './host-in-worker.ts';
-import type { Again } from './takeover.ts';
-import { notHere } from './worker-messages.ts';
+import type { RestartReason } from './takeover.ts';
+import { notInThisTab } from './worker-messages.ts';
 
 export type StartHost = (events: HostEvents) => Promise<NodeHost>;
 
 /** No event follows `stopped`. */
-export interface KeptHostEvents {
+export interface SupervisorEvents {
   /** The configuration is valid. This is the first event of every worker. */
-  resolved(about: AboutNode): void;
+  resolved(about: NodeInfo): void;
   waiting(): void;
   running(): void;
   /** The site's data was cleared. The node restarts with an empty database. */
-  anew(): void;
+  reset(): void;
   stopped(error: QuorliteError | null): void;
 }
 
@@ -31,9 +31,9 @@ const CLEARING_MS = 1_000;
 const FIRST_PAUSE_MS = 1_000;
 const LONGEST_PAUSE_MS = 30_000;
 
-export class KeptHost implements NodeHost {
+export class Supervisor implements NodeHost {
   readonly #start: StartHost;
-  readonly #events: KeptHostEvents;
+  readonly #events: SupervisorEvents;
   #host: NodeHost | null = null;
   /** Whether the node has run in any tab. From then on, failed downloads are retried. */
   #hasStarted = false;
@@ -41,7 +41,7 @@ export class KeptHost implements NodeHost {
   #pauseMs = FIRST_PAUSE_MS;
   #endPause: () => void = () => {};
 
-  constructor(start: StartHost, events: KeptHostEvents) {
+  constructor(start: StartHost, events: SupervisorEvents) {
     this.#start = start;
     this.#events = events;
   }
@@ -73,7 +73,7 @@ export class KeptHost implements NodeHost {
   }
 
   async databaseHash(): ReturnType<NodeHost['databaseHash']> {
-    if (this.#host === null) throw notHere();
+    if (this.#host === null) throw notInThisTab();
     return this.#host.databaseHash();
   }
 
@@ -92,7 +92,7 @@ export class KeptHost implements NodeHost {
     this.#events[what]();
   }
 
-  async #stopped(error: QuorliteError | null, again: Again | null): Promise<void> {
+  async #stopped(error: QuorliteError | null, again: RestartReason | null): Promise<void> {
     const restarts = again === 'anew' || (again === 'later' && this.#hasStarted);
     if (!restarts || this.#isShutDown) {
       this.#events.stopped(restarts ? null : error);
@@ -100,7 +100,7 @@ export class KeptHost implements NodeHost {
     }
     if (again === 'anew') {
       this.#pauseMs = FIRST_PAUSE_MS;
-      this.#events.anew();
+      this.#events.reset();
       await this.#pause(CLEARING_MS);
     } else {
       await this.#pause(this.#pauseMs, 'online');

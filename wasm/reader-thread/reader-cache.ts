@@ -9,7 +9,7 @@ import type { RemotePages } from './remote-pages.ts';
 /** A larger instance is dropped after its read, because WebAssembly memory never shrinks. */
 const MAX_REUSED_BYTES = 64 * 1024 * 1024;
 
-export class KeptReader {
+export class ReaderCache {
   readonly #engine: Engine;
   readonly #pages: RemotePages;
   readonly #host: EngineHost;
