@@ -2,7 +2,6 @@
 import { COMMON_FLAGS, type Command, type FlagSpec, type FlagSpecs } from './command.ts';
 import type { Output } from './output.ts';
 import { shapeOf } from './parse-flags.ts';
-import { pad } from './table.ts';
 
 /** `path` is the full command name, such as `quorlite cluster`. */
 export function printHelp(command: Command, path: string, output: Output): void {
@@ -20,7 +19,7 @@ export function printHelp(command: Command, path: string, output: Output): void 
     heading('Commands');
     const width = Math.max(...command.commands.map((entry) => entry.name.length));
     for (const entry of command.commands) {
-      output.line(`  ${output.paint('accent', pad(entry.name, width))}  ${entry.summary}`);
+      output.line(`  ${output.paint('accent', entry.name.padEnd(width))}  ${entry.summary}`);
     }
   }
   heading('Flags');
@@ -70,7 +69,7 @@ function printFlags(specs: FlagSpecs, output: Output): void {
       output.line(`  ${output.paint('accent', title)}`);
       output.line(`  ${' '.repeat(width)}  ${text}`);
     } else {
-      output.line(`  ${output.paint('accent', pad(title, width))}  ${text}`);
+      output.line(`  ${output.paint('accent', title.padEnd(width))}  ${text}`);
     }
   }
 }

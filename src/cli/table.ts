@@ -1,4 +1,15 @@
 /** Renders tables for a terminal. */
+import stringWidth from 'string-width';
+
+const PRINTABLE_ASCII = /^[ -~]*$/;
+
+/** A colour sequence, or a character with the marks, modifiers and joined characters after it. */
+const CLUSTER =
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: colour sequences start with ESC
+  /\u001b\[[\d;]*m|.(?:[\p{M}\p{EMod}\p{RI}\u1160-\u11ff\u{e0020}-\u{e007f}]|\u200d.?){0,32}/gsu;
+
+const MAX_CACHED_WIDTHS = 50_000;
+const clusterWidths = new Map<string, number>();
 
 export interface TableColumn {
   readonly title: string;
@@ -35,32 +46,21 @@ export function pad(text: string, width: number, align: 'left' | 'right' = 'left
   return align === 'right' ? space + text : text + space;
 }
 
-/** Columns that `text` takes on a terminal: colours none, combining marks none, wide characters two. */
+/**
+ * Returns the number of terminal columns that `text` occupies. It caches the width of each cluster,
+ * because `stringWidth` is slow on non-ASCII strings, and on Node.js 20 quadratic in their length.
+ */
 export function displayWidth(text: string): number {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: colour sequences begin with one
-  const bare = text.replace(/\u001b\[[0-9;]*m/g, '');
-  let width = 0;
-  for (const char of bare) width += charWidth(char);
-  return width;
-}
-
-function charWidth(char: string): number {
-  const code = char.codePointAt(0)!;
-  if (code < 0x300) return 1;
-  if (/\p{Mark}|\u200d|\ufe0f/u.test(char)) return 0;
-  return /\p{Emoji_Presentation}/u.test(char) || isWide(code) ? 2 : 1;
-}
-
-/** East Asian wide and full-width ranges. */
-function isWide(code: number): boolean {
-  return (
-    (code >= 0x1100 && code <= 0x115f) ||
-    (code >= 0x2e80 && code <= 0xa4cf) ||
-    (code >= 0xac00 && code <= 0xd7a3) ||
-    (code >= 0xf900 && code <= 0xfaff) ||
-    (code >= 0xfe30 && code <= 0xfe6f) ||
-    (code >= 0xff00 && code <= 0xff60) ||
-    (code >= 0xffe0 && code <= 0xffe6) ||
-    (code >= 0x20000 && code <= 0x3fffd)
-  );
+  if (PRINTABLE_ASCII.test(text)) return text.length;
+  if (clusterWidths.size > MAX_CACHED_WIDTHS) clusterWidths.clear();
+  let total = 0;
+  for (const cluster of text.match(CLUSTER)!) {
+    let width = clusterWidths.get(cluster);
+    if (width === undefined) {
+      width = stringWidth(cluster);
+      clusterWidths.set(cluster, width);
+    }
+    total += width;
+  }
+  return total;
 }

@@ -81,6 +81,8 @@ test('displayWidth counts terminal columns', () => {
   expect(displayWidth('日本')).toBe(4);
   expect(displayWidth('e\u0301')).toBe(1);
   expect(displayWidth('🦀')).toBe(2);
+  expect(displayWidth('👩‍👩‍👧 👍🏽 🇩🇪🇫🇷 ❤️')).toBe(13);
+  expect(displayWidth('日a'.repeat(500_000))).toBe(1_500_000);
 });
 
 test('pointAt puts a caret under the error offset', () => {
