@@ -1,6 +1,8 @@
 #!/usr/bin/env node
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 /** Entry point of the `quorlite` command. */
-import { packageVersion } from './package-info.ts';
 import { quorliteCommand } from './quorlite.ts';
 import { runCommandLine } from './run.ts';
 
@@ -20,4 +22,18 @@ if ((first === '--version' || first === '-v') && others.length === 0) {
   process.exitCode = await runCommandLine(quorliteCommand, args, { stdout, stderr, env });
   // Deno would wait for a cancelled stdin read, and for peers that do not close their connections.
   if (deno) process.stdout.write('', () => process.exit());
+}
+
+/** Reads the version from the nearest Quorlite package.json, for both source and built layouts. */
+function packageVersion(): string {
+  for (let folder = dirname(fileURLToPath(import.meta.url)); ; folder = dirname(folder)) {
+    try {
+      const text = readFileSync(join(folder, 'package.json'), 'utf8');
+      const info = JSON.parse(text) as { readonly name?: string; readonly version?: string };
+      if (info.name === 'quorlite' && info.version !== undefined) return info.version;
+    } catch {
+      // Try the parent directory.
+    }
+    if (folder === dirname(folder)) return 'unknown';
+  }
 }

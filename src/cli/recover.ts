@@ -2,6 +2,7 @@
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { LostEntries } from '../node/recovery/salvage.ts';
 import type { Survivor, SurvivorReport } from '../node/recovery/survivor.ts';
+import { openSurvivorFolder } from '../runtime/servers/open-survivor.ts';
 import { type Command, ExitCode, type Invocation } from './command.ts';
 import { loadConfig, NODE_FLAGS } from './node-flags.ts';
 import type { Output } from './output.ts';
@@ -50,7 +51,6 @@ Use --before INDEX if the log contains an entry that no node can apply. That ent
 async function recover({ flags, env, output }: Invocation): Promise<number> {
   const { resolved } = loadConfig(flags, env);
   const before = flags.integer('before') ?? null;
-  const { openSurvivorFolder } = await import('../runtime/servers/open-survivor.ts');
   const survivor = await openSurvivorFolder(resolved, before);
   try {
     if (!output.json) printReport(survivor.report, resolved.dataDir, output);

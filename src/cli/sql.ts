@@ -5,6 +5,7 @@ import type { Command, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import type { Output } from './output.ts';
 import { CONSISTENCY_SHAPE, parseConsistency } from './shell/consistency.ts';
+import { runDotCommand } from './shell/dot-commands.ts';
 import { ROW_FORMATS, type RowFormat } from './shell/format.ts';
 import { runInteractive } from './shell/interactive.ts';
 import type { Shell } from './shell/runner.ts';
@@ -80,7 +81,7 @@ async function sql(invocation: Invocation): Promise<number> {
       reading: [],
     };
     const text = flags.text('command');
-    if (text !== undefined) return runText(shell, text);
+    if (text !== undefined) return runText(shell, text, runDotCommand);
     const file = flags.text('file') ?? null;
     if (file !== null || process.stdin.isTTY !== true)
       return (await import('./import/dump.ts')).runDumpOrScript(shell, file);

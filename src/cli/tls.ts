@@ -6,7 +6,7 @@ import { resolveTls } from '../config/tls.ts';
 import { type Authority, deriveAuthority } from '../runtime/tls/authority.ts';
 import { openTls } from '../runtime/tls/tls.ts';
 import { QuorliteError } from '../wire/error.ts';
-import type { Command, Invocation } from './command.ts';
+import { type Command, entryOf, type Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf } from './connection.ts';
 import { loadConfig, NODE_FLAGS } from './node-flags.ts';
 import { UsageError } from './usage.ts';
@@ -54,11 +54,7 @@ const caCommand: Command = {
 export const tlsCommand: Command = {
   name: 'tls',
   summary: "Print the fingerprint or certificate of the cluster's certificate authority (CA)",
-  commands: [fingerprintCommand, caCommand].map((command) => ({
-    name: command.name,
-    summary: command.summary,
-    load: () => Promise.resolve(command),
-  })),
+  commands: [fingerprintCommand, caCommand].map(entryOf),
 };
 
 function ownAuthority({ flags, env }: Invocation): Promise<Authority> {

@@ -12,7 +12,7 @@ export interface OptionText {
 
 type OptionSpecs = { readonly [name: string]: OptionText };
 
-/** How messages name each format. */
+/** Format names for messages. */
 export const FORMAT_NAMES: { readonly [F in ImportFormat]: string } = {
   sqlite: 'a SQLite file',
   sql: 'SQL',

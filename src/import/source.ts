@@ -3,7 +3,7 @@
  * every pass.
  */
 import type { BoundValue } from '../wire/value.ts';
-import type { ImportFile, ImportOptions, ImportPreview } from './contract.ts';
+import type { ImportFile, ImportPreview } from './contract.ts';
 
 const PIECE_BYTES = 65_536;
 
@@ -52,13 +52,6 @@ export interface Target {
   /** Returns the names of the generated columns. */
   generatedOf(table: string): Promise<readonly string[]>;
 }
-
-/** Opens a file in one format; `options.format` is filled in. */
-export type OpenSource = (
-  file: ImportFile,
-  options: ImportOptions,
-  target: Target,
-) => Promise<Source>;
 
 /** Yields the file's bytes in chunks. */
 export async function* piecesOf(file: ImportFile): AsyncGenerator<Uint8Array> {

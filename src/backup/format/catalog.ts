@@ -2,6 +2,8 @@
  * Backup catalog: lists the chains in a store and the range that each covers. Listings may be
  * stale, so pointer objects are followed too. No private key is needed.
  */
+
+import type { BackupEntry, BackupMoment } from '../../node/backup-contract.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { collect, readAhead } from '../waiting.ts';
@@ -124,4 +126,25 @@ async function lastPiece(
     last = piece;
     next = piece.index + 1;
   }
+}
+
+/** Converts a chain to its entry in the public backup list. */
+export function describeChain({ name, cluster, bases, end, writtenAt }: Chain): BackupEntry {
+  const { index, takenAt, keys } = bases[0]!;
+  const copies = bases.map((base) => ({
+    ...moment(base.index, base.takenAt),
+    bytes: base.storedBytes,
+  }));
+  return {
+    name,
+    cluster,
+    from: moment(index, takenAt),
+    to: moment(end.index, writtenAt),
+    copies,
+    keys,
+  };
+}
+
+function moment(index: number, wallMs: number): BackupMoment {
+  return { index, time: new Date(wallMs).toISOString() };
 }

@@ -16,15 +16,18 @@ import { reword } from '../../state-machine/rewording.ts';
 import { must } from '../../wire/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
+import { storedBase } from '../format/base.ts';
+import { readChain } from '../format/catalog.ts';
 import { parseIdentities } from '../format/keys.ts';
-import { unlessDamaged } from '../format/object.ts';
+import { storedPieces } from '../format/log.ts';
+import { damaged, unlessDamaged } from '../format/object.ts';
 import { readProof } from '../format/proof.ts';
 import type { BackupSetup } from '../setup.ts';
+import type { BackupStore } from '../stores/contract.ts';
 import { boundOf, notHeld } from './choose.ts';
 import { clearReplay, type ReplayPlace } from './replay.ts';
 import { restoreRunning } from './running-cluster.ts';
 import { verifyBackup } from './verify.ts';
-import { checkUndoPoint, type Flushed } from './way-back.ts';
 
 /**
  * Poll interval for the verification record, and the longest retry delay after a failed
@@ -35,6 +38,13 @@ const RETRY_MS = 3_600_000;
 
 /** File name prefix for each kind of work. */
 const WORK = ['restoring', 'verifying'] as const;
+
+/** A chain and the index up to which it has been written. */
+interface Flushed {
+  readonly name: string;
+  readonly index: LogIndex;
+}
+
 type Work = (typeof WORK)[number];
 
 export interface RestoreTools {
@@ -229,4 +239,17 @@ function requireFullBackupCovers(
 ): void {
   if (copiedAt !== null && wall > Date.parse(copiedAt) && index < applied)
     throw notHeld(`the newest full backup is at index ${index} (${copiedAt})`);
+}
+
+/**
+ * Checks that the undo point can be restored, by reading the newest base and the log up to `index`.
+ * The writer cannot know about corruption in the store. Throws `CORRUPT`.
+ */
+async function checkUndoPoint(store: BackupStore, { name, index }: Flushed): Promise<void> {
+  const base = (await readChain(store, name))?.bases.at(-1);
+  if (base === undefined) throw damaged(name, 'has no full backup');
+  for await (const _ of storedBase(store, base));
+  if (base.index >= index) return;
+  for await (const { header } of storedPieces(store, base)) if (header.index >= index) return;
+  throw damaged(`${name}/log`, `ends before index ${index}`);
 }

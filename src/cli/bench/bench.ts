@@ -10,6 +10,7 @@ import { printError } from '../failure.ts';
 import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
 import { UsageError } from '../usage.ts';
+import type { Traffic } from './connection.ts';
 import {
   type BenchConnection,
   openEmbeddedConnection,
@@ -17,8 +18,8 @@ import {
   openSocketConnection,
   type Transport,
 } from './connection.ts';
+import { startEmbedded } from './embedded.ts';
 import { closedLoop, type LoopResult } from './loop.ts';
-import type { Traffic } from './traffic.ts';
 import { BENCH_TABLE, rows, SEED_ROWS, type Workload, workloads } from './workload.ts';
 
 export const benchCommand: Command = {
@@ -145,7 +146,6 @@ async function open(invocation: Invocation): Promise<BenchConnection> {
   const sync = (flags.text('sync') ?? 'durable') as NodeConfig['sync'];
   const problem = KEY_CHECKS.sync(sync);
   if (problem !== null) throw new UsageError(`--sync ${problem}`);
-  const { startEmbedded } = await import('./embedded.ts');
   const cluster = await startEmbedded({ sync, parent: flags.text('data-dir'), output });
   return openEmbeddedConnection(cluster, target.timeoutMs);
 }

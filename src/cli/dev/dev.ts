@@ -1,15 +1,81 @@
 /** `quorlite dev`: runs a local cluster with one process per node. */
 import { join } from 'node:path';
+import { environmentName, flagName } from '../../config/key-texts.ts';
+import type { ConfigKey } from '../../config/keys.ts';
+import { flagLayer } from '../../config/layers.ts';
 import { integerWithin } from '../../config/values.ts';
 import { requireNode } from '../../runtime/node/node-version.ts';
-import { type Command, ExitCode, type Invocation } from '../command.ts';
-import { AUTO_TLS_FLAG, wantsAutoTls } from '../node-flags.ts';
+import { type Command, ExitCode, type FlagSpecs, type Flags, type Invocation } from '../command.ts';
+import { fetchOf } from '../connection.ts';
+import { fetchWithin } from '../fetch-within.ts';
+import { AUTO_TLS_FLAG, NODE_FLAGS, wantsAutoTls } from '../node-flags.ts';
 import type { Output } from '../output.ts';
-import { UsageError } from '../usage.ts';
-import { type ChildNode, startChild } from './child.ts';
+import { pad } from '../table.ts';
+import { quoted, UsageError } from '../usage.ts';
+import { type ChildNode, type ReadyNode, startChild } from './child.ts';
 import { busyPort } from './ports.ts';
-import { SHARED_FLAGS, sharedArguments, unusedVariables } from './shared-settings.ts';
-import { type DevPlan, printWelcome } from './welcome.ts';
+import type { DevTls } from './tls.ts';
+
+/** Keys that can have the same value on all nodes of a local cluster. */
+const SHARED: readonly ConfigKey[] = [
+  'sync',
+  'engine',
+  'origins',
+  'console',
+  'heartbeatMs',
+  'electionMs',
+  'checkpoint',
+  'backup',
+  'limits',
+  'logStatements',
+  'slowQueryMs',
+];
+
+/** Variables for clients, and those that Kubernetes sets for a service named quorlite. */
+const NON_NODE_VARIABLES = /^QUORLITE_(URL|TOKEN|HISTORY|.*SERVICE_.*|PORT.*)$/;
+
+const SHARED_FLAGS: FlagSpecs = Object.fromEntries(
+  SHARED.map((key) => [flagName(key), NODE_FLAGS[flagName(key)]!]),
+);
+
+const CONSOLE_TIMEOUT_MS = 2000;
+
+interface DevPlan {
+  readonly count: number;
+  readonly port: number;
+  readonly dataDir: string;
+  readonly urls: readonly string[];
+  readonly tls?: DevTls | undefined;
+}
+
+/**
+ * Converts the shared flags to arguments of `quorlite serve`. Throws `CONFIG_INVALID` before any
+ * node is started.
+ */
+function sharedArguments(flags: Flags): string[] {
+  const given = SHARED.flatMap((key) => {
+    const value = flags.text(flagName(key));
+    return value === undefined ? [] : [[key, value] as const];
+  });
+  flagLayer(Object.fromEntries(given));
+  return given.map(([key, value]) => `--${flagName(key)}=${value}`);
+}
+
+/**
+ * Returns a warning about node variables in the environment, which `quorlite dev` ignores; null if
+ * there are none.
+ */
+function unusedVariables(env: { readonly [name: string]: string | undefined }): string | null {
+  const names = Object.keys(env).filter(
+    (name) => name.startsWith('QUORLITE_') && env[name] !== '' && !NON_NODE_VARIABLES.test(name),
+  );
+  if (names.length === 0) return null;
+  const flags = SHARED.filter((key) => names.includes(environmentName(key))).map(
+    (key) => `--${flagName(key)}`,
+  );
+  const instead = flags.length > 0 ? `: use ${flags.join(', ')}` : '';
+  return `quorlite dev does not read ${names.join(', ')}${instead}`;
+}
 
 export const devCommand: Command = {
   name: 'dev',
@@ -137,4 +203,61 @@ function bounded(flag: string, value: number, min: number, max: number): number 
   const problem = integerWithin(min, max)(value);
   if (problem !== null) throw new UsageError(`${flag} ${problem}`);
   return value;
+}
+
+/** Prints the cluster's URLs and example commands. */
+async function printWelcome(
+  plan: DevPlan,
+  nodes: readonly ReadyNode[],
+  output: Output,
+): Promise<void> {
+  const url = plan.urls[0]!;
+  const { tls, dataDir } = plan;
+  const fingerprint = tls?.fingerprint;
+  const console = await consoleUrl(url, await fetchOf(tls && { fingerprint }));
+  if (output.json) {
+    output.line(JSON.stringify({ ready: { nodes, console, dataDir, fingerprint } }));
+    return;
+  }
+  const rows = nodes.map(({ id, url: own, role }) => [`node ${id}`, own, role] as const);
+  output.line();
+  for (const [name, own, role] of rows) {
+    const tone = role === 'leader' ? 'good' : 'dim';
+    output.line(`  ${pad(name, 8)} ${output.paint('accent', own)}  ${output.paint(tone, role)}`);
+  }
+  if (console !== null) output.line(`  ${pad('console', 8)} ${output.paint('accent', console)}`);
+  output.line(`  ${pad('data', 8)} ${dataDir}`);
+  if (tls) output.line(`  ${pad('tls', 8)} ${fingerprint}`);
+  output.line();
+  output.line(`  ${curlLine(url)}${tls ? ` --cacert ${quoted(tls.caFile)}` : ''}`);
+  output.line(`  npx quorlite sql ${url}${tls ? ` --tls ${fingerprint}` : ''}`);
+  output.line();
+  output.line(
+    `  ${output.paint('dim', 'Ctrl-C stops all nodes. Their data is kept for the next start.')}`,
+  );
+  output.line();
+}
+
+function curlLine(url: string): string {
+  const body = JSON.stringify({ sql: 'SELECT sqlite_version() AS version' });
+  return `curl -s ${url}/v1/query -H 'content-type: application/json' -d '${body}'`;
+}
+
+/** Returns the console's URL, or null if the node does not serve one. */
+async function consoleUrl(url: string, send: typeof fetch): Promise<string | null> {
+  try {
+    return await fetchWithin(
+      `${url}/`,
+      CONSOLE_TIMEOUT_MS,
+      async (response) => {
+        await response.body?.cancel();
+        const html = response.headers.get('content-type')?.startsWith('text/html') === true;
+        return response.ok && html ? `${url}/` : null;
+      },
+      { redirect: 'manual' },
+      send,
+    );
+  } catch {
+    return null;
+  }
 }

@@ -3,6 +3,7 @@ import { totalmem } from 'node:os';
 import type { Engine } from '../../../wasm/engine.ts';
 import { formatBytes } from '../../config/units.ts';
 import { requireNode } from '../../runtime/node/node-version.ts';
+import { loadEngine } from '../../runtime/servers/engine.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import { type Finding, finding, reasonOf } from './check.ts';
 
@@ -62,7 +63,6 @@ export async function checkClock(): Promise<Finding> {
 export async function checkEngine(engine: 'sqlite' | 'sqljs' | Engine): Promise<Finding> {
   try {
     const begin = performance.now();
-    const { loadEngine } = await import('../../runtime/servers/engine.ts');
     const { id } = await loadEngine(engine);
     const ms = (performance.now() - begin).toFixed(0);
     return finding('engine', 'ok', `${id.name} ${id.version}, ${id.hash.slice(0, 16)}…, ${ms} ms`);

@@ -18,6 +18,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { objectKey } from '../../wire/import-steps.ts';
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { ExitCode } from '../command.ts';
+import { runDotCommand } from '../shell/dot-commands.ts';
 import type { Shell } from '../shell/runner.ts';
 import { runFile } from '../shell/script.ts';
 import { nameOfInput } from '../shell/script-file.ts';
@@ -43,12 +44,12 @@ const FILE_HEAD = /^(PRAGMA\s+(defer_)?foreign_keys|BEGIN)\b/i;
 export async function runDumpOrScript(shell: Shell, path: string | null): Promise<number> {
   const isPiped = path === null && !fstatSync(0).isFile();
   const file = await (isPiped ? pipedDump() : regularFile(path).catch(() => null));
-  if (file === null) return runFile(shell, path);
+  if (file === null) return runFile(shell, path, runDotCommand);
   const largeBytes = shell.settings.format === 'json' ? BATCH_BYTES : LARGE_BYTES;
   try {
     if ((await needsImport(file, largeBytes).catch(() => false)) && (await tryImport(shell, file)))
       return ExitCode.ok;
-    return await runFile(shell, path, isPiped ? piecesOf(file) : undefined);
+    return await runFile(shell, path, runDotCommand, isPiped ? piecesOf(file) : undefined);
   } finally {
     await file.close();
   }

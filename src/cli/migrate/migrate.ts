@@ -1,9 +1,13 @@
 /** `quorlite migrate`: creates, checks and applies schema migrations from a directory. */
+
+import { mkdir, writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { requireMigrationLevel } from '../../client/migration-level.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
 import { type MigrationFile, readMigrations } from '../../runtime/servers/read-migrations.ts';
-import { QuorliteError } from '../../wire/error.ts';
+import { whyUnreadable } from '../../runtime/servers/text-file.ts';
+import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { BASELINE } from '../../wire/migration-sections.ts';
 import { type Command, ExitCode, entryOf, type FlagSpecs, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from '../connection.ts';
@@ -12,7 +16,6 @@ import { renderTable } from '../table.ts';
 import { UsageError } from '../usage.ts';
 import { type Compared, compare, problemsOf, readApplied } from './compare.ts';
 import { dryRun } from './dry-run.ts';
-import { newMigration } from './new-file.ts';
 
 const DEFAULT_FOLDER = 'migrations';
 /** Long, because migrations may rebuild tables. */
@@ -214,4 +217,30 @@ async function send(job: Job, client: Client, verb: string): Promise<number> {
     job.output.line(`the database is at migration ${current}`);
   });
   return ExitCode.ok;
+}
+
+/**
+ * Creates the next migration file and resolves to its path. Its number has as many digits as the
+ * last one.
+ */
+async function newMigration(folder: string, title: string): Promise<string> {
+  const name = title
+    .replace(/\.sql$/i, '')
+    .toLowerCase()
+    .match(/[\p{L}\p{M}\p{N}]+/gu)
+    ?.join('_');
+  if (!name) throw new UsageError('NAME is missing', 'quorlite migrate new add_users');
+  function unwritable(cause: unknown): never {
+    throw badRequest(`${folder}: ${whyUnreadable(cause, folder, 'folder')}`);
+  }
+  await mkdir(folder, { recursive: true }).catch(unwritable);
+  const last = (await readMigrations(folder)).sort((a, b) => a.id - b.id).at(-1);
+  const digits = last ? basename(last.path).search(/\D/) : 4;
+  const path = join(folder, `${String((last?.id ?? 0) + 1).padStart(digits, '0')}_${name}.sql`);
+  await writeFile(
+    path,
+    '-- Runs as one transaction. Do not edit it after it is applied; add a new migration.\n',
+    { flag: 'wx' },
+  ).catch(unwritable);
+  return path;
 }

@@ -1,7 +1,7 @@
 /** The interface of the SQL shell's dot commands. */
 import type { Shell } from './runner.ts';
 
-export type AfterDot = 'go-on' | 'quit';
+export type AfterDot = 'continue' | 'quit';
 
 export interface DotCommand {
   readonly usage: string;

@@ -7,9 +7,30 @@ import { CONSISTENCY_SHAPE, formatConsistency, parseConsistency } from './consis
 import type { AfterDot, DotCommand } from './dot-command.ts';
 import { FILE_COMMANDS } from './file-commands.ts';
 import { formatRows, ROW_FORMATS, type RowFormat } from './format.ts';
-import { liveCommand } from './live-command.ts';
 import { readRows, type Shell } from './runner.ts';
+import { readScript } from './script.ts';
 import { splitWords } from './words.ts';
+
+const LIVE_USAGE = '.live "SQL" [count=N]';
+const LIVE_COUNT = /^count=([1-9]\d{0,14})$/;
+
+const liveCommand: DotCommand = {
+  usage: LIVE_USAGE,
+  help: 'Run a live query: show its rows whenever they change',
+  async run({ client, settings, timeoutMs, output }, [sql, count, ...more], signal) {
+    let left = count === undefined ? Infinity : Number(LIVE_COUNT.exec(count)?.[1]);
+    if (sql === undefined || Number.isNaN(left) || more.length > 0) {
+      throw new UsageError(LIVE_USAGE, 'put the query in quotes: .live "SELECT * FROM orders"');
+    }
+    const { consistency, format } = settings;
+    const options = { format: 'arrays', consistency, timeoutMs, signal } as const;
+    for await (const rows of client.live(sql, undefined, options)) {
+      for (const line of formatRows(format, { columns: rows.columns, rows })) output.line(line);
+      if (--left === 0) break;
+    }
+    return undefined;
+  },
+};
 
 export const DOT_COMMANDS: { readonly [name: string]: DotCommand } = {
   '.tables': { usage: '.tables', help: 'List tables and views', run: tables },
@@ -60,7 +81,7 @@ export async function runDotCommand(
       '.help lists the commands',
     );
   }
-  return (await command.run(shell, words, signal)) ?? 'go-on';
+  return (await command.run(shell, words, signal)) ?? 'continue';
 }
 
 async function tables(shell: Shell): Promise<undefined> {
@@ -141,8 +162,7 @@ async function read(
       `names with spaces need quotes: .read "${words.join(' ')}"`,
     );
   }
-  const { readScript } = await import('./script.ts');
-  return readScript(shell, file, signal);
+  return readScript(shell, file, runDotCommand, signal);
 }
 
 async function help(shell: Shell): Promise<undefined> {

@@ -18,13 +18,13 @@ export interface ResultRows {
 /** Text styles that a table may use. */
 export interface RowPainter {
   heading(text: string): string;
-  nothing(text: string): string;
+  nullValue(text: string): string;
 }
 
 /** Bytes of a blob shown in a table. */
 const TABLE_BLOB_BYTES = 32;
 
-const PLAIN: RowPainter = { heading: (text) => text, nothing: (text) => text };
+const PLAIN: RowPainter = { heading: (text) => text, nullValue: (text) => text };
 
 /** Returns lines without line terminators. */
 export function formatRows(
@@ -111,7 +111,7 @@ function table({ columns, rows }: ResultRows, painter: RowPainter): string[] {
     columns.map((column, c) => ({ title: column.name, align: numeric[c] ? 'right' : 'left' })),
     rows.map((row) =>
       row.map((value) =>
-        value === null ? painter.nothing(displayValue(value)) : displayValue(value),
+        value === null ? painter.nullValue(displayValue(value)) : displayValue(value),
       ),
     ),
     painter.heading,

@@ -102,7 +102,7 @@ async function write(
 async function printRows({ settings, output }: Shell, result: ResultRows): Promise<void> {
   const painter = {
     heading: (text: string) => output.paint('strong', text),
-    nothing: (text: string) => output.paint('dim', text),
+    nullValue: (text: string) => output.paint('dim', text),
   };
   for (const line of formatRows(settings.format, result, painter)) await output.write(`${line}\n`);
 }

@@ -9,7 +9,6 @@ import { exitCodeOf } from '../failure.ts';
 import { UsageError } from '../usage.ts';
 import { notInTransaction, runSql } from './batch.ts';
 import type { AfterDot } from './dot-command.ts';
-import { runDotCommand } from './dot-commands.ts';
 import { HeldRebuild } from './held-rebuild.ts';
 import { JoiningSplitter } from './joining-splitter.ts';
 import { errorInScript, reportStatementError, ScriptError } from './report.ts';
@@ -18,9 +17,12 @@ import { openScript, type Script, scriptOfText } from './script-file.ts';
 import type { ScriptPart } from './script-splitter.ts';
 import { Tally } from './tally.ts';
 
+/** Passed in by the caller, because the dot command `.read` in turn runs a script. */
+type RunDotCommand = (shell: Shell, line: string, signal?: AbortSignal) => Promise<AfterDot>;
+
 /** Runs the argument of `-c`, and resolves to the exit code. */
-export function runText(shell: Shell, text: string): Promise<number> {
-  return exitCodeAfter(shell, () => runScript(shell, scriptOfText(text)));
+export function runText(shell: Shell, text: string, runDot: RunDotCommand): Promise<number> {
+  return exitCodeAfter(shell, () => runScript(shell, scriptOfText(text), runDot));
 }
 
 /**
@@ -30,10 +32,13 @@ export function runText(shell: Shell, text: string): Promise<number> {
 export function runFile(
   shell: Shell,
   file: string | null,
+  runDot: RunDotCommand,
   piped?: AsyncIterable<Uint8Array>,
 ): Promise<number> {
   return exitCodeAfter(shell, () =>
-    withTally(shell, async (counting) => runScript(counting, await openScript(file, file, piped))),
+    withTally(shell, async (counting) =>
+      runScript(counting, await openScript(file, file, piped), runDot),
+    ),
   );
 }
 
@@ -41,13 +46,14 @@ export function runFile(
 export function readScript(
   shell: Shell,
   file: string,
+  runDot: RunDotCommand,
   signal: AbortSignal | undefined,
 ): Promise<AfterDot> {
   const path = resolve(file);
   if (shell.reading.includes(path)) throw new UsageError(`.read ${file}: this file reads itself`);
   const reader = { ...shell, reading: [...shell.reading, path] };
   return withTally(reader, async (counting) =>
-    runScript(counting, await openScript(file, `.read ${file}`), signal),
+    runScript(counting, await openScript(file, `.read ${file}`), runDot, signal),
   );
 }
 
@@ -82,12 +88,14 @@ async function withTally<T>(shell: Shell, run: (counting: Shell) => Promise<T>):
 async function runScript(
   shell: Shell,
   script: Script,
+  runDot: RunDotCommand,
   signal?: AbortSignal | undefined,
 ): Promise<AfterDot> {
   const splitter = new JoiningSplitter();
   for await (const part of partsOf(shell, script, splitter, signal)) {
     try {
-      if ((await runPart(shell, part, signal)) === 'quit') return 'quit';
+      if (part.kind !== 'dot') await runSql(shell, part, signal);
+      else if ((await runDot(shell, part.text, signal)) === 'quit') return 'quit';
     } catch (error) {
       // An error from a nested script already has its location.
       if (error instanceof ScriptError) throw error;
@@ -97,7 +105,7 @@ async function runScript(
   if (splitter.parts === 0 && script.isFile && !shell.output.json) {
     shell.output.note(`${script.name} contains no statements`);
   }
-  return 'go-on';
+  return 'continue';
 }
 
 /** Yields the parts to run. The caller runs each one before it asks for the next. */
@@ -123,14 +131,4 @@ async function* partsOf(
   // The last statement needs no semicolon.
   yield* complete(true);
   yield* rebuild.flush();
-}
-
-async function runPart(
-  shell: Shell,
-  part: ScriptPart,
-  signal: AbortSignal | undefined,
-): Promise<AfterDot> {
-  if (part.kind === 'dot') return runDotCommand(shell, part.text, signal);
-  await runSql(shell, part, signal);
-  return 'go-on';
 }

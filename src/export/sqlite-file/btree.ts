@@ -2,13 +2,7 @@
  * Relocates a SQLite b-tree page to another file by rewriting its page links. Unused bytes are
  * zeroed, because they may hold deleted rows of any table.
  */
-import type * as store from '../../../wasm/page-store.ts';
-
-/**
- * Repeated to avoid importing the page store into this bundle chunk. The type ensures that the
- * values match.
- */
-export const PAGE_SIZE: typeof store.PAGE_SIZE = 4096;
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 
 /**
  * Returns a page's new number. `overflow` is the payload size from this overflow page to the end of

@@ -5,12 +5,12 @@
  */
 
 import type { EngineHost, Writer } from '../../../wasm/engine.ts';
-import type { Pin } from '../../../wasm/page-store.ts';
+import { PAGE_SIZE, type Pin } from '../../../wasm/page-store.ts';
 import type { DatabaseExport } from '../../state-machine/export.ts';
 import { assert } from '../../wire/assert.ts';
 import { counterStatements, type SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
-import { movePage, PAGE_SIZE } from './btree.ts';
+import { movePage } from './btree.ts';
 
 /** Pages per event-loop tick. */
 const CHUNK_PAGES = 64;

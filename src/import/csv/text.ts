@@ -8,7 +8,7 @@ import { wrongAt } from './records.ts';
 
 const MARKS = { efbbbf: 'utf-8', fffe: 'utf-16le', feff: 'utf-16be' } as const;
 const HINT = 'save it as UTF-8, or set `encoding`, for example to windows-1252 or utf-16le';
-/** What other encodings look like when they are decoded as Windows-1252. */
+/** Patterns that appear when another encoding is decoded as Windows-1252. */
 const NOT_WESTERN = new RegExp(
   [
     // Unassigned bytes

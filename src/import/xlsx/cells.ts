@@ -9,7 +9,7 @@ const DAY_MS = 86_400_000;
 /** Day numbers of 1970-01-01 and 10000-01-01 in the 1900 date system, and the offset of the 1904 system. */
 const DAYS = { unixEpoch: 25_569, end: 2_958_466, from1904: 1462 } as const;
 
-/** What a format makes of a number. A number is the width that it is padded to with zeros, as for postal codes. */
+/** The meaning of a numeric cell. A number is a zero-padded width, as for postal codes. */
 export type NumberFormat = 'number' | 'date' | 'datetime' | 'time' | 'duration' | number;
 
 /** Classifies a format by its code, or by its id if it is built in. */
