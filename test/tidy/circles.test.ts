@@ -5,8 +5,6 @@ import { importsOf, listFiles, readSource } from './source.ts';
 
 /** Known cycles, each with all of its files. Do not add any; remove one when it is untied. */
 const KNOWN_CYCLES: readonly (readonly string[])[] = [
-  // A script runs dot commands, and `.read` runs a script.
-  ['src/cli/shell/dot-commands.ts', 'src/cli/shell/script.ts'],
   // A connection makes statements, which run on it.
   ['wasm/sqlite/compiler.ts', 'wasm/sqlite/statement.ts'],
 ];
