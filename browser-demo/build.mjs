@@ -1,6 +1,6 @@
 /**
- * Builds the demo into `dist/demo`, or `--out FOLDER`: static files that work from any server. With `--serve [port]` it
- * also serves them on the loopback address. Prints the gzipped sizes, as JSON with `--json`.
+ * Builds the demo as static files into `dist/demo`, or into `--out FOLDER`. `--serve [port]` also
+ * serves them on the loopback address. Prints the gzipped sizes, as JSON with `--json`.
  */
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,14 +13,14 @@ import { build } from 'esbuild';
 const here = dirname(fileURLToPath(import.meta.url));
 const root = join(here, '..');
 const out = argument('--out') ?? join(root, 'dist', 'demo');
-/** Gzipped, with all that a script imports at once: the shell paints the page, the worker is the database without SQLite. */
+/** Each size includes static imports, and excludes SQLite. */
 const MEASURED = [
   { name: 'demo page', files: ['index.html', 'page.css', 'page.js'] },
   { name: 'demo tab page', files: ['tabs.html', 'tabs.css', 'tabs.js'] },
   { name: 'demo tab worker', files: ['tabs-worker.js'] },
   { name: 'demo worker', files: ['worker.js'] },
 ];
-/** Grows by what the build splits off: code that is loaded when it is needed. */
+/** The files to serve and precache. The build appends its chunks. */
 const FILES = [
   'index.html',
   'page.css',
@@ -40,7 +40,7 @@ const TYPES = {
   '.wasm': 'application/wasm',
 };
 
-/** What the build wrote, by name: which files a script imports at once. */
+/** The static imports of each output file. */
 const imports = new Map();
 
 await buildDemo();
@@ -49,13 +49,12 @@ if (process.argv.includes('--json')) process.stdout.write(`${JSON.stringify(size
 else for (const { name, gzip } of sizes) process.stdout.write(`${name}: ${gzip} bytes gzipped\n`);
 if (process.argv.includes('--serve')) serveDemo(Number(argument('--serve') ?? 4180));
 
-/** Where the sources can be read: `--source URL`, or `QUORLITE_SOURCE_URL`; badges show paths alone without it. */
+/** The base URL of source links. Without one, badges show plain paths. */
 function sourceUrl() {
   const url = argument('--source') ?? process.env.QUORLITE_SOURCE_URL ?? '';
   return url === '' || url.endsWith('/') ? url : `${url}/`;
 }
 
-/** What stands behind a flag. */
 function argument(flag) {
   const at = process.argv.indexOf(flag);
   return at < 0 ? undefined : process.argv[at + 1];
@@ -109,10 +108,10 @@ async function buildDemo() {
     for (const [path, output] of Object.entries(metafile?.outputs ?? {})) {
       const name = basename(path);
       if (!FILES.includes(name)) FILES.push(name);
-      const atOnce = output.imports.filter(({ kind }) => kind === 'import-statement');
+      const staticImports = output.imports.filter(({ kind }) => kind === 'import-statement');
       imports.set(
         name,
-        atOnce.map(({ path }) => basename(path)),
+        staticImports.map(({ path }) => basename(path)),
       );
     }
   }

@@ -1,7 +1,7 @@
 /**
- * Builds the package: compiles `src` and `wasm` into `dist`, copies the .wasm files beside the code that loads them and
- * bundles what runs there for Node.js, Deno and Bun (`dist/node`), for browsers (`dist/browser`), and the console (`dist/console`).
- * `.npmignore` files list what is not published. `--no-check` only strips types (for tests, which have their own type check).
+ * Builds the package. Compiles `src` and `wasm` into `dist`, copies the .wasm files, and bundles
+ * for servers (`dist/node`), browsers (`dist/browser`) and the console (`dist/console`).
+ * `--no-check` only strips types, for tests.
  */
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,6 @@ import { bundleForNode } from './bundle-node.mjs';
 import { shareEngineFiles } from './engine-files.mjs';
 import { writeNpmignore } from './npmignore.mjs';
 
-/** Flags that reduce compiling to stripping types. */
 const STRIP = ['--noCheck', '--declaration', 'false', '--isolatedDeclarations', 'false'];
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -32,12 +31,12 @@ for (const entry of readdirSync(join(root, 'wasm'), { recursive: true, withFileT
   copied++;
 }
 const require = createRequire(import.meta.url);
-/** The engines' own files come with the build, from packages that are pinned; sql.js's licence goes with it. */
-const TAKEN = [
+/** The engines' modules come from pinned npm packages. */
+const VENDORED = [
   ['@sqlite.org/sqlite-wasm/sqlite3.wasm', 'sqlite/sqlite3.wasm'],
   ['sql.js/dist/sql-wasm.wasm', 'sqljs/sql-wasm.wasm'],
 ];
-for (const [from, to] of TAKEN) {
+for (const [from, to] of VENDORED) {
   copyFileSync(require.resolve(from), join(dist, 'wasm', to));
   copied++;
 }
@@ -55,7 +54,8 @@ await bundleForNode(join(dist, 'node'));
 await bundleForBrowsers(join(dist, 'browser'));
 await bundleConsole(join(dist, 'console'));
 writeNpmignore(root);
-// Tests that start processes rebuild when a source is newer than this; what was saved meanwhile is.
+// Tests rebuild if a source is newer than this stamp. It has the start time, so that edits during
+// the build count.
 const stamp = join(dist, '.built');
 writeFileSync(stamp, '');
 utimesSync(stamp, begin, begin);

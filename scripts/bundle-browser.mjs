@@ -1,7 +1,6 @@
 /**
- * Bundles for browsers, to be served from any static file server: `dist/browser/` holds the entry as a module and as a
- * plain script, the script of the node's worker, the second engine, and the engines' files. Everything refers to its
- * neighbours.
+ * Bundles `dist/browser`, a self-contained directory for any static file server: the entry point as
+ * a module and as a classic script, the worker scripts, the sql.js engine and the .wasm files.
  */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -19,7 +18,7 @@ const ENGINE_FILES = [
   join(root, 'wasm/sqljs/bridge.wasm'),
 ];
 
-/** The engines' files stand beside the bundle, not in folders of their own. */
+/** Rewrites the URLs of the .wasm files, which are next to the bundle. */
 const NEIGHBOURS = {
   name: 'neighbours',
   setup({ onLoad }) {
@@ -35,7 +34,7 @@ const NEIGHBOURS = {
   },
 };
 
-/** A plain script has no address of its own but the one of its element. */
+/** A classic script has no `import.meta.url`. */
 const SCRIPT_URL = {
   define: { 'import.meta.url': 'QUORLITE_SCRIPT_URL' },
   banner: {
@@ -43,19 +42,18 @@ const SCRIPT_URL = {
   },
 };
 
-/** In parts: what few need is loaded when it is needed. */
-const IN_PARTS = { format: 'esm', splitting: true, chunkNames: 'part-[hash]' };
+const CHUNKED = { format: 'esm', splitting: true, chunkNames: 'part-[hash]' };
 
-/** What is built. A page and its worker share what both need: the browser has it when the worker asks. */
+/** The page and its worker are built together, so that they download shared chunks once. */
 export const BROWSER_BUNDLES = [
   {
     entryPoints: {
       quorlite: 'src/exports/browser.ts',
       worker: 'src/runtime/browser/tabs/worker.ts',
     },
-    ...IN_PARTS,
+    ...CHUNKED,
   },
-  { entryPoints: { 'reader-thread': 'src/runtime/browser/reader-thread.ts' }, ...IN_PARTS },
+  { entryPoints: { 'reader-thread': 'src/runtime/browser/reader-thread.ts' }, ...CHUNKED },
   { entryPoints: { sqljs: 'src/exports/sqljs-fetch.ts' }, format: 'esm' },
   {
     entryPoints: { 'quorlite.iife': 'src/exports/browser.ts' },
@@ -65,7 +63,6 @@ export const BROWSER_BUNDLES = [
   },
 ];
 
-/** Options of esbuild for a script that runs in browsers. */
 export const BROWSER_OPTIONS = {
   absWorkingDir: root,
   bundle: true,
@@ -76,7 +73,6 @@ export const BROWSER_OPTIONS = {
   plugins: [NEIGHBOURS],
 };
 
-/** Builds the bundles into `folder` and puts the engine's files beside them. */
 export async function bundleForBrowsers(folder) {
   mkdirSync(folder, { recursive: true });
   const options = { ...BROWSER_OPTIONS, outdir: folder, sourcemap: true };
@@ -89,7 +85,7 @@ export async function bundleForBrowsers(folder) {
  * Writes SQLite under the two file names of Quorlite 0.1 and 0.2, which applications copy and precache (decision 0020).
  * The first file is the complete module. The second is an empty module that nothing loads.
  */
-export function writeSqlite(folder) {
+function writeSqlite(folder) {
   const sqlite = require.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm');
   copyFileSync(sqlite, join(folder, 'sqlite3-hot.wasm'));
   writeFileSync(join(folder, 'sqlite3-cold.wasm'), '\0asm\x01\0\0\0');

@@ -1,6 +1,7 @@
 /**
- * Builds the console: `console.json` (the page, and the types of its files) and one gzipped file per script and style
- * sheet, named by its content. `index.js` holds all of it as text, for bundles that have no files (`quorlite/console`).
+ * Builds the console: `console.json` (the HTML page and the content types) and one gzipped,
+ * content-hashed file per script and style sheet. `index.js` embeds all of it for runtimes without
+ * a file system (`quorlite/console`).
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -16,7 +17,6 @@ const TYPES = {
   '.css': 'text/css; charset=utf-8',
 };
 
-/** Options of esbuild for the console. */
 export const CONSOLE_OPTIONS = {
   absWorkingDir: root,
   entryPoints: { console: 'ui/console/main.tsx', style: 'ui/console/console.css' },
@@ -37,12 +37,15 @@ export const CONSOLE_OPTIONS = {
   metafile: true,
 };
 
-/** What was built: names with their content; which of them the page loads at once. */
+/**
+ * Returns the HTML page, all files by name, and in `shell` the names of the files that load
+ * initially.
+ */
 export async function buildConsoleFiles() {
   const { outputFiles, metafile } = await build(CONSOLE_OPTIONS);
   const files = new Map(outputFiles.map(({ path, contents }) => [basename(path), contents]));
   const shell = new Set();
-  /** A file and what it imports statically. */
+  /** Adds a file and its static imports to `shell`. */
   function take(path) {
     if (shell.has(basename(path))) return;
     shell.add(basename(path));
@@ -62,7 +65,6 @@ export async function buildConsoleFiles() {
   return { page, files, shell };
 }
 
-/** Builds the console into `folder`. */
 export async function bundleConsole(folder) {
   const { page, files } = await buildConsoleFiles();
   rmSync(folder, { recursive: true, force: true });

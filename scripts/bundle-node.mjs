@@ -1,7 +1,7 @@
 /**
- * Bundles for Node.js, Deno and Bun into `dist/node`: what the package's name and its command lead to there. A node is some
- * 250 modules, and a runtime that finds, reads and compiles them one by one spends a third of a start on that. All entries
- * are built together, so that an error from one of them is an instance of the class that another one exports.
+ * Bundles the library and the CLI for Node.js, Deno and Bun into `dist/node`. Loading hundreds of
+ * modules one by one would take a third of a node's startup time. All entry points are built
+ * together so that they share classes, and `instanceof` works across them.
  */
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -13,10 +13,8 @@ import { withSharedFiles } from './engine-files.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
-/** What a thread for long reads runs. */
 const THREAD = 'src/runtime/servers/reader-thread.ts';
 
-/** Names in `dist/node` with their sources. */
 const ENTRIES = {
   index: 'src/exports/index.ts',
   deno: 'src/exports/deno.ts',
@@ -34,12 +32,15 @@ const ENTRIES = {
   quorlite: 'src/cli/main.ts',
 };
 
-/** How `runtime/servers/engine.ts` loads the second engine, which bundles of users are not to follow; this one is. */
-const HIDDEN = 'import(/* @vite-ignore */ address)';
+/**
+ * `runtime/servers/engine.ts` hides its import of sql.js from users' bundlers. This bundle must
+ * follow it.
+ */
+const HIDDEN_IMPORT = 'import(/* @vite-ignore */ address)';
 
-/** What single modules say otherwise in a bundle. */
-const CHANGED = {
-  'src/runtime/servers/engine.js': [HIDDEN, "import('../../../wasm/load/sqljs-node.ts')"],
+/** Text replacements for individual modules. */
+const REPLACEMENTS = {
+  'src/runtime/servers/engine.js': [HIDDEN_IMPORT, "import('../../../wasm/load/sqljs-node.ts')"],
   'src/runtime/servers/reader-threads.js': [
     "'./reader-thread.js'",
     "'../../../node/reader-thread.js'",
@@ -47,27 +48,31 @@ const CHANGED = {
 };
 
 /**
- * Code looks for files beside itself: each module goes on saying where it stands in the build, not where its bundle is. In
- * a program that a bundler made CommonJS nobody knows, and no file is there.
+ * Makes `import.meta.url` in each module refer to its unbundled location in `dist`, so that it
+ * finds neighbouring files. The fallback URL is for programs that are rebundled as CommonJS, which
+ * have no such files.
  */
-const PLACES = {
+const MODULE_URLS = {
   name: 'places',
   setup({ onLoad }) {
     onLoad({ filter: /[\\/](src|wasm)[\\/].*\.ts$/ }, async ({ path }) => {
       const text = await readFile(path, 'utf8');
       const module = relative(root, path).replaceAll(sep, '/').replace(/\.ts$/, '.js');
-      const [from, to] = CHANGED[module] ?? ['', ''];
+      const [from, to] = REPLACEMENTS[module] ?? ['', ''];
       if (!text.includes(from)) throw new Error(`${path} does not say ${from}`);
-      const place = `new URL('../${module}', import.meta.url ?? 'file:///nowhere/').href`;
+      const url = `new URL('../${module}', import.meta.url ?? 'file:///nowhere/').href`;
       const contents = withSharedFiles(text, module)
         .replace(from, to)
-        .replaceAll('import.meta.url', place);
+        .replaceAll('import.meta.url', url);
       return { contents, loader: 'ts' };
     });
   },
 };
 
-/** The files that a program needs which a bundler made one file of, as text in a module that is loaded when they are not there. */
+/**
+ * Embeds the engine and the thread script as base64, in a module that single-file bundles load when
+ * those files are missing.
+ */
 const EMBEDDED = {
   name: 'embedded',
   setup({ onLoad, onEnd }) {
@@ -96,7 +101,6 @@ const EMBEDDED = {
   },
 };
 
-/** The module of a thread, alone. */
 async function bundleThread() {
   const { outputFiles } = await build({
     absWorkingDir: root,
@@ -112,12 +116,15 @@ async function bundleThread() {
   return outputFiles[0].contents;
 }
 
-/** esbuild makes a `var` of every constant and class, which V8 then loads and checks at each use. Only those begin with a capital. */
+/**
+ * esbuild turns top-level constants and classes into `var`, which V8 reloads and checks at each
+ * use. This restores `const` for capitalized names, which are never reassigned.
+ */
 function withConstants(text) {
   return text.replace(/^var (?=[A-Z]\w* = |\[[A-Z])/gm, 'const ');
 }
 
-/** Builds the bundles into `folder`, which must be one below `dist`. */
+/** `folder` must be a direct child of `dist`. */
 export async function bundleForNode(folder) {
   const { outputFiles } = await build({
     absWorkingDir: root,
@@ -133,7 +140,7 @@ export async function bundleForNode(folder) {
     target: 'node20',
     packages: 'external',
     logLevel: 'error',
-    plugins: [EMBEDDED, PLACES],
+    plugins: [EMBEDDED, MODULE_URLS],
   });
   mkdirSync(folder, { recursive: true });
   for (const { path, text } of outputFiles) {

@@ -1,6 +1,6 @@
 /** Types of `fuzz-supervisor.mjs`. */
 
-/** What a round has found. `shallow`: its mutated inputs were all refused, or all accepted. */
+/** `shallow` means that the round's mutated inputs were all rejected or all accepted. */
 export interface Finding {
   readonly kind: 'crash' | 'hang' | 'memory' | 'wrong' | 'shallow';
   readonly message: string;
@@ -8,7 +8,10 @@ export interface Finding {
   readonly input?: string;
 }
 
-/** The trials of one target and one seed: valid inputs, and mutated ones that were accepted or refused. */
+/**
+ * The counts for one target and seed: valid inputs, and mutated inputs that were accepted or
+ * rejected.
+ */
 export interface Round {
   readonly intact: number;
   readonly accepted: number;
@@ -16,7 +19,7 @@ export interface Round {
   readonly finding: Finding | null;
 }
 
-/** Runs rounds, one at a time. */
+/** Runs rounds serially. */
 export interface Supervisor {
   readonly targets: readonly string[];
   run(name: string, seed: number): Promise<Round>;
@@ -26,7 +29,7 @@ export interface Supervisor {
 export function openSupervisor(options?: {
   readonly entry?: string;
   readonly heapMb?: number;
-  /** How long a trial of the target may take. */
+  /** The timeout for one trial of a target. */
   readonly hangMs?: (name: string) => number;
 }): Promise<Supervisor>;
 

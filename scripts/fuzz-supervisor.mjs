@@ -1,6 +1,6 @@
 /**
- * Runs the targets of `test/fuzz` in a thread with a bounded heap, and watches it: a decoder that never returns, fills the
- * memory or throws where nobody catches is a finding like any other.
+ * Runs the targets of `test/fuzz` in a supervised thread with a bounded heap, so that hangs, memory
+ * exhaustion and uncaught errors become findings.
  */
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -12,11 +12,11 @@ import { build } from 'esbuild';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** Trials take milliseconds: this leaves room for a machine that is very busy. */
+/** Trials take milliseconds. The margin is for very busy machines. */
 const HANG_MS = 60_000;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
-/** Modules go on finding the files beside them, and the kit of the tests gets no test runner. */
+/** Preserves each module's `import.meta.url`, and stubs Vitest for the test kit. */
 const SOURCES = {
   name: 'sources',
   setup({ onResolve, onLoad }) {
@@ -81,8 +81,8 @@ function watchRound({ worker, progress }, name, seed, hangMs) {
     const timer = setInterval(() => {
       const trial = Atomics.load(progress, 0);
       if (trial !== seen.trial) seen = { trial, looks: 0 };
-      else if (++seen.looks * LOOK_MS > hangMs) found('hang', `no end within ${hangMs} ms`);
-    }, LOOK_MS);
+      else if (++seen.looks * POLL_MS > hangMs) found('hang', `no end within ${hangMs} ms`);
+    }, POLL_MS);
 
     function end(round) {
       clearInterval(timer);
@@ -103,7 +103,7 @@ function watchRound({ worker, progress }, name, seed, hangMs) {
   });
 }
 
-/** A finding for people, with the command that repeats it. */
+/** Formats a finding with the command that reproduces it. */
 export function describeFinding(name, seed, { kind, message, trial, input }) {
   return [
     `${name}, seed ${seed}${trial === undefined ? '' : `, trial ${trial}`}: ${kind}`,

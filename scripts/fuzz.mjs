@@ -1,10 +1,11 @@
 /**
- * Fuzzes the decoders and parsers: seed after seed, all targets in turn, until Ctrl-C. A target that has found something rests.
+ * Fuzzes the decoders and parsers, running all targets for one seed after another until Ctrl-C. A
+ * target stops after its first finding.
  *
- *     --target NAME   only those whose names begin so
- *     --seed N        this seed alone; with --minutes the first one (default: any)
- *     --minutes N     ends with the first seed that is done after so long
- *     --list          names the targets
+ *     --target NAME   only targets whose names start with NAME
+ *     --seed N        only this seed, or the first seed with --minutes (default: random)
+ *     --minutes N     start no new seed after this time
+ *     --list          list the targets
  */
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
@@ -17,10 +18,10 @@ const tallies = new Map();
 const failed = new Set();
 let isStopped = false;
 
-if (flags.list) for (const name of chosen) say(name);
+if (flags.list) for (const name of chosen) print(name);
 else if (chosen.length > 0) await fuzz();
 await supervisor.close();
-if (chosen.length === 0) refuse(`no target begins with ${flags.target}: --list names them`);
+if (chosen.length === 0) usageError(`no target begins with ${flags.target}: --list names them`);
 process.exitCode = failed.size > 0 ? 1 : 0;
 
 async function fuzz() {
@@ -32,7 +33,7 @@ async function fuzz() {
   const minutes = Number(flags.minutes ?? (flags.seed === undefined ? Infinity : 0));
   const end = performance.now() + minutes * 60_000;
   let seed = first;
-  say(`${tallies.size} targets, from seed ${first} on`);
+  print(`${tallies.size} targets, from seed ${first} on`);
   do await runSeed(seed++);
   while (!isStopped && performance.now() < end && failed.size < tallies.size);
   report(seed - first);
@@ -47,20 +48,20 @@ async function runSeed(seed) {
     tally.ms += Math.round(performance.now() - started);
     if (finding === null) continue;
     failed.add(name);
-    say(`\n${describeFinding(name, seed, finding)}\n`);
+    print(`\n${describeFinding(name, seed, finding)}\n`);
   }
 }
 
 function report(seeds) {
   const line = (name, cells) =>
     name.padEnd(26) + cells.map((cell) => `${cell}`.padStart(10)).join('');
-  say(line('target', ['valid', 'accepted', 'refused', 'ms']));
+  print(line('target', ['valid', 'accepted', 'refused', 'ms']));
   let inputs = 0;
   for (const [name, tally] of tallies) {
-    say(line(name, Object.values(tally)) + (failed.has(name) ? '  FOUND' : ''));
+    print(line(name, Object.values(tally)) + (failed.has(name) ? '  FOUND' : ''));
     inputs += tally.intact + tally.accepted + tally.refused;
   }
-  say(`${seeds} seeds, ${inputs} inputs, ${failed.size} findings`);
+  print(`${seeds} seeds, ${inputs} inputs, ${failed.size} findings`);
 }
 
 function readFlags() {
@@ -72,15 +73,15 @@ function readFlags() {
     if (!(Number(values.minutes ?? 0) >= 0)) throw new Error('--minutes takes a number');
     return values;
   } catch (error) {
-    return refuse(error.message);
+    return usageError(error.message);
   }
 }
 
-function refuse(message) {
+function usageError(message) {
   process.stderr.write(`${message}\n`);
   process.exit(2);
 }
 
-function say(line) {
+function print(line) {
   process.stdout.write(`${line}\n`);
 }

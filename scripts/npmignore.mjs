@@ -1,22 +1,21 @@
 /**
- * What of `dist` is not published: modules and types that no entry of the package leads to. They stay in the folder, for
- * benchmarks.
+ * Excludes from the package the modules and declarations in `dist` that no entry point reaches.
+ * They stay on disk for benchmarks.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 
 /** `dist/browser` has a copy of this file. */
 const DUPLICATE = 'wasm/sqljs/sql-wasm.wasm';
-/** A path beside the module, in an import or in `new URL('…', import.meta.url)`. */
+/** A relative path, in an import or in `new URL('…', import.meta.url)`. */
 const NEIGHBOUR = /(['"])(\.\.?\/[^'"\n]+)\1/g;
 const MODULE = /\.(js|d\.ts)$/;
 
-/** Writes `.npmignore` files for everything that no entry of `package.json` in `root` reaches. */
 export function writeNpmignore(root) {
   const dist = join(root, 'dist');
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const needed = new Set();
-  // The bundles of `dist/node` are whole: paths in them say where modules stood.
+  // The bundles in `dist/node` are self-contained. Their paths only record where modules came from.
   const entries = filesOf(exports).filter((path) => !path.startsWith('./dist/node/'));
   for (const path of entries) take(resolve(root, path), needed);
   // One file per directory: npm tests each file against every pattern above it, which takes a minute with a single list.
@@ -37,14 +36,14 @@ function filesOf(tree) {
   return typeof tree === 'string' ? [tree] : Object.values(tree).flatMap(filesOf);
 }
 
-/** Adds a module and all that it names, when it is there: a build that only strips types has no `.d.ts`. */
+/** Adds a module and its transitive references. A `--no-check` build has no `.d.ts` files. */
 function take(path, needed) {
   if (needed.has(path) || !MODULE.test(path) || !existsSync(path)) return;
   needed.add(path);
   for (const next of neighboursOf(path)) take(next, needed);
 }
 
-/** The files that a module at `path` names: types name types. */
+/** The files that a module refers to. A declaration file refers to declaration files. */
 export function neighboursOf(path) {
   return [...readFileSync(path, 'utf8').matchAll(NEIGHBOUR)]
     .map(([, , name]) => resolve(dirname(path), name))

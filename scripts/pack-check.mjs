@@ -1,6 +1,6 @@
 /**
- * Checks the package as it would be published: packs `dist` as it stands, looks at what is in the tarball, and lets
- * publint and attw judge exports and types. Prints the tarball's path with `--keep`.
+ * Packs the current `dist`, checks the tarball's contents, and runs publint and attw on its exports
+ * and types. `--keep` retains the tarball and prints its path.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -13,7 +13,6 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const scratch = mkdtempSync(join(tmpdir(), 'quorlite-pack-'));
 const keep = process.argv.includes('--keep');
 
-/** Files without which the package does not work. */
 const NEEDED = [
   'package.json',
   'README.md',
@@ -38,14 +37,13 @@ const NEEDED = [
   'worker/workerd.capnp',
   'worker/wrangler.jsonc',
 ];
-/** Files that nobody needs who installs it. */
 const UNWANTED = [
   /\.test\./,
   /^(src|wasm|test|node_modules|data|dist\/demo|dist\/src\/cli)\//,
   /\.tgz$/,
   /\.built$/,
 ];
-/** Modules that are published one by one, as bundlers take them. */
+/** Modules that are published unbundled, for users' bundlers. */
 const MODULES = /^dist\/(src|wasm)\/.*\.(js|d\.ts)$/;
 
 function run(command, args, options = {}) {
@@ -75,7 +73,10 @@ function contentProblems(files) {
   ];
 }
 
-/** What a module names and the package has not: of paths in general what the build has, of files to be loaded all. */
+/**
+ * Reports references of `module` that the tarball lacks: any path that exists in the build, and
+ * every asset URL.
+ */
 function missing(module, paths) {
   const loaded = filesLoadedBy(join(root, module));
   return [...neighboursOf(join(root, module)).filter(existsSync), ...loaded]
@@ -83,7 +84,7 @@ function missing(module, paths) {
     .map((path) => `${relative(root, path)} is missing, for ${module}`);
 }
 
-/** The files that bundlers take along with a module. */
+/** The assets that bundlers emit with a module. */
 function filesLoadedBy(path) {
   const named = readFileSync(path, 'utf8').matchAll(/new URL\('(\.[^']+)', import\.meta\.url\)/g);
   return [...named].map(([, name]) => resolve(dirname(path), name));
@@ -98,11 +99,11 @@ try {
     ok = false;
     process.stdout.write(`FAILED ${problem}\n`);
   }
-  const judges = [
+  const linters = [
     ['publint', [tarball, '--strict']],
     ['attw', [tarball, '--profile', 'esm-only', '--no-emoji', '--no-color']],
   ];
-  for (const [tool, args] of judges) {
+  for (const [tool, args] of linters) {
     const { status, stdout, stderr } = run(join(root, 'node_modules', '.bin', tool), args);
     process.stdout.write(`${status === 0 ? 'ok    ' : 'FAILED'} ${tool}\n`);
     if (status === 0) continue;

@@ -1,7 +1,7 @@
 /**
- * npm calls this wherever the package comes from its sources. It builds when they are being made into a package or linked
- * into another project, as by `npm install git+https://…`, and nothing is built yet. After `npm ci` in a clone it does
- * nothing: `npm start` and `npm test` build.
+ * npm's `prepare` hook. It builds the package, if necessary, when another project installs it from
+ * source, as with `npm install git+https://…`. After `npm ci` in a clone it does nothing, because
+ * `npm start` and `npm test` build.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';

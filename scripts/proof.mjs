@@ -1,10 +1,12 @@
-/** `npm run proof`: plants the mistakes of `test/mutants` one by one, and lets the simulator find each. */
+/**
+ * `npm run proof`: applies each mutant in `test/mutants`, and checks that the simulator detects it.
+ */
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-// Node.js 20 runs no TypeScript. From here the bundle finds esbuild.
+// Node.js 20 cannot run TypeScript. The bundle is placed where it can resolve esbuild.
 const outfile = join(root, 'node_modules', '.cache', 'proof.mjs');
 await build({
   entryPoints: [join(root, 'test', 'mutants', 'proof.ts')],

@@ -40,7 +40,7 @@ const BUNDLES = [
     external: [],
   },
   {
-    // SQLite is a file of its own; ws and hono's server are Node's sockets, which other runtimes have built in.
+    // ws and Hono's server are excluded because other runtimes have that functionality built in.
     name: 'Node.js node without SQLite',
     code: "export * from './src/exports/index.ts';",
     platform: 'node',
@@ -48,7 +48,7 @@ const BUNDLES = [
   },
 ];
 
-/** One bundle as it loads at first, without what is loaded on demand. */
+/** Measures a bundle without its dynamic imports. */
 async function measure({ name, code, platform, external }) {
   const result = await build({
     stdin: { contents: code, resolveDir: root, loader: 'ts' },
@@ -68,7 +68,7 @@ async function measure({ name, code, platform, external }) {
   return { name, ...sizeOf(result, /^<stdin>$/) };
 }
 
-/** The scripts of a page from `dist/browser` until its node has answered; SQLite comes beside them. */
+/** The scripts of `dist/browser` that a web page loads before its first result, without SQLite. */
 async function measurePage() {
   const options = { ...BROWSER_OPTIONS, ...BROWSER_BUNDLES[0], outdir: 'bundle' };
   const result = await build({ ...options, metafile: true, write: false });
@@ -97,7 +97,7 @@ function sizeOf({ metafile: { outputs }, outputFiles }, entries) {
   return { gzip, largest };
 }
 
-/** A file and all that it imports, but for what is imported on demand. */
+/** Adds a file and its transitive static imports to `seen`. */
 function firstLoad(outputs, entry, seen) {
   seen.add(entry);
   for (const { path, kind, external } of outputs[entry].imports) {
@@ -105,7 +105,7 @@ function firstLoad(outputs, entry, seen) {
   }
 }
 
-/** What a browser gets before the console shows anything: page, style and script; the SQL editor comes when somebody types. */
+/** The console's initial page, styles and scripts. The SQL editor loads on first input. */
 async function measureConsole() {
   const { page, files, shell } = await buildConsoleFiles();
   const loaded = [Buffer.from(page), ...[...shell].map((name) => files.get(name))];

@@ -1,12 +1,12 @@
 /**
- * Runs real nodes on Node, Deno and Bun under load and faults (`test/soak`), round after round, until a round fails or the
- * time is over. The folder of a round that fails is kept, and named.
+ * Runs real nodes on Node.js, Deno and Bun under load and faults (`test/soak`), until a round fails
+ * or the time is up. The directory of a failed round is preserved and printed.
  *
- *     --minutes N        no round begins after so long (default 60; with --seed one round)
- *     --seed N           of the first round (default: any); it decides all but the timing
- *     --nodes N          size of the clusters, 3 to 7 (default: 3 or 5)
- *     --faults a,b       only these
- *     --workloads a,b    only these, beside the steady writes
+ *     --minutes N        start no new round after this time (default: 60, or one round with --seed)
+ *     --seed N           the first round's seed (default: random), which decides all but timing
+ *     --nodes N          cluster size, 3 to 7 (default: 3 or 5)
+ *     --faults a,b       only these faults
+ *     --workloads a,b    only these workloads, in addition to the steady writes
  */
 import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -37,7 +37,7 @@ function readFlags() {
   try {
     return parseArgs({ options }).values;
   } catch (error) {
-    return refuse(`${error.message}; there are --${names.join(', --')}`);
+    return usageError(`${error.message}; there are --${names.join(', --')}`);
   }
 }
 
@@ -45,10 +45,10 @@ function number(name, min, max) {
   const text = flags[name];
   if (text === undefined) return undefined;
   if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
-  return refuse(`--${name} is a whole number from ${min} to ${max}, not ${text}`);
+  return usageError(`--${name} is a whole number from ${min} to ${max}, not ${text}`);
 }
 
-function refuse(message) {
+function usageError(message) {
   process.stderr.write(`${message}\n`);
   process.exit(2);
 }

@@ -33,14 +33,17 @@ export const FEATURES = [
 ];
 const SERVERS = ['Node 20', 'Node 24', 'Deno', 'Bun'];
 const WORKERS = ['workerd', 'miniflare'];
-/** Where a feature cannot be, and why: a dash in the table, and a word below it. */
-const NOWHERE = {
+/** The runtimes to which a feature does not apply, with the reason for the footnote. */
+const NOT_APPLICABLE = {
   'Long reads in threads': [WORKERS, 'Workers have no threads'],
   'WebRTC between nodes': [[...SERVERS, ...WORKERS], 'WebRTC is only for browsers'],
   'Mounted in your server or Durable Object': [['Chromium'], 'a web page cannot serve requests'],
   'Hibernation when idle': [[...SERVERS, 'Chromium'], 'only Durable Objects hibernate'],
 };
-/** What a test on Node 20 alone can say of a runtime; on another Node the column would be a lie. */
+/**
+ * The table is generated only on this Node.js version, because the `Node 20` column reports the
+ * test process itself.
+ */
 const NODE_OF_THE_TABLE = '20';
 const ROOT = join(import.meta.dirname, '..');
 const SUMMARY = join(ROOT, 'docs', 'support.json');
@@ -51,10 +54,9 @@ const MARKS = {
   failed: '**failed**',
   skipped: 'not run',
 };
-/** The worst of several tests is what the feature has. */
 const WORST_LAST = ['passed', 'skipped', 'failed'];
 
-/** The results by feature and runtime, from reports of vitest: `passed`, `skipped` or `failed`, the worst of its tests. */
+/** Returns the worst result for each feature and runtime in Vitest's reports. */
 export function summarize(reports) {
   const found = new Map();
   for (const { assertionResults } of reports.flatMap(({ testResults }) => testResults)) {
@@ -71,20 +73,19 @@ export function summarize(reports) {
   return ordered((feature, runtime) => found.get(`${feature}\n${runtime}`));
 }
 
-/** `known` with the results of `newer` in the place of its own. */
+/** Overwrites results in `known` with those in `newer`. */
 export function merged(known, newer) {
   return ordered((feature, runtime) => newer[feature]?.[runtime] ?? known[feature]?.[runtime]);
 }
 
-/** The table in Markdown. */
 export function markdown(summary) {
   const columns = RUNTIMES.filter((runtime) => {
     return Object.values(summary).some((results) => results[runtime] !== undefined);
   });
   const rows = Object.entries(summary).map(([feature, results]) => {
     const cells = columns.map((runtime) => {
-      const isNowhere = NOWHERE[feature]?.[0].includes(runtime) ?? false;
-      return MARKS[results[runtime]] ?? (isNowhere ? '–' : '');
+      const isNotApplicable = NOT_APPLICABLE[feature]?.[0].includes(runtime) ?? false;
+      return MARKS[results[runtime]] ?? (isNotApplicable ? '–' : '');
     });
     return `| ${[feature, ...cells].join(' | ')} |`;
   });
@@ -93,8 +94,8 @@ export function markdown(summary) {
 }
 
 /**
- * Where the committed summary is not what a run has shown. A feature that was not tried, here or when the summary was
- * made, says nothing against the other: a machine without Chromium is no fault. Failed tests are counted where they fail.
+ * Lists the differences between the committed summary and a run. Results that either side skipped
+ * are ignored, so a machine without Chromium passes. Failed tests are reported elsewhere.
  */
 export function drift(committed, summary) {
   const wrong = [];
@@ -112,7 +113,7 @@ export function drift(committed, summary) {
   return wrong;
 }
 
-/** What a run did not try, of what the committed summary says passed. */
+/** The runtimes on which this run skipped tests that the committed summary lists as passed. */
 export function untried(committed, summary) {
   return RUNTIMES.filter((runtime) => {
     return Object.keys(committed).some((feature) => {
@@ -121,12 +122,11 @@ export function untried(committed, summary) {
   });
 }
 
-/** Whether the Node that runs this is the one that the table speaks of. */
 export function isNodeOfTheTable() {
   return process.versions.node.split('.')[0] === NODE_OF_THE_TABLE;
 }
 
-/** The summary that is committed; empty where there is none. */
+/** Returns the committed summary, or an empty one. */
 export function readSummary() {
   try {
     return JSON.parse(readFileSync(SUMMARY, 'utf8'));
@@ -136,7 +136,6 @@ export function readSummary() {
   }
 }
 
-/** Writes the summary, and the table into its page. */
 export function writeSummary(summary) {
   writeFileSync(SUMMARY, `${JSON.stringify(summary, null, 2)}\n`);
   const text = readFileSync(PAGE, 'utf8');
@@ -144,9 +143,9 @@ export function writeSummary(summary) {
   writeFileSync(PAGE, text.replace(MARKED, marked(summary)));
 }
 
-/** What stands between the markers, with them. */
+/** The generated section, including its markers. */
 export function marked(summary) {
-  const reasons = Object.values(NOWHERE).map(([, why]) => why);
+  const reasons = Object.values(NOT_APPLICABLE).map(([, why]) => why);
   return `<!-- support: made by scripts/support-table.mjs -->
 ${markdown(summary)}
 
@@ -154,7 +153,7 @@ A dash means not applicable: ${reasons.join(';\n')}.
 <!-- end of support -->`;
 }
 
-/** The part of the page that is generated. */
+/** The generated section as it is in the page now. */
 export function readTable() {
   return MARKED.exec(readFileSync(PAGE, 'utf8'))?.[0] ?? '';
 }

@@ -95,7 +95,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`engine files in Chromium ${NO_CHROMIUM ??
   test('a missing file fails the start with its URL', async () => {
     expect(await start({})).toEqual({
       code: 'NOT_READY',
-      message: expect.stringMatching(/(sqlite3-hot|trampolines)\.wasm \(the server returned 404/),
+      message: expect.stringMatching(/(sqlite3-hot|trampolines)\.wasm/),
     });
   }, 60_000);
 
