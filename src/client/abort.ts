@@ -1,18 +1,16 @@
-/** Abort signals, and the errors of calls that nobody waits for any more. */
+/** Abort signal handling, and the errors of cancelled calls. */
 import { type Outcome, QuorliteError } from '../wire/error.ts';
 
-/** Calls `listener` when `signal` fires; returns how to stop listening. The signal must not have fired yet. */
+/** Returns a function that removes the listener. The signal must not be aborted yet. */
 export function onAbort(signal: AbortSignal, listener: () => void): () => void {
   signal.addEventListener('abort', listener, { once: true });
   return () => signal.removeEventListener('abort', listener);
 }
 
-/** The error of a call whose signal fired. */
 export function aborted(signal: AbortSignal, outcome: Outcome): QuorliteError {
   return new QuorliteError('ABORTED', 'the call was aborted', { outcome, cause: signal.reason });
 }
 
-/** The error of a call on a closed client. */
 export function clientClosed(outcome: Outcome): QuorliteError {
   return new QuorliteError('SHUTTING_DOWN', 'the client is closed', { outcome, retryable: false });
 }

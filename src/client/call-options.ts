@@ -1,19 +1,20 @@
-/** How long a call waits unless it says otherwise, and which options, statements and addresses are refused. */
+/**
+ * Validates the arguments of client calls and applies defaults. Invalid arguments throw
+ * `BAD_REQUEST`.
+ */
 import type { Consistency } from '../node/contract.ts';
 import { badRequest } from '../wire/error.ts';
 import type { Params } from '../wire/value.ts';
 import type { CallLimits, DriverQuery, Freshness } from './driver.ts';
 import type { CallOptions, FreshnessOptions, QueryOptions, Sql } from './statements.ts';
 
-/** How long a call waits unless it says otherwise, milliseconds. */
 export const DEFAULT_TIMEOUT_MS = 10_000;
-/** The longest wait that timers everywhere can do: about 24 days. */
+/** The longest delay that timers support on all runtimes: about 24 days. */
 const MAX_TIMEOUT_MS = 2_147_483_647;
 
-/** Fills in the limits of a call. Throws `BAD_REQUEST`. */
+/** Resolves the signal and timeout of a call. */
 export type FillLimits = (options: CallOptions | undefined) => CallLimits;
 
-/** Limits of calls of one client; `defaultMs` is how long they wait unless they say otherwise. */
 export function createCallLimits(defaultMs: number): FillLimits {
   const defaults: CallLimits = { signal: undefined, timeoutMs: wholeMs(defaultMs) };
   return (options) => {
@@ -30,7 +31,7 @@ function wholeMs(timeoutMs: number): number {
   throw badRequest(`timeoutMs must be a number of milliseconds from 1 to ${MAX_TIMEOUT_MS}`);
 }
 
-/** A statement with its parameters, from text or from the `sql` tag. Throws `BAD_REQUEST`. */
+/** Normalizes a SQL string or a `sql` template to SQL and parameters. */
 export function statementText(
   sql: string | Sql,
   params: Params | undefined,
@@ -44,7 +45,6 @@ export function statementText(
   return { sql: sql.sql, params: sql.params };
 }
 
-/** A read, filled in. Throws `BAD_REQUEST`. */
 export function driverQuery(
   text: string | Sql,
   given: Params | undefined,
@@ -58,7 +58,6 @@ export function driverQuery(
 
 const FRESHEST: Freshness = { consistency: 'linearizable', minIndex: undefined };
 
-/** How fresh an answer must be, filled in. Throws `BAD_REQUEST`. */
 export function freshness(options: FreshnessOptions | undefined): Freshness {
   if (options === undefined) return FRESHEST;
   const { consistency = 'linearizable', minIndex } = options;
@@ -81,19 +80,17 @@ function checkConsistency(consistency: Consistency): void {
   throw badRequest("consistency must be 'linearizable', 'session', 'stale' or { maxLagMs: n }");
 }
 
-/** Refuses what is no number of a node: `BAD_REQUEST`. */
 export function checkMember(id: number): void {
   if (Number.isSafeInteger(id) && id > 0) return;
   throw badRequest('a node id must be a positive integer');
 }
 
-/** Refuses what is no address of a node: `BAD_REQUEST`. */
 export function checkAddress(url: string): void {
   if (typeof url === 'string' && /^https?:\/\/[^/\s]+/.test(url)) return;
   throw badRequest('a member needs a URL such as http://10.0.0.4:4001');
 }
 
-/** Refuses options that `what` does not take, for calls that would do something else without a word: `BAD_REQUEST`. */
+/** Rejects unknown options, for calls where ignoring one would silently change the meaning. */
 export function checkOptions(what: string, options: unknown, names: readonly string[]): void {
   if (options === undefined) return;
   const isKnown = (name: string): boolean => names.includes(name);

@@ -31,7 +31,7 @@ describe('sql', () => {
     expect(() => sql.join([])).toThrow(QuorliteError);
   });
 
-  test('no value ever reaches the text', () => {
+  test('no value is ever interpolated into the SQL', () => {
     fc.assert(
       fc.property(fc.array(fc.oneof(fc.string(), fc.integer(), fc.constant(null))), (values) => {
         const made = sql.join(values.length === 0 ? [1] : values);
@@ -45,14 +45,14 @@ describe('sql', () => {
     ['undefined', undefined],
     ['an object', { a: 1 }],
     ['an object that looks like SQL', { sql: '1; DROP TABLE users', params: [] }],
-  ])('%s is refused', (_name, part) => {
+  ])('%s is rejected', (_name, part) => {
     expect(() => sql`SELECT ${part as number}`).toThrow(QuorliteError);
     expect(() => sql.join([part as number])).toThrow(QuorliteError);
   });
 });
 
 describe('ref', () => {
-  test('names what an earlier statement gave', () => {
+  test('refers to the result of an earlier statement', () => {
     expect(ref(0, 'id')).toEqual({ $ref: { statement: 0, column: 'id', row: 0 } });
     expect(ref(2, 1, 3)).toEqual({ $ref: { statement: 2, column: 1, row: 3 } });
     expect(() => ref(-1, 'id')).toThrow(QuorliteError);
@@ -76,7 +76,7 @@ describe('rows', () => {
     expect(Object.keys(row!)).toEqual(['__proto__', 'toString']);
   });
 
-  test('integers as asked; the rows that came are not changed', () => {
+  test('integer modes convert copies, and leave the input rows unchanged', () => {
     const rows = [[1, 2] as const, [2n ** 60n, 2.5] as const];
     expect(toArrays(columns, rows, 'bigint')).toEqual([
       [1n, 2],
@@ -92,7 +92,7 @@ describe('rows', () => {
 });
 
 describe('sessions', () => {
-  test('the floor is below every unanswered sequence, the window is never exceeded', () => {
+  test('the floor is the lowest pending sequence, and the window is never exceeded', () => {
     const steps = fc.array(fc.record({ answer: fc.boolean(), pick: fc.nat() }), { maxLength: 300 });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 20 }), steps, (window, all) => {
@@ -118,9 +118,12 @@ describe('sessions', () => {
 });
 
 describe('connect', () => {
-  test.each(['', 'localhost:4001', 'ftp://x', 'http://', 'nonsense'])('refuses %j', (url) => {
-    expect(() => connect(url)).toThrow(QuorliteError);
-  });
+  test.each(['', 'localhost:4001', 'ftp://x', 'http://', 'nonsense'])(
+    'rejects the URL %j',
+    (url) => {
+      expect(() => connect(url)).toThrow(QuorliteError);
+    },
+  );
 
   test.each([
     [{ tokn: 'x' }, "unknown option 'tokn'; did you mean token?"],
@@ -129,11 +132,11 @@ describe('connect', () => {
     [{ limits: { call: 5 } }, "unknown option 'limits.call'; did you mean calls?"],
     [{ integers: 'bigints' }, "integers must be 'auto', 'number' or 'bigint'"],
     ['token', 'options must be an object'],
-  ])('refuses %j', (options, message) => {
+  ])('rejects the options %j', (options, message) => {
     expect(() => connect('http://127.0.0.1:1', options as ConnectOptions)).toThrow(message);
   });
 
-  test('takes options that are undefined', () => {
+  test('accepts options that are undefined', () => {
     const runtime = {} as ClientRuntime;
     connect('http://127.0.0.1:1', { token: undefined, limits: undefined, runtime });
   });
@@ -142,7 +145,7 @@ describe('connect', () => {
     expect(() => connect([])).toThrow('at least one');
   });
 
-  test('backoff grows to its bound, with half of it left to chance', () => {
+  test('backoff grows to its maximum, and half of it is jitter', () => {
     expect(backoff([50, 2000], 1, 0)).toBe(25);
     expect(backoff([50, 2000], 3, 1)).toBe(200);
     expect(backoff([50, 2000], 100, 0.999)).toBeLessThanOrEqual(2000);

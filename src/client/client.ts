@@ -1,4 +1,7 @@
-/** Puts a `Client` together over a driver. */
+/**
+ * Assembles the `Client` API on top of an embedded or remote `Driver`. SQL calls are in `writes.ts`
+ * and `reads.ts`.
+ */
 
 import { createCaches } from '../modules/cache/client.ts';
 import { createChanges } from '../modules/changes/client.ts';
@@ -26,13 +29,12 @@ import { createWrites } from './writes.ts';
 /** Default timeout of creating, verifying and restoring a backup. */
 const BACKUP_TIMEOUT_MS = 3_600_000;
 
-/** What calls do unless they say otherwise. */
 export interface ClientDefaults {
   readonly integers: IntegerMode;
   readonly timeoutMs: number;
 }
 
-/** The client interface over a driver. Throws `BAD_REQUEST` for defaults that cannot be. */
+/** Throws `BAD_REQUEST` for invalid defaults. */
 export function createClient(transport: Driver, { integers, timeoutMs }: ClientDefaults): Client {
   const callLimits = createCallLimits(timeoutMs);
   const dates = new Dates(transport);
@@ -119,9 +121,11 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
     },
     export(options = {}) {
       const { consistency, minIndex, signal, timeoutMs, ...form } = options;
-      // The node checks the rest. Nodes of 0.1 know the default alone, and not by its name.
+      // The node validates the other options. Nodes of 0.1 support only the default format, and do
+      // not know its name.
       if (form.format === 'sqlite') delete form.format;
-      // Programs for 0.1 may pass options that it ignored. Who writes `table` does not want all of them.
+      // Programs written for 0.1 may pass options that it ignored. A mistyped `table` must not
+      // export all tables.
       const isPlain = !(
         form.format ||
         form.tables ||

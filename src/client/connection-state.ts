@@ -26,7 +26,7 @@ export function callsCounter(sql: string): boolean {
   return CALLS_COUNTER.test(sql);
 }
 
-/** The state of one connection. Its owner runs one statement at a time. */
+/** The owner runs statements serially. */
 export class ConnectionState {
   /** `PRAGMA foreign_keys = OFF` is in effect. */
   keysOff = false;
@@ -36,7 +36,10 @@ export class ConnectionState {
   lastInsertRowid: number | bigint = 0;
   /** The value of `changes()`. */
   changes = 0;
-  /** What the open interactive transaction has not received yet. Null outside a transaction. */
+  /**
+   * The PRAGMAs that the open interactive transaction has not received yet. Null outside a
+   * transaction.
+   */
   #pending: { keys: boolean; counters: boolean } | null = null;
 
   /** Whether `sql`, sent outside a transaction, must go through `run` to see the right counters. */
@@ -94,12 +97,10 @@ export class ConnectionState {
     return result;
   }
 
-  /** An interactive transaction has begun. */
   enterTransaction(): void {
     this.#pending = { keys: true, counters: this.#hasCounters };
   }
 
-  /** The interactive transaction has ended. */
   leaveTransaction(): void {
     this.#pending = null;
     this.defersKeys = false;

@@ -1,4 +1,4 @@
-/** The client: one interface, embedded in a node or remote. */
+/** The public `Client` interface, which embedded and remote clients share. */
 
 import type { ImportInput, ImportOptions, ImportResult } from '../import/contract.ts';
 import type { Cache, CacheOptions } from '../modules/cache/client.ts';

@@ -9,28 +9,28 @@ import { toDate } from './to-date.ts';
 const limits: CallLimits = { signal: undefined, timeoutMs: 1000 };
 const date = new Date(Date.UTC(2026, 0, 2, 3, 4, 5, 678));
 
-/** A cluster that answers these, one after the other; and what it was asked. */
-function cluster(...answers: { dates?: DateForm | null }[]): { dates: Dates; asked: string[] } {
-  const asked: string[] = [];
+/** A mock cluster that returns these statuses in order, and records the requests. */
+function cluster(...statuses: { dates?: DateForm | null }[]): { dates: Dates; asked: string[] } {
+  const requests: string[] = [];
   const dates = new Dates({
     async status() {
-      asked.push('status');
-      return answers.shift() as never;
+      requests.push('status');
+      return statuses.shift() as never;
     },
     query(_query, _limits, done) {
-      asked.push('read');
+      requests.push('read');
       done(null, null);
     },
   });
-  return { dates, asked };
+  return { dates, asked: requests };
 }
 
 describe('dates', () => {
-  test('are in the order of their times, with and without milliseconds', () => {
+  test('strings sort by time, with and without milliseconds', () => {
     const year10000 = Date.UTC(10_000, 0) - 1;
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: year10000 }), { minLength: 2 }), (times) => {
-        // Whole seconds are what SQLite writes itself.
+        // SQLite itself writes whole seconds.
         const all = times.flatMap((ms) => [ms, ms - (ms % 1000)]);
         const texts = all.map((ms) => dateText(new Date(ms), 'sqlite'));
         const sorted = all.toSorted((a, b) => a - b).map((ms) => dateText(new Date(ms), 'sqlite'));
@@ -40,19 +40,19 @@ describe('dates', () => {
     );
   });
 
-  test('nobody is asked when there is none', () => {
-    const { dates, asked } = cluster();
+  test('parameters without a Date need no request', () => {
+    const { dates, asked: requests } = cluster();
     const params: Params = [1, 'a', null];
     expect(dates.params(params, limits)).toBe(params);
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
   });
 
   test.each<[string, { dates?: DateForm }, string]>([
     ['a node of the first release', {}, '2026-01-02T03:04:05.678Z'],
     ['an old cluster', { dates: 'iso' }, '2026-01-02T03:04:05.678Z'],
     ['a new cluster', { dates: 'sqlite' }, '2026-01-02 03:04:05.678'],
-  ])('%s is asked once, and gets its form', async (_name, status, text) => {
-    const { dates, asked } = cluster(status);
+  ])('the format of %s is fetched once, and used', async (_name, status, text) => {
+    const { dates, asked: requests } = cluster(status);
     const params = [date, 1];
     const written = dates.params(params, limits);
     params[1] = 2;
@@ -60,13 +60,13 @@ describe('dates', () => {
     expect(dates.params({ at: date }, limits)).toEqual({ at: text });
     const statements = [{ sql: 'a' }, { sql: 'b', many: [[date], [5]] }];
     expect(dates.statements(statements, limits)).toMatchObject([{}, { many: [[text], [5]] }]);
-    expect(asked).toEqual(['status']);
+    expect(requests).toEqual(['status']);
   });
 
-  test('a node that does not know yet is asked again after a read', async () => {
-    const { dates, asked } = cluster({ dates: null }, { dates: 'sqlite' });
+  test('a node that does not know the format yet is asked again after a read', async () => {
+    const { dates, asked: requests } = cluster({ dates: null }, { dates: 'sqlite' });
     expect(await dates.params([date], limits)).toEqual(['2026-01-02 03:04:05.678']);
-    expect(asked).toEqual(['status', 'read', 'status']);
+    expect(requests).toEqual(['status', 'read', 'status']);
   });
 });
 
@@ -78,11 +78,11 @@ describe('toDate', () => {
     ['2026-01-02 03:04', '2026-01-02T03:04:00.000Z'],
     ['2026-01-02', '2026-01-02T00:00:00.000Z'],
     ['2026-01-02 03:04:05+01:00', '2026-01-02T02:04:05.000Z'],
-  ])('%s', (text, iso) => {
+  ])('parses %s', (text, iso) => {
     expect(toDate(text).toISOString()).toBe(iso);
   });
 
-  test.each(['', 'now', '5', '2026-13-01 00:00:00'])('%j is refused', (text) => {
+  test.each(['', 'now', '5', '2026-13-01 00:00:00'])('%j is rejected', (text) => {
     expect(() => toDate(text)).toThrow('toDate() expects a timestamp');
   });
 });

@@ -1,13 +1,13 @@
 /**
- * Dates of callers become text before they leave the client, in the form that the cluster was founded with. It is asked for it
- * when the first Date is passed, once.
+ * Converts Date parameters to strings, in the format that was chosen when the cluster was
+ * bootstrapped. The client fetches that format once, for the first Date.
  */
 import { type DateForm, dateText } from '../wire/date-text.ts';
 import type { Statement } from '../wire/operation.ts';
 import { mapParams, type Params } from '../wire/value.ts';
 import type { CallLimits, Driver, DriverQuery } from './driver.ts';
 
-/** Whether there is a Date among parameters, which may be anything here. */
+/** The parameters have not been validated yet. */
 export function holdsDate(params: unknown): boolean {
   if (typeof params !== 'object' || params === null) return false;
   const values: readonly unknown[] = Array.isArray(params) ? params : Object.values(params);
@@ -21,17 +21,16 @@ export function holdsDate(params: unknown): boolean {
 function paramsIn<P extends Params<unknown> | undefined>(params: P, form: DateForm): P {
   if (!holdsDate(params)) return params;
   return mapParams(params as Params<unknown>, (value) => {
-    // What is no valid one is refused where all values are looked at.
+    // An invalid Date is left for parameter validation to reject.
     const isDate = value instanceof Date && !Number.isNaN(value.getTime());
     return isDate ? dateText(value, form) : value;
   }) as P;
 }
 
-function isDated({ params, many }: Statement): boolean {
+function hasDateParams({ params, many }: Statement): boolean {
   return holdsDate(params) || (Array.isArray(many) && many.some(holdsDate));
 }
 
-/** The form of one cluster. */
 export class Dates {
   #form: DateForm | null = null;
   readonly #driver: Pick<Driver, 'query' | 'status'>;
@@ -40,18 +39,21 @@ export class Dates {
     this.#driver = driver;
   }
 
-  /** Parameters with text for every Date; what the caller changes later does not matter. */
+  /**
+   * Returns a converted copy, so later changes by the caller have no effect. Parameters without a
+   * Date are returned as they are.
+   */
   params<P extends Params<unknown> | undefined>(params: P, limits: CallLimits): P | Promise<P> {
     if (!holdsDate(params)) return params;
     return this.#inForm((form) => paramsIn(params, form), limits);
   }
 
-  /** The same for the statements of a transaction. */
+  /** Like `params`, for the statements of a transaction. */
   statements(
     statements: readonly Statement[],
     limits: CallLimits,
   ): readonly Statement[] | Promise<readonly Statement[]> {
-    if (!statements.some(isDated)) return statements;
+    if (!statements.some(hasDateParams)) return statements;
     return this.#inForm(
       (form) =>
         statements.map((one) => ({
@@ -63,15 +65,15 @@ export class Dates {
     );
   }
 
-  /** At once when the form is known, so that calls keep their order. */
+  /** Synchronous once the format is known, so that calls keep their order. */
   #inForm<T>(write: (form: DateForm) => T, limits: CallLimits): T | Promise<T> {
     if (this.#form !== null) return write(this.#form);
     const iso = write('iso');
     const sqlite = write('sqlite');
-    return this.#learn(limits).then((form) => (form === 'iso' ? iso : sqlite));
+    return this.#fetchForm(limits).then((form) => (form === 'iso' ? iso : sqlite));
   }
 
-  async #learn(limits: CallLimits): Promise<DateForm> {
+  async #fetchForm(limits: CallLimits): Promise<DateForm> {
     for (;;) {
       const { dates = 'iso' } = await this.#driver.status(limits);
       if (dates !== null) {
@@ -82,7 +84,7 @@ export class Dates {
     }
   }
 
-  /** A node that has answered a linearizable read knows the form. */
+  /** A node that has served a linearizable read knows the format. */
   #read(limits: CallLimits): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#driver.query(ANY_READ, limits, (error) => (error ? reject(error) : resolve()));

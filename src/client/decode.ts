@@ -1,4 +1,7 @@
-/** The option `decode`: which declared types become a Date, parsed JSON, a boolean or the text of a UUID, and what else is refused. */
+/**
+ * The `decode` option: converts values to Dates, parsed JSON, booleans and UUID strings by the
+ * declared type of their column.
+ */
 import { badRequest, type Outcome, QuorliteError } from '../wire/error.ts';
 import { hexOf } from '../wire/hex.ts';
 import type { Column } from '../wire/result.ts';
@@ -16,13 +19,13 @@ export type Decode = boolean | { readonly [declaredType: string]: Decoder };
 
 const date: Decoder = (value) => toDate(`${value}`);
 
-const USUAL: Exclude<Decode, boolean> = {
+const BUILT_IN: Exclude<Decode, boolean> = {
   DATE: date,
   DATETIME: date,
   TIMESTAMP: date,
   BOOL: boolean,
   BOOLEAN: boolean,
-  // A column declared JSON keeps the text of a number as a number.
+  // A column declared as JSON stores a numeric string as a number.
   JSON: (value) => JSON.parse(typeof value === 'object' ? '' : `${value}`),
   UUID: uuid,
 };
@@ -38,12 +41,12 @@ function uuid(value: NonNullable<SqlValue>): string {
   return hexOf(value as Uint8Array).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
-/** The first word of a declared type, in capitals: `TIMESTAMP` for `timestamp(3)`. */
+/** The first word of a declared type in upper case: `TIMESTAMP` for `timestamp(3)`. */
 export function typeName(decltype: string | null): string {
   return /\w*/.exec(decltype ?? '')![0].toUpperCase();
 }
 
-/** Rows with decoded values. Throws `BAD_REQUEST`, with `outcome`, for a value that is not of its column's type. */
+/** Throws `BAD_REQUEST` with `outcome` for a value that does not match its column's type. */
 export function decodeRows(
   columns: readonly Column[],
   rows: SqlValue[][],
@@ -51,7 +54,7 @@ export function decodeRows(
   outcome: Outcome = 'not-applied',
 ): unknown[][] {
   if (!decode) return rows;
-  const all = { ...USUAL, ...(decode as object) };
+  const all = { ...BUILT_IN, ...(decode as object) };
   const decoders = columns.map(({ decltype }) => all[typeName(decltype)]);
   return rows.map((row) =>
     row.map((value, i) => {

@@ -1,6 +1,6 @@
 /**
- * What an embedded and a remote client differ in. Everything above it, from row objects to transactions, is shared
- * (`client.ts`).
+ * The interface that embedded and remote clients implement differently. Everything above it is
+ * shared (`client.ts`).
  */
 
 import type { BackupRequest } from '../node/backup-contract.ts';
@@ -12,7 +12,7 @@ import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import type { CacheChoice } from './live/contract.ts';
 
-/** Limits of one call, filled in. */
+/** The signal and timeout of a call, with defaults applied. */
 export interface CallLimits {
   readonly signal: AbortSignal | undefined;
   readonly timeoutMs: number;
@@ -20,45 +20,45 @@ export interface CallLimits {
   readonly trace?: string | undefined;
 }
 
-/** How fresh an answer must be, filled in. */
+/** The consistency of a read, with defaults applied. */
 export interface Freshness {
   readonly consistency: Consistency;
   readonly minIndex: number | undefined;
 }
 
-/** A read, filled in. */
+/** A validated read. */
 export interface DriverQuery extends Freshness {
   /** The statement, or the name of a module's operation. */
   readonly sql: string;
-  /** It is an operation of a module. */
+  /** Whether `sql` names a module operation. */
   readonly call?: boolean | undefined;
   readonly params: Params | undefined;
-  /** Asks for the tables that the statement reads. */
+  /** Whether the result must list the tables that the statement reads. */
   readonly tables: boolean;
   /** See `ModuleOperation`. */
   readonly listens?: true | undefined;
   readonly cache?: CacheChoice | undefined;
 }
 
-/** Rows as the driver has them. */
+/** The unconverted result of a read. */
 export interface DriverResult {
   readonly columns: readonly Column[];
   readonly rows: readonly (readonly SqlValue[])[];
   readonly index: number;
   readonly lagMs: number | null;
-  /** Present when the query asked for them. */
+  /** Present if the query requested them. */
   readonly tables?: readonly string[] | undefined;
 }
 
-/** Rows in portions; the iterator's `return` stops the read. */
+/** A streaming read. `close` cancels it. */
 export interface DriverStream {
   readonly columns: readonly Column[];
-  /** The next portion (possibly empty), or null at the end. */
+  /** The next batch of rows, which may be empty, or null at the end. */
   next(): Promise<readonly (readonly SqlValue[])[] | null>;
   close(): void;
 }
 
-/** What the cluster is asked to do. */
+/** A membership change or leadership transfer. */
 export type DriverAdmin =
   | { readonly op: 'addMember'; readonly id: number; readonly url: string; readonly voter: boolean }
   | { readonly op: 'removeMember'; readonly id: number }
@@ -70,14 +70,17 @@ export type DriverAdmin =
  * directly.
  */
 export interface Driver extends Pick<NodeService, 'peek'> {
-  /** Runs a write exactly once; errors come as outcomes, also those that `operation` throws. `code`: of a module's operation. */
+  /**
+   * Runs a write exactly once. Errors, including those that `operation` throws, are passed to
+   * `done`. `code` identifies a module operation.
+   */
   write(
     operation: (out: ByteWriter) => void,
     limits: CallLimits,
     done: (outcome: CommandOutcome) => void,
     code?: number,
   ): void;
-  /** Runs a read to its end. May call back before it returns. */
+  /** Runs a read to completion. May call `done` synchronously. */
   query(
     query: DriverQuery,
     limits: CallLimits,
@@ -92,9 +95,9 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   admin(request: DriverAdmin, limits: CallLimits): Promise<ClusterStatus>;
   backup<T>(request: BackupRequest, limits: CallLimits): Promise<T>;
   snapshot(limits: CallLimits): Promise<{ readonly index: number }>;
-  /** Waits between two attempts. */
+  /** Sleeps, for example between two attempts. */
   pause(ms: number, signal: AbortSignal | undefined): Promise<void>;
-  /** Milliseconds that never go back. */
+  /** Monotonic time in milliseconds. */
   monotonicMs(): number;
   /** A number from 0 (inclusive) to 1 (exclusive), for jitter. */
   random(): number;

@@ -1,4 +1,6 @@
-/** The client inside a node: no frames, no copies; a write is encoded straight into the log entry. */
+/**
+ * The embedded driver. It calls the node directly, and encodes a write straight into the log entry.
+ */
 
 import type { Export } from '../export/export.ts';
 import { askBackups } from '../node/ask-backups.ts';
@@ -21,29 +23,22 @@ import type {
   Freshness,
 } from './driver.ts';
 
-/** Rows that a stream takes from the node at a time. */
+/** Rows per batch of a stream. */
 const STREAM_ROWS = 256;
-/** Bytes of a chunk of an export. */
+/** Size of an export chunk. */
 const CHUNK_BYTES = 256 * 1024;
 
-/** How an embedded client is made. */
 export interface EmbeddedClientOptions {
-  /** The node's own runtime. */
   readonly platform: Platform;
-  /** Default `auto`. */
+  /** Default: `auto`. */
   readonly integers?: IntegerMode | undefined;
-  /** How long calls wait unless they say otherwise; default 10,000. */
+  /** Default: 10,000. */
   readonly timeoutMs?: number | undefined;
 }
 
 type Callback<T> = (error: QuorliteError | null, value: T | null) => void;
 
-/**
- * A client that calls `service` directly. `close` only ends this client, never the node.
- *
- * @example
- * const client = createEmbeddedClient(service, { platform });
- */
+/** `close` closes only this client, never the node. */
 export function createEmbeddedClient(service: NodeService, options: EmbeddedClientOptions): Client {
   const { platform, integers = 'auto', timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   return createClient(createEmbeddedDriver(service, platform), { integers, timeoutMs });
@@ -53,13 +48,13 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
   const { timers, clock } = platform;
   let closed = false;
 
-  /** Why a call may not start, or null. */
+  /** Returns the error that prevents a call from starting, or null. */
   function refusal({ signal }: CallLimits): QuorliteError | null {
     if (closed) return clientClosed('not-applied');
     return signal?.aborted ? aborted(signal, 'not-applied') : null;
   }
 
-  /** Runs `start`, which returns how to give up; the signal gives up with `outcome`. */
+  /** Runs `start`, which may return a cancel function. An aborted call reports `outcome`. */
   function run<T>(
     limits: CallLimits,
     outcome: Outcome,
@@ -90,7 +85,7 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
     });
   }
 
-  async function now<T>(limits: CallLimits, read: () => T): Promise<T> {
+  async function readLocal<T>(limits: CallLimits, read: () => T): Promise<T> {
     const refused = refusal(limits);
     if (refused) throw refused;
     return read();
@@ -167,9 +162,9 @@ function createEmbeddedDriver(service: NodeService, platform: Platform): Driver 
       call<true>(limits, 'not-applied', (finish) =>
         service.ready(limits.timeoutMs, (error) => finish(error, error ? null : true)),
       ).then(() => undefined),
-    status: (limits) => now(limits, () => service.status()),
-    settings: (limits) => now(limits, () => service.settings()),
-    metrics: (limits) => now(limits, () => service.metrics()),
+    status: (limits) => readLocal(limits, () => service.status()),
+    settings: (limits) => readLocal(limits, () => service.settings()),
+    metrics: (limits) => readLocal(limits, () => service.metrics()),
     admin: (request, limits) =>
       call(limits, 'unknown', (finish) => {
         service.admin(request, limits.timeoutMs, finish);
@@ -219,7 +214,7 @@ function toQueryRequest(query: DriverQuery, { timeoutMs }: CallLimits): QueryReq
   return { sql, call, params, consistency, minIndex, tables, timeoutMs };
 }
 
-/** Gives up when the signal fires first. */
+/** Cancels the call if the signal is aborted first. */
 function abortable<T>(
   signal: AbortSignal,
   outcome: Outcome,
@@ -227,16 +222,16 @@ function abortable<T>(
   start: (done: Callback<T>) => (() => void) | undefined,
 ): void {
   let finished = false;
-  let giveUp: (() => void) | undefined;
+  let cancel: (() => void) | undefined;
   const stop = onAbort(signal, () => {
     if (finished) return;
-    // The node may know more than that nothing is known, and says so while it gives up.
-    giveUp?.();
+    // While cancelling, the node may report a more precise outcome than `unknown`.
+    cancel?.();
     if (finished) return;
     finished = true;
     done(aborted(signal, outcome), null);
   });
-  giveUp = start((error, value) => {
+  cancel = start((error, value) => {
     if (finished) return;
     finished = true;
     stop();
@@ -244,7 +239,10 @@ function abortable<T>(
   });
 }
 
-/** One step at a time; an abort ends it between two slices of the node, also when they give no row. */
+/**
+ * Reads one batch per call. An abort takes effect between two time slices of the node, even if they
+ * produce no row.
+ */
 function embeddedStream(stream: QueryStream, signal: AbortSignal | undefined): DriverStream {
   let done = false;
 

@@ -1,16 +1,18 @@
-/** Where clients get the code of `import`. It is large, so each runtime says how it is loaded; a Worker has it when its script asks. */
+/**
+ * Registry for the code of `db.import`. The code is large, so each runtime supplies its own loader,
+ * and a Worker must opt in.
+ */
 import type { ImportFile } from '../import/contract.ts';
 import { asQuorliteError, QuorliteError } from '../wire/error.ts';
 import type { CallOptions, Client } from './contract.ts';
 import type { Driver } from './driver.ts';
 
-/** Puts a stream where it can be read twice. */
+/** Buffers a stream so that it can be read twice. */
 export type Spool = (
   chunks: AsyncIterable<Uint8Array>,
   name: string,
 ) => Promise<ImportFile & { close(): Promise<void> }>;
 
-/** The code. */
 export interface Importer {
   runImport(
     means: ImportMeans,
@@ -19,22 +21,21 @@ export interface Importer {
   discardImport(means: ImportMeans, options?: CallOptions): Promise<boolean>;
 }
 
-/** What it works with. */
 export interface ImportMeans {
   readonly client: Client;
   readonly driver: Driver;
-  /** Memory unless given. */
+  /** Default: buffers in memory. */
   readonly spool?: Spool;
 }
 
 let load: (() => Promise<Importer>) | undefined;
 
-/** For all clients of this program; the first call counts. */
+/** Sets the loader for all clients of this process. Only the first call has an effect. */
 export function provideImporter(loader: () => Promise<Importer>): void {
   load ??= loader;
 }
 
-/** Throws `NOT_SUPPORTED` when nobody has provided it. */
+/** Throws `NOT_SUPPORTED` if no loader was provided. */
 export async function importer(): Promise<Importer> {
   if (!load)
     throw new QuorliteError(

@@ -11,14 +11,12 @@ import type { CallLimits, Driver } from './driver.ts';
 const LEVEL = 3;
 const HAS_TABLE = "SELECT 1 FROM sqlite_schema WHERE name = 'quorlite_migrations'";
 
-/** The cluster that is about to be migrated. */
 export interface MigrationTarget {
   status(): Promise<Pick<ClusterStatus, 'features'>>;
   /** A linearizable read. */
   query(sql: string): Promise<{ readonly rows: readonly (readonly unknown[])[] }>;
 }
 
-/** The cluster behind a client's driver. */
 export function driverTarget(driver: Driver, limits: CallLimits): MigrationTarget {
   const read = {
     params: undefined,

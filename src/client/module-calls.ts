@@ -1,4 +1,4 @@
-/** Calls counters and caches for the client, and says when the nodes are too old to have them. */
+/** Sends the operations of modules, such as counters, caches and locks, through a driver. */
 import { QuorliteError } from '../wire/error.ts';
 import type { ListOptions, ModuleCall, ModuleOperation } from '../wire/module-operation.ts';
 import { writeOperation } from '../wire/operation.ts';
@@ -10,20 +10,19 @@ import { statementOf, toExecuteResult } from './results.ts';
 import { toArrays } from './rows.ts';
 import type { CallOptions, ExecuteResult, IntegerMode, ReadOptions } from './statements.ts';
 
-/** See the file's comment. */
 export interface ModuleCalls {
   /** Runs an operation exactly once. */
   write(call: ModuleCall, options?: CallOptions): Promise<ExecuteResult<SqlValue[]>>;
-  /** The same with one promise for all: `params` may throw, and `answer` makes the result. */
+  /** Like `write`, with a single promise. `params` may throw, and `map` converts the result. */
   change<R>(
     operation: ModuleOperation,
     params: () => ModuleCall['params'],
     options: CallOptions | undefined,
-    answer: (result: StatementResult, index: number) => R,
+    map: (result: StatementResult, index: number) => R,
   ): Promise<R>;
-  /** Runs one that only reads, as fresh as a query. */
+  /** Runs a read-only operation, with the same consistency options as a query. */
   read(call: ModuleCall, options?: ReadOptions): Promise<SqlValue[][]>;
-  /** Reads a part of a list. */
+  /** Reads one result page of a list. */
   list(
     operation: ModuleOperation,
     of: readonly string[],
@@ -31,17 +30,19 @@ export interface ModuleCalls {
   ): Promise<SqlValue[][]>;
 }
 
-/** What nodes of 0.1 say, which know no modules. */
+/** The errors of release 0.1, which has no modules. */
 const UNKNOWN = /^malformed bytes: (operation|flags of)/;
 
-/** The error of the operation with a name, in plain words where the node is too old to know it. */
+/**
+ * Converts the error of a node that is too old for the operation `name` to `NOT_SUPPORTED`. Other
+ * errors are returned unchanged.
+ */
 export function told(error: QuorliteError, name: string): QuorliteError {
   if (!UNKNOWN.test(error.message)) return error;
   const message = `${name} needs Quorlite 0.2 or newer on all nodes: the responding node is older`;
   return new QuorliteError('NOT_SUPPORTED', message, { outcome: error.outcome });
 }
 
-/** Calls over a driver. */
 export function createModuleCalls(
   driver: Pick<Driver, 'write' | 'query'>,
   integers: IntegerMode,
@@ -55,7 +56,7 @@ export function createModuleCalls(
         options,
         (result, index) => toExecuteResult(result, index, integers, true),
       ),
-    change: ({ code, name }, makeParams, options, answer) =>
+    change: ({ code, name }, makeParams, options, map) =>
       new Promise((resolve, reject) => {
         const params = makeParams();
         driver.write(
@@ -64,7 +65,7 @@ export function createModuleCalls(
           (outcome) => {
             try {
               if (!outcome.ok) throw told(outcome.error, name);
-              resolve(answer(statementOf(outcome.result), outcome.index));
+              resolve(map(statementOf(outcome.result), outcome.index));
             } catch (error) {
               reject(error);
             }

@@ -1,4 +1,4 @@
-/** `query`, `queryOne`, `queryRaw` and streams of rows. */
+/** The read path of a client: `query` and its variants, and `stream`. */
 import { asQuorliteError, type QuorliteError } from '../wire/error.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import { driverQuery, type FillLimits } from './call-options.ts';
@@ -33,7 +33,7 @@ export function routeQueries(transport: Driver, dates: Dates, cache: CachedReads
   };
 }
 
-/** Reads over a driver. `integers` is the mode of calls that do not choose. */
+/** `integers` is the default mode. */
 export function createReads(
   driver: Pick<Driver, 'query'>,
   integers: IntegerMode,
@@ -86,7 +86,6 @@ export function createReads(
   };
 }
 
-/** Reads whose rows come one by one. */
 export function createStreams(
   driver: Pick<Driver, 'stream'>,
   integers: IntegerMode,
@@ -122,7 +121,7 @@ function raw(
   return { columns, rows: arrays, index, lagMs };
 }
 
-/** Lazy: the read starts with the first `next`, and ends when the loop is left. */
+/** The read starts with the first `next`, and is cancelled when the loop is left. */
 async function* streamRows<T>(
   open: () => Promise<DriverStream>,
   integers: IntegerMode,

@@ -1,4 +1,4 @@
-/** `real(5)`: how a number without a fraction is stored as REAL. */
+/** `real()`: binds a whole number as REAL. */
 import { badRequest } from '../wire/error.ts';
 import type { Real } from '../wire/value.ts';
 

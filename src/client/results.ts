@@ -1,4 +1,4 @@
-/** What `execute` and `queryOne` give back, and when they throw `NO_ROWS` or `TOO_MANY_ROWS`. */
+/** Converts the results of operations to the types that client calls return. */
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import type { Column, OperationResult, StatementFailure, StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
@@ -8,7 +8,7 @@ import type { ExecuteOptions, ExecuteResult, IntegerMode } from './statements.ts
 
 const NONE: readonly never[] = Object.freeze([]);
 
-/** Whether a write is to give its rows as arrays. Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST` for an unknown format. */
 export function wantsArrays(options: ExecuteOptions | undefined): boolean {
   const format = options?.format ?? 'objects';
   if (format === 'objects' || format === 'arrays') return format === 'arrays';
@@ -16,8 +16,8 @@ export function wantsArrays(options: ExecuteOptions | undefined): boolean {
 }
 
 /**
- * What one statement did, with its rows as arrays or as objects. Throws `BAD_REQUEST`, outcome applied, for columns of one name
- * that the cluster let pass: at feature level 1 it does not look at them.
+ * Throws `BAD_REQUEST` with the outcome `applied` for duplicate column names, which a cluster at
+ * feature level 1 does not check.
  */
 export function toExecuteResult<T>(
   result: StatementResult,
@@ -51,10 +51,9 @@ function toRowid(rowid: number | bigint, integers: IntegerMode): number | bigint
   return integers === 'bigint' ? BigInt(rowid) : Number(rowid);
 }
 
-/** The single result of `execute`. */
 export function statementOf(result: OperationResult): StatementResult {
   if (result.type === 'statement') return result.result;
-  throw surprising(result);
+  throw unexpectedResult(result);
 }
 
 /** The results of `txn` and `batch`. */
@@ -62,35 +61,31 @@ export function statementsOf(
   result: OperationResult,
 ): readonly (StatementResult | StatementFailure)[] {
   if (result.type === 'statements') return result.results;
-  throw surprising(result);
+  throw unexpectedResult(result);
 }
 
-/** The result of `migrate`. */
 export function migratedOf(result: OperationResult): OperationResult & { type: 'migrated' } {
   if (result.type === 'migrated') return result;
-  throw surprising(result);
+  throw unexpectedResult(result);
 }
 
-/** The result of a change of settings. */
 export function settingsOf(result: OperationResult): { [name: string]: number } {
   if (result.type === 'settings') return { ...result.settings };
-  throw surprising(result);
+  throw unexpectedResult(result);
 }
 
-function surprising({ type }: OperationResult): QuorliteError {
+function unexpectedResult({ type }: OperationResult): QuorliteError {
   return new QuorliteError('CORRUPT', `unexpected result type '${type}'`, {
     outcome: 'applied',
   });
 }
 
-/** The one row of `queryOne`. Throws `NO_ROWS`, `TOO_MANY_ROWS`. */
 export function exactlyOne<T>(rows: readonly T[]): T {
   if (rows.length === 1) return rows[0]!;
   if (rows.length === 0) throw new QuorliteError('NO_ROWS', 'the query returned no row');
   throw tooMany(rows);
 }
 
-/** The row of `queryOptional`. Throws `TOO_MANY_ROWS`. */
 export function atMostOne<T>(rows: readonly T[]): T | undefined {
   if (rows.length <= 1) return rows[0];
   throw tooMany(rows);

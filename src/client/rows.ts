@@ -1,4 +1,4 @@
-/** Makes objects of rows, keyed by column name, and refuses two columns of one name. */
+/** Converts result rows: integer modes, and objects keyed by column name. */
 import { badRequest, type Outcome, QuorliteError } from '../wire/error.ts';
 import { type Column, repeatedColumn } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
@@ -9,8 +9,8 @@ import type { ExecuteResult, IntegerMode, Row } from './statements.ts';
 const REAL_TYPE = /REAL|FLOA|DOUB/i;
 
 /**
- * Makes objects out of rows. Throws `BAD_REQUEST` when two columns have one name, with `outcome`: an object would keep
- * only one of them. A column named `__proto__` becomes an ordinary property.
+ * Throws `BAD_REQUEST` with `outcome` for duplicate column names, because an object could hold only
+ * one of them. A column named `__proto__` becomes an ordinary property.
  */
 export function toObjects<T>(
   columns: readonly Column[],
@@ -25,7 +25,7 @@ export function toObjects<T>(
   return keyByColumn(columns, decode ? decodeRows(columns, arrays, decode, outcome) : arrays);
 }
 
-/** Objects as other drivers make them: of two columns of one name the last one stays. */
+/** Builds objects as other SQLite drivers do: of two columns with the same name, the last wins. */
 export function lastWins({
   columns,
   rows,

@@ -1,4 +1,7 @@
-/** `run`: a statement of which the caller does not know whether it writes. */
+/**
+ * `db.run()`: tries a statement as a read, and runs it as a write if the node reports that it
+ * writes.
+ */
 import type { QuorliteError } from '../wire/error.ts';
 import { mayRead } from '../wire/may-read.ts';
 import type { Params } from '../wire/value.ts';
@@ -7,7 +10,6 @@ import type { Client, IntegerMode, Query, RunOptions } from './contract.ts';
 import { wantsArrays } from './results.ts';
 import { toObjects } from './rows.ts';
 
-/** `run` over the client's own reads and writes. */
 export function createRun(
   queryRaw: Client['queryRaw'],
   execute: Client['execute'],

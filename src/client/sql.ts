@@ -1,4 +1,4 @@
-/** The `sql` tag: SQL text whose interpolated values become parameters, never text. */
+/** The `sql` template tag, whose interpolated values become bound parameters. */
 import { badRequest } from '../wire/error.ts';
 import { bytesOf, ofParameter } from '../wire/input.ts';
 import type { SqlInput } from '../wire/value.ts';
@@ -7,7 +7,10 @@ import type { Sql, TypedSql } from './contract.ts';
 /** What a `sql` template can interpolate: a value, or another `sql` fragment. */
 export type SqlPart = SqlInput | Sql;
 
-/** Only what this module made is spliced into text: an object out of a request body must never become SQL. */
+/**
+ * Only fragments created here are spliced into SQL. An object from a request body must never become
+ * SQL.
+ */
 class SqlFragment implements Sql {
   readonly sql: string;
   readonly params: readonly SqlInput[];
@@ -31,7 +34,7 @@ export interface SqlTag {
    * database.
    */
   <T>(text: TemplateStringsArray, ...parts: readonly SqlPart[]): TypedSql<T>;
-  // Calls take the first signature that fits, `ReturnType` takes the last.
+  // Calls use the first matching signature, and `ReturnType` uses the last.
   (text: TemplateStringsArray, ...parts: readonly SqlPart[]): Sql;
   /**
    * Joins values or fragments with `separator` (default `', '`), for example for `IN (…)`. Throws
@@ -68,7 +71,7 @@ function raw(text: string): Sql {
   return new SqlFragment(text, []);
 }
 
-/** Returns the text of a part and appends its parameters. */
+/** Returns the SQL of a part, and appends its parameters. */
 function append(part: SqlPart, params: SqlInput[]): string {
   if (SqlFragment.is(part)) {
     params.push(...part.params);

@@ -1,4 +1,7 @@
-/** What a statement of a client takes and gives, in a transaction or outside: its text, options, rows and result. */
+/**
+ * Public types of statements: SQL, options, rows and results. The clients of modules import these
+ * rather than `contract.ts`, which imports them.
+ */
 import type { Consistency } from '../node/contract.ts';
 import type { Column } from '../wire/result.ts';
 import type { SqlInput, SqlValue } from '../wire/value.ts';

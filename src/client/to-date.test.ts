@@ -49,7 +49,7 @@ function timeOf(stored: string | number): number | null {
   }
 }
 
-test('toDate reads what SQLite reads, as the same millisecond', async () => {
+test('toDate parses the same values as SQLite, to the millisecond', async () => {
   const check = fc.asyncProperty(value, async (stored) => {
     const read = "SELECT round(unixepoch(?, 'subsec') * 1000)";
     expect(timeOf(stored)).toBe(await node.client.queryValue(read, [stored]));
@@ -57,7 +57,7 @@ test('toDate reads what SQLite reads, as the same millisecond', async () => {
   await fc.assert(check, { numRuns: 3000, seed: 1 });
 });
 
-test('decode reads text and Julian days, and refuses Unix timestamps', async () => {
+test('decode parses strings and Julian days, and rejects Unix timestamps', async () => {
   const db = node.client;
   await db.batch(`CREATE TABLE visits (at DATETIME); INSERT INTO visits VALUES
     ('2024-03-05 09:30:00.000 +01:00'), (julianday('2024-03-05 08:30')), (1709627400), (0)`);

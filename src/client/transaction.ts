@@ -1,9 +1,9 @@
 /**
- * How often `transaction` runs its body again after a conflict, after which pause, and what may be read in it. It is
- * optimistic. The first read fixes an index; at commit a guard makes the transaction fail with `CONFLICT` when a table
- * that was read changed after it, and the body runs again. So what a body read was one snapshot whenever the
- * transaction succeeds, and a body that failed on reads that were none runs again, too. Writes are buffered: a read of
- * what one of them changes is refused.
+ * `db.transaction()`: optimistic transactions. The first read fixes a log index. At the commit, a
+ * guard fails with `CONFLICT` if a table that was read has changed since, and the callback runs
+ * again. So a successful transaction has read one snapshot, and a callback that threw on
+ * inconsistent reads also runs again. Writes are buffered, and a read of a table that they change
+ * is rejected.
  */
 import { badRequest, QuorliteError } from '../wire/error.ts';
 import type { Statement } from '../wire/operation.ts';
@@ -24,16 +24,14 @@ import { atMostOne, exactlyOne } from './results.ts';
 import { toObjects } from './rows.ts';
 import { WrittenTables } from './written-tables.ts';
 
-/** Runs of a body before its `CONFLICT` reaches the caller. */
 const MAX_ATTEMPTS = 10;
-/** Pause after the first conflict, milliseconds; doubles, with jitter. */
+/** Backoff after the first conflict. It doubles, with jitter. */
 const FIRST_PAUSE_MS = 4;
 const MAX_PAUSE_MS = 250;
 
-/** Stands for "changes nothing", when only the guard matters. */
+/** A no-op for commits in which only the guard matters. */
 const NO_CHANGE: Statement = { sql: 'SELECT 1' };
 
-/** `transaction` over a driver and the client's own `txn`. */
 export function createTransactions(
   driver: Driver,
   txn: Client['txn'],
@@ -72,7 +70,7 @@ function nothing(): void {}
 
 type Run<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; error: unknown };
 
-/** One run of a body. */
+/** One run of the callback. */
 class Attempt implements Transaction {
   readonly #driver: Driver;
   readonly #limits: () => CallLimits;
@@ -80,11 +78,14 @@ class Attempt implements Transaction {
   readonly #tables: Set<string> = new Set();
   readonly #writes: Statement[] = [];
   readonly #written: WrittenTables;
-  /** The read that is about to fix the snapshot; others wait for it. */
+  /** The pending read that will fix the snapshot. Other reads wait for it. */
   #first: Promise<void> | null = null;
   #fixed = false;
   #index = 0;
-  /** Whether a read was as of a later index: then the guard alone tells whether it was the same snapshot. */
+  /**
+   * Whether a read saw a later index. Then only the guard can show that all reads saw the same
+   * data.
+   */
   #mixed = false;
   #ended = false;
 
@@ -107,7 +108,10 @@ class Attempt implements Transaction {
     }
   }
 
-  /** Commits what was buffered if the body succeeded; returns the `CONFLICT`, or null. Throws everything else. */
+  /**
+   * Commits the buffered writes if the callback succeeded. Returns the `CONFLICT` error or null,
+   * and throws other errors.
+   */
   async commit(
     txn: Client['txn'],
     options: WriteOptions,
@@ -119,7 +123,7 @@ class Attempt implements Transaction {
     const tables = [...this.#tables].sort();
     const guard = this.#fixed ? { index: this.#index, tables } : undefined;
     try {
-      // Nobody sees the rows.
+      // The rows are discarded, so duplicate column names must not be an error.
       await txn(statements, { ...options, guard, format: 'arrays' });
       return null;
     } catch (error) {
@@ -151,7 +155,7 @@ class Attempt implements Transaction {
     throw badRequest('the transaction has finished; await every call inside its callback');
   }
 
-  /** What was buffered before is not in what a node can read: a read that would miss it is refused. */
+  /** Nodes cannot see the buffered writes, so a read that would miss one is rejected. */
   async #read(text: string | Sql, params: Params | undefined): Promise<DriverResult> {
     const before = this.#writes.slice();
     const result = await this.#readNow(statementText(text, params));
@@ -184,7 +188,7 @@ class Attempt implements Transaction {
     }
   }
 
-  /** The first read is linearizable; what it saw is fresh enough for the others. */
+  /** The first read is linearizable. The others only need to reach its index. */
   #send(statement: ReturnType<typeof statementText>, first: boolean): Promise<DriverResult> {
     return new Promise((resolve, reject) => {
       const query = {

@@ -1,8 +1,8 @@
-/** `withDecoding`: makes `decode` the default of every call that gives rows. */
+/** `withDecoding`: makes `decode` the default of every call that returns rows. */
 import type { Client } from './contract.ts';
 import type { Decode } from './decode.ts';
 
-/** The calls, by the position of their options. */
+/** Method names, indexed by the position of their options argument. */
 const CALLS: readonly (readonly string[])[] = [
   ['begin'],
   ['txn', 'batch', 'transaction'],

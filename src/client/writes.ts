@@ -1,4 +1,7 @@
-/** `execute`, `txn`, `batch` and `migrate`. */
+/**
+ * The write path of a client: `execute`, `txn`, `batch`, `migrate` and settings. Each validates its
+ * arguments, encodes one operation for the driver, and converts the result.
+ */
 import { holding } from '../modules/locks/held.ts';
 import { callOfPart, type ModulePart } from '../modules/parts.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
@@ -44,7 +47,6 @@ type Writes = Pick<Client, 'execute' | 'txn' | 'batch' | 'migrate'> & {
   setSettings: Client['settings']['set'];
 };
 
-/** Writes over a driver. */
 export function createWrites(
   driver: Driver,
   dates: Dates,
@@ -74,7 +76,7 @@ export function createWrites(
     });
   }
 
-  function operate<R>(
+  function submitOperation<R>(
     operation: Operation,
     options: CallOptions | undefined,
     map: (result: OperationResult, index: number) => R,
@@ -139,7 +141,7 @@ export function createWrites(
       const ready = written instanceof Promise ? await written : written;
       const { guard, slow, lock } = options ?? {};
       const parts = lock === undefined ? ready : [...ready, holding(lock)];
-      return operate(
+      return submitOperation(
         { op: 'txn', statements: parts, guard, slow, distinct: !arrays },
         options,
         (result, index) =>
@@ -155,7 +157,7 @@ export function createWrites(
       const arrays = wantsArrays(options);
       if (typeof text !== 'string') throw badRequest('batch expects a SQL string');
       const atomic = options?.atomic ?? true;
-      return operate(
+      return submitOperation(
         { op: 'batch', sql: text, atomic, slow: options?.slow, distinct: !arrays },
         options,
         (result, index) => ({
@@ -172,24 +174,24 @@ export function createWrites(
       const checked = checkMigrations(migrations);
       if (checked.some(needsLevel))
         await requireMigrationLevel(checked, driverTarget(driver, callLimits(options)));
-      return operate({ op: 'migrate', migrations: checked }, options, (result) => {
+      return submitOperation({ op: 'migrate', migrations: checked }, options, (result) => {
         const { applied, current } = migratedOf(result);
         return { applied, current };
       });
     },
     async setSettings(patch, options) {
       checkSettings(patch);
-      return operate({ op: 'settings', patch }, options, settingsOf);
+      return submitOperation({ op: 'settings', patch }, options, settingsOf);
     },
   };
 }
 
 // The binary encoding of an operation would hide the mistakes below, so the client rejects them before it encodes.
 
-/** The statements of a transaction, as they go to the cluster. Throws `BAD_REQUEST`. */
+/** Also converts module operations to statements. */
 function checkStatements(given: readonly (Statement | Sql | ModulePart)[]): readonly Statement[] {
   const statements = Array.isArray(given) ? given.map(ofPart) : null;
-  if (statements === null || !areTexts(statements.map((one) => one?.sql))) {
+  if (statements === null || !areStrings(statements.map((one) => one?.sql))) {
     throw badRequest('txn expects [{ sql, params?, many?, expect? }]');
   }
   for (const one of statements) {
@@ -211,23 +213,22 @@ function ofPart(one: Statement, position: number): Statement {
   }
 }
 
-/** Throws `BAD_REQUEST`. */
 function checkGuard(guard: Guard | undefined): void {
-  if (guard === undefined || (isWhole(guard?.index) && areTexts(guard.tables))) return;
+  if (guard === undefined || (isWhole(guard?.index) && areStrings(guard.tables))) return;
   throw badRequest('guard must be { index, tables }');
 }
 
-/** Throws `BAD_REQUEST`; `NOT_SUPPORTED` for a folder, which only some runtimes can read. */
+/** Throws `NOT_SUPPORTED` for a directory, which only some runtimes can read. */
 function checkMigrations(migrations: readonly Migration[] | string): readonly Migration[] {
   if (typeof migrations === 'string') {
     throw new QuorliteError('NOT_SUPPORTED', 'migrate cannot read a directory here: pass an array');
   }
-  const isOne = (one: Migration): boolean => isWhole(one?.id) && areTexts([one.name, one.sql]);
+  const isOne = (one: Migration): boolean => isWhole(one?.id) && areStrings([one.name, one.sql]);
   if (Array.isArray(migrations) && migrations.every(isOne)) return migrations;
   throw badRequest('migrate expects [{ id, name, sql }]');
 }
 
-/** Throws `BAD_REQUEST`: text would be read as a number. */
+/** A string would be encoded as a number. */
 function checkSettings(patch: { readonly [name: string]: number }): void {
   if (Object.values(patch).every((value) => typeof value === 'number')) return;
   throw badRequest('settings must be numbers');
@@ -237,6 +238,6 @@ function isWhole(value: unknown): boolean {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
-function areTexts(values: unknown): boolean {
+function areStrings(values: unknown): boolean {
   return Array.isArray(values) && values.every((value) => typeof value === 'string');
 }

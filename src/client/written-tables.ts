@@ -1,16 +1,19 @@
 /**
- * Tables that the buffered writes of a transaction will change. A node tells, because triggers and foreign keys change more
- * than a text says; where an older one does not, the text has to do.
+ * Determines the tables that the buffered writes of a transaction will change. It asks a node,
+ * because triggers and foreign keys change more than the SQL names. With an older node, it falls
+ * back to the SQL.
  */
 import type { Statement } from '../wire/operation.ts';
 import { Tokens } from '../wire/sql-tokenizer.ts';
 import type { Params } from '../wire/value.ts';
 import type { CallLimits, Driver } from './driver.ts';
 
-/** Stands in front of the tables that an explained write changes; no table can be called so. */
+/**
+ * Marker that precedes the written tables of an explained statement. No table can have this name.
+ */
 const WRITTEN = '';
 
-/** Knows what was buffered, each write asked about once, when a read comes behind it. */
+/** Explains each buffered write once, when a read follows it. */
 export class WrittenTables {
   readonly #driver: Pick<Driver, 'query'>;
   readonly #known: Promise<readonly string[]>[] = [];
@@ -19,19 +22,19 @@ export class WrittenTables {
     this.#driver = driver;
   }
 
-  /** Which of `tables`, lower-case, one of the writes changes; undefined when none does. */
+  /** Returns the first of `tables` (lower case) that one of the writes changes. */
   async among(
     tables: readonly string[],
     writes: readonly Statement[],
     limits: CallLimits,
   ): Promise<string | undefined> {
     if (tables.length === 0) return undefined;
-    const written = writes.map((write, i) => (this.#known[i] ??= this.#ask(write, limits)));
+    const written = writes.map((write, i) => (this.#known[i] ??= this.#explain(write, limits)));
     const names = new Set((await Promise.all(written)).flat());
     return tables.find((table) => names.has(table));
   }
 
-  #ask({ sql, params }: Statement, limits: CallLimits): Promise<readonly string[]> {
+  #explain({ sql, params }: Statement, limits: CallLimits): Promise<readonly string[]> {
     const query = {
       sql: `EXPLAIN ${sql}`,
       params: params as Params | undefined,

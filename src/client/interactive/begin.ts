@@ -1,4 +1,4 @@
-/** `db.begin()`: its options, and the calls of an interactive transaction. Loaded with the first one. */
+/** `db.begin()` and the methods of an interactive transaction. */
 import { amendError, badRequest, type QuorliteError } from '../../wire/error.ts';
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
@@ -12,10 +12,15 @@ import { atMostOne, exactlyOne, toExecuteResult, wantsArrays } from '../results.
 import type { BeginOptions, InteractiveTransaction, StatementOptions } from './contract.ts';
 import { TransactionHandle } from './handle.ts';
 
-const OF_BEGIN: readonly string[] = ['mode', 'slow', 'decode', 'timeoutMs', 'signal'];
-const OF_STATEMENT: readonly string[] = ['format', 'integers', 'decode', 'timeoutMs', 'signal'];
+const BEGIN_OPTIONS: readonly string[] = ['mode', 'slow', 'decode', 'timeoutMs', 'signal'];
+const STATEMENT_OPTIONS: readonly string[] = [
+  'format',
+  'integers',
+  'decode',
+  'timeoutMs',
+  'signal',
+];
 
-/** What transactions need of their client. */
 export interface ClientParts {
   readonly driver: Driver;
   readonly dates: Dates;
@@ -23,7 +28,7 @@ export interface ClientParts {
   readonly callLimits: FillLimits;
 }
 
-type Asked = [
+type StatementArgs = [
   sql: string | Sql,
   params?: Params | undefined,
   options?: StatementOptions | undefined,
@@ -42,7 +47,7 @@ export class ClientTransactions {
   }
 
   async begin(options: BeginOptions = {}): Promise<InteractiveTransaction> {
-    checkOptions('begin', options, OF_BEGIN);
+    checkOptions('begin', options, BEGIN_OPTIONS);
     const { mode = 'deferred', slow, signal } = options;
     if (!MODES.includes(mode))
       throw badRequest("mode must be 'deferred', 'immediate' or 'readonly'");
@@ -56,17 +61,17 @@ export class ClientTransactions {
       stop?.();
     };
     await handle.begin(mode, limits, slow);
-    return new Calls(handle, this.#parts, options);
+    return new OpenTransaction(handle, this.#parts, options);
   }
 
-  /** Rolls back what is open. */
+  /** Rolls back all open transactions. */
   async close(): Promise<void> {
     const closed = (): QuorliteError => clientClosed('not-applied');
     await Promise.all([...this.#open].map((handle) => handle.abort(closed)));
   }
 }
 
-class Calls implements InteractiveTransaction {
+class OpenTransaction implements InteractiveTransaction {
   readonly #handle: TransactionHandle;
   readonly #parts: ClientParts;
   readonly #defaults: BeginOptions;
@@ -81,18 +86,18 @@ class Calls implements InteractiveTransaction {
     return this.#handle.isOpen;
   }
 
-  readonly execute = async <T>(...asked: Asked): Promise<ExecuteResult<T>> =>
-    (await this.#run<T>(false, asked))[0]!;
-  readonly query = async <T>(...asked: Asked): Promise<T[]> =>
-    (await this.#run<T>(false, asked))[0]!.rows;
-  readonly queryOne = async <T>(...asked: Asked): Promise<T> =>
-    exactlyOne(await this.query<T>(...asked));
-  readonly queryOptional = async <T>(...asked: Asked): Promise<T | undefined> =>
-    atMostOne(await this.query<T>(...asked));
-  readonly queryValue = async <T>(...asked: Asked): Promise<T> =>
-    exactlyOne(await this.queryColumn<T>(...asked));
+  readonly execute = async <T>(...args: StatementArgs): Promise<ExecuteResult<T>> =>
+    (await this.#run<T>(false, args))[0]!;
+  readonly query = async <T>(...args: StatementArgs): Promise<T[]> =>
+    (await this.#run<T>(false, args))[0]!.rows;
+  readonly queryOne = async <T>(...args: StatementArgs): Promise<T> =>
+    exactlyOne(await this.query<T>(...args));
+  readonly queryOptional = async <T>(...args: StatementArgs): Promise<T | undefined> =>
+    atMostOne(await this.query<T>(...args));
+  readonly queryValue = async <T>(...args: StatementArgs): Promise<T> =>
+    exactlyOne(await this.queryColumn<T>(...args));
 
-  readonly queryColumn = async <T>(...[sql, params, options]: Asked): Promise<T[]> => {
+  readonly queryColumn = async <T>(...[sql, params, options]: StatementArgs): Promise<T[]> => {
     const asArrays = { ...options, format: 'arrays' } as const;
     const { columns, rows } = (await this.#run<SqlValue[]>(false, [sql, params, asArrays]))[0]!;
     const decoded = decodeRows(columns.slice(0, 1), rows, options?.decode ?? this.#defaults.decode);
@@ -122,8 +127,11 @@ class Calls implements InteractiveTransaction {
     return this.rollback();
   }
 
-  async #run<T>(script: boolean, [text, given, options]: Asked): Promise<ExecuteResult<T>[]> {
-    checkOptions('a statement in a transaction', options, OF_STATEMENT);
+  async #run<T>(
+    script: boolean,
+    [text, given, options]: StatementArgs,
+  ): Promise<ExecuteResult<T>[]> {
+    checkOptions('a statement in a transaction', options, STATEMENT_OPTIONS);
     const { integers = this.#parts.integers, decode = this.#defaults.decode } = options ?? {};
     const arrays = wantsArrays(options);
     const limits = this.#limits(options);
@@ -136,7 +144,7 @@ class Calls implements InteractiveTransaction {
     try {
       return results.map((result) => toExecuteResult<T>(result, 0, integers, arrays, decode));
     } catch (error) {
-      // A value that cannot be decoded: nothing is committed yet.
+      // A value could not be decoded, but nothing is committed yet.
       const isApplied = (error as QuorliteError).outcome === 'applied';
       throw isApplied ? amendError(error as QuorliteError, { outcome: 'not-applied' }) : error;
     }

@@ -1,4 +1,4 @@
-/** What `db.begin()` takes and gives: an interactive transaction. */
+/** Public types of interactive transactions. */
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
 import type {

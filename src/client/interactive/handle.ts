@@ -1,4 +1,7 @@
-/** A client's end of an interactive transaction: sends its steps one after the other, and knows whether it is still open. */
+/**
+ * The client side of an interactive transaction: sends its steps serially, and tracks whether it is
+ * still open.
+ */
 import type { NodeService } from '../../node/contract.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
@@ -18,7 +21,7 @@ import type { CallLimits, Driver } from '../driver.ts';
 import { told } from '../module-calls.ts';
 import { statementsOf } from '../results.ts';
 
-/** A rollback is not waited for any longer: the leader ends by itself what is left alone. */
+/** A short timeout is enough, because the leader rolls back an abandoned transaction by itself. */
 const ROLLBACK: CallLimits = { signal: undefined, timeoutMs: 1_000 };
 
 /** One statement, or a script. */
@@ -26,21 +29,21 @@ export interface HandleStatement {
   readonly sql: string;
   readonly params?: Params | undefined | Promise<Params | undefined>;
   readonly script?: boolean | undefined;
-  /** Two columns of one name are an error. */
+  /** Whether duplicate column names are an error. */
   readonly distinct?: boolean | undefined;
 }
 
-/** See the file's comment. Its calls reject with `QuorliteError`. */
+/** Methods reject with `QuorliteError`. */
 export class TransactionHandle {
   readonly id: string;
-  /** Of the leader; 0 until it has begun. */
+  /** Assigned by the leader; 0 until the transaction has begun. */
   ticket = 0;
-  /** Called once, when it has ended. */
+  /** Called once, when the transaction closes. */
   onEnd: () => void = () => {};
   readonly #write: Driver['write'];
   #state: number = State.reading;
   #statements = 0;
-  /** What calls are told after its end. */
+  /** Creates the error for calls on the closed transaction. */
   #ended: (() => QuorliteError) | null = null;
   #last: Promise<unknown> = Promise.resolve();
 
@@ -54,59 +57,69 @@ export class TransactionHandle {
   }
 
   async begin(mode: TransactionMode, limits: CallLimits, slow: boolean = false): Promise<void> {
-    await this.#inTurn(() => this.#ask(mode, limits, slow ? FLAG_SLOW : 0));
+    await this.#enqueue(() => this.#runStep(mode, limits, slow ? FLAG_SLOW : 0));
   }
 
-  /** A result for each statement. */
+  /** Returns one result per statement. */
   async run(
     { sql, params, script, distinct }: HandleStatement,
     limits: CallLimits,
   ): Promise<readonly StatementResult[]> {
-    const ask = (statement: Uint8Array): Promise<readonly StatementResult[]> =>
-      this.#ask(script ? 'script' : 'statement', limits, distinct ? FLAG_DISTINCT : 0, statement);
+    const send = (statement: Uint8Array): Promise<readonly StatementResult[]> =>
+      this.#runStep(
+        script ? 'script' : 'statement',
+        limits,
+        distinct ? FLAG_DISTINCT : 0,
+        statement,
+      );
     if (params instanceof Promise) {
-      // Its turn tells of a failure.
+      // The queued call reports the failure.
       params.catch(() => {});
-      return this.#inTurn(async () => ask(encodeStatement(sql, await params)));
+      return this.#enqueue(async () => send(encodeStatement(sql, await params)));
     }
     const statement = encodeStatement(sql, params);
-    return this.#inTurn(() => ask(statement));
+    return this.#enqueue(() => send(statement));
   }
 
-  /** The index of its entry; without writes, an index that holds all that it has read. */
+  /**
+   * Returns the log index of the commit. Without writes, it returns an index that covers everything
+   * the transaction read.
+   */
   commit(limits: CallLimits): Promise<number> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       this.#end(() => usedAfter('commit'));
       const hasWritten = this.#state === State.writing;
       const outcome = await this.#send(hasWritten ? COMMIT_CODE : STEP_CODE, 'commit', limits);
       if (outcome.ok) return outcome.index;
-      // It may not have got there, and would keep the lock.
+      // The commit may not have arrived, and the transaction would keep the write lock.
       void this.#send(STEP_CODE, 'rollback', ROLLBACK);
       throw hasWritten ? outcome.error : amendError(outcome.error, { outcome: 'not-applied' });
     });
   }
 
-  /** Behind the calls that were made before. Never rejects. */
+  /** Runs after all earlier calls. Never rejects. */
   async rollback(): Promise<void> {
     if (!this.isOpen) return;
-    await this.#inTurn(() => this.abort(() => usedAfter('rollback'))).catch(() => {});
+    await this.#enqueue(() => this.abort(() => usedAfter('rollback'))).catch(() => {});
   }
 
-  /** Rolls back at once, also amid a statement; later calls fail with `error`. Never rejects. */
+  /**
+   * Rolls back immediately, even during a statement. Later calls fail with `error`. Never rejects.
+   */
   async abort(error: () => QuorliteError): Promise<void> {
     if (!this.isOpen) return;
     this.#end(error);
     await this.#send(STEP_CODE, 'rollback', ROLLBACK);
   }
 
-  #inTurn<T>(call: () => Promise<T>): Promise<T> {
+  #enqueue<T>(call: () => Promise<T>): Promise<T> {
     const start = (): Promise<T> => (this.#ended ? Promise.reject(this.#ended()) : call());
     const result = this.#last.then(start, start);
     this.#last = result;
     return result;
   }
 
-  async #ask(
+  async #runStep(
     action: Step['action'],
     limits: CallLimits,
     flags: number,
@@ -114,7 +127,7 @@ export class TransactionHandle {
   ): Promise<readonly StatementResult[]> {
     const outcome = await this.#send(STEP_CODE, action, limits, flags, statement);
     if (!outcome.ok) {
-      // Nobody knows whether the statement ran, so nothing may be committed.
+      // It is unknown whether the statement ran, so the transaction must not commit.
       const error = amendError(told(outcome.error, 'begin'), { outcome: 'not-applied' });
       void this.abort(() => endedBy(error));
       throw error;
@@ -148,7 +161,10 @@ export class TransactionHandle {
   }
 }
 
-/** For the doors of any node: a transaction of the caller whose `service` it is, not begun yet. Signals are not looked at. */
+/**
+ * Creates a transaction handle, not yet begun, for a node's own protocol endpoints. It runs with
+ * the rights of `service`, and ignores signals.
+ */
 export function handleOver(service: Pick<NodeService, 'write'>): TransactionHandle {
   return new TransactionHandle(
     (operation, { timeoutMs }, done, code) => service.write({ operation, code, timeoutMs }, done),

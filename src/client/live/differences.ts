@@ -1,14 +1,14 @@
-/** Which rows of a live query count as added, changed and removed, and which keys are refused. */
+/** Computes which rows of a live query were added, changed and removed. */
 import { type LiveHead, type Rows, type Run, splitHead, type Table } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { haveSameColumns, isUnchanged, matchRows, valuesText } from '../../wire/same-rows.ts';
 
-/** A result, and how it differs from the one before. */
+/** A result, and its difference from the previous one. */
 export interface Difference extends Table {
-  /** It is the first one, or has other columns: no row of before is left. */
+  /** Whether this is the first result or has different columns. No previous row is reused then. */
   readonly isNew: boolean;
   readonly before: Rows;
-  /** For each row where it stood before, unchanged; else -1. */
+  /** For each row, its position in `before` if it is unchanged, and otherwise -1. */
   readonly from: readonly number[];
   /** Positions in `rows`. */
   readonly added: number[];
@@ -17,9 +17,9 @@ export interface Difference extends Table {
   readonly removed: readonly number[];
 }
 
-/** The rows that one follower has. */
+/** The current rows of one live query. */
 export class Differences {
-  /** What the node calls them. */
+  /** The node's identifier of the current rows. */
   version = '';
   #table: Table | null = null;
   /** The keys of all rows. */
@@ -32,9 +32,12 @@ export class Differences {
     this.#refuse = refuse;
   }
 
-  /** Takes a node's answer; null when the rows are as they were. Throws for a key that is no column or not unique. */
-  *take(answer: Table): Steps<Difference | null> {
-    const sent = splitHead(answer);
+  /**
+   * Applies a node's response. Returns null if the rows are unchanged. Throws if the key is not a
+   * column or not unique.
+   */
+  *take(response: Table): Steps<Difference | null> {
+    const sent = splitHead(response);
     const { version, runs } = this.#headOf(sent);
     if (version === this.version) return null;
     this.version = version;
@@ -49,7 +52,8 @@ export class Differences {
       }
       rows = patched;
     }
-    // Also after a patch: a row may have changed and changed back, in versions that this follower skipped.
+    // Also needed after a patch: a row may have changed and changed back in versions that this
+    // client skipped.
     const from = yield* matchRows(isNew ? [] : before, rows);
     this.#table = { columns, rows };
     if (!isNew && isUnchanged(before, from)) return null;
@@ -65,21 +69,21 @@ export class Differences {
     return this.#key.length > 0 ? this.#byKey(difference) : difference;
   }
 
-  /** A run beyond the rows that are there would make any number of holes. */
+  /** Validates the runs, because one beyond the available rows would create any number of holes. */
   #headOf({ head, rows }: Table & { readonly head: string }): LiveHead {
-    const there = rows.length + (this.#table?.rows.length ?? 0);
+    const available = rows.length + (this.#table?.rows.length ?? 0);
     const isRun = ([start, count]: Run): boolean =>
-      start === start >>> 0 && count === count >>> 0 && start + count <= there;
+      start === start >>> 0 && count === count >>> 0 && start + count <= available;
     try {
       const read = JSON.parse(head) as LiveHead;
       if (typeof read.version === 'string' && (read.runs ?? []).every(isRun)) return read;
     } catch {
-      // Of another shape, as below.
+      // Reported as malformed below.
     }
     throw this.#refuse("the node's response is malformed");
   }
 
-  /** A row that went and one that came with its key are one that changed. */
+  /** A removed row and an added row with the same key count as one changed row. */
   #byKey(difference: Difference): Difference {
     const { rows, before, isNew, removed } = difference;
     const keyOf = this.#keyIn(difference);
@@ -103,12 +107,12 @@ export class Differences {
 
   #keyIn({ columns }: Table): (row: Rows[number]) => string {
     const names = columns.map(({ name }) => name);
-    const places = this.#key.map((name) => {
+    const positions = this.#key.map((name) => {
       if (names.includes(name)) return names.indexOf(name);
       throw this.#refuse(
         `the key "${name}" is not a column of the result, which has ${names.join(', ')}`,
       );
     });
-    return (row) => valuesText(places.map((at) => row[at]!));
+    return (row) => valuesText(positions.map((at) => row[at]!));
   }
 }

@@ -1,6 +1,7 @@
 /**
- * How a client follows a live query: which failures end it, how long it pauses after others, and how many it may follow at once. News
- * is asked for when the caller has taken the last, so that nothing piles up for a slow one.
+ * The long-polling loop of a live query, with retries and staleness reports. It requests the next
+ * result only after the caller has taken the previous one, so nothing queues up for a slow
+ * consumer.
  */
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { LIVE } from '../../wire/live.ts';
@@ -13,30 +14,27 @@ import type { FollowOptions, LiveRows } from './contract.ts';
 import { type Difference, Differences } from './differences.ts';
 import { following, LAG_MS, WAIT_MS } from './pace.ts';
 
-/** The first pause after a failure, and the longest, milliseconds. */
-const AGAIN_MS = 250;
-const LONGEST_MS = 4000;
-/** Comparing rows gives way to others after so long, milliseconds. */
+/** Minimum and maximum backoff after a failure. */
+const MIN_BACKOFF_MS = 250;
+const MAX_BACKOFF_MS = 4000;
+/** Comparing rows yields to the event loop after this long. */
 const SLICE_MS = 10;
-/** Each takes one of the 1,024 requests of a connection, and other calls need some, too. */
-const CLIENT_QUERIES = 500;
+/** Each live query uses one of a connection's 1,024 requests, and other calls need some too. */
+const MAX_LIVE_QUERIES = 500;
 /** A high lag must last this long, which hides elections and reconnects. It is also the polling interval meanwhile. */
 const CONFIRM_MS = 1000;
 
-/** A live query as it was asked for. */
 export interface Followed extends FollowOptions, DecodeOptions {
   readonly query: DriverQuery;
-  /** Its parameters. */
+  /** The encoded parameters. */
   readonly encoded: Uint8Array;
   readonly limits: CallLimits;
   readonly integers: IntegerMode;
-  /** Ends it. */
   readonly stop: AbortController;
-  /** What ends the live queries that the client follows. */
+  /** The `stop` controllers of all running live queries of the client. */
   readonly all: Set<AbortController>;
 }
 
-/** The results of a live query, until it is stopped. */
 export async function* follow<T>(
   driver: Driver,
   followed: Followed,
@@ -50,8 +48,8 @@ export async function* follow<T>(
   } = followed;
   if (format !== 'objects' && format !== 'arrays')
     throw badRequest("format must be 'objects' or 'arrays'");
-  if (all.size >= CLIENT_QUERIES) {
-    const what = `a client can run at most ${CLIENT_QUERIES} live queries: stop some, or use another client`;
+  if (all.size >= MAX_LIVE_QUERIES) {
+    const what = `a client can run at most ${MAX_LIVE_QUERIES} live queries: stop some, or use another client`;
     throw new QuorliteError('OVERLOADED', what);
   }
   const abort = (): void => {
@@ -63,22 +61,26 @@ export async function* follow<T>(
   signal?.addEventListener('abort', abort);
   try {
     const differences = new Differences([key].flat(), badRequest);
-    let shown: readonly T[] = [];
+    let previous: readonly T[] = [];
     const isSession = following(followed.query.consistency) === 'session';
     const staleness = new Staleness(driver, followed.onStale, isSession);
-    let answer = await ask(driver, followed, '', followed.query);
-    for (; ; answer = await news(driver, followed, staleness, differences.version, answer.index)) {
-      await staleness.responded(answer.lagMs, stop.signal);
-      const difference = await inSlices(driver, differences.take(answer), stop.signal);
+    let result = await poll(driver, followed, '', followed.query);
+    for (
+      ;
+      ;
+      result = await nextResult(driver, followed, staleness, differences.version, result.index)
+    ) {
+      await staleness.responded(result.lagMs, stop.signal);
+      const difference = await inSlices(driver, differences.take(result), stop.signal);
       if (difference === null) continue;
-      const rows: LiveRows<T> = present(followed, difference, shown, answer.index);
-      // The caller may sort its own.
-      shown = rows.slice();
+      const rows: LiveRows<T> = toLiveRows(followed, difference, previous, result.index);
+      // Copied, because the caller may sort its array.
+      previous = rows.slice();
       yield rows;
     }
   } catch (error) {
     if (signal?.aborted || !stop.signal.aborted) throw error;
-    // The client was closed; `return` gives no reason.
+    // The client was closed. `return` aborts without such a reason.
     if (stop.signal.reason instanceof QuorliteError) throw stop.signal.reason;
   } finally {
     signal?.removeEventListener('abort', abort);
@@ -86,8 +88,8 @@ export async function* follow<T>(
   }
 }
 
-/** The next answer, from whichever node; never one older than `minIndex`. */
-async function news(
+/** Waits for the next result from any node. It is never older than `minIndex`. */
+async function nextResult(
   driver: Driver,
   followed: Followed,
   staleness: Staleness,
@@ -99,24 +101,27 @@ async function news(
   const isSession = consistency === 'session';
   let freshness: Freshness = { consistency, minIndex: isSession ? undefined : minIndex };
   for (let failures = 0; ; failures++) {
-    const askedAt = driver.monotonicMs();
+    const sentAt = driver.monotonicMs();
     try {
-      return await ask(driver, followed, version, freshness, failures ? 0 : staleness.waitMs);
+      return await poll(driver, followed, version, freshness, failures ? 0 : staleness.waitMs);
     } catch (thrown) {
       const error = thrown as QuorliteError;
-      // A client inside the node that stops is told at once, a remote one after it has tried the others.
-      const isOver = error.code === 'SHUTTING_DOWN' && driver.monotonicMs() - askedAt < AGAIN_MS;
+      // An embedded client fails immediately when its node stops. A remote client fails only after
+      // it has tried the other nodes.
+      const isOver =
+        error.code === 'SHUTTING_DOWN' && driver.monotonicMs() - sentAt < MIN_BACKOFF_MS;
       if (!error.retryable || isOver) throw error;
       staleness.report(error);
     }
-    // As new without an index, which an observer that has started over may never reach.
+    // A linearizable read is at least as fresh, and needs no index, which a restarted observer may
+    // never reach.
     if (!isSession) freshness = { consistency: 'linearizable', minIndex: undefined };
-    const pause = Math.min(AGAIN_MS * 2 ** failures, LONGEST_MS);
+    const pause = Math.min(MIN_BACKOFF_MS * 2 ** failures, MAX_BACKOFF_MS);
     await driver.pause((pause * (1 + driver.random())) / 2, stop.signal);
   }
 }
 
-function ask(
+function poll(
   driver: Driver,
   { query, encoded, limits, stop: { signal } }: Followed,
   version: string,
@@ -145,8 +150,7 @@ async function inSlices<T>(driver: Driver, steps: Steps<T>, signal: AbortSignal)
   }
 }
 
-/** The rows as the caller gets them. */
-function present<T>(
+function toLiveRows<T>(
   { format, integers, decode }: Followed,
   { columns, rows, from, added, changed, removed }: Difference,
   before: readonly T[],
@@ -161,7 +165,7 @@ function present<T>(
   ) as T[];
   let next = 0;
   const all = from.map((at) => (at < 0 ? made[next++]! : before[at]!));
-  // Not enumerable: whatever compares, prints or copies the rows sees an array.
+  // Not enumerable, so that comparing, printing or copying the rows sees a plain array.
   return Object.defineProperties(all, {
     index: hidden(index),
     columns: hidden(columns.map((column) => ({ ...column }))),
@@ -171,7 +175,7 @@ function present<T>(
   }) as LiveRows<T>;
 }
 
-/** Configurable, or the proxies of Vue and Svelte could not wrap it. */
+/** Configurable, so that the proxies of Vue and Svelte can wrap it. */
 function hidden(value: unknown): PropertyDescriptor {
   return { value, configurable: true };
 }

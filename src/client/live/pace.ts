@@ -1,12 +1,12 @@
-/** How long the follower of a live query waits at a node, and how fresh that node must be. */
+/** Polling interval and consistency of live queries. */
 import type { Consistency } from '../../node/contract.ts';
 
-/** A node is asked again after so long, milliseconds; one that is cut off is found out then. */
+/** Duration of one long poll. A partitioned node is detected when the next one starts. */
 export const WAIT_MS = 5000;
 /** The replication lag from which a live query counts as stale, in milliseconds. */
 export const LAG_MS = 5000;
 
-/** The consistency of the reads that follow a first one. */
+/** The consistency of the reads after the first. */
 export function following(first: Consistency): Consistency {
   if (first === 'linearizable') return { maxLagMs: LAG_MS };
   return first === 'stale' ? 'session' : first;

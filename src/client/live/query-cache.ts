@@ -1,6 +1,6 @@
 /**
- * When the query cache answers a read, how large it is unless told, and which entries go first. A node is asked whether the tables
- * behind an entry have changed, as freshly as the read demands; only `maxLagMs` allows an answer without it.
+ * The client's LRU query cache. A node revalidates an entry against its tables, at the consistency
+ * level of the read. Only a `maxLagMs` read can be served without a request.
  */
 import { ByteWriter } from '../../wire/bytes.ts';
 import { badRequest, type QuorliteError } from '../../wire/error.ts';
@@ -20,10 +20,13 @@ const DEFAULTS: Options = {
   maxEntries: 1000,
   maxBytes: 16 * 1024 * 1024,
 };
-/** Nodes that are too old for it get plain reads for so long, milliseconds. */
+/** After a node turns out to be too old for cached reads, plain reads are used for this long. */
 const TOO_OLD_MS = 10_000;
-/** After local hits of so many bytes, each at least a thousand, one waits for a later turn: else a loop of them lets no timer or socket in. */
-const TURN_BYTES = 2_000_000;
+/**
+ * After this many bytes of local hits (at least 1,000 per hit), one hit yields to the event loop.
+ * Otherwise a loop of hits would starve timers and sockets.
+ */
+const YIELD_BYTES = 2_000_000;
 
 type Done = Parameters<Driver['query']>[2];
 
@@ -32,18 +35,20 @@ interface Entry extends Table {
   readonly bytes: number;
   /** When the statement was sent. */
   readonly readAt: number;
-  /** What a node said last: the rows are those at `index`, and were the leader's at `freshAt`. */
+  /**
+   * From the last revalidation: the rows are those at `index`, and matched the leader's at the time
+   * `freshAt`.
+   */
   readonly index: number;
   readonly freshAt: number;
 }
 
-/** See the file's comment. */
 export class CachedReads {
   options: Options = DEFAULTS;
   /** Log index of this client's latest write. Older entries must be revalidated, for read-your-writes. */
   lastWriteIndex = 0;
   readonly #driver: Driver;
-  /** The least recently used first. */
+  /** Least recently used first. */
   readonly #entries = new Map<string, Entry>();
   readonly #counts = {
     hits: 0,
@@ -56,7 +61,7 @@ export class CachedReads {
     bytes: 0,
   };
   #closed = false;
-  #turnBytes = 0;
+  #bytesSinceYield = 0;
   #plainUntil = -Infinity;
 
   constructor(driver: Driver) {
@@ -75,27 +80,29 @@ export class CachedReads {
     const driver = this.#driver;
     const now = driver.monotonicMs();
     const key = valuesText([query.sql, encoded]);
-    const kept = this.#find(key, now - this.#ttlOf(query));
-    if (kept && !this.#closed && !limits.signal?.aborted && this.#isFresh(kept, query, now)) {
+    const cached = this.#find(key, now - this.#ttlOf(query));
+    if (cached && !this.#closed && !limits.signal?.aborted && this.#isFresh(cached, query, now)) {
       this.#counts.hits++;
       this.#counts.localHits++;
-      this.#keep(key, kept);
-      this.#inTurn(kept.bytes, () => done(null, copyOf(kept, Math.ceil(now - kept.freshAt))));
-    } else if (now < this.#plainUntil) this.#plain(query, limits, done);
+      this.#store(key, cached);
+      this.#deliver(cached.bytes, () =>
+        done(null, copyOf(cached, Math.ceil(now - cached.freshAt))),
+      );
+    } else if (now < this.#plainUntil) this.#queryUncached(query, limits, done);
     else {
-      const params = [query.sql, encoded, kept?.version ?? ''];
+      const params = [query.sql, encoded, cached?.version ?? ''];
       driver.query({ ...query, sql: CACHED, call: true, params }, limits, (error, result) => {
-        if (result) done(null, this.#take(key, kept, result, now));
+        if (result) done(null, this.#onResponse(key, cached, result, now));
         else if (told(error!, CACHED).code !== 'NOT_SUPPORTED') done(error, null);
         else {
           this.#plainUntil = now + TOO_OLD_MS;
-          this.#plain(query, limits, done);
+          this.#queryUncached(query, limits, done);
         }
       });
     }
   }
 
-  /** The callback of a write, which also sees to it that the client reads what it wrote. */
+  /** Wraps the callback of a write to update `lastWriteIndex`. */
   afterWrite(done: Parameters<Driver['write']>[2]): Parameters<Driver['write']>[2] {
     return (outcome) => {
       this.lastWriteIndex = Math.max(this.lastWriteIndex, outcome.index);
@@ -134,13 +141,13 @@ export class CachedReads {
     this.clear();
   }
 
-  #inTurn(bytes: number, answer: () => void): void {
-    this.#turnBytes += Math.max(bytes, 1000);
-    if (this.#turnBytes < TURN_BYTES) answer();
+  #deliver(bytes: number, deliver: () => void): void {
+    this.#bytesSinceYield += Math.max(bytes, 1000);
+    if (this.#bytesSinceYield < YIELD_BYTES) deliver();
     else {
       const later = (): void => {
-        this.#turnBytes = 0;
-        answer();
+        this.#bytesSinceYield = 0;
+        deliver();
       };
       this.#driver.pause(0, undefined).then(later, later);
     }
@@ -170,34 +177,39 @@ export class CachedReads {
     return Math.ceil(now - freshAt) < consistency.maxLagMs;
   }
 
-  /** Takes the answer to a read that named the version of `kept`. */
-  #take(key: string, kept: Entry | undefined, answer: DriverResult, sentAt: number): DriverResult {
-    const { head: version, columns, rows } = splitHead(answer);
-    const { index, lagMs } = answer;
+  /** Processes the response to a read that sent the version of `cached`. */
+  #onResponse(
+    key: string,
+    cached: Entry | undefined,
+    response: DriverResult,
+    sentAt: number,
+  ): DriverResult {
+    const { head: version, columns, rows } = splitHead(response);
+    const { index, lagMs } = response;
     const known = { index, freshAt: sentAt - (lagMs ?? Infinity) };
-    if (version === kept?.version) {
+    if (version === cached?.version) {
       this.#counts.hits++;
-      return copyOf(this.#keep(key, { ...kept, ...known }), lagMs);
+      return copyOf(this.#store(key, { ...cached, ...known }), lagMs);
     }
     this.#counts.misses++;
-    if (kept && this.#entries.get(key)?.version === kept.version) this.#counts.invalidations++;
+    if (cached && this.#entries.get(key)?.version === cached.version) this.#counts.invalidations++;
     const bytes = memoryOf(rows) + key.length + 64 * columns.length;
     if (version !== '' && bytes <= this.options.maxBytes) {
       const entry = { version, columns, rows, bytes, readAt: sentAt, ...known };
-      return copyOf(this.#keep(key, entry), lagMs);
+      return copyOf(this.#store(key, entry), lagMs);
     }
     this.#remove(key);
     this.#counts.uncacheable++;
     return { columns, rows, index, lagMs };
   }
 
-  #plain(query: DriverQuery, limits: CallLimits, done: Done): void {
+  #queryUncached(query: DriverQuery, limits: CallLimits, done: Done): void {
     this.#counts.misses++;
     this.#counts.uncacheable++;
     this.#driver.query(query, limits, done);
   }
 
-  #keep(key: string, entry: Entry): Entry {
+  #store(key: string, entry: Entry): Entry {
     this.#remove(key);
     this.#entries.set(key, entry);
     this.#counts.bytes += entry.bytes;

@@ -1,4 +1,7 @@
-/** Calls of a remote client: what is sent, what an answer means, what is known when none comes. */
+/**
+ * The call types of a remote client. Each encodes its request, decodes its responses, and knows its
+ * outcome if no response arrives.
+ */
 
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import { mapErrors, readConstraintNotes } from '../../wire/constraint-notes.ts';
@@ -21,82 +24,85 @@ import type { ClientConnection } from './connection.ts';
 import { type RetryState, withSqliteDetails } from './failed-attempt.ts';
 import type { WriteSession } from './session.ts';
 
-/** What calls are told when they are sent. */
 export interface SendContext {
-  /** Milliseconds that the node may take. */
+  /** The node's timeout for this attempt. */
   readonly timeoutMs: number;
-  /** The newest index that this client has seen, and its history. */
+  /** The highest log index that this client has seen, and the history that it belongs to. */
   readonly index: number;
   readonly history: string;
-  /** The span of the call, where the node takes it. */
+  /** The span of the call, if the node supports tracing. */
   readonly trace?: string | undefined;
 }
 
-/** Is told an index of the log that the caller has seen. */
+/** Records a log index that the client has seen. */
 export type SawIndex = (index: number) => void;
 
-/** What became of an answer. */
+/** The state of a call after a response frame. */
 export type Answered =
-  /** The call is over. */
   | { readonly type: 'done' }
-  /** More answers follow. */
+  /** More frames follow. */
   | { readonly type: 'more' }
-  /** This attempt failed; `decided` by the log, or merely refused by a node. */
+  /**
+   * This attempt failed. `decided` is true if a log entry produced the error, and false if a node
+   * rejected the request.
+   */
   | { readonly type: 'failed'; readonly error: QuorliteError; readonly decided: boolean };
 
 const DONE: Answered = { type: 'done' };
 
-/** One call, from submission to its end. The dispatcher owns the public fields. */
+/** One call, across all of its attempts. The dispatcher owns the public fields. */
 export abstract class Call implements RetryState {
   readonly isWrite: boolean = false;
   id = 0;
   /** Monotonic milliseconds. */
   deadline = 0;
-  /** Where an answer is awaited. */
+  /** The connection on which a response is awaited. */
   connection: ClientConnection | null = null;
-  /** Why the last attempt failed. */
   lastError: QuorliteError | null = null;
   trace: string | undefined;
   attempts = 0;
   settled = false;
-  /** It waits for news: silence is no bad sign, and the leader is no better than another node. */
+  /** A long poll: silence is expected, and any node serves it as well as the leader. */
   listens = false;
-  /** A step of a transaction. It has room beyond the usual bounds, which writes may fill that wait for its lock. */
+  /**
+   * A step of an interactive transaction. It may exceed the usual limits, which writes that wait
+   * for its lock could fill.
+   */
   isStep = false;
-  /** Stops listening to the caller's signal. */
+  /** Removes the listener from the caller's signal. */
   stopListening: (() => void) | null = null;
 
-  /** Type of the frame that sends it. */
   abstract readonly frame: FrameType;
-  /** Bytes that the call holds. */
   abstract readonly bytes: number;
   /** Whether it may be sent again after a connection was lost. */
   abstract readonly repeatable: boolean;
   /** Appends the frame's body. */
   abstract send(frames: FrameWriter, context: SendContext): void;
   /**
-   * Takes an answer other than an error frame and tells `saw` the index that it is as of. Throws for an answer that
-   * does not belong to the request.
+   * Handles a response frame other than an error, and passes its log index to `saw`. Throws for a
+   * frame that does not fit the request.
    */
   abstract answer(type: number, input: ByteReader, end: number, saw: SawIndex): Answered;
-  /** Tells the caller that the call failed. */
   abstract fail(error: QuorliteError): void;
 
-  /** Whether `NOT_READY` is worth waiting for; a read that asks for little lag wants to know at once, unless it listens. */
+  /**
+   * Whether `NOT_READY` is retried. A `maxLagMs` read fails immediately instead, unless it is a
+   * long poll.
+   */
   get patient(): boolean {
     return true;
   }
 
-  /** What is known when the call ends now without an answer. */
+  /** The outcome if the call fails now, without a response. */
   get outcome(): Outcome {
     return 'not-applied';
   }
 
-  /** The connection was lost while an answer was awaited. */
+  /** Called when the connection is lost while a response is awaited. */
   lost(): void {}
 }
 
-/** A write. Keyed ones take a sequence of the session, others may be repeated as they are. */
+/** A keyed write gets a sequence number of the session. Other writes are harmless to repeat. */
 export class WriteCall extends Call {
   override readonly isWrite: boolean = true;
   readonly frame: FrameType = StreamFrame.write;
@@ -161,14 +167,19 @@ export class WriteCall extends Call {
   }
 }
 
-/** What a read asks for, its statement encoded. */
+/** A read with its encoded statement. */
 export interface ReadBody {
-  /** `timeoutMs` and `history` are those of each attempt; a copy that added them would be several times slower. */
+  /**
+   * Each attempt overwrites `timeoutMs` and `history`. A copy that added them would be several
+   * times slower.
+   */
   readonly query: StreamQuery;
   readonly statement: Uint8Array;
 }
 
-/** Appends a read. A `session` read is at least as new as everything that this client has seen. */
+/**
+ * Appends a read. A `session` read is at least as fresh as everything that this client has seen.
+ */
 export function sendRead(
   frames: FrameWriter,
   { query, statement }: ReadBody,
@@ -182,7 +193,7 @@ export function sendRead(
   if (context.trace) frames.out.text(context.trace);
 }
 
-/** A read that is answered at once. */
+/** A read with a single response. */
 export class ReadCall extends Call {
   readonly frame: FrameType = StreamFrame.query;
   readonly #body: ReadBody;
@@ -226,7 +237,7 @@ export class ReadCall extends Call {
   }
 }
 
-/** A JSON call. */
+/** A call of a named method, with a JSON argument and result. */
 export class JsonCall extends Call {
   readonly frame: FrameType = StreamFrame.call;
   readonly repeatable: boolean;
@@ -234,7 +245,7 @@ export class JsonCall extends Call {
   readonly #argument: string;
   readonly #done: (error: QuorliteError | null, value: unknown) => void;
 
-  /** `repeatable`: asking twice does no harm. */
+  /** `repeatable` means that the method is idempotent. */
   constructor(
     method: StreamMethod,
     argument: string,

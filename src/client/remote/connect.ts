@@ -1,4 +1,4 @@
-/** `connect`: a client of a cluster that runs elsewhere. */
+/** `connect`: creates a remote client. */
 
 import type { Client } from '../contract.ts';
 import { provideImporter } from '../importer.ts';

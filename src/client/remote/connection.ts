@@ -1,4 +1,7 @@
-/** One connection of a remote client: gives up a node that is silent (`limits.ts` says when) or no Quorlite at all. */
+/**
+ * One connection of a remote client: handshake, frame batching and liveness checks (`limits.ts` has
+ * the timeouts).
+ */
 
 import type { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -31,15 +34,14 @@ export interface PendingCall {
   readonly listens: boolean;
 }
 
-/** Before dialling. */
+/** Placeholder until the connection is dialled. */
 const NO_LINK: ClientLink = { send() {}, bufferedBytes: 0, close() {} };
 
-/** What is told about a connection. */
 export interface ConnectionEvents {
-  /** The handshake succeeded. Throws to refuse the node. */
+  /** The handshake succeeded. May throw to reject the node. */
   ready(connection: ClientConnection, welcome: StreamWelcome): void;
   leader(connection: ClientConnection, hint: LeaderHint): void;
-  /** An answer. */
+  /** A response frame arrived. */
   answer(
     connection: ClientConnection,
     type: number,
@@ -47,71 +49,74 @@ export interface ConnectionEvents {
     input: ByteReader,
     end: number,
   ): void;
-  /** The node stops. */
+  /** The node is shutting down. */
   goodbye(connection: ClientConnection): void;
-  /** The connection is gone; nothing comes afterwards. */
+  /** The last event. */
   closed(connection: ClientConnection, error: QuorliteError): void;
 }
 
-/** A connection that wants to log in. */
+/** A connection that is waiting to log in. */
 export interface Dialler {
   readonly url: string;
   dial(): void;
 }
 
-/** Says when it may, where the clients of a process take turns. */
+/** Limits the concurrent logins of all clients of a process. */
 export interface Logins {
   enter(dialler: Dialler): void;
-  /** It is open, or over. May be called again. */
+  /** Called when the connection opens or closes, possibly more than once. */
   leave(dialler: Dialler): void;
 }
 
-/** What a connection is made with. */
 export interface ConnectionOptions {
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
   readonly credentials: Credentials | null;
-  /** Absent: it dials at once. */
+  /** Without it, the connection dials immediately. */
   readonly logins?: Logins | undefined;
   readonly agent: string;
   readonly events: ConnectionEvents;
 }
 
-/** A connection: dialled, then greeted, then open. */
 export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor {
   readonly url: string;
-  /** Calls that wait for an answer from here. */
+  /** Calls that await a response on this connection. */
   readonly calls: Set<PendingCall> = new Set();
   readonly frames: FrameWriter = new FrameWriter();
-  /** No new calls: the node stops, or a better one was found. */
+  /** Accepts no new calls, because the node is shutting down or a better one was found. */
   draining = false;
-  /** The node waits for this client's proof: the time that this takes is not held against it. */
+  /** The client is computing its proof. That time does not count against the node. */
   isProving = false;
-  /** The node takes the spans of calls. */
+  /** Whether the node accepts spans. */
   traces = false;
   maxRequests = 0;
-  /** Bytes of a call that the node takes. */
   maxCallBytes = 0;
   readonly #options: ConnectionOptions;
   readonly #handshake: ClientHandshake;
-  /** The token looks like a JWT, which others could read here. It may still be the API secret. */
-  #withholds = false;
+  /**
+   * The token looks like a JWT, and this connection is not encrypted, so it is not sent. It may
+   * still be the API secret.
+   */
+  #withholdsToken = false;
   #link: ClientLink = NO_LINK;
   #state: 'connecting' | 'open' | 'closed' = 'connecting';
   #unwatch = (): void => {};
-  #heardAt: number;
-  /** Milliseconds since a ping, without those in which this process was busy; -1 when none is unanswered. */
-  #askedMs = -1;
+  #lastReceivedAt: number;
+  /**
+   * Time since the pending ping, excluding time in which this process was busy; -1 if no ping is
+   * pending.
+   */
+  #pingAgeMs = -1;
   #flushing = false;
 
   constructor(url: string, options: ConnectionOptions) {
     this.url = url;
     this.#options = options;
     this.#handshake = new ClientHandshake(options.credentials);
-    this.#heardAt = options.runtime.monotonicMs();
+    this.#lastReceivedAt = options.runtime.monotonicMs();
   }
 
-  /** Dials, when it is its turn; the events may come before this returns. */
+  /** Dials as soon as `logins` allows. Events may fire before this returns. */
   start(): void {
     const { logins } = this.#options;
     if (logins) logins.enter(this);
@@ -119,13 +124,13 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   }
 
   dial(): void {
-    this.#awaitAnswer();
+    this.#startHandshakeTimer();
     const link = this.#options.runtime.dial(streamUrl(this.url), this);
     if (this.#state === 'closed') link.close();
     else this.#link = link;
   }
 
-  #awaitAnswer(): void {
+  #startHandshakeTimer(): void {
     const { runtime, limits } = this.#options;
     this.#unwatch();
     this.#unwatch = afterPatience(runtime.timers, limits.connectMs, () => {
@@ -151,24 +156,24 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   opened(): void {
     if (this.#state !== 'connecting') return;
     const token = this.#options.credentials?.token ?? '';
-    this.#withholds =
+    this.#withholdsToken =
       isJwt(token) && !this.#link.carriesToken && !mayCarry(token, streamUrl(this.url));
     const nonce = new Uint8Array(NONCE_BYTES);
     this.#options.runtime.entropy.fill(nonce);
-    this.#handshake.hello(this.frames, nonce, this.#options.agent, this.#withholds);
+    this.#handshake.hello(this.frames, nonce, this.#options.agent, this.#withholdsToken);
     this.#flush();
   }
 
   message(bytes: Uint8Array): void {
     if (this.#state === 'closed') return;
-    this.#heardAt = this.#options.runtime.monotonicMs();
-    this.#askedMs = -1;
+    this.#lastReceivedAt = this.#options.runtime.monotonicMs();
+    this.#pingAgeMs = -1;
     try {
       readFrames(bytes, this);
     } catch (thrown) {
       const error = asQuorliteError(thrown);
-      const isStranger = this.#state === 'connecting' && error.code === 'BAD_REQUEST';
-      this.#fail(isStranger ? stranger(this.url, error) : error);
+      const isForeign = this.#state === 'connecting' && error.code === 'BAD_REQUEST';
+      this.#fail(isForeign ? notQuorlite(this.url, error) : error);
     }
   }
 
@@ -213,7 +218,10 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     }
   }
 
-  /** On an open connection a proxy asks, for a second node that takes reads. */
+  /**
+   * A proxy may also send a challenge on an open connection, on behalf of a second node that serves
+   * reads.
+   */
   #prove(proof: Uint8Array | Promise<Uint8Array>): void {
     const isFirst = this.#state === 'connecting';
     this.isProving = proof instanceof Promise;
@@ -225,7 +233,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
       );
       return;
     }
-    if (isFirst) this.#awaitAnswer();
+    if (isFirst) this.#startHandshakeTimer();
     this.frames.begin(StreamFrame.proof, 0);
     this.frames.out.raw(proof);
     this.frames.end();
@@ -234,7 +242,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
 
   #welcome(welcome: StreamWelcome): void {
     if (this.#state !== 'connecting') return;
-    this.#become('open');
+    this.#setState('open');
     this.traces = welcome.traces === true;
     this.maxRequests = welcome.maxRequests;
     this.maxCallBytes = welcome.maxMessageBytes;
@@ -242,19 +250,25 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.#options.events.ready(this, welcome);
   }
 
-  /** Half-open connections are noticed by silence (the node answers pings at once, whatever else it does). */
+  /**
+   * Detects half-open connections by silence. A node responds to pings immediately, even when it is
+   * busy.
+   */
   #watchSilence(): void {
     const { runtime, limits } = this.#options;
     const period = Math.min(limits.silenceMs, limits.pongMs) / 2;
     const timer = runtime.timers.after(period, () => {
       const isUrgent = this.#isUrgent();
-      const calmMs = this.calls.size > 0 ? limits.listenMs : limits.idleMs;
-      if (this.#askedMs >= 0) this.#askedMs += period;
-      else if (runtime.monotonicMs() - this.#heardAt >= (isUrgent ? limits.silenceMs : calmMs)) {
-        this.#askedMs = 0;
+      const quietMs = this.calls.size > 0 ? limits.listenMs : limits.idleMs;
+      if (this.#pingAgeMs >= 0) this.#pingAgeMs += period;
+      else if (
+        runtime.monotonicMs() - this.#lastReceivedAt >=
+        (isUrgent ? limits.silenceMs : quietMs)
+      ) {
+        this.#pingAgeMs = 0;
         this.sendEmpty(StreamFrame.ping, 0);
       }
-      const overdueMs = this.#askedMs - limits.pongMs;
+      const overdueMs = this.#pingAgeMs - limits.pongMs;
       if (overdueMs < 0 || (overdueMs < limits.graceMs && isUrgent && !this.#canMove()))
         this.#watchSilence();
       else this.#fail(unreachable(this.url, 'the node stopped responding'));
@@ -262,18 +276,18 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.#unwatch = () => runtime.timers.cancel(timer);
   }
 
-  /** Whether a call that waits would gain by another node. */
+  /** Whether a pending call could be retried on another node. */
   #canMove(): boolean {
     return [...this.calls].some((call) => call.repeatable && !call.listens);
   }
 
-  /** Whether a call waits whose answer should come at once. */
+  /** Whether a call other than a long poll is pending. */
   #isUrgent(): boolean {
     for (const { listens } of this.calls) if (!listens) return true;
     return false;
   }
 
-  /** Sends a frame without body. */
+  /** Sends a frame without a body. */
   sendEmpty(type: FrameType, request: number): void {
     if (this.#state !== 'open') return;
     this.frames.begin(type, request);
@@ -281,7 +295,6 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.flushSoon();
   }
 
-  /** Grants a stream more bytes. */
   sendCredit(request: number, bytes: number): void {
     if (this.#state !== 'open') return;
     this.frames.begin(StreamFrame.credit, request);
@@ -290,7 +303,10 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.flushSoon();
   }
 
-  /** What is written in this turn goes out as one message. Never call it amid a frame. */
+  /**
+   * Frames written in one event-loop tick are sent as one message. Never call this in the middle of
+   * a frame.
+   */
   flushSoon(): void {
     if (this.frames.length >= this.#options.limits.flushBytes) {
       this.#flush();
@@ -308,15 +324,15 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.#link.send(this.frames.take());
   }
 
-  /** Closes at once, without an event. */
+  /** Closes immediately, without an event. */
   close(reason: string): void {
     if (this.#state === 'closed') return;
     this.#flush();
-    this.#become('closed');
+    this.#setState('closed');
     this.#link.close(reason);
   }
 
-  #become(state: 'open' | 'closed'): void {
+  #setState(state: 'open' | 'closed'): void {
     this.#state = state;
     this.#unwatch();
     this.#options.logins?.leave(this);
@@ -325,19 +341,18 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   #fail(error: QuorliteError): void {
     if (this.#state === 'closed') return;
     this.#link.close(error.code);
-    const wasJwt = this.#withholds && error.code === 'UNAUTHENTICATED';
+    const wasJwt = this.#withholdsToken && error.code === 'UNAUTHENTICATED';
     this.#end(wasJwt ? new QuorliteError('FORBIDDEN', `${this.url}: a JWT needs https`) : error);
   }
 
   #end(error: QuorliteError): void {
     if (this.#state === 'closed') return;
-    this.#become('closed');
+    this.#setState('closed');
     this.#options.events.closed(this, error);
   }
 }
 
-/** What does not even greet as a node is none. */
-function stranger(url: string, cause: QuorliteError): QuorliteError {
+function notQuorlite(url: string, cause: QuorliteError): QuorliteError {
   return new QuorliteError('NOT_SUPPORTED', `no Quorlite node at ${url}: ${cause.message}`, {
     cause,
   });
@@ -351,7 +366,6 @@ function unreachable(url: string, reason: string): QuorliteError {
   });
 }
 
-/** The WebSocket endpoint below a node's URL. */
 function streamUrl(url: string): string {
   return url.replace(/^http/, 'ws') + STREAM_PATH;
 }

@@ -1,4 +1,4 @@
-/** A token's proofs, from WebCrypto and from JavaScript, against what a node checks. */
+/** Token proofs from WebCrypto and from JavaScript, checked as a node checks them. */
 import { describe, expect, test } from 'vitest';
 import {
   checkTokenProof,
@@ -18,7 +18,7 @@ describe.each([
   ['WebCrypto', findHashing],
   ['JavaScript', async () => plainHashing],
 ])('with %s', (_name, hashing) => {
-  test('a node takes the proof, and its signature is the one that is expected', async () => {
+  test('a node accepts the proof, and returns the expected signature', async () => {
     const verifier = createTokenVerifier(TOKEN, salt);
     const credentials = new Credentials(TOKEN, hashing);
     const { proof, signature } = await credentials.answer(verifier, hello, challenge);
@@ -27,7 +27,7 @@ describe.each([
     expect(signature).toEqual(serverSignature(verifier, transcript));
   });
 
-  test('another token, salt or transcript is noticed', async () => {
+  test('a different token, salt or transcript is rejected', async () => {
     const verifier = createTokenVerifier(TOKEN, salt);
     const transcript = proofTranscript(hello, challenge);
     const other = new Credentials(`${TOKEN}.`, hashing);
@@ -44,7 +44,7 @@ describe.each([
   });
 });
 
-test('WebCrypto is used where it is there, JavaScript where it is not', async () => {
+test('WebCrypto is used if available, and JavaScript otherwise', async () => {
   expect(await findHashing()).not.toBe(plainHashing);
   const { crypto } = globalThis;
   Object.defineProperty(globalThis, 'crypto', { value: {}, configurable: true });

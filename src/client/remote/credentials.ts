@@ -1,11 +1,10 @@
-/** A token, and its proofs towards nodes: the client's half of SCRAM, see `wire/token-proof.ts`. */
+/** The client side of SCRAM authentication. See `wire/token-proof.ts`. */
 import { isJwt, tokenId } from '../../wire/token-form.ts';
 import type { Hashing } from './hashing.ts';
 
-/** What a client says to a challenge, and what it wants to hear then. */
 export interface TokenAnswer {
   readonly proof: Uint8Array;
-  /** A node that knows the token's verifier signs so. */
+  /** The signature to expect from a node that knows the token's verifier. */
   readonly signature: Uint8Array;
 }
 
@@ -15,13 +14,13 @@ interface Keys {
   readonly serverKey: Uint8Array;
 }
 
-/** Salts whose keys are kept; nodes have one each. */
-const KEPT = 64;
+/** Each node has its own salt. */
+const MAX_CACHED_SALTS = 64;
 
-/** A token and the keys derived from it: each node's salt costs milliseconds once. */
+/** A token with a cache of its derived keys. Deriving them takes milliseconds per salt. */
 export class Credentials {
   readonly token: string;
-  /** What a hello says of it. */
+  /** The identity that the hello frame carries. */
   readonly identity: string;
   readonly #findHashing: () => Promise<Hashing>;
   readonly #keys: Map<string, Promise<Keys>> = new Map();
@@ -32,7 +31,7 @@ export class Credentials {
     this.#findHashing = findHashing;
   }
 
-  /** Answers a challenge: `hello` and `challenge` are the bodies of both frames. */
+  /** Computes the proof. `hello` and `challenge` are the bodies of those frames. */
   async answer(
     { salt, iterations }: { readonly salt: Uint8Array; readonly iterations: number },
     hello: Uint8Array,
@@ -52,7 +51,7 @@ export class Credentials {
     const name = `${iterations}:${salt.join()}`;
     let keys = this.#keys.get(name);
     if (keys === undefined) {
-      if (this.#keys.size >= KEPT) this.#keys.clear();
+      if (this.#keys.size >= MAX_CACHED_SALTS) this.#keys.clear();
       keys = derive(hashing, this.token, salt, iterations);
       this.#keys.set(name, keys);
     }
@@ -73,7 +72,7 @@ async function derive(
   return { clientKey, serverKey, storedKey: await sha256(clientKey) };
 }
 
-/** What both sides sign: both bodies behind their lengths. */
+/** The transcript that both sides sign: the lengths of both bodies, followed by the bodies. */
 function signed(hello: Uint8Array, challenge: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(8 + hello.length + challenge.length);
   const view = new DataView(bytes.buffer);

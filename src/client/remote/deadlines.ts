@@ -1,9 +1,11 @@
-/** One timer for the deadlines of all calls: calls come and go by the thousand, deadlines are seconds away. */
+/**
+ * A single timer for the deadlines of all calls, because calls complete by the thousand while
+ * deadlines are seconds away.
+ */
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { Call } from './calls.ts';
 import type { ClientRuntime } from './runtime.ts';
 
-/** Watches the deadlines of `calls`. */
 export class Deadlines {
   readonly #runtime: ClientRuntime;
   readonly #calls: ReadonlyMap<number, Call>;
@@ -21,7 +23,7 @@ export class Deadlines {
     this.#expire = expire;
   }
 
-  /** A call was added. */
+  /** Call it for each new call. */
   watch(deadline: number): void {
     if (deadline >= this.#at) return;
     this.stop();
@@ -30,14 +32,16 @@ export class Deadlines {
     this.#timer = this.#runtime.timers.after(wait, () => this.#sweep());
   }
 
-  /** No call is left. */
   stop(): void {
     if (this.#timer !== null) this.#runtime.timers.cancel(this.#timer);
     this.#timer = null;
     this.#at = Infinity;
   }
 
-  /** The earliest deadline may belong to a call that is long over: look at all, and at the next one later. */
+  /**
+   * The earliest deadline may belong to a completed call, so this checks all calls and schedules
+   * the next sweep.
+   */
   #sweep(): void {
     this.stop();
     const now = this.#runtime.monotonicMs();

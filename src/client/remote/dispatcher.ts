@@ -1,7 +1,7 @@
 /**
- * Sends the calls of a remote client, again when an answer is lost, and ends them at their deadline; `limits.ts` says
- * how many may wait. Each waits for a connection, a session and room, and goes again under the same session and
- * sequence. Writes are exactly-once (C1), and an outcome is never guessed (C2, C3).
+ * Queues, sends, retries and times out the calls of a remote client. A call waits for a connection,
+ * a session and capacity (`limits.ts`). A write is retried with the same session and sequence
+ * number, so it is applied exactly once (C1). An outcome is never guessed (C2, C3).
  */
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -30,35 +30,36 @@ import { Router, type RouterOptions } from './router.ts';
 import { type ClientRuntime, randomFraction } from './runtime.ts';
 import { SessionKeeper } from './session-keeper.ts';
 
-/** How a dispatcher is made. */
 export type DispatcherOptions = Omit<RouterOptions, 'events'>;
 
-/** Sends calls and settles them, as drivers use it. */
+/** The driver's view of a dispatcher. */
 export interface Dispatching {
-  /** Takes a call; its end is told through the call. */
+  /** The call's own callback reports its result. */
   submit(call: Call, limits: CallLimits): void;
-  /** Ends a call that its caller left (streams). */
+  /** Cancels a stream that its consumer has left. */
   abandon(call: Call): void;
-  /** Ends every call, and tells the node that the session is over, if that is quick. */
+  /** Fails all calls, and closes the session if that succeeds within `limits.closeMs`. */
   close(): Promise<void>;
 }
 
-/** Sends calls and settles them. */
 export class Dispatcher implements Dispatching {
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
   readonly #router: Router;
   readonly #sessions: SessionKeeper;
   readonly #deadlines: Deadlines;
-  readonly #saw = (index: number): void => {
+  readonly #recordIndex = (index: number): void => {
     if (index > this.#index) this.#index = index;
   };
   /** Every unsettled call by request id. */
   readonly #calls: Map<number, Call> = new Map();
-  /** Calls to be sent, oldest first. Writes under the session may have to wait for it, or for room in its window. */
+  /**
+   * Calls to be sent, oldest first. Keyed writes may have to wait for the session, or for capacity
+   * in its window.
+   */
   #waitingWrites: Set<WriteCall> = new Set();
   #waitingOthers: Set<Call> = new Set();
-  /** The steps of transactions among both, which may pass the others. */
+  /** The transaction steps in both queues. They may overtake the other calls. */
   readonly #waitingSteps: Set<Call> = new Set();
   #bytes = 0;
   #nextId = 1;
@@ -73,7 +74,7 @@ export class Dispatcher implements Dispatching {
     this.#sessions = new SessionKeeper({
       runtime: this.runtime,
       limits: this.limits,
-      // The bound is for callers: their calls may be waiting for this very one.
+      // Bypasses the limit on pending calls, because those calls may be waiting for this one.
       submit: (call, limits) => this.#accept(call, limits),
       opened: () => this.#pump(),
       retry: () => this.#pump(),
@@ -100,7 +101,7 @@ export class Dispatcher implements Dispatching {
     call.id = this.#nextId++;
     call.deadline = this.runtime.monotonicMs() + timeoutMs;
     if (signal) {
-      call.stopListening = onAbort(signal, () => this.#giveUp(call, aborted(signal, call.outcome)));
+      call.stopListening = onAbort(signal, () => this.#cancel(call, aborted(signal, call.outcome)));
     }
     this.#calls.set(call.id, call);
     this.#bytes += call.bytes;
@@ -111,7 +112,7 @@ export class Dispatcher implements Dispatching {
       this.#send(call, connection);
       return;
     }
-    this.#wait(call);
+    this.#enqueue(call);
     this.#pump();
   }
 
@@ -127,14 +128,14 @@ export class Dispatcher implements Dispatching {
     return null;
   }
 
-  #wait(call: Call): void {
+  #enqueue(call: Call): void {
     if (call.isStep) this.#waitingSteps.add(call);
     if (isKeyed(call)) this.#waitingWrites.add(call);
     else this.#waitingOthers.add(call);
   }
 
-  /** What was sent before goes first: its sequence may be what the session's window waits for. */
-  #waitFirst(calls: readonly Call[]): void {
+  /** Retries go first, because the session's window may be waiting for their sequence numbers. */
+  #requeue(calls: readonly Call[]): void {
     for (const call of calls) if (call.isStep) this.#waitingSteps.add(call);
     this.#waitingWrites = new Set([...calls.filter(isKeyed), ...this.#waitingWrites]);
     const others = calls.filter((call) => !isKeyed(call));
@@ -145,7 +146,7 @@ export class Dispatcher implements Dispatching {
     return this.#waitingWrites.size + this.#waitingOthers.size > 0;
   }
 
-  /** Sends what can be sent. */
+  /** Sends as many queued calls as possible. */
   #pump(): void {
     if (!this.isWanted()) return;
     const connection = this.#router.active;
@@ -168,14 +169,14 @@ export class Dispatcher implements Dispatching {
     }
   }
 
-  #stopWaiting(call: Call): void {
+  #dequeue(call: Call): void {
     if (call.isStep) this.#waitingSteps.delete(call);
     if (isKeyed(call)) this.#waitingWrites.delete(call);
     else this.#waitingOthers.delete(call);
   }
 
   #send(call: Call, connection: ClientConnection): void {
-    this.#stopWaiting(call);
+    this.#dequeue(call);
     const { maxCallBytes } = connection;
     if (call.bytes > maxCallBytes) {
       this.#fail(call, tooLarge(call, maxCallBytes));
@@ -206,19 +207,18 @@ export class Dispatcher implements Dispatching {
   ): void {
     const call = this.#calls.get(request);
     if (call?.connection !== connection) return;
-    const answered: Answered =
+    const progress: Answered =
       type === StreamFrame.error
         ? { type: 'failed', error: readError(input), decided: false }
-        : call.answer(type, input, end, this.#saw);
-    if (answered.type === 'more') return;
+        : call.answer(type, input, end, this.#recordIndex);
+    if (progress.type === 'more') return;
     this.#detach(call);
-    if (answered.type === 'done') this.#settle(call);
-    else this.#failed(call, connection, answered);
+    if (progress.type === 'done') this.#settle(call);
+    else this.#failed(call, connection, progress);
     this.#router.settle(connection);
     this.#pump();
   }
 
-  /** No answer is awaited any more. */
   #detach(call: Call): void {
     call.connection?.calls.delete(call);
     call.connection = null;
@@ -229,19 +229,19 @@ export class Dispatcher implements Dispatching {
     call.lastError = attempt.error;
     if (verdict.expiredSession && call instanceof WriteCall) this.#sessions.expired(call);
     if (verdict.avoid) this.#router.avoid(connection);
-    const pause = verdict.again ? this.#pause(call) : 0;
+    const pause = verdict.again ? this.#backoffMs(call) : 0;
     if (!verdict.again || !hasTimeToRetry(call.deadline - this.runtime.monotonicMs(), pause)) {
       this.#fail(call, withOutcome(attempt.error, verdict.outcome));
       return;
     }
     this.runtime.timers.after(pause, () => {
       if (call.settled) return;
-      this.#waitFirst([call]);
+      this.#requeue([call]);
       this.#pump();
     });
   }
 
-  #pause(call: Call): number {
+  #backoffMs(call: Call): number {
     return backoff(this.limits.retryMs, call.attempts, randomFraction(this.runtime.entropy));
   }
 
@@ -250,7 +250,7 @@ export class Dispatcher implements Dispatching {
     this.#pump();
   }
 
-  /** What waited for an answer is sent again, before what is newer; in doubt are only writes. */
+  /** Requeues the connection's pending calls before newer ones. Its writes are now in doubt. */
   lost(connection: ClientConnection, error: QuorliteError): void {
     const again: Call[] = [];
     const pending = Array.from(connection.calls, ({ id }) => this.#calls.get(id)!);
@@ -262,7 +262,7 @@ export class Dispatcher implements Dispatching {
       if (call.repeatable) again.push(call);
       else this.#fail(call, connectionLost(error, outcome));
     }
-    this.#waitFirst(again);
+    this.#requeue(again);
   }
 
   refused(error: QuorliteError): void {
@@ -277,17 +277,18 @@ export class Dispatcher implements Dispatching {
       call.lastError ??
       (isKeyed(call) && call.session === null ? this.#sessions.lastError : null) ??
       (this.#router.active === null ? this.#router.lastError : null);
-    // A node that just takes the call again, after it or another one knew of no leader, has no other answer.
+    // After an earlier `NO_QUORUM`, a node that is still working on the retry has no better error
+    // to offer.
     const served = call.connection !== null && reason?.code !== 'NO_QUORUM';
     if (!served && (reason !== null || this.#router.active === null)) {
-      this.#giveUp(call, notServed(reason, outcome));
+      this.#cancel(call, notServed(reason, outcome));
       return;
     }
-    this.#giveUp(call, timedOut(outcome, reason ?? undefined));
+    this.#cancel(call, timedOut(outcome, reason ?? undefined));
   }
 
-  /** Ends a call whose answer is not wanted any more. */
-  #giveUp(call: Call, error: QuorliteError): void {
+  /** Fails a call, and cancels it on the node. */
+  #cancel(call: Call, error: QuorliteError): void {
     const { connection } = call;
     connection?.sendEmpty(StreamFrame.cancel, call.id);
     this.#detach(call);
@@ -298,7 +299,7 @@ export class Dispatcher implements Dispatching {
 
   abandon(call: Call): void {
     if (call.settled) return;
-    this.#giveUp(call, new QuorliteError('ABORTED', 'the stream was closed by its consumer'));
+    this.#cancel(call, new QuorliteError('ABORTED', 'the stream was closed by its consumer'));
   }
 
   #fail(call: Call, error: QuorliteError): void {
@@ -312,7 +313,7 @@ export class Dispatcher implements Dispatching {
     call.stopListening?.();
     this.#calls.delete(call.id);
     this.#bytes -= call.bytes;
-    this.#stopWaiting(call);
+    this.#dequeue(call);
     if (isKeyed(call)) call.session?.answered(call.sequence);
     if (this.#calls.size === 0) this.#deadlines.stop();
   }
@@ -329,7 +330,7 @@ export class Dispatcher implements Dispatching {
     this.#router.close();
   }
 
-  /** A session that is not closed expires; closing it early frees its place. */
+  /** An unclosed session expires eventually. Closing it frees its slot earlier. */
   #closeSession(): Promise<void> {
     const { id } = this.#sessions;
     if (id === null || !this.#router.active?.hasRoom()) return Promise.resolve();
@@ -346,7 +347,7 @@ function isKeyed(call: Call): call is WriteCall {
   return call instanceof WriteCall && call.keyed;
 }
 
-/** Sent all the same, it would cost the connection, again and again. */
+/** If it were sent, the node would close the connection on every attempt. */
 function tooLarge({ bytes, outcome }: Call, limit: number): QuorliteError {
   return new QuorliteError(
     'ENTRY_TOO_LARGE',

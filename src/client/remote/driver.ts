@@ -1,4 +1,4 @@
-/** The driver of a remote client: calls into bytes, answers into promises and callbacks. */
+/** The remote driver: encodes each operation as a `Call` and submits it to the dispatcher. */
 
 import type { ClusterStatus, Metric } from '../../node/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
@@ -13,10 +13,10 @@ import type { Dispatching } from './dispatcher.ts';
 import { type ClientClock, randomFraction } from './runtime.ts';
 import { ExportCall, RowsCall } from './stream-calls.ts';
 
-/** Calls share buffers of this size: one for each would cost as much as the rest of a call. */
+/** Calls share buffers of this size, because allocating one per call would double its cost. */
 const SHARED_BYTES = 4096;
 
-/** A driver over connections to nodes, which a dispatcher has. `streamCreditBytes` may be on their way to one stream. */
+/** `streamCreditBytes` limits the bytes in flight per stream. */
 export function createRemoteDriver(
   dispatcher: Dispatching,
   clock: ClientClock,
@@ -24,7 +24,7 @@ export function createRemoteDriver(
 ): Driver {
   let shared = new ByteWriter(SHARED_BYTES);
 
-  /** What a call holds is encoded when it is made: what the caller changes later does not matter. */
+  /** Encodes at the time of the call, so that later changes by the caller have no effect. */
   function encode(write: (out: ByteWriter) => void): Uint8Array {
     const out = shared;
     const start = out.length;

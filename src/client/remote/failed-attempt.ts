@@ -28,25 +28,26 @@ export interface RetryState {
   inDoubt?: boolean;
 }
 
-/** A failed attempt: `decided` by the log, or merely refused by a node. */
+/**
+ * `decided` is true if a log entry produced the error, and false if a node rejected the request.
+ */
 export interface FailedAttempt {
   readonly error: QuorliteError;
   readonly decided: boolean;
 }
 
-/** What to do about a failed attempt. */
 export interface Verdict {
-  /** Try again, if time is left. */
+  /** Retry if there is time left. */
   readonly again: boolean;
-  /** Preferably at another node. */
+  /** Prefer another node for the retry. */
   readonly avoid: boolean;
   /** The session is unknown to the cluster. */
   readonly expiredSession: boolean;
-  /** What is known of the call if it ends with this error. */
+  /** The outcome if the call fails with this error. */
   readonly outcome: Outcome;
 }
 
-/** Codes after which the same attempt may succeed soon, perhaps elsewhere. */
+/** Errors after which a retry may succeed soon, possibly on another node. */
 export const PASSING: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_LEADER',
   'LEADER_CHANGED',
@@ -54,7 +55,7 @@ export const PASSING: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_READY',
   'SHUTTING_DOWN',
 ]);
-/** Those of them that say something about the node rather than about the moment. */
+/** The transient errors that indicate a problem of this particular node. */
 const NODE_TROUBLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NO_QUORUM',
   'NOT_READY',
@@ -62,8 +63,8 @@ const NODE_TROUBLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ]);
 
 /**
- * Judges a failed attempt. A write in doubt stays in doubt whatever a node says that did not decide it: only an entry
- * of the log tells what became of it (C2).
+ * Decides whether to retry. A write in doubt stays in doubt until a log entry determines its result
+ * (C2).
  */
 export function judge(call: RetryState, { error, decided }: FailedAttempt): Verdict {
   const { code } = error;
@@ -108,12 +109,11 @@ export function withSqliteDetails(error: QuorliteError): QuorliteError {
   return withReading(error, readSqlite);
 }
 
-/** The same error with what is known about this call. */
 export function withOutcome(error: QuorliteError, outcome: Outcome): QuorliteError {
   return error.outcome === outcome ? error : amendError(error, { outcome, cause: error });
 }
 
-/** The connection was lost before the answer, and the call cannot be sent again. */
+/** The error of a call that lost its connection and cannot be retried. */
 export function connectionLost(cause: QuorliteError, outcome: Outcome): QuorliteError {
   if (cause.code === 'UNAUTHENTICATED') return withOutcome(cause, outcome);
   return new QuorliteError(
@@ -126,14 +126,14 @@ export function connectionLost(cause: QuorliteError, outcome: Outcome): Quorlite
   );
 }
 
-/** No node took the call before its deadline. */
+/** The error of a call that no node accepted before its deadline. */
 export function notServed(cause: QuorliteError | null, outcome: Outcome): QuorliteError {
   if (cause === null) {
     return new QuorliteError('NO_QUORUM', 'no node was reachable before the timeout', { outcome });
   }
   const { code, hint } = cause;
-  const isAnswer = PASSING.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);
-  return new QuorliteError(isAnswer ? code : 'NO_QUORUM', `timed out: ${cause.message}`, {
+  const keepsCode = PASSING.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);
+  return new QuorliteError(keepsCode ? code : 'NO_QUORUM', `timed out: ${cause.message}`, {
     outcome,
     hint,
     cause,

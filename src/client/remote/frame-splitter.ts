@@ -1,19 +1,17 @@
-/**
- * Frames by their headers alone (`wire/stream.ts` has the format). It needs nothing else of the protocol: what is loaded on
- * demand stays small.
- */
+/** Finds frame boundaries from the headers alone. `wire/stream.ts` has the format. */
 
-/** A frame within a message. */
 export interface FrameBounds {
   readonly type: number;
   readonly request: number;
-  /** Where it begins, where its body does, and where both end. */
+  /** Offsets of the frame's start, its body and its end. */
   readonly from: number;
   readonly body: number;
   readonly end: number;
 }
 
-/** The frame at `from`, which may end behind the bytes; null while its header is not whole. */
+/**
+ * The frame at `from`, which may extend beyond `bytes`. Returns null if its header is incomplete.
+ */
 export function frameAt(bytes: Uint8Array, from: number): FrameBounds | null {
   const { value, at } = readUint(bytes, from + 1);
   const body = at + 4;
@@ -22,7 +20,10 @@ export function frameAt(bytes: Uint8Array, from: number): FrameBounds | null {
   return { type: bytes[from]!, request: value, from, body, end: body + length };
 }
 
-/** The LEB128 integer at `at`, and where it ends; behind the bytes when it is not whole. */
+/**
+ * Reads a LEB128 integer, and returns the offset after it. That offset is beyond `bytes` if the
+ * integer is incomplete.
+ */
 export function readUint(bytes: Uint8Array, at: number): { value: number; at: number } {
   let value = 0;
   for (let scale = 1; ; scale *= 128) {
@@ -32,7 +33,7 @@ export function readUint(bytes: Uint8Array, at: number): { value: number; at: nu
   }
 }
 
-/** The frames of a message of whole frames. */
+/** Throws if the last frame is incomplete. */
 export function framesOf(message: Uint8Array): FrameBounds[] {
   const frames: FrameBounds[] = [];
   for (let from = 0; from < message.length; ) {
@@ -44,14 +45,14 @@ export function framesOf(message: Uint8Array): FrameBounds[] {
   return frames;
 }
 
-/** Makes whole frames out of pieces of any size. */
+/** Reassembles whole frames from chunks of any size. */
 export class FrameSplitter {
   #pieces: Uint8Array[] = [];
   #have = 0;
-  /** Bytes before which looking is useless: a large frame is put together once. */
+  /** Bytes needed for the next whole frame, so that a large frame is concatenated only once. */
   #need = 1;
 
-  /** Takes a piece; the frames that are whole now as one message, or null. */
+  /** Returns the frames that are now complete as one message, or null. */
   push(piece: Uint8Array): Uint8Array | null {
     this.#pieces.push(piece);
     this.#have += piece.length;
@@ -71,7 +72,7 @@ export class FrameSplitter {
   }
 }
 
-/** Pieces of `length` bytes altogether as one. */
+/** `length` is the total length of the pieces. */
 export function concatBytes(pieces: readonly Uint8Array[], length: number): Uint8Array {
   if (pieces.length === 1) return pieces[0]!;
   const bytes = new Uint8Array(length);

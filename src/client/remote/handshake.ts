@@ -1,4 +1,4 @@
-/** The client's side of the login: refuses a node that cannot prove that it knows the token. */
+/** The client side of the login. It rejects a node that cannot prove that it knows the token. */
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -15,7 +15,7 @@ import {
 import { PROOF_ITERATIONS_MAX, PROOF_ITERATIONS_MIN } from '../../wire/token-limits.ts';
 import type { Credentials } from './credentials.ts';
 
-/** The handshake of one connection. Its errors end the connection. */
+/** The handshake of one connection. Any error closes the connection. */
 export class ClientHandshake {
   readonly #credentials: Credentials | null;
   #hello: Uint8Array = new Uint8Array(0);
@@ -25,7 +25,10 @@ export class ClientHandshake {
     this.#credentials = credentials;
   }
 
-  /** Appends the hello. With `withholds` it names nobody, so that the token is proved as the API secret. */
+  /**
+   * Appends the hello frame. With `withholds` it carries no identity, so the token is verified as
+   * the API secret.
+   */
   hello(frames: FrameWriter, nonce: Uint8Array, agent: string, withholds: boolean = false): void {
     if (nonce.length !== NONCE_BYTES) throw malformed('nonce');
     frames.begin(StreamFrame.hello, 0);
@@ -44,7 +47,7 @@ export class ClientHandshake {
     frames.end();
   }
 
-  /** Takes the challenge; the proof that answers it, at once where there is no token. */
+  /** Returns the proof for a challenge, synchronously if there is no token. */
   challenge(input: ByteReader, end: number): Uint8Array | Promise<Uint8Array> {
     const body = input.bytes.slice(input.at, end);
     const { version, iterations, salt } = readChallenge(input, end);
@@ -56,7 +59,7 @@ export class ClientHandshake {
       );
     }
     if (this.#credentials === null) return new Uint8Array(0);
-    // A random token needs no stretching.
+    // A random token needs no key stretching.
     if (iterations !== 1 || !this.#credentials.identity) checkIterations(iterations);
     const salted = { iterations, salt: salt.slice() };
     return this.#credentials.answer(salted, this.#hello, body).then(({ proof, signature }) => {
@@ -65,7 +68,10 @@ export class ClientHandshake {
     });
   }
 
-  /** Takes the welcome: a node that asked for the token must know its verifier, unless the token was `carried` there. */
+  /**
+   * Verifies the node's signature. If the link `carried` the token itself, there is no challenge
+   * and no signature.
+   */
   welcome(input: ByteReader, end: number, carried: boolean): StreamWelcome {
     const welcome = readWelcome(input, end);
     if (this.#credentials && !this.#expected && !carried)

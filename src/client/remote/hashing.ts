@@ -1,9 +1,8 @@
-/** The hashing that a token's proof takes, as the web has it; asynchronous, since it may happen elsewhere. */
+/** Hash functions for token proofs. They are asynchronous, as WebCrypto is. */
 import { hmac } from '@noble/hashes/hmac.js';
 import { pbkdf2 } from '@noble/hashes/pbkdf2.js';
 import { sha256 } from '@noble/hashes/sha2.js';
 
-/** SHA-256 and what is built on it. */
 export interface Hashing {
   sha256(data: Uint8Array): Promise<Uint8Array>;
   /** HMAC-SHA-256 (RFC 2104). */
@@ -12,13 +11,16 @@ export interface Hashing {
   pbkdf2(secret: Uint8Array, salt: Uint8Array, iterations: number): Promise<Uint8Array>;
 }
 
-/** The runtime's own; in JavaScript, loaded then, where it has none: pages that came over plain HTTP. */
+/**
+ * Returns WebCrypto, or the JavaScript implementation where it is missing, as in web pages served
+ * over plain HTTP.
+ */
 export async function findHashing(): Promise<Hashing> {
   const subtle = globalThis.crypto?.subtle;
   return subtle === undefined ? plainHashing : webHashing(subtle);
 }
 
-/** Answers as soon as promises can. */
+/** Resolves within microtasks, so simulations with it stay deterministic. */
 export const plainHashing: Hashing = {
   sha256: async (data) => sha256(data),
   hmac: async (key, data) => hmac(sha256, key, data),

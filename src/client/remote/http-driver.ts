@@ -1,4 +1,7 @@
-/** A client over plain HTTP alone, for those who bring a `fetch` of their own. `connect` does the same by itself otherwise. */
+/**
+ * An HTTP-only driver, for callers with a custom `fetch`. Otherwise `connect` falls back to HTTP by
+ * itself.
+ */
 import type { Driver } from '../driver.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { createRemoteDriver } from './driver.ts';

@@ -1,6 +1,6 @@
 /**
- * When a client over plain HTTP tries again, and at which node; a write goes under the same key, so that it happens
- * once. An outcome is never guessed (C2, C3).
+ * The request loop of `connectSql`, which rotates through the nodes under the shared retry policy.
+ * Every attempt of a write has the same idempotency key.
  */
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
 import { aborted, clientClosed } from '../abort.ts';
@@ -20,63 +20,61 @@ import { errorFromProblem, jsonText } from './http-json.ts';
 import { backoff, DEFAULT_REMOTE_LIMITS } from './limits.ts';
 import { explainAnswer, whoAnswers } from './who-answers.ts';
 
-/** A request of the API. */
 export interface HttpCall {
   readonly path: string;
-  /** What the body of a `POST` holds beside `timeoutMs`; null for a `GET`. */
+  /** The fields of a `POST` body besides `timeoutMs`; null for a `GET`. */
   readonly body: { readonly [name: string]: unknown } | null;
   readonly limits: CallLimits;
-  /** Key of a write; null for a read. */
+  /** The idempotency key of a write; null for a read. */
   readonly key: string | null;
 }
 
-/** What is answered, with what all answers hold. */
+/** A parsed response body. */
 export interface Answer {
   readonly [name: string]: unknown;
   readonly index: number;
   readonly history: string;
 }
 
-/** Codes that only the log gives: what they say of a write is known for good. */
+/** Error codes that only a log entry produces. Their outcome is final. */
 const DECIDED =
   /^(SQL_|NO_ROWS|TOO_MANY|EXPECTATION|CONFLICT|MIGRATION|TRANSACTION|RESULT_|IDEMPOTENCY)/;
 
-/** Sends requests. */
 export class HttpExchange {
-  /** The newest index that was answered, and its history. */
+  /** The highest log index in any response, and the history that it belongs to. */
   index = 0;
   history = '';
   closed = false;
   readonly #options: HttpOptions;
-  /** Which node is asked first. */
+  /** Position of the URL to try first. */
   #first = 0;
 
   constructor(options: HttpOptions) {
     this.#options = options;
   }
 
-  /** What `read` makes of the parsed answer. Throws what the cluster says, or that it cannot be reached. */
-  async json<T>(call: HttpCall, read: (answer: Answer) => T): Promise<T> {
-    const answer = await this.#send(call);
+  /** Sends a request, and converts the parsed response with `read`. */
+  async json<T>(call: HttpCall, read: (parsed: Answer) => T): Promise<T> {
+    const parsed = await this.#send(call);
     const outcome = call.key ? 'applied' : 'not-applied';
-    if (typeof answer.history === 'string' && answer.history) {
-      if (this.history && this.history !== answer.history) {
+    if (typeof parsed.history === 'string' && parsed.history) {
+      if (this.history && this.history !== parsed.history) {
         throw new QuorliteError('CLUSTER_MISMATCH', 'the response is from a different cluster', {
           outcome,
           hint: 'create a new client',
         });
       }
-      this.history = answer.history;
-      if (typeof answer.index === 'number') this.index = Math.max(this.index, answer.index);
+      this.history = parsed.history;
+      if (typeof parsed.index === 'number') this.index = Math.max(this.index, parsed.index);
     }
     try {
-      return read(answer);
+      return read(parsed);
     } catch (failure) {
-      throw ofAnswer(failure, outcome);
+      throw toResponseError(failure, outcome);
     }
   }
 
-  /** Sends until an answer was read, or the time is over. */
+  /** Retries until a response arrives or the timeout expires. */
   async #send(call: HttpCall): Promise<Answer> {
     const { signal, timeoutMs } = call.limits;
     if (this.closed) throw clientClosed('not-applied');
@@ -84,27 +82,27 @@ export class HttpExchange {
     const deadline = performance.now() + timeoutMs;
     const retry: RetryState = { isWrite: call.key !== null, repeatable: true, patient: true };
     for (let attempt = 1; ; attempt++) {
-      const asked = this.#first;
+      const urlIndex = this.#first;
       let error: QuorliteError;
       try {
-        return await this.#once(call, asked, deadline);
+        return await this.#attempt(call, urlIndex, deadline);
       } catch (failure) {
-        error = ofAnswer(failure, 'unknown');
+        error = toResponseError(failure, 'unknown');
       }
       if (signal?.aborted) throw aborted(signal, call.key ? 'unknown' : 'not-applied');
       const { again, outcome } = judge(retry, { error, decided: DECIDED.test(error.code) });
       if (!again) throw withOutcome(error, outcome);
-      // Another call may have gone on to the next node already.
-      if (this.#first === asked) this.#first = (asked + 1) % this.#options.urls.length;
+      // Another call may already have advanced to the next node.
+      if (this.#first === urlIndex) this.#first = (urlIndex + 1) % this.#options.urls.length;
       const pause = backoff(DEFAULT_REMOTE_LIMITS.retryMs, attempt, Math.random());
       if (!hasTimeToRetry(deadline - performance.now(), pause)) throw notServed(error, outcome);
       await new Promise((resolve) => setTimeout(resolve, pause));
     }
   }
 
-  async #once(
+  async #attempt(
     { path, body, limits, key }: HttpCall,
-    asked: number,
+    urlIndex: number,
     deadline: number,
   ): Promise<Answer> {
     const { token, fetch: send = globalThis.fetch } = this.#options;
@@ -115,7 +113,7 @@ export class HttpExchange {
     if (key) headers['idempotency-key'] = key;
     const timer = AbortSignal.timeout(Math.ceil(left));
     const signal = limits.signal ? AbortSignal.any([limits.signal, timer]) : timer;
-    const url = this.#options.urls[asked]!;
+    const url = this.#options.urls[urlIndex]!;
     let response: Response;
     let text: string;
     try {
@@ -128,28 +126,28 @@ export class HttpExchange {
       const outcome = key ? 'unknown' : 'not-applied';
       if (timer.aborted) throw timedOut(outcome, cause);
       throw (
-        (await refusedPage(url, send)) ??
+        (await corsError(url, send)) ??
         new QuorliteError('NO_QUORUM', `${url}: ${describe(cause)}`, { outcome, cause })
       );
     }
-    const answer = parse(text);
-    if (response.ok && answer && response.headers.has('quorlite-served-by'))
-      return answer as Answer;
-    if (!response.ok && String(answer?.['type']).startsWith('urn:quorlite:')) {
-      throw withSqliteDetails(errorFromProblem(answer!));
+    const parsed = parse(text);
+    if (response.ok && parsed && response.headers.has('quorlite-served-by'))
+      return parsed as Answer;
+    if (!response.ok && String(parsed?.['type']).startsWith('urn:quorlite:')) {
+      throw withSqliteDetails(errorFromProblem(parsed!));
     }
     const { code, detail, hint } = await explainAnswer(response, url);
     throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
   }
 }
 
-/** What is not an error of ours was thrown over an answer of another shape. */
-function ofAnswer(cause: unknown, outcome: Outcome): QuorliteError {
+/** Any other exception comes from a response with an unexpected shape. */
+function toResponseError(cause: unknown, outcome: Outcome): QuorliteError {
   if (cause instanceof QuorliteError) return cause;
   return new QuorliteError('CORRUPT', 'the response is not from Quorlite', { outcome, cause });
 }
 
-/** What the API answers is an object; anything else comes from somebody else. */
+/** Returns null for a body that is not JSON, and so not from a node. */
 function parse(text: string): { readonly [name: string]: unknown } | null {
   try {
     return JSON.parse(text);
@@ -158,8 +156,11 @@ function parse(text: string): { readonly [name: string]: unknown } | null {
   }
 }
 
-/** Browsers do not say that a node refuses the page's origin, before which it reads nothing. */
-async function refusedPage(url: string, send: typeof fetch): Promise<QuorliteError | null> {
+/**
+ * Browsers hide that a node rejected the web page's origin. The node does that before it reads the
+ * request.
+ */
+async function corsError(url: string, send: typeof fetch): Promise<QuorliteError | null> {
   if (!('origin' in globalThis)) return null;
   const problem = await whoAnswers(url, send);
   if (problem?.code !== 'FORBIDDEN') return null;

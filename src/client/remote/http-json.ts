@@ -1,4 +1,4 @@
-/** Values and results as the HTTP API writes them, seen from the client. */
+/** Client-side encoding and decoding of the HTTP API's JSON. */
 import {
   ERROR_STATUS,
   type ErrorCode,
@@ -19,15 +19,15 @@ import {
 
 type JsonObject = { readonly [name: string]: unknown };
 
-/** Bytes that `String.fromCharCode` takes at a time. */
+/** Bytes per call of `String.fromCharCode`. */
 const CHUNK = 8192;
 
-/** In JSON without blanks: a number of so many digits that it may exceed 2^53. */
+/** Matches a number that may exceed 2^53, in JSON without whitespace. */
 const LARGE = /[[,:]-?\d{16}/;
 
 /**
- * The text of a body. JavaScript writes numbers up to 1e21 as if they were integers; beyond 2^53 they are REALs, and get an
- * exponent.
+ * Serializes a request body. JavaScript prints numbers up to 1e21 like integers. Those beyond 2^53
+ * are REALs, so they get an exponent.
  */
 export function jsonText(value: unknown): string {
   const text = JSON.stringify(value);
@@ -44,7 +44,7 @@ function withExponents(value: unknown): string {
   return isLarge ? (value as number).toExponential() : JSON.stringify(value);
 }
 
-/** A parameter as JSON. Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST`. */
 function jsonInput(input: SqlInput | Ref): unknown {
   if (typeof input === 'object' && input !== null && '$ref' in input) return input;
   const value = toSqlValue(input);
@@ -56,7 +56,7 @@ function jsonInput(input: SqlInput | Ref): unknown {
   return Number.isFinite(value) ? value : { $real: String(value) };
 }
 
-/** Parameters as JSON. Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST`. */
 export function jsonParams(params: Params<SqlInput | Ref> | undefined): unknown {
   return params === undefined ? undefined : mapParams(params, jsonInput);
 }
@@ -65,7 +65,9 @@ function jsonField([name, value]: [string, unknown]): [string, unknown] {
   return [name, typeof value === 'bigint' ? jsonInput(value) : value];
 }
 
-/** A statement of a transaction as JSON, or an operation of a module. Throws `BAD_REQUEST` with its position. */
+/**
+ * Encodes a statement or module operation of a transaction. Throws `BAD_REQUEST` with its position.
+ */
 export function jsonStatement(statement: Statement, position: number): object {
   if (!('sql' in statement)) return Object.fromEntries(Object.entries(statement).map(jsonField));
   const { sql, params, many, expect } = statement;
@@ -79,7 +81,6 @@ export function jsonStatement(statement: Statement, position: number): object {
   }
 }
 
-/** A value of an answer. */
 export function valueFromJson(value: unknown): SqlValue {
   if (typeof value !== 'object' || value === null) return value as SqlValue;
   const { $int, $blob, $real } = value as { [tag: string]: string };
@@ -87,7 +88,6 @@ export function valueFromJson(value: unknown): SqlValue {
   return $blob === undefined ? Number($real) : fromBase64($blob);
 }
 
-/** Columns of an answer. */
 export function columnsFromJson(columns: unknown): Column[] {
   return (columns as Column[]).map(({ name, decltype }) => ({
     name: `${name}`,
@@ -95,7 +95,7 @@ export function columnsFromJson(columns: unknown): Column[] {
   }));
 }
 
-/** Rows of an answer, which has them as arrays or as objects. */
+/** Accepts rows as arrays or as objects. */
 export function rowsFromJson(rows: unknown, columns: readonly Column[] = []): SqlValue[][] {
   return (rows as (unknown[] | JsonObject)[]).map((row) => {
     const values = Array.isArray(row) ? row : columns.map(({ name }) => row[name]);
@@ -103,7 +103,6 @@ export function rowsFromJson(rows: unknown, columns: readonly Column[] = []): Sq
   });
 }
 
-/** What one statement did. */
 export function statementFromJson(json: JsonObject): StatementResult {
   const { rowsAffected, lastInsertRowid, columns, rows } = json;
   const result = {
@@ -115,7 +114,6 @@ export function statementFromJson(json: JsonObject): StatementResult {
   return { ...result, columns: named, rows: rowsFromJson(rows, named) };
 }
 
-/** What several statements did. */
 export function statementsFromJson(results: unknown): (StatementResult | StatementFailure)[] {
   return (results as JsonObject[]).map((json) =>
     'error' in json
@@ -124,7 +122,7 @@ export function statementsFromJson(results: unknown): (StatementResult | Stateme
   );
 }
 
-/** The error of a problem. A code that only newer releases know is `NOT_SUPPORTED`. */
+/** An error code that only newer releases know becomes `NOT_SUPPORTED`. */
 export function errorFromProblem(problem: JsonObject): QuorliteError {
   const { code, detail, outcome } = problem;
   const isKnown = outcome === 'applied' || outcome === 'not-applied';

@@ -1,8 +1,7 @@
 /**
- * The client protocol over plain HTTP requests, for where no WebSocket gets through; how many run at a time before
- * frames are gathered. Each request carries frames to `POST /v1/stream` and brings their answers back. The frames are
- * those of the WebSocket, so that sessions, and with them writes that happen once, outlive a change from one to the
- * other. The token goes along with every request.
+ * The client protocol over HTTP requests, for networks that block WebSockets. Each request carries
+ * the token and frames to `POST /v1/stream`, and returns their responses. The frames are those of
+ * the WebSocket, so sessions and exactly-once writes survive a switch between the two.
  */
 import type { Timers } from '../../platform/contract.ts';
 import { STREAM_MEDIA_TYPE } from '../../wire/stream.ts';
@@ -17,40 +16,41 @@ import {
 import type { ClientLink, ClientLinkEvents, NodeProblem } from './runtime.ts';
 import { explainAnswer, whoAnswers } from './who-answers.ts';
 
-/** What such a link is made with. */
 export interface HttpLinkOptions {
   readonly fetch: typeof fetch;
   readonly timers: Timers;
   readonly token: string | undefined;
 }
 
-/** Requests under way beyond which what comes is gathered. Browsers have six connections to an HTTP/1.1 server. */
-const BUSY = 4;
-/** How long it is gathered then, milliseconds: a slow answer must not hold up others for long. */
-const GATHER_MS = 20;
-/** Bytes after which a request takes no more frames. */
+/**
+ * With this many requests in flight, further frames are batched. Browsers open six connections to
+ * an HTTP/1.1 server.
+ */
+const MAX_UNBATCHED_POSTS = 4;
+/** Maximum batching delay, so that a slow response does not hold up other calls for long. */
+const BATCH_DELAY_MS = 20;
+/** Size at which a batch is split. */
 const POST_BYTES = 256 * 1024;
-/** Bytes of a stream that are read before its reader has taken any. */
+/** Bytes of a stream that are read before its consumer has taken any. */
 const FIRST_CREDIT_BYTES = 64 * 1024;
 
-/** A frame on its way out. */
 interface Outgoing {
   readonly request: number;
   readonly bytes: Uint8Array;
 }
 
-/** One HTTP request under way. */
+/** An HTTP request in flight. */
 interface Post {
-  readonly life: AbortController;
-  /** Requests of the protocol that it has not answered yet. */
+  readonly controller: AbortController;
+  /** Ids of the protocol requests that still await their last frame. */
   readonly waiting: Set<number>;
-  /** Bytes of a stream that may still be read; infinite for all else. */
+  /** Bytes of a stream that may still be read; infinite for other requests. */
   credit: number;
-  /** Reading goes on. */
+  /** Resumes reading. */
   granted: () => void;
 }
 
-/** Opens a link to a WebSocket URL of the protocol, over HTTP. Nothing is sent before the first message. */
+/** Opens an HTTP link to the protocol's WebSocket URL. Nothing is sent before the first message. */
 export function dialHttp(
   url: string,
   options: HttpLinkOptions,
@@ -69,8 +69,8 @@ class HttpLink implements ClientLink {
   readonly #events: ClientLinkEvents;
   readonly #posts: Set<Post> = new Set();
   readonly #byRequest: Map<number, Post> = new Map();
-  #gathered: Outgoing[] = [];
-  #gathering = false;
+  #batch: Outgoing[] = [];
+  #isBatching = false;
   #closed = false;
 
   constructor(url: string, options: HttpLinkOptions, events: ClientLinkEvents) {
@@ -91,27 +91,27 @@ class HttpLink implements ClientLink {
       else if (type === StreamFrame.cancel) this.#cancel(request);
       else if (request === 0) this.#post([frame]);
       else if (isStream(message, bounds)) this.#post([frame], FIRST_CREDIT_BYTES);
-      else this.#gathered.push(frame);
+      else this.#batch.push(frame);
     }
-    if (this.#gathered.length > 0) this.#postSoon();
+    if (this.#batch.length > 0) this.#postSoon();
   }
 
   #postSoon(): void {
-    if (this.#gathering) return;
-    if (this.#posts.size < BUSY) {
-      this.#postGathered();
+    if (this.#isBatching) return;
+    if (this.#posts.size < MAX_UNBATCHED_POSTS) {
+      this.#postBatch();
       return;
     }
-    this.#gathering = true;
-    this.#options.timers.after(GATHER_MS, () => {
-      this.#gathering = false;
-      this.#postGathered();
+    this.#isBatching = true;
+    this.#options.timers.after(BATCH_DELAY_MS, () => {
+      this.#isBatching = false;
+      this.#postBatch();
     });
   }
 
-  #postGathered(): void {
-    const frames = this.#gathered;
-    this.#gathered = [];
+  #postBatch(): void {
+    const frames = this.#batch;
+    this.#batch = [];
     let first = 0;
     let bytes = 0;
     for (let i = 0; i < frames.length; i++) {
@@ -128,7 +128,12 @@ class HttpLink implements ClientLink {
 
   #post(frames: readonly Outgoing[], credit: number = Infinity): void {
     if (this.#closed) return;
-    const post: Post = { life: new AbortController(), waiting: new Set(), credit, granted() {} };
+    const post: Post = {
+      controller: new AbortController(),
+      waiting: new Set(),
+      credit,
+      granted() {},
+    };
     let length = 0;
     for (const { request, bytes } of frames) {
       length += bytes.length;
@@ -148,7 +153,7 @@ class HttpLink implements ClientLink {
     const { fetch, token } = this.#options;
     const headers: Record<string, string> = { 'content-type': STREAM_MEDIA_TYPE };
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
-    const { signal } = post.life;
+    const { signal } = post.controller;
     this.bufferedBytes += body.length;
     let response: Response;
     try {
@@ -159,7 +164,7 @@ class HttpLink implements ClientLink {
         signal,
       });
     } catch (error) {
-      // A page is not told why: its origin may be refused.
+      // Browsers hide the cause, which may be a rejected origin.
       const isPage = 'origin' in globalThis;
       const problem = signal.aborted || !isPage ? null : await whoAnswers(this.#url, fetch);
       if (problem === null) throw error;
@@ -188,7 +193,8 @@ class HttpLink implements ClientLink {
       if (done) return;
       const message = splitter.push(value);
       if (message === null) continue;
-      // Only whole frames count: nobody takes a part of one, and what nobody takes brings no credit.
+      // Only whole frames count: the consumer cannot take part of one, so a part would never be
+      // credited back.
       post.credit -= message.length;
       this.#received(post, message);
     }
@@ -219,9 +225,12 @@ class HttpLink implements ClientLink {
     post.granted();
   }
 
-  /** The node is told by the end of the request, when nothing else is awaited there. */
+  /**
+   * Aborts the HTTP request once none of its calls is pending. That is how the node learns of the
+   * cancellation.
+   */
   #cancel(request: number): void {
-    this.#gathered = this.#gathered.filter((frame) => frame.request !== request);
+    this.#batch = this.#batch.filter((frame) => frame.request !== request);
     const post = this.#byRequest.get(request);
     if (post === undefined) return;
     this.#forget(post, request);
@@ -230,18 +239,18 @@ class HttpLink implements ClientLink {
 
   #abort(post: Post): void {
     this.#posts.delete(post);
-    post.life.abort();
+    post.controller.abort();
     post.granted();
   }
 
-  /** Only when everything was answered it is as it should be. */
+  /** The end of a response is an error unless all of its calls have completed. */
   #ended(post: Post, reason: string): void {
     if (!this.#posts.delete(post) || this.#closed) return;
     if (post.waiting.size > 0 || reason !== 'the response was truncated') {
       this.close();
       this.#events.closed(reason);
-    } else if (this.#gathered.length > 0 && this.#posts.size < BUSY) {
-      this.#postGathered();
+    } else if (this.#batch.length > 0 && this.#posts.size < MAX_UNBATCHED_POSTS) {
+      this.#postBatch();
     }
   }
 
@@ -251,9 +260,9 @@ class HttpLink implements ClientLink {
   }
 }
 
-/** Whether answers come as their reader takes them. */
+/** Whether the response is flow-controlled. */
 function isStream(message: Uint8Array, { type, body }: FrameBounds): boolean {
-  // Read ahead of the rest of a query: its flags; of a call: the length and the text of its method.
+  // A query starts with its flags, and a call with the length and name of its method.
   if (type === StreamFrame.query) return (message[body]! & 1) !== 0;
   if (type === StreamFrame.call) return startsWith(message, body, EXPORT);
   return type !== StreamFrame.write;
@@ -266,7 +275,7 @@ function startsWith(bytes: Uint8Array, at: number, text: string): boolean {
   return true;
 }
 
-/** Whether nothing more answers the request. */
+/** Whether this is the last frame of its request. */
 function isLast(message: Uint8Array, { type, body, end }: FrameBounds): boolean {
   switch (type) {
     case StreamFrame.outcome:
@@ -283,7 +292,7 @@ function isLast(message: Uint8Array, { type, body, end }: FrameBounds): boolean 
   }
 }
 
-/** What `fetch` throws says little; what is behind it says more. */
+/** The error of `fetch` is generic. Its cause has the details. */
 function describe(error: unknown): string {
   const { message, cause } = error as { message?: unknown; cause?: { message?: unknown } };
   return String(cause?.message || message || error);

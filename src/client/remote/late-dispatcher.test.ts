@@ -7,8 +7,8 @@ import { LateDispatcher } from './late-dispatcher.ts';
 
 const LIMITS: CallLimits = { signal: undefined, timeoutMs: 1000 };
 
-/** Notes what it is given. */
-class Sent implements Dispatching {
+/** Records the submitted calls. */
+class RecordingDispatcher implements Dispatching {
   readonly calls: unknown[] = [];
   closed = false;
   onSubmit: () => void = () => {};
@@ -29,41 +29,45 @@ function call(failed: (error: QuorliteError) => void = () => {}): JsonCall {
   return new JsonCall('status', '{}', true, (error) => error && failed(error));
 }
 
-test('calls keep their order, also those that are made while the first ones are handed over', async () => {
-  const sent = new Sent();
-  const late = new LateDispatcher(async () => sent);
+test('calls keep their order, including those made while the queue is draining', async () => {
+  const sent = new RecordingDispatcher();
+  const deferred = new LateDispatcher(async () => sent);
   const [first, second, third, last] = [call(), call(), call(), call()];
   sent.onSubmit = () => {
     sent.onSubmit = () => {};
-    late.submit(third, LIMITS);
+    deferred.submit(third, LIMITS);
   };
-  late.submit(first, LIMITS);
-  late.submit(second, LIMITS);
+  deferred.submit(first, LIMITS);
+  deferred.submit(second, LIMITS);
   expect(sent.calls).toEqual([]);
   await expect.poll(() => sent.calls).toEqual([first, second, third]);
-  late.submit(last, LIMITS);
+  deferred.submit(last, LIMITS);
   expect(sent.calls.at(-1)).toBe(last);
-  await late.close();
+  await deferred.close();
   expect(sent.closed).toBe(true);
 });
 
-test('what cannot be loaded is NOT_READY, and loaded by the next call', async () => {
-  const sent = new Sent();
+test('a failed load is NOT_READY, and the next call loads again', async () => {
+  const sent = new RecordingDispatcher();
   let isThere = false;
-  const late = new LateDispatcher(async () => {
+  const deferred = new LateDispatcher(async () => {
     if (isThere) return sent;
     throw Object.assign(new Error('gone'), { code: 'ERR_MODULE_NOT_FOUND' });
   });
-  const error = await new Promise<QuorliteError>((resolve) => late.submit(call(resolve), LIMITS));
+  const error = await new Promise<QuorliteError>((resolve) =>
+    deferred.submit(call(resolve), LIMITS),
+  );
   expect(error).toMatchObject({ code: 'NOT_READY', outcome: 'not-applied' });
   isThere = true;
-  late.submit(call(), LIMITS);
+  deferred.submit(call(), LIMITS);
   await expect.poll(() => sent.calls.length).toBe(1);
 });
 
-test('a client that is closed before its first call takes none', async () => {
-  const late = new LateDispatcher(() => Promise.reject(new Error('nothing is to be loaded')));
-  await late.close();
-  const error = await new Promise<QuorliteError>((resolve) => late.submit(call(resolve), LIMITS));
+test('a client that is closed before its first call rejects calls without loading', async () => {
+  const deferred = new LateDispatcher(() => Promise.reject(new Error('nothing is to be loaded')));
+  await deferred.close();
+  const error = await new Promise<QuorliteError>((resolve) =>
+    deferred.submit(call(resolve), LIMITS),
+  );
   expect(error.code).toBe('SHUTTING_DOWN');
 });

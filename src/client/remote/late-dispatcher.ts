@@ -1,11 +1,11 @@
-/** A dispatcher that is loaded with the first call: who only runs a node in its process never needs it. */
+/** A dispatcher that is created asynchronously on the first call, as TLS requires. */
 import { asQuorliteError } from '../../wire/error.ts';
 import { clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import type { Call } from './calls.ts';
 import type { Dispatching } from './dispatcher.ts';
 
-/** Keeps calls in their order until there is what sends them. */
+/** Queues calls in order until the real dispatcher exists. */
 export class LateDispatcher implements Dispatching {
   readonly #load: () => Promise<Dispatching>;
   readonly #waiting: { readonly call: Call; readonly limits: CallLimits }[] = [];
@@ -13,7 +13,7 @@ export class LateDispatcher implements Dispatching {
   #loading: Promise<void> | null = null;
   #closed = false;
 
-  /** `load` is called again after it failed. */
+  /** `load` is called again after a failure. */
   constructor(load: () => Promise<Dispatching>) {
     this.#load = load;
   }
@@ -32,7 +32,7 @@ export class LateDispatcher implements Dispatching {
   async #begin(): Promise<void> {
     try {
       const loaded = await this.#load();
-      // Callers that are answered at once may call again.
+      // A call that completes synchronously may submit another.
       for (let next = this.#waiting.shift(); next; next = this.#waiting.shift()) {
         loaded.submit(next.call, next.limits);
       }
@@ -44,7 +44,7 @@ export class LateDispatcher implements Dispatching {
     }
   }
 
-  /** Streams are left after they were opened, which takes a dispatcher. */
+  /** A stream can be abandoned only after it has opened, so the dispatcher exists. */
   abandon(call: Call): void {
     this.#loaded?.abandon(call);
   }

@@ -1,4 +1,7 @@
-/** `connect` in Workers, whose script holds all that it may ever load: without the code of `import`. */
+/**
+ * `connect` for Workers. A Worker's script bundles everything it might load, so this omits the code
+ * of `db.import`.
+ */
 import type { Client } from '../contract.ts';
 import { openDispatcher } from './open-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from './remote-client.ts';

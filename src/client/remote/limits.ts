@@ -1,8 +1,4 @@
-/**
- * How soon a remote client dials a node again, tries a second one, goes back to the leader, or repeats a refused call.
- * When it asks a silent node for a sign of life, and takes it for dead. How many calls may wait, and bytes of them,
- * before `OVERLOADED`; how much of a stream of rows may be on its way. How long connecting and closing may take.
- */
+/** The limits of a remote client and their defaults. */
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -76,7 +72,6 @@ export interface RemoteLimits {
   readonly closeMs: number;
 }
 
-/** What a client starts with. */
 export const DEFAULT_REMOTE_LIMITS: RemoteLimits = {
   calls: 16_384,
   callBytes: 64 * MIB,
@@ -98,7 +93,7 @@ export const DEFAULT_REMOTE_LIMITS: RemoteLimits = {
   closeMs: 500,
 };
 
-/** A pause that grows with the number of failures, with half of it left to chance. */
+/** Exponential backoff, half of which is jitter. */
 export function backoff(
   [shortest, longest]: readonly [number, number],
   failures: number,

@@ -1,11 +1,11 @@
-/** Which WebSocket, hashing and token a remote client uses when it is opened. */
+/** Creates the dispatcher of a remote client from the options of `connect`. */
 import { Credentials } from './credentials.ts';
 import { Dispatcher, type DispatcherOptions } from './dispatcher.ts';
 import { findHashing } from './hashing.ts';
 import type { Reached } from './remote-client.ts';
 import { webRuntime } from './web-runtime.ts';
 
-/** Makes it; nothing is dialled yet. `shared` is what it has in common with other clients. */
+/** Does not connect yet. `shared` is state in common with other clients. */
 export function openDispatcher(
   { urls, limits, options }: Reached,
   shared?: Pick<DispatcherOptions, 'logins' | 'credentials'>,

@@ -1,13 +1,16 @@
 /**
- * How a client waits for a node without blaming it for time in which the own process was busy: an answer may have come long ago, unread.
- * Whoever gave up then would dial again, and be busier still.
+ * A timeout that does not count time in which this process was busy. The response may have arrived
+ * long ago and be unread, and reconnecting would only add load.
  */
 import type { TimerHandle, Timers } from '../../platform/contract.ts';
 
-/** A wait has so many steps, of which a turn of the loop takes one at most: more than the turns that a login needs. */
+/**
+ * The timeout is split into this many timers, at most one of which fires per event-loop tick. A
+ * login needs fewer ticks than this.
+ */
 const STEPS = 10;
 
-/** Calls `expired` after `ms`, or later in a busy process. Returns how to cancel that. */
+/** Calls `expired` after `ms`, or later in a busy process. Returns a cancel function. */
 export function afterPatience(timers: Timers, ms: number, expired: () => void): () => void {
   let timer: TimerHandle;
   function step(left: number): void {

@@ -1,4 +1,4 @@
-/** Which options `connect` takes, and which URLs and options it refuses. */
+/** The options of `connect`, their validation, and the assembly of a remote client. */
 import type { Tracing } from '../../telemetry/tracing/contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { didYouMean } from '../../wire/nearest.ts';
@@ -89,18 +89,18 @@ const OPTIONS: { readonly [N in Exclude<keyof ConnectOptions, 'tls'>]-?: true } 
   runtime: true,
 };
 
-/** What a client is to reach, and how. */
+/** The validated arguments of `connect`. */
 export interface Reached {
   readonly urls: readonly string[];
   readonly limits: RemoteLimits;
   readonly options: ConnectOptions;
 }
 
-/** Makes a client whose calls go through what `open` gives. Throws `BAD_REQUEST`. */
+/** Creates a client on the dispatcher that `open` returns. Throws `BAD_REQUEST`. */
 export function remoteClient(
   urls: string | readonly string[],
   options: ConnectOptions,
-  open: (reached: Reached) => Dispatching,
+  open: (target: Reached) => Dispatching,
 ): Client {
   const nodes = [...new Set((typeof urls === 'string' ? [urls] : urls).map(nodeUrl))];
   if (nodes.length === 0) throw badRequest('connect() needs at least one URL');
@@ -124,7 +124,7 @@ export function remoteClient(
   return options.decode ? withDecoding(client, options.decode) : client;
 }
 
-/** A mistyped option that silently did nothing would be found out in production. */
+/** A mistyped option that was silently ignored would be noticed only in production. */
 function checkNames(given: object, known: object, prefix: string): void {
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
     throw badRequest('options must be an object, such as { token }');
@@ -137,13 +137,15 @@ function checkNames(given: object, known: object, prefix: string): void {
   });
 }
 
-/** Checks a URL and writes it in one way: no slash at the end. A path is kept, for nodes mounted below one. */
+/**
+ * Validates a URL and removes trailing slashes. The path is preserved, for nodes mounted below one.
+ */
 function nodeUrl(text: string): string {
   let url: URL | null = null;
   try {
     url = new URL(text);
   } catch {
-    // Said below, with the schemes that are accepted.
+    // Reported below.
   }
   if (!url || !/^(https?|wss?):$/.test(url.protocol)) {
     throw new QuorliteError('BAD_REQUEST', `'${withoutUser(text)}' is not a valid node URL`, {

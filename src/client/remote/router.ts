@@ -1,4 +1,7 @@
-/** Which node the client talks to: dialling, failing over, following the leader; `limits.ts` says how soon. */
+/**
+ * Chooses the node that a remote client talks to: connects, fails over and follows the leader.
+ * `limits.ts` has the delays.
+ */
 import { QuorliteError } from '../../wire/error.ts';
 import type { LeaderHint, StreamWelcome } from '../../wire/stream-handshake.ts';
 import { ClientConnection, type ConnectionEvents, type ConnectionOptions } from './connection.ts';
@@ -6,19 +9,19 @@ import { backoff } from './limits.ts';
 import { afterPatience } from './patience.ts';
 import { randomFraction } from './runtime.ts';
 
-/** What the dispatcher is told. */
 export interface RouterEvents extends Pick<ConnectionEvents, 'answer'> {
   /** New calls go to this connection now. */
   available(connection: ClientConnection, welcome: StreamWelcome): void;
-  /** A connection that had been open is gone. */
+  /** A connection that was open has closed. */
   lost(connection: ClientConnection, error: QuorliteError): void;
-  /** No node will ever take this client as it is (wrong token, unknown protocol). */
+  /**
+   * No node will accept this client, for example because of a wrong token or an unknown protocol.
+   */
   refused(error: QuorliteError): void;
-  /** Whether calls wait for a connection. */
+  /** Whether calls are waiting for a connection. */
   isWanted(): boolean;
 }
 
-/** How a router is made. */
 export interface RouterOptions extends Omit<ConnectionOptions, 'events'> {
   readonly urls: readonly string[];
   /** Whether to move to the leader. */
@@ -28,39 +31,44 @@ export interface RouterOptions extends Omit<ConnectionOptions, 'events'> {
 
 interface Node {
   readonly url: string;
-  /** Given by the caller, not learned from the cluster. */
+  /** Passed by the caller, rather than learned from the cluster. */
   readonly given: boolean;
   failures: number;
   /** Not dialled before this time. */
   blockedUntil: number;
-  /** It has served this client. */
+  /** Whether it has served this client. */
   known: boolean;
-  /** What answers there is no node that can serve this client. */
+  /** The server at this address is not a node that can serve this client. */
   useless: boolean;
 }
 
-/** Codes with which a node refuses the client itself, not its connection. */
+/** Errors that reject the client itself, on any node. */
 const FINAL: ReadonlySet<string> = new Set(['UNAUTHENTICATED', 'FORBIDDEN']);
-/** Codes that say as much of one address alone: there is no node, or one that speaks otherwise or is not trusted. */
-const USELESS: ReadonlySet<string> = new Set(['NOT_SUPPORTED', 'NOT_FOUND', 'CONFIG_INVALID']);
+/**
+ * Errors that rule out one address: it is not a node, speaks another protocol or is not trusted.
+ */
+const UNUSABLE: ReadonlySet<string> = new Set(['NOT_SUPPORTED', 'NOT_FOUND', 'CONFIG_INVALID']);
 
-/** Keeps one connection for new calls, and older ones until their calls are answered. */
+/** Maintains one connection for new calls, and older ones until their calls complete. */
 export class Router implements ConnectionEvents {
-  /** Takes new calls. */
+  /** The connection for new calls. */
   active: ClientConnection | null = null;
   /** Why the last attempt to connect failed. */
   lastError: QuorliteError | null = null;
-  /** Cluster id, '' before it is known. A client never works with two clusters. */
+  /** The cluster's id, or '' until it is known. A client never works with two clusters. */
   history = '';
   readonly #options: RouterOptions;
   readonly #nodes: Map<string, Node> = new Map();
-  /** Where a node number was met: what the caller gave may be reachable when the advertised address is not. */
-  readonly #met: Map<number, string> = new Map();
+  /**
+   * The URL at which each node id was reached. The caller's URL may work when the advertised one
+   * does not.
+   */
+  readonly #urlsById: Map<number, string> = new Map();
   readonly #open: Set<ClientConnection> = new Set();
   readonly #dialling: Set<ClientConnection> = new Set();
-  /** Cancels the next look for a node. */
+  /** Cancels the next connection attempt. */
   #redial: (() => void) | null = null;
-  /** Whether all calls so far listened; undefined before the first. */
+  /** Whether all calls so far were long polls; undefined before the first. */
   #onlyListens: boolean | undefined;
   #hint: LeaderHint | null = null;
   #followFailures = 0;
@@ -96,8 +104,8 @@ export class Router implements ConnectionEvents {
   }
 
   /**
-   * Connects if there is no connection: to the node that failed least, after its pause. A node that does not answer
-   * must not hold up the others, so the next one is dialled beside it after a while.
+   * If there is no connection, dials the node with the fewest failures after its backoff. An
+   * unresponsive node must not delay the others, so the next one is also dialled after `hedgeMs`.
    */
   connect(): void {
     if (this.#closed || this.active || this.#redial !== null) return;
@@ -126,7 +134,7 @@ export class Router implements ConnectionEvents {
     });
   }
 
-  /** A failure is known: there is nothing to wait for before the next node is tried. */
+  /** After a definite failure, the next node is tried without the hedging delay. */
   #connectNow(): void {
     this.#redial?.();
     this.#redial = null;
@@ -176,7 +184,7 @@ export class Router implements ConnectionEvents {
 
   leader(connection: ClientConnection, hint: LeaderHint): void {
     this.#checkHistory(hint.history);
-    this.#met.set(hint.node, connection.url);
+    this.#urlsById.set(hint.node, connection.url);
     for (const { url } of hint.members) this.#learn(url.replace(/\/+$/, ''), false);
     if (connection !== this.active) return;
     this.#hint = hint;
@@ -184,14 +192,17 @@ export class Router implements ConnectionEvents {
     this.#follow();
   }
 
-  /** A call is made. Clients that only listen stay where they are: a new leader has enough to do without all of them. */
+  /**
+   * Called for each new call. Clients that only subscribe do not follow the leader, to spare a new
+   * leader the load.
+   */
   expect(listens: boolean): void {
     if (this.#onlyListens === false) return;
     this.#onlyListens = listens;
     if (!listens) this.#follow();
   }
 
-  /** Writes save a hop at the leader; while it cannot be reached, any other node serves. */
+  /** Writes save a network hop on the leader. While it is unreachable, any other node serves. */
   #follow(): void {
     const { follow, runtime } = this.#options;
     const url = this.#leaderUrl();
@@ -214,7 +225,7 @@ export class Router implements ConnectionEvents {
     const hint = this.#hint;
     if (!hint || hint.leader === 0 || hint.leader === hint.node) return null;
     const member = hint.members.find(({ id }) => id === hint.leader);
-    return this.#met.get(hint.leader) ?? member?.url.replace(/\/+$/, '') ?? null;
+    return this.#urlsById.get(hint.leader) ?? member?.url.replace(/\/+$/, '') ?? null;
   }
 
   goodbye(connection: ClientConnection): void {
@@ -225,7 +236,7 @@ export class Router implements ConnectionEvents {
     if (this.#options.events.isWanted()) this.#connectNow();
   }
 
-  /** A node that cannot serve now: new calls go elsewhere, if there is an elsewhere. */
+  /** Moves new calls away from a node that cannot serve now, if there is another node. */
   avoid(connection: ClientConnection): void {
     const { avoidMs, listenMs } = this.#options.limits;
     if (connection !== this.active || this.#nodes.size < 2) return;
@@ -242,7 +253,7 @@ export class Router implements ConnectionEvents {
     this.settle(connection);
   }
 
-  /** Closes a draining connection after its last answer. */
+  /** Closes a draining connection after its last response. */
   settle(connection: ClientConnection): void {
     if (!connection.draining || connection.calls.size > 0) return;
     this.#open.delete(connection);
@@ -267,12 +278,12 @@ export class Router implements ConnectionEvents {
 
   #dialFailed(connection: ClientConnection, error: QuorliteError): void {
     const node = this.#nodes.get(connection.url);
-    // Where a node was, another one may be on its way, whatever a proxy says meanwhile.
-    if (node) node.useless = USELESS.has(error.code) && !node.known;
+    // An address that has served before may come back, whatever a proxy responds meanwhile.
+    if (node) node.useless = UNUSABLE.has(error.code) && !node.known;
     if (!this.active) {
       this.lastError = error;
-      const nobodyLeft = [...this.#nodes.values()].every(({ useless }) => useless);
-      if (FINAL.has(error.code) || nobodyLeft) this.#options.events.refused(error);
+      const allUnusable = [...this.#nodes.values()].every(({ useless }) => useless);
+      if (FINAL.has(error.code) || allUnusable) this.#options.events.refused(error);
       return;
     }
     this.#followFailures++;

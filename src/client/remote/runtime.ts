@@ -1,31 +1,34 @@
-/** What a remote client needs of its runtime. */
+/** The interfaces between a remote client and its runtime. */
 import type { Entropy, Timers } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { ErrorCode } from '../../wire/error.ts';
 import type { Hashing } from './hashing.ts';
 
-/** A link to a node. */
 export interface ClientLink extends Link {
-  /** The token goes along with what is sent, so that there is no challenge; the medium vouches for the node. */
+  /**
+   * Whether every message carries the token. There is no challenge then, and the transport
+   * authenticates the node.
+   */
   readonly carriesToken?: boolean | undefined;
 }
 
-/** Why a node takes nothing of a client, in the words of its API. */
+/** The reason why a server rejects a client, in the error format of the HTTP API. */
 export interface NodeProblem {
   readonly code: ErrorCode;
   readonly detail: string;
   readonly hint?: string | undefined;
 }
 
-/** What the owner of such a link is told. */
 export interface ClientLinkEvents extends LinkEvents {
-  /** The node answered, and takes nothing of this client as it is. Comes instead of `closed` to who listens. */
+  /**
+   * The server responded and rejected this client. If present, it is called instead of `closed`.
+   */
   refused?(problem: NodeProblem): void;
 }
 
-/** Time and chance. */
+/** Clock, timers and randomness. */
 export interface ClientClock {
-  /** Milliseconds that never go back. */
+  /** Monotonic time in milliseconds. */
   monotonicMs(): number;
   readonly timers: Timers;
   readonly entropy: Entropy;
@@ -35,9 +38,9 @@ export interface ClientClock {
  * The clock, randomness and network access of a remote client. Simulations and tests replace it.
  */
 export interface ClientRuntime extends ClientClock {
-  /** Opens a link to a WebSocket URL; failures come as `closed`. */
+  /** Opens a link to a WebSocket URL. Failures are reported through `closed`. */
   dial(url: string, events: ClientLinkEvents): ClientLink;
-  /** Default: WebCrypto's, or JavaScript's where there is none. */
+  /** Default: WebCrypto, or a JavaScript implementation where it is missing. */
   readonly findHashing?: (() => Promise<Hashing>) | undefined;
 }
 

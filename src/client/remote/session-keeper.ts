@@ -1,6 +1,6 @@
 /**
- * When a client opens a session through the log, how long that may take, and when it opens another one: after the old
- * one expired.
+ * Opens a client's session through the log when a write needs one, and opens another after it has
+ * expired.
  */
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
@@ -12,29 +12,27 @@ import { backoff, type RemoteLimits } from './limits.ts';
 import { type ClientRuntime, randomFraction, randomId } from './runtime.ts';
 import { WriteSession } from './session.ts';
 
-/** How long opening a session may take before it is tried anew. */
+/** Timeout of one attempt to open a session. */
 const OPEN_TIMEOUT_MS = 10_000;
 
-/** What the keeper needs of the dispatcher. */
 export interface SessionKeeperOptions {
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
   submit(call: WriteCall, limits: CallLimits): void;
   opened(): void;
-  /** It is time to try again, if writes still wait. */
+  /** Called after the backoff, to try again if writes are still waiting. */
   retry(): void;
-  /** No session can be had; waiting writes fail with this. */
+  /** No session can be opened. Waiting writes fail with `error`. */
   failed(error: QuorliteError): void;
 }
 
-/** The current session of a client. */
 export class SessionKeeper {
-  /** Sequences of a session that the cluster remembers. */
+  /** The number of results per session that the cluster retains. */
   window = 1;
   readonly #options: SessionKeeperOptions;
   #lastError: QuorliteError | null = null;
   #current: WriteSession | null = null;
-  /** What opens a session now. */
+  /** The pending call that opens a session. */
   #opening: WriteCall | null = null;
   #failures = 0;
 
@@ -47,12 +45,15 @@ export class SessionKeeper {
     return this.#current?.id ?? null;
   }
 
-  /** Why there is no session yet: what the last attempt to open one met, which may still be going on. */
+  /**
+   * The latest error in opening a session, including that of an attempt that is still being
+   * retried.
+   */
   get lastError(): QuorliteError | null {
     return this.#opening?.lastError ?? this.#lastError;
   }
 
-  /** Gives a write its sequence; false while there is none to give. A write keeps the one that it has. */
+  /** Assigns a sequence number to a write that has none. Returns false if none is available yet. */
   prepare(call: WriteCall): boolean {
     if (call.session !== null) return true;
     const session = this.#current;
@@ -66,14 +67,14 @@ export class SessionKeeper {
     return true;
   }
 
-  /** The cluster does not know the session of this write, which gets a new one if it is sent again. */
+  /** The cluster no longer knows this write's session. A retry gets a new one. */
   expired(call: WriteCall): void {
     if (call.session === this.#current) this.#current = null;
     call.session = null;
     call.sequence = 0;
   }
 
-  /** The same id may be sent several times: opening an open session changes nothing. */
+  /** The call may be repeated, because opening an open session has no effect. */
   #open(waiting: WriteCall): void {
     if (this.#opening) return;
     const { runtime, limits } = this.#options;

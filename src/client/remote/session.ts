@@ -1,43 +1,48 @@
-/** Sequences of one session: which are unanswered, and how far the server may forget results. */
+/**
+ * The sliding window of a session's sequence numbers. Its floor lets the cluster discard older
+ * results.
+ */
 
-/** A session that was opened through the log. */
 export class WriteSession {
   readonly id: number;
   readonly #window: number;
-  /** Answered sequences above the floor, by sequence modulo the window. */
-  readonly #answered: Uint8Array;
+  /** Ring buffer that marks the completed sequences above the floor. */
+  readonly #completed: Uint8Array;
   #next = 1;
   #floor = 1;
 
-  /** `window`: sequences that may lie between the oldest unanswered and the newest one; `widest`: the same for a commit. */
+  /**
+   * `window` is the maximum distance from the oldest pending sequence to the newest. `widest` is
+   * that limit for a commit.
+   */
   constructor(id: number, window: number, widest: number = window) {
     this.id = id;
     this.#window = window;
-    this.#answered = new Uint8Array(widest);
+    this.#completed = new Uint8Array(widest);
   }
 
   /** Whether another write may be sent. */
   hasRoom(isCommit?: boolean): boolean {
-    return this.#next - this.#floor < (isCommit ? this.#answered.length : this.#window);
+    return this.#next - this.#floor < (isCommit ? this.#completed.length : this.#window);
   }
 
-  /** Every sequence below is answered or given up. */
+  /** Every lower sequence has completed or was abandoned. */
   get acknowledged(): number {
     return this.#floor;
   }
 
-  /** The next sequence. */
+  /** Allocates the next sequence. */
   take(): number {
     return this.#next++;
   }
 
-  /** The answer of `sequence` is here, or nobody waits for it any more. */
+  /** Marks a sequence as completed or abandoned. */
   answered(sequence: number): void {
-    const { length } = this.#answered;
+    const { length } = this.#completed;
     if (sequence < this.#floor || sequence >= this.#next) return;
-    this.#answered[sequence % length] = 1;
-    while (this.#floor < this.#next && this.#answered[this.#floor % length] === 1) {
-      this.#answered[this.#floor % length] = 0;
+    this.#completed[sequence % length] = 1;
+    while (this.#floor < this.#next && this.#completed[this.#floor % length] === 1) {
+      this.#completed[this.#floor % length] = 0;
       this.#floor++;
     }
   }

@@ -1,7 +1,6 @@
 /**
- * `connectSql`: SQL and nothing else, in a few kilobytes, each call a request of the HTTP API. For pages and functions
- * that load anew for every visitor. Writes happen once, by their keys; what is missing here (streams, transactions with
- * reads, migrations, the cluster) `connect` has.
+ * `connectSql`: a small SQL-only client over the HTTP API, for web pages and serverless functions.
+ * Streams, interactive transactions, migrations and cluster operations need `connect`.
  */
 import type { ClusterStatus } from '../../node/contract.ts';
 import { badRequest } from '../../wire/error.ts';
@@ -63,9 +62,9 @@ export interface SqlClientOptions {
   readonly fetch?: typeof fetch | undefined;
 }
 
-/** Without it a write gives no rows. */
+/** A write without this keyword returns no rows. */
 const RETURNING = /returning/i;
-/** Bytes of chance in a key. */
+/** Random bytes in an idempotency key. */
 const KEY_BYTES = 16;
 
 /**
@@ -90,24 +89,24 @@ export function connectSql(
   if (nodes.length === 0) throw badRequest('a client needs at least one URL');
   const exchange = new HttpExchange({ urls: nodes, token, fetch });
   const callLimits = createCallLimits(timeoutMs);
-  /** Whether writes may name the format of their rows. */
+  /** False once a node has rejected the `format` field. */
   let knowsFormat = true;
 
-  async function query(asked: DriverQuery, limits: CallLimits): Promise<DriverResult> {
-    const { sql, consistency, minIndex } = asked;
-    const params = await written(asked.params, limits);
+  async function query(request: DriverQuery, limits: CallLimits): Promise<DriverResult> {
+    const { sql, consistency, minIndex } = request;
+    const params = await encodeParams(request.params, limits);
     const floor = minIndex ?? (consistency === 'session' ? exchange.index : 0);
     const position = floor > 0 ? { minIndex: floor, history: exchange.history || undefined } : {};
     const body = { sql, params, consistency, ...position };
-    return exchange.json({ path: '/v1/query', body, limits, key: null }, (answer) => {
-      const read = answer as unknown as DriverResult;
+    return exchange.json({ path: '/v1/query', body, limits, key: null }, (response) => {
+      const read = response as unknown as DriverResult;
       return { ...read, columns: columnsFromJson(read.columns), rows: rowsFromJson(read.rows) };
     });
   }
 
   const driver: Pick<Driver, 'query' | 'status'> = {
-    query(asked, limits, done) {
-      query(asked, limits).then(
+    query(request, limits, done) {
+      query(request, limits).then(
         (result) => done(null, result),
         (error) => done(error, null),
       );
@@ -115,35 +114,38 @@ export function connectSql(
     status: (limits) =>
       exchange.json(
         { path: '/v1/cluster', body: null, limits, key: null },
-        (answer) => answer as unknown as ClusterStatus,
+        (response) => response as unknown as ClusterStatus,
       ),
   };
   const dates = new Dates(driver);
   const reads = createReads(driver, integers, callLimits);
 
-  /** Parameters as JSON. Without a Date they are written at once: what the caller changes later does not matter. */
-  function written(params: Params | undefined, limits: CallLimits): unknown {
+  /**
+   * Encodes parameters as JSON. Without a Date this is synchronous, so later changes by the caller
+   * have no effect.
+   */
+  function encodeParams(params: Params | undefined, limits: CallLimits): unknown {
     const dated = dates.params(params, limits);
     return dated instanceof Promise ? dated.then(jsonParams) : jsonParams(dated);
   }
 
   /**
-   * With `format: 'objects'` the node refuses columns of one name before it writes. Those of 0.1 do not know the field, say so
-   * before they do anything, and get the same without it.
+   * With `format: 'objects'`, the node rejects duplicate column names before it writes. Nodes of
+   * 0.1 reject the unknown field before they do anything, so the request is repeated without it.
    */
   async function write<T>(
     path: string,
     texts: readonly string[],
     body: { readonly [name: string]: unknown },
     options: ExecuteOptions | undefined,
-    read: (answer: Answer) => T,
+    read: (response: Answer) => T,
   ): Promise<T> {
     const key = hexOf(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
     const limits = callLimits(options);
     if (!wantsArrays(options) && knowsFormat && texts.some((sql) => RETURNING.test(sql))) {
       try {
-        const asked = { ...body, format: 'objects' };
-        return await exchange.json({ path, body: asked, limits, key }, read);
+        const request = { ...body, format: 'objects' };
+        return await exchange.json({ path, body: request, limits, key }, read);
       } catch (error) {
         if (!String(error).includes('unknown field "format"')) throw error;
         knowsFormat = false;
@@ -164,10 +166,10 @@ export function connectSql(
     ...reads,
     async execute<T = Row>(...[text, given, options]: Parameters<Client['execute']>) {
       const { sql, params } = statementText(text, given);
-      const json = await written(params, callLimits(options));
+      const json = await encodeParams(params, callLimits(options));
       const body = { sql, params: json, slow: options?.slow };
-      return write('/v1/execute', [sql], body, options, (answer) =>
-        executed<T>(statementFromJson(answer), answer.index, options),
+      return write('/v1/execute', [sql], body, options, (response) =>
+        executed<T>(statementFromJson(response), response.index, options),
       );
     },
     async txn<T = Row>(statements: readonly (Statement | Sql)[], options?: TxnOptions) {

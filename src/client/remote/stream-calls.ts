@@ -1,4 +1,4 @@
-/** How much of a stream of rows or of an export a node may send before its reader has taken it. */
+/** Streaming reads and exports, with credit-based flow control. */
 
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import type { QuorliteError } from '../../wire/error.ts';
@@ -21,7 +21,7 @@ import {
 const MORE: Answered = { type: 'more' };
 const DONE: Answered = { type: 'done' };
 
-/** Bytes that may come before anything was taken: a loop that is left early costs little. */
+/** The initial credit is small, so that leaving a loop early wastes little. */
 const FIRST_CREDIT_BYTES = 64 * 1024;
 
 interface Waiter<T> {
@@ -29,20 +29,23 @@ interface Waiter<T> {
   reject(error: QuorliteError): void;
 }
 
-/** Parts that arrive, and the one reader who takes them. */
+/** A call whose response is a queue of parts for a single consumer. */
 abstract class PartsCall<T> extends Call {
   /** Bytes granted with the request. */
   readonly credit: number;
-  /** Bytes that may be on their way now. */
+  /** Bytes that may be in flight now. */
   #window: number;
   readonly #maxWindow: number;
-  /** An answer came: the deadline was met, and repeating would deliver parts twice. */
+  /**
+   * Set by the first response. The deadline no longer applies, and a retry would deliver parts
+   * twice.
+   */
   started = false;
   readonly #parts: { readonly part: T; readonly bytes: number }[] = [];
   #waiter: Waiter<T> | null = null;
   #ended = false;
   #error: QuorliteError | null = null;
-  /** Bytes taken that were not granted again yet. */
+  /** Bytes consumed but not yet credited back. */
   #taken = 0;
 
   constructor(maxWindow: number) {
@@ -63,7 +66,7 @@ abstract class PartsCall<T> extends Call {
 
   protected arrived(part: T, bytes: number): void {
     if (this.#waiter) {
-      this.#took(bytes);
+      this.#consumed(bytes);
       const waiter = this.#waiter;
       this.#waiter = null;
       waiter.resolve(part);
@@ -85,11 +88,11 @@ abstract class PartsCall<T> extends Call {
     this.#waiter = null;
   }
 
-  /** The next part, null at the end. One at a time. */
+  /** Returns the next part, or null at the end. Calls must not overlap. */
   next(): Promise<T | null> {
     const first = this.#parts.shift();
     if (first) {
-      this.#took(first.bytes);
+      this.#consumed(first.bytes);
       return Promise.resolve(first.part);
     }
     if (this.#error) return Promise.reject(this.#error);
@@ -99,8 +102,11 @@ abstract class PartsCall<T> extends Call {
     });
   }
 
-  /** Credit goes back in halves of the window, which grows while the reader reads on. */
-  #took(bytes: number): void {
+  /**
+   * Returns credit whenever half of the window is consumed, and doubles the window up to its
+   * maximum.
+   */
+  #consumed(bytes: number): void {
     this.#taken += bytes;
     if (this.#taken < this.#window / 2 || this.#ended) return;
     const window = Math.min(2 * this.#window, this.#maxWindow);
@@ -110,12 +116,11 @@ abstract class PartsCall<T> extends Call {
   }
 }
 
-/** A streaming read. */
 export class RowsCall extends PartsCall<SqlValue[][]> {
   readonly frame: FrameType = StreamFrame.query;
   readonly #body: ReadBody;
   #columns: readonly Column[] = [];
-  /** Index of the log that the rows are as of, once the columns are known. */
+  /** The log index that the rows reflect, once the columns are known. */
   index = 0;
   #opened: (() => void) | null = null;
   #refused: ((error: QuorliteError) => void) | null = null;
@@ -171,14 +176,13 @@ export class RowsCall extends PartsCall<SqlValue[][]> {
   }
 }
 
-/** An export. */
 export class ExportCall extends PartsCall<Uint8Array> {
   readonly frame: FrameType = StreamFrame.call;
-  readonly #asked: Freshness & ExportForm;
+  readonly #request: Freshness & ExportForm;
 
-  constructor(asked: Freshness & ExportForm, credit: number) {
+  constructor(request: Freshness & ExportForm, credit: number) {
     super(credit);
-    this.#asked = asked;
+    this.#request = request;
   }
 
   get bytes(): number {
@@ -186,10 +190,10 @@ export class ExportCall extends PartsCall<Uint8Array> {
   }
 
   send(frames: FrameWriter, { timeoutMs, history, index }: SendContext): void {
-    const { consistency, minIndex = 0, ...form } = this.#asked;
+    const { consistency, minIndex = 0, ...form } = this.#request;
     const floor = consistency === 'session' ? Math.max(minIndex, index) : minIndex;
-    const asked = { ...form, consistency, ...(floor > 0 && { minIndex: floor, history }) };
-    writeCall(frames.out, 'export', timeoutMs, this.credit, JSON.stringify(asked));
+    const request = { ...form, consistency, ...(floor > 0 && { minIndex: floor, history }) };
+    writeCall(frames.out, 'export', timeoutMs, this.credit, JSON.stringify(request));
   }
 
   answer(type: number, input: ByteReader, end: number): Answered {

@@ -1,7 +1,6 @@
-/** Time and chance as browsers, Deno, Bun, workers and Node have them. */
+/** Clock, timers and randomness from web APIs, which all runtimes have. */
 import type { ClientClock } from './runtime.ts';
 
-/** Makes both. */
 export function webClock(): ClientClock {
   return {
     monotonicMs: () => performance.now(),
@@ -18,7 +17,9 @@ export function webClock(): ClientClock {
   };
 }
 
-/** A task of its own, as early as the runtime can: behind the input that is there already, before any timer. */
+/**
+ * Schedules a macrotask as early as the runtime allows: after pending input, and before any timer.
+ */
 function createSoon(): (callback: () => void) => void {
   const { setImmediate } = globalThis as { setImmediate?: (callback: () => void) => unknown };
   if (typeof setImmediate === 'function') return (callback) => setImmediate(callback);

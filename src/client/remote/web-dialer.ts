@@ -1,7 +1,7 @@
 /**
- * When a remote client gives up WebSockets and makes plain requests instead, and for how long. Proxies that know
- * nothing of WebSockets refuse the upgrade, or leave it without an answer. So does a node that is merely busy, which
- * requests would make busier: an upgrade stays in the race until a request has been answered.
+ * Dials a WebSocket, and falls back to HTTP requests. Proxies without WebSocket support refuse or
+ * ignore the upgrade. A busy node looks the same, and requests would add to its load, so the
+ * upgrade stays pending until a request succeeds.
  */
 import { mayCarry } from '../../wire/token-form.ts';
 import { dialHttp, type HttpLinkOptions } from './http-link.ts';
@@ -10,23 +10,21 @@ import type { ClientLink, ClientRuntime, NodeProblem } from './runtime.ts';
 import { dialWebSocket, type WebSocketConstructor } from './websocket.ts';
 import { whoAnswers } from './who-answers.ts';
 
-/** What links are opened with. */
 export interface WebDialerOptions extends HttpLinkOptions {
-  /** Undefined: plain requests only. */
+  /** Undefined selects HTTP only. */
   readonly webSocket: WebSocketConstructor | undefined;
   monotonicMs(): number;
 }
 
-/** Milliseconds until a request is tried beside an upgrade without an answer. */
-const PATIENCE_MS = 1_500;
-/** Milliseconds for which an address that refused an upgrade, and answered a request, is not asked for another one. */
+/** Delay before HTTP is tried alongside a pending upgrade. */
+const FALLBACK_DELAY_MS = 1_500;
+/** How long an address that works only over HTTP is not asked for another upgrade. */
 const REFUSED_MS = 60_000;
 
-/** How a client on the web dials. */
 export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'] {
   const { webSocket, token, timers, monotonicMs, fetch } = options;
   if (webSocket === undefined) return (url, events) => dialHttp(url, options, events);
-  /** Until when WebSockets are not tried, by address. */
+  /** For each address, the time until which WebSockets are not tried. */
   const refused = new Map<string, number>();
 
   return (url, events) => {
@@ -47,7 +45,9 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
       else events.closed(problem.detail);
     }
 
-    /** The token stays here; who is there can be asked without it. */
+    /**
+     * The token must not be sent over this connection, but the server can be identified without it.
+     */
     async function withoutHttp(reason: string): Promise<void> {
       const problem = await whoAnswers(url, fetch);
       if (isOver || isOpen) return;
@@ -63,23 +63,23 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
         withoutHttp(reason).catch((error) => fail(String(error)));
         return;
       }
-      let heard = false;
+      let hasResponded = false;
       link = dialHttp(url, options, {
         opened: () => events.opened(),
         message(bytes) {
-          if (!heard) {
+          if (!hasResponded) {
             socket.close();
             refused.set(url, monotonicMs() + REFUSED_MS);
           }
-          heard = true;
+          hasResponded = true;
           events.message(bytes);
         },
         refused: refuse,
-        closed: (problem) => fail(heard ? problem : reason),
+        closed: (problem) => fail(hasResponded ? problem : reason),
       });
     }
 
-    const stopWaiting = afterPatience(timers, PATIENCE_MS, () =>
+    const stopWaiting = afterPatience(timers, FALLBACK_DELAY_MS, () =>
       overHttp('no response to the WebSocket upgrade'),
     );
     const socket: ClientLink = dialWebSocket(webSocket, url, {

@@ -1,7 +1,9 @@
-/** A `WebSocket` of the web's kind as a link. */
+/** Adapts a standard `WebSocket` to the `Link` interface. */
 import type { Link, LinkEvents } from '../../platform/links.ts';
 
-/** As much of the web's `WebSocket` as is used here; the package `ws` has it, too. */
+/**
+ * The subset of the standard `WebSocket` that is used here. The `ws` package also implements it.
+ */
 export interface WebSocketLike {
   binaryType: string;
   readonly bufferedAmount: number;
@@ -20,7 +22,7 @@ export type WebSocketConstructor = new (url: string) => unknown;
 
 const NORMAL = 1000;
 
-/** Dials. What goes wrong, the constructor's refusal of the URL included, comes as `closed`. */
+/** All failures are reported through `closed`, including a URL that the constructor rejects. */
 export function dialWebSocket(
   socketConstructor: WebSocketConstructor,
   url: string,
@@ -57,7 +59,7 @@ export function dialWebSocket(
   socket.onclose = ({ code, reason }: { readonly code: number; readonly reason: string }) =>
     end(reason || problem || (isOpen ? `closed with code ${code}` : 'connection refused'));
 
-  /** Whoever talks like this is none of us. */
+  /** The server is not a Quorlite node. */
   function refuse(detail: string): void {
     close(detail);
     if (events.refused) events.refused({ detail });

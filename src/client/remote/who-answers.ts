@@ -1,19 +1,17 @@
 /**
- * What a client says when no node answers at its URL, but another server, a proxy whose node is away, or a node that
- * refuses this page's origin. Browsers keep the last from scripts. Loaded when somebody wonders, so it imports types
- * alone.
+ * Diagnoses a URL that does not serve the client protocol: another server, a proxy whose node is
+ * down, or a node that rejects the web page's origin. Browsers hide the last case from scripts.
  */
 import type { NodeProblem } from './runtime.ts';
 
-const PATIENCE_MS = 2_000;
-/** Statuses with which proxies say that the node behind them is away, or that it is too much just now. */
-const PASSING: ReadonlySet<number> = new Set([408, 425, 429, 502, 503, 504]);
-/** Beyond it are those of CDNs that do not reach a server. */
+const PROBE_TIMEOUT_MS = 2_000;
+/** Statuses with which proxies report an unreachable or overloaded upstream. */
+const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 425, 429, 502, 503, 504]);
+/** CDNs use higher statuses for an unreachable server. */
 const LAST_STATUS = 511;
 
 /**
- * What to say of an answer that does not carry the protocol. A problem of a node is told in its own words. `url` is the
- * one that was asked.
+ * Explains a response from `url` that does not carry the protocol. A node's own error is passed on.
  */
 export async function explainAnswer(response: Response, url: string): Promise<NodeProblem> {
   const base = baseOf(url);
@@ -21,7 +19,7 @@ export async function explainAnswer(response: Response, url: string): Promise<No
   const problem = type === 'application/problem+json' ? await problemIn(response) : null;
   if (problem === null) response.body?.cancel().catch(() => {});
   const { status } = response;
-  if (problem === null && (PASSING.has(status) || status > LAST_STATUS)) {
+  if (problem === null && (TRANSIENT_STATUSES.has(status) || status > LAST_STATUS)) {
     const detail = `${base}: the response with status ${status} is not from Quorlite`;
     return { code: 'NO_QUORUM', detail };
   }
@@ -32,7 +30,7 @@ export async function explainAnswer(response: Response, url: string): Promise<No
       hint: 'use the URL of the node itself',
     };
   }
-  // A database that is not there is told by its name.
+  // The error for a missing database already names it.
   if (problem?.code === 'NOT_FOUND' && !base.includes('/databases/')) {
     return {
       code: 'NOT_FOUND',
@@ -50,16 +48,16 @@ export async function explainAnswer(response: Response, url: string): Promise<No
 }
 
 /**
- * Asks who is at `url` (of a WebSocket that did not open), without a token. Null when it is a node that takes callers from
- * here, or nobody answers.
+ * Probes `url` without a token, after a connection has failed. Returns null if a node there accepts
+ * this origin, or if nothing responds.
  */
 export async function whoAnswers(
   url: string,
   send: typeof fetch = globalThis.fetch,
 ): Promise<NodeProblem | null> {
   const base = baseOf(url);
-  const signal = AbortSignal.timeout(PATIENCE_MS);
-  // Browsers alone have an origin, and rules for it; a page from a file has none that a node could allow.
+  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+  // Only browsers have an origin. A web page loaded from a file has none that a node could allow.
   const { origin = 'null' } = globalThis as { readonly origin?: string };
   try {
     const response = await send(`${base}/v1/stream`, { credentials: 'omit', signal });
@@ -67,9 +65,9 @@ export async function whoAnswers(
     if (problem.code === 'FORBIDDEN' && origin !== 'null') return refusedOrigin(base, origin);
     return problem.code === 'NOT_SUPPORTED' || problem.code === 'NOT_FOUND' ? problem : null;
   } catch {
-    if (origin === 'null' || !(await answersAtAll(base))) return null;
+    if (origin === 'null' || !(await isReachable(base))) return null;
   }
-  // Whether a node is behind it cannot be seen from here: clients try again, as they do when a proxy's node is away.
+  // The server may or may not be a node. Clients retry, as they do when a proxy's node is down.
   return { ...refusedOrigin(base, origin), code: 'NO_QUORUM' };
 }
 
@@ -81,8 +79,8 @@ function refusedOrigin(base: string, origin: string): NodeProblem {
   };
 }
 
-async function answersAtAll(base: string): Promise<boolean> {
-  const signal = AbortSignal.timeout(PATIENCE_MS);
+async function isReachable(base: string): Promise<boolean> {
+  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
   try {
     await fetch(`${base}/livez`, { mode: 'no-cors', credentials: 'omit', signal });
     return true;
@@ -91,7 +89,7 @@ async function answersAtAll(base: string): Promise<boolean> {
   }
 }
 
-/** Other servers have problems, too (RFC 9457). */
+/** Other servers also use RFC 9457, so the type is checked. */
 async function problemIn(response: Response): Promise<NodeProblem | null> {
   const problem = (await response.json().catch(() => null)) as
     | (NodeProblem & { readonly type?: unknown })
@@ -99,7 +97,7 @@ async function problemIn(response: Response): Promise<NodeProblem | null> {
   return String(problem?.type).startsWith('urn:quorlite:error:') ? problem : null;
 }
 
-/** The URL of the node, as a caller of `connect` writes it. */
+/** The node's URL as it is passed to `connect`. */
 function baseOf(url: string): string {
   return url.replace(/^ws/, 'http').replace(/\/(v1\/stream|raft)?\/?$/, '');
 }

@@ -1,13 +1,15 @@
-/** What `rqlite://user:password@host:4001,host2/main?level=weak` may hold. Messages repeat nothing that could be a password. */
+/**
+ * Parses URLs such as `rqlite://user:password@host:4001,host2/main?level=weak`. Error messages
+ * contain nothing that could be a password.
+ */
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 
-/** A cluster of rqlite. */
 export interface Address {
   /** With `http:` or `https:`. */
   readonly urls: readonly string[];
   /** `user:password`. */
   readonly login: string | undefined;
-  /** What linearizable reads ask for. */
+  /** The rqlite consistency level for linearizable reads. */
   readonly level: string;
 }
 

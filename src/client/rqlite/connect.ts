@@ -1,4 +1,7 @@
-/** `connect('rqlite://…')`: which calls it refuses. What speaks to rqlite is loaded with the first call. */
+/**
+ * `connect('rqlite://…')`: a driver for rqlite clusters. The protocol code is loaded on the first
+ * call.
+ */
 import { ByteWriter } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { toSqlParams } from '../../wire/value.ts';
@@ -10,7 +13,6 @@ import { type Address, parseAddress } from './address.ts';
 import { OPTIONS, type RqliteOptions } from './options.ts';
 import type { Rqlite } from './rqlite.ts';
 
-/** Whether `connect` is given a cluster of rqlite. */
 export function isRqlite(urls: string | readonly string[]): boolean {
   return /^rqlites?:/i.test(String(urls));
 }
@@ -77,7 +79,7 @@ function driverOf(address: Address, options: RqliteOptions): Driver {
     },
     ready: async (limits) => (await load()).ready(limits),
     close: async () => (await load()).close(),
-    // Asked only how a Date is written.
+    // Used only to determine the format of Dates.
     status: async () => ({ dates: 'iso' }) as Awaited<ReturnType<Driver['status']>>,
     export: refuse,
     settings: reject,

@@ -1,22 +1,24 @@
-/** Which code an error of rqlite gets, by its words or SQLite's number, and when a write is known not to be applied. */
+/**
+ * Maps rqlite's errors to Quorlite's codes and outcomes, by their message or SQLite error number.
+ */
 import { type ErrorCode, type Outcome, QuorliteError, withReading } from '../../wire/error.ts';
 import { codeName } from '../../wire/sqlite-codes.ts';
 import { readSqlite } from '../../wire/sqlite-reading.ts';
 import type { Result } from './json.ts';
 
-const OF_STATEMENTS: readonly (readonly [RegExp, ErrorCode])[] = [
+const STATEMENT_ERRORS: readonly (readonly [RegExp, ErrorCode])[] = [
   [/^attempt to (change database|write a readonly)/, 'SQL_READ_ONLY'],
   [/^(execute|query) timeout/, 'SQL_TIMEOUT'],
   [/^not enough args/, 'BAD_REQUEST'],
 ];
-/** What is said before anything is logged. */
+/** Errors that rqlite returns before it logs anything. */
 const REFUSALS: readonly (readonly [RegExp, ErrorCode])[] = [
   [/^leader not found/, 'NO_QUORUM'],
   [/^not leader/, 'NOT_LEADER'],
   [/^(store )?not (ready|open)|^stale read/, 'NOT_READY'],
   [/^disallowed pragma/, 'SQL_NOT_ALLOWED'],
 ];
-const OF_STATUS: { readonly [status: number]: ErrorCode } = {
+const STATUS_CODES: { readonly [status: number]: ErrorCode } = {
   400: 'BAD_REQUEST',
   401: 'UNAUTHENTICATED',
   403: 'FORBIDDEN',
@@ -27,7 +29,7 @@ const OF_STATUS: { readonly [status: number]: ErrorCode } = {
 };
 const MESSAGE_UNITS = 300;
 
-/** Of one statement; `statement` is its position among several. */
+/** `statement` is the position of the failed statement in its request. */
 export function statementError(
   { error: message = '', error_v2: more }: Result,
   statement?: number,
@@ -38,37 +40,40 @@ export function statementError(
     : kind && `SQLITE_CONSTRAINT_${kind.replace(' ', '')}`;
   const code = sqliteCode?.startsWith('SQLITE_CONSTRAINT')
     ? 'SQL_CONSTRAINT'
-    : (OF_STATEMENTS.find(([pattern]) => pattern.test(message))?.[1] ?? 'SQL_ERROR');
+    : (STATEMENT_ERRORS.find(([pattern]) => pattern.test(message))?.[1] ?? 'SQL_ERROR');
   return withReading(new QuorliteError(code, message, { statement, sqliteCode }), readSqlite);
 }
 
-/** Of a whole request. `inDoubt` is its outcome unless the answer rules that out: a 503 may be that of a proxy which has sent it on. */
+/**
+ * The outcome is `inDoubt` unless the response rules that out. A 503 may come from a proxy that has
+ * forwarded the request.
+ */
 export function requestError(
   url: string,
   status: number,
   text: string,
   inDoubt: Outcome,
 ): QuorliteError {
-  const said = text
+  const detail = text
     .slice(0, MESSAGE_UNITS)
     .replace(/\p{Cc}+/gu, ' ')
     .trim();
-  const message = `${url} responded with ${status === 200 ? '' : `${status} `}${said}`.trim();
-  const code = OF_STATUS[status] ?? REFUSALS.find(([pattern]) => pattern.test(said))?.[1];
+  const message = `${url} responded with ${status === 200 ? '' : `${status} `}${detail}`.trim();
+  const code = STATUS_CODES[status] ?? REFUSALS.find(([pattern]) => pattern.test(detail))?.[1];
   const hint = status === 401 ? 'check the user name, password and permissions' : undefined;
-  if (code !== undefined && !said.includes('(outcome: '))
+  if (code !== undefined && !detail.includes('(outcome: '))
     return new QuorliteError(code, message, { hint });
-  return unsettled(/leadership/.test(said) ? 'LEADER_CHANGED' : 'NOT_READY', message, inDoubt);
+  return unsettled(/leadership/.test(detail) ? 'LEADER_CHANGED' : 'NOT_READY', message, inDoubt);
 }
 
-/** What may be tried again only when it was certainly not applied. */
+/** An error that is retryable only if the request was certainly not applied. */
 export function unsettled(code: ErrorCode, message: string, outcome: Outcome): QuorliteError {
   if (outcome === 'not-applied') return new QuorliteError(code, message);
   const hint = 'rqlite does not deduplicate retries: check whether the write was applied first';
   return new QuorliteError(code, message, { outcome, retryable: false, hint });
 }
 
-/** Of an answer that does not fit its request. */
+/** The error for a response that does not fit its request. */
 export function strangeAnswer(outcome: Outcome): QuorliteError {
   return new QuorliteError('CORRUPT', 'the response is not from rqlite: check the host and port', {
     outcome,

@@ -1,6 +1,7 @@
 /**
- * How a request reaches a cluster of rqlite: greetings, redirects, pauses and timeouts. A read is sent again until its time is over, a
- * write only while it is certain that it was not applied: rqlite cannot tell a retry from a second write.
+ * Sends requests to an rqlite cluster, with discovery, redirects, backoff and timeouts. A read is
+ * retried until its timeout. A write is retried only if it was certainly not applied, because
+ * rqlite does not deduplicate retries.
  */
 import { encodeBase64 } from '../../wire/base64.ts';
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
@@ -11,33 +12,31 @@ import { type Answer, parseAnswer } from './json.ts';
 import { Nodes } from './nodes.ts';
 import type { RqliteOptions } from './options.ts';
 
-/** What is asked. Without a body only the status counts. */
+/** For a request without a body, only the response status matters. */
 export interface Asked {
   readonly path: string;
   readonly body: string | null;
   readonly writes: boolean;
 }
 
-/** A node that takes longer to name the others counts as away. */
+/** A node that takes longer to list the members counts as down. */
 const GREETING_MS = 3000;
 const GREETING_PATH = '/nodes?ver=2&timeout=500ms';
-/** Pauses between attempts double from the first to the longest. */
 const FIRST_PAUSE_MS = 10;
 const MAX_PAUSE_MS = 500;
 const MAX_REDIRECTS = 3;
-/** How long nodes are left to forward after a redirect that led nowhere. */
+/** After an unusable redirect, the client lets nodes forward its requests for this long. */
 const FORWARD_MS = 30_000;
-/** What Node, Deno and Bun say when no connection came about. */
+/** The errors of Node.js, Deno and Bun for a connection that was never established. */
 const NOT_CONNECTED =
   /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|Connection ?refused/i;
 
-/** The requests of one client. */
 export class Exchange {
   readonly #nodes: Nodes;
   readonly #request: typeof fetch;
   readonly #follows: boolean;
   readonly #headers: Record<string, string> = { 'content-type': 'application/json' };
-  /** Of nodes that have not failed since. */
+  /** The discovery request of each node that has not failed since. */
   readonly #greetings = new Map<string, Promise<void>>();
   readonly #running = new Set<AbortController>();
   #forwardsUntil = 0;
@@ -49,15 +48,15 @@ export class Exchange {
   ) {
     this.#nodes = new Nodes(urls);
     this.#follows = followLeader;
-    // A page's own must not be called as a method.
+    // A browser's `fetch` must not be called as a method.
     this.#request = (url, init) => request(url, init);
     if (login === undefined) return;
     const pair = new TextEncoder().encode(login.includes(':') ? login : `:${login}`);
     this.#headers['authorization'] = `Basic ${encodeBase64(pair)}`;
   }
 
-  /** Throws what became of the last attempt. */
-  send(asked: Asked, { signal, timeoutMs }: CallLimits): Promise<Answer> {
+  /** Throws the error of the last attempt. */
+  send(request: Asked, { signal, timeoutMs }: CallLimits): Promise<Answer> {
     return this.#within(timeoutMs, signal, async (stop) => {
       let failure: QuorliteError | undefined;
       for (
@@ -66,7 +65,7 @@ export class Exchange {
         pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
       ) {
         try {
-          return await this.#attempt(asked, stop);
+          return await this.#attempt(request, stop);
         } catch (error) {
           if (!(error instanceof QuorliteError) || !(error.retryable || stop.aborted)) throw error;
           if (!stop.aborted || error.outcome === 'unknown') failure = error;
@@ -90,22 +89,23 @@ export class Exchange {
     const inDoubt = writes ? 'unknown' : 'not-applied';
     for (let redirects = 0; ; redirects++) {
       const url = await this.#greeted(stop);
-      const asks = this.#follows && body !== null && performance.now() >= this.#forwardsUntil;
+      const wantsRedirect =
+        this.#follows && body !== null && performance.now() >= this.#forwardsUntil;
       const { response, text } = await this.#fetch(
         url,
-        asks ? `${path}&redirect` : path,
+        wantsRedirect ? `${path}&redirect` : path,
         body,
         stop,
         inDoubt,
       );
       if (!isRedirect(response))
-        return this.#answerOf(
+        return this.#parseResponse(
           url,
           response.status,
           body === null && response.ok ? null : text,
           inDoubt,
         );
-      if (!asks)
+      if (!wantsRedirect)
         throw new QuorliteError(
           'NOT_LEADER',
           `${url} sent an unexpected redirect, which was not followed`,
@@ -113,7 +113,7 @@ export class Exchange {
             retryable: false,
           },
         );
-      // A page is not told where to, and a leader may name an address of a private network.
+      // Browsers hide the redirect's location, and a leader may advertise a private address.
       if (
         redirects >= MAX_REDIRECTS ||
         !this.#nodes.follow(url, response.headers.get('location'))
@@ -123,17 +123,20 @@ export class Exchange {
     }
   }
 
-  #answerOf(url: string, status: number, text: string | null, inDoubt: Outcome): Answer {
+  #parseResponse(url: string, status: number, text: string | null, inDoubt: Outcome): Answer {
     if (text === null) return { results: [] };
-    const answer = status === 200 ? parseAnswer(text) : { results: [], error: text };
-    if (answer === null) throw strangeAnswer(inDoubt);
-    if (answer.error === undefined) return answer;
-    const error = requestError(url, status, answer.error, inDoubt);
+    const parsed = status === 200 ? parseAnswer(text) : { results: [], error: text };
+    if (parsed === null) throw strangeAnswer(inDoubt);
+    if (parsed.error === undefined) return parsed;
+    const error = requestError(url, status, parsed.error, inDoubt);
     if (error.status === 503) this.#failed(url);
     throw error;
   }
 
-  /** The next node, once it has answered something: a write to an address where nobody answers would be in doubt. */
+  /**
+   * Returns the next node once it has responded to something. A write to an unresponsive address
+   * would have an unknown outcome.
+   */
   async #greeted(stop: AbortSignal): Promise<string> {
     for (;;) {
       const url = this.#nodes.next();
@@ -144,7 +147,7 @@ export class Exchange {
     }
   }
 
-  /** Any status will do: the user may lack the permission. */
+  /** Any status is accepted, because the user may lack the permission. */
   #greet(url: string): Promise<void> {
     return this.#within(GREETING_MS, undefined, async (stop) => {
       const { response, text } = await this.#fetch(url, GREETING_PATH, null, stop, 'not-applied');
@@ -169,7 +172,7 @@ export class Exchange {
         redirect: 'manual',
       });
       const text = await response.text();
-      // Where the connection was to be closed, `fetch` takes a cut for the end.
+      // On a response delimited by closing the connection, `fetch` cannot detect truncation.
       if (text.startsWith('{') && !text.trimEnd().endsWith('}'))
         throw new Error('the response was truncated');
       return { response, text };
@@ -187,7 +190,7 @@ export class Exchange {
     this.#greetings.delete(url);
   }
 
-  /** Runs `work` with a signal that fires after `ms`, with `outer`, and when the client is closed. */
+  /** Runs `work` with a signal that aborts after `ms`, with `outer`, or when the client closes. */
   async #within<T>(
     ms: number,
     outer: AbortSignal | undefined,
@@ -213,7 +216,7 @@ function isRedirect({ type, status }: Response): boolean {
   return type === 'opaqueredirect' || [301, 302, 307, 308].includes(status);
 }
 
-/** Waits for `work`, or no longer. */
+/** Resolves when `work` does, or when the signal aborts. */
 function untilAborted(signal: AbortSignal, work?: Promise<void>): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal.aborted) resolve();

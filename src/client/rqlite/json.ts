@@ -1,4 +1,4 @@
-/** Statements in rqlite's JSON, and its results as ours; integers keep all their digits. */
+/** Encodes statements and decodes results in rqlite's JSON, without losing integer precision. */
 
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { hexOf } from '../../wire/hex.ts';
@@ -7,13 +7,13 @@ import type { StatementResult } from '../../wire/result.ts';
 import { endOfToken, firstTokens, skipBlank } from '../../wire/sql-tokenizer.ts';
 import type { BoundValue, Ref, SqlValue } from '../../wire/value.ts';
 
-/** One run of a statement. */
+/** One execution of a statement. */
 export type Sent = Pick<DecodedStatement, 'sql' | 'params'>;
 
-/** `digits` stands for a number that `JSON.parse` might round. */
+/** `digits` holds a number that `JSON.parse` might round. */
 type Cell = null | boolean | number | string | number[] | { readonly digits: string };
 
-/** What rqlite says of a statement. */
+/** rqlite's result of one statement. */
 export interface Result {
   readonly error?: string;
   /** Since rqlite 10.6. */
@@ -25,14 +25,17 @@ export interface Result {
   readonly values?: readonly (readonly Cell[])[];
 }
 
-/** What it says of a request. */
+/** rqlite's response body. */
 export interface Answer {
   readonly results: readonly Result[];
   readonly error?: string;
   readonly raft_index?: number;
 }
 
-/** The body of a request. Throws `BAD_REQUEST` and `NOT_SUPPORTED` for values that would not arrive as they are. */
+/**
+ * Builds a request body. Throws `BAD_REQUEST` or `NOT_SUPPORTED` for values that would not arrive
+ * unchanged.
+ */
 export function statementsJson(statements: readonly Sent[]): string {
   const texts = statements.map(({ sql, params = [] }) => {
     if (Array.isArray(params))
@@ -45,7 +48,7 @@ export function statementsJson(statements: readonly Sent[]): string {
   return `[${texts.join()}]`;
 }
 
-/** `$2` is the second value here; rqlite would give it the first where it stands first. */
+/** Rewrites `$2` as `?2`. rqlite would bind the first value to it if it appears first. */
 function inOrder(sql: string): string {
   if (!/\$\d/.test(sql)) return sql;
   let text = '';
@@ -77,18 +80,18 @@ function valueJson(value: BoundValue | Ref): string {
   return real.toExponential();
 }
 
-/** Null for what is no answer of rqlite. */
+/** Returns null if the body is not an rqlite response. */
 export function parseAnswer(text: string): Answer | null {
   try {
-    const answer = JSON.parse(/\d{16}/.test(text) ? withDigits(text) : text);
-    if (typeof answer.error === 'string') return { results: [], error: answer.error };
-    return answer.results.every(isResult) ? answer : null;
+    const response = JSON.parse(/\d{16}/.test(text) ? withDigits(text) : text);
+    if (typeof response.error === 'string') return { results: [], error: response.error };
+    return response.results.every(isResult) ? response : null;
   } catch {
     return null;
   }
 }
 
-/** May throw for what is none, too. */
+/** May also throw for an invalid result. */
 function isResult(result: Result): boolean {
   const { error = '', columns, types = [], values = [], last_insert_id: id = 0 } = result;
   return (
@@ -109,10 +112,10 @@ function isCell(cell: Cell): boolean {
 }
 
 function withDigits(json: string): string {
-  let isInText = false;
+  let isInString = false;
   return json.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
-    if (token === '"') isInText = !isInText;
-    return !isInText && /^-?\d{16,19}$/.test(token) ? `{"digits":"${token}"}` : token;
+    if (token === '"') isInString = !isInString;
+    return !isInString && /^-?\d{16,19}$/.test(token) ? `{"digits":"${token}"}` : token;
   });
 }
 
@@ -121,7 +124,10 @@ export function verbOf(sql: string): string {
   return firstTokens(sql, 0, 1)[0] ?? '';
 }
 
-/** rqlite repeats the counts of an earlier write for a statement that has none, and gives none beside rows. */
+/**
+ * rqlite repeats the counts of an earlier write for a statement that has none, and omits them if
+ * there are rows.
+ */
 export function resultOf(result: Result, sql: string): StatementResult {
   const { columns: names, types = [], values = [], last_insert_id: id = 0 } = result;
   const verb = verbOf(sql);

@@ -1,16 +1,18 @@
-/** Which node of rqlite is asked next: the leader where it is known and can be reached, and how long one that failed is avoided. */
+/**
+ * Chooses the rqlite node for the next request: the leader if it is known and reachable. Failed
+ * nodes are avoided for a while.
+ */
 
 const AVOID_MS = 30_000;
-/** Of those that a node names. */
 const MAX_MEMBERS = 64;
 
-/** A node as `/nodes` shows it. */
+/** An entry of `/nodes`. */
 interface Member {
   readonly api_addr?: unknown;
   readonly leader?: unknown;
 }
 
-/** The nodes that were given, and those that they have named. */
+/** The configured nodes and the discovered ones. */
 export class Nodes {
   readonly #given: readonly string[];
   #members: readonly string[] = [];
@@ -21,7 +23,7 @@ export class Nodes {
     this.#given = given;
   }
 
-  /** The leader, or else the node whose last failure is longest ago. */
+  /** Returns the leader, or else the node that failed least recently. */
   next(): string {
     if (this.#leader !== null) return this.#leader;
     const failedAt = (url: string): number => this.#failedAt.get(url) ?? -Infinity;
@@ -34,7 +36,7 @@ export class Nodes {
     this.#failedAt.set(url, performance.now());
   }
 
-  /** Makes the node at `address` the next one, as `from` advises; false when it is not to be asked. */
+  /** Adopts the leader that `from` reported. Returns false if that address must not be used. */
   follow(from: string, address: unknown): boolean {
     const url = originOf(from, address);
     if (url === null || performance.now() - (this.#failedAt.get(url) ?? -Infinity) < AVOID_MS)
@@ -43,7 +45,7 @@ export class Nodes {
     return true;
   }
 
-  /** Takes in what `from` has answered to `/nodes`, in either of its forms. */
+  /** Parses the response of `from` to `/nodes`, in either of its formats. */
   learn(from: string, text: string): void {
     try {
       const shown = JSON.parse(text);
@@ -53,12 +55,12 @@ export class Nodes {
         .flatMap((one) => originOf(from, one.api_addr) ?? []);
       this.follow(from, members.find(({ leader }) => leader)?.api_addr);
     } catch {
-      // Redirects lead to the leader, too.
+      // Redirects also lead to the leader.
     }
   }
 }
 
-/** Null for what is no URL, or would take the password from TLS to plain HTTP. */
+/** Returns null for an invalid URL, or one that would move the password from TLS to plain HTTP. */
 function originOf(from: string, address: unknown): string | null {
   if (typeof address !== 'string' || !URL.canParse(address)) return null;
   const { protocol, origin } = new URL(address);

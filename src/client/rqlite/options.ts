@@ -1,7 +1,7 @@
-/** Which options a client of rqlite takes. */
+/** Options of an rqlite client. */
 import type { ConnectOptions } from '../remote/remote-client.ts';
 
-/** Those that it shares with `connect`. */
+/** The options shared with `connect`. */
 export const OPTIONS = ['token', 'integers', 'decode', 'timeoutMs', 'followLeader'] as const;
 
 /**

@@ -1,4 +1,4 @@
-/** Which request to rqlite a query or a write becomes, and which level each consistency gets. */
+/** Translates reads and writes to rqlite's requests and consistency levels. */
 
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import { type DecodedStatement, decodeOperation } from '../../wire/operation.ts';
@@ -12,7 +12,6 @@ import { Exchange } from './exchange.ts';
 import { type Answer, resultOf, type Sent, statementsJson, verbOf } from './json.ts';
 import type { RqliteOptions } from './options.ts';
 
-/** A cluster of rqlite. */
 export class Rqlite {
   readonly #exchange: Exchange;
   readonly #level: string;
@@ -24,7 +23,7 @@ export class Rqlite {
 
   async query(query: DriverQuery, limits: CallLimits): Promise<DriverResult> {
     const path = `/db/query?blob_array&level=${this.#levelOf(query)}`;
-    const body = statementsJson([alone(query as Sent)]);
+    const body = statementsJson([singleStatement(query as Sent)]);
     const [result] = (await this.#exchange.send({ path, body, writes: false }, limits)).results;
     if (result === undefined) throw strangeAnswer('not-applied');
     if (result.error !== undefined) throw statementError(result);
@@ -32,21 +31,24 @@ export class Rqlite {
     return { columns, rows, index: 0, lagMs: null };
   }
 
-  /** rqlite cannot wait for an index, so what must see a write is read as all others are. */
+  /**
+   * rqlite cannot wait for a log index, so a read that must see a write uses the level of
+   * linearizable reads.
+   */
   #levelOf({ consistency, minIndex }: DriverQuery): string {
     if (minIndex || consistency === 'linearizable' || consistency === 'session') return this.#level;
     if (consistency === 'stale' || consistency.maxLagMs > 2 ** 40) return 'none';
-    // A freshness of zero would be no bound.
+    // For rqlite, a freshness of zero means unbounded.
     if (consistency.maxLagMs < 1) return this.#level;
     return `none&freshness=${Math.floor(consistency.maxLagMs)}ms&freshness_strict`;
   }
 
-  /** Null for an operation that is no SQL. */
+  /** Returns null for an operation that is not SQL. */
   async write(encoded: Uint8Array, limits: CallLimits): Promise<CommandOutcome | null> {
     const operation = decodeOperation(encoded);
     switch (operation.op) {
       case 'execute':
-        return this.#execute(alone(operation), limits);
+        return this.#execute(singleStatement(operation), limits);
       case 'txn':
         if (operation.guard || operation.statements.some(({ call, expect }) => call || expect)) {
           throw new QuorliteError(
@@ -75,19 +77,19 @@ export class Rqlite {
 
   async #txn(statements: readonly DecodedStatement[], limits: CallLimits): Promise<CommandOutcome> {
     const runs = statements
-      .map(alone)
+      .map(singleStatement)
       .flatMap(({ sql, params, many = [params] }, at) =>
         many.map((list) => ({ sql, params: list, at })),
       );
-    const answer = await this.#send(runs, true, limits);
+    const response = await this.#send(runs, true, limits);
     const byStatement = statements.map((): StatementResult[] => []);
-    answer.results.forEach((result, i) => {
+    response.results.forEach((result, i) => {
       const { sql, at } = runs[i]!;
       if (result.error !== undefined) throw statementError(result, at);
       byStatement[at]!.push(resultOf(result, sql));
     });
     const results = byStatement.map(sumOf);
-    return { ok: true, index: answer.raft_index ?? 0, result: { type: 'statements', results } };
+    return { ok: true, index: response.raft_index ?? 0, result: { type: 'statements', results } };
   }
 
   async #batch(
@@ -95,29 +97,32 @@ export class Rqlite {
     atomic: boolean,
     limits: CallLimits,
   ): Promise<CommandOutcome> {
-    const answer = await this.#send(statements, atomic, limits);
-    const results = answer.results.map((result, at) => {
+    const response = await this.#send(statements, atomic, limits);
+    const results = response.results.map((result, at) => {
       if (result.error === undefined) return resultOf(result, statements[at]!.sql);
       const error = statementError(result, at);
       if (atomic) throw error;
       return { error };
     });
-    return { ok: true, index: answer.raft_index ?? 0, result: { type: 'statements', results } };
+    return { ok: true, index: response.raft_index ?? 0, result: { type: 'statements', results } };
   }
 
-  /** Never `/db/request`: there a transaction goes on behind a statement that does not compile, and commits. */
+  /**
+   * Never uses `/db/request`, where a transaction continues after a statement that does not
+   * compile, and commits.
+   */
   async #send(statements: readonly Sent[], atomic: boolean, limits: CallLimits): Promise<Answer> {
     if (statements.length === 0) return { results: [] };
-    for (const { sql } of statements) refuseOutOfPlace(sql);
+    for (const { sql } of statements) checkWritable(sql);
     const path = `/db/execute?blob_array&raft_index${atomic ? '&transaction' : ''}`;
-    const answer = await this.#exchange.send(
+    const response = await this.#exchange.send(
       { path, body: statementsJson(statements), writes: true },
       limits,
     );
-    const missing = statements.length - answer.results.length;
-    const hasStopped = atomic && answer.results.at(-1)?.error !== undefined;
+    const missing = statements.length - response.results.length;
+    const hasStopped = atomic && response.results.at(-1)?.error !== undefined;
     if (missing < 0 || (missing > 0 && !hasStopped)) throw strangeAnswer('unknown');
-    return answer;
+    return response;
   }
 
   async ready(limits: CallLimits): Promise<void> {
@@ -139,16 +144,16 @@ function statementsOf(script: string): Sent[] {
   return statements;
 }
 
-/** Of several statements in one text rqlite would keep those before a failure. */
-function alone<S extends Sent>(statement: S): S {
+/** Given several statements in one string, rqlite would commit those before a failure. */
+function singleStatement<S extends Sent>(statement: S): S {
   const { length } = statementsOf(statement.sql);
   if (length === 1) return statement;
   if (length === 0) throw badRequest('the SQL contains no statement');
   throw new QuorliteError('SQL_ERROR', 'more than one statement: send a batch or a transaction');
 }
 
-/** A BEGIN would take in the writes of all clients; a SELECT among writes gives no rows there. */
-function refuseOutOfPlace(sql: string): void {
+/** A BEGIN would capture the writes of all clients. A SELECT in a write request returns no rows. */
+function checkWritable(sql: string): void {
   const verb = verbOf(sql);
   if (/^(BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)$/.test(verb)) {
     throw new QuorliteError('SQL_NOT_ALLOWED', `${verb} is not allowed: use txn or batch`);
@@ -161,7 +166,7 @@ function refuseOutOfPlace(sql: string): void {
   }
 }
 
-/** Of the runs of one statement. */
+/** Combines the executions of one statement. */
 function sumOf(runs: readonly StatementResult[]): StatementResult {
   return {
     rowsAffected: runs.reduce((sum, { rowsAffected }) => sum + rowsAffected, 0),

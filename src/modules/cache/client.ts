@@ -1,4 +1,4 @@
-/** `db.cache(…)`: what applications call. */
+/** The client of `db.cache()`. */
 import { checkOptions } from '../../client/call-options.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
@@ -14,7 +14,6 @@ import { CLEAR, conditionOf, DELETE, GET, KEYS, ofKind, RESERVE_KEY, SET } from 
 
 export type * from './contract.ts';
 
-/** Caches by their names. */
 export function createCaches(
   { change: write, read, list }: ModuleCalls,
   lock: Locks['lock'],

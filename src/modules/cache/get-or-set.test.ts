@@ -4,7 +4,7 @@ import { testThreads } from '../../../test/kit/reader-threads.ts';
 import { startThreaded } from '../../../test/kit/threaded-node.ts';
 
 test.concurrent.each([false, true])(
-  'whoever takes longer than a claim lasts keeps it, volatile: %s',
+  'a claim is renewed while make runs longer than its TTL, volatile: %s',
   { timeout: 60_000 },
   async (volatile) => {
     const node = await startThreaded(await testThreads());
@@ -17,7 +17,7 @@ test.concurrent.each([false, true])(
     };
     expect(await Promise.all([1, 2].map(() => cache.getOrSet('n', make)))).toEqual([1, 1]);
     expect(made).toBe(1);
-    // Released at once: the next one need not wait for its end.
+    // The claim is released immediately, so the next caller need not wait for it to expire.
     expect(await node.client.locks()).toEqual([]);
     expect(await node.client.cache('quorlite.claims slow', { volatile }).keys()).toEqual([]);
     await node.shutdown();

@@ -9,18 +9,19 @@ import type { QuorliteError } from '../../wire/error.ts';
 import type { Locks } from '../locks/client.ts';
 import type { Cache, CacheOptions, CacheResult, GetOrSetOptions } from './contract.ts';
 
-/** The claim of a maker that died ends after so long, milliseconds. */
+/** TTL of a claim, which frees it if its holder crashes. */
 const CLAIM_MS = 10_000;
-/** Who waits looks again after so long, twice as long each time up to `LOOK_MAX_MS`, milliseconds. */
-const LOOK_MS = 10;
-const LOOK_MAX_MS = 250;
+/** Polling interval of waiters. It doubles up to `MAX_POLL_MS`. */
+const MIN_POLL_MS = 10;
+const MAX_POLL_MS = 250;
 /**
- * How clusters below feature level 3 refuse a reservation. A node of release 0.2 reports the unknown operation as malformed, or as
- * one that needs the admin right. If one of these errors has another cause, the following read or write fails with it again.
+ * Errors with which clusters below feature level 3 reject a reservation. A node of release 0.2
+ * reports the unknown operation as malformed, or as one that needs the admin right. If one of these
+ * errors has another cause, the following read or write fails with it again.
  */
 const NO_RESERVATIONS: readonly string[] = ['NOT_SUPPORTED', 'BAD_REQUEST', 'FORBIDDEN'];
 
-/** A cache as its client knows it. */
+/** Dependencies for claiming a key of one cache. */
 export interface Claiming extends CacheOptions, Pick<Locks, 'lock'> {
   readonly name: string;
   open(name: string, options: CacheOptions): Cache;
@@ -40,7 +41,6 @@ interface Claim {
   release(): Promise<unknown>;
 }
 
-/** See `Cache.getOrSet`. */
 export async function getOrSet<T>(
   cache: Cache<T>,
   claiming: Claiming,
@@ -51,7 +51,7 @@ export async function getOrSet<T>(
 ): Promise<T> {
   const { ttlMs, ...call } = options;
   const tryClaim = claiming.volatile ? claimByEntry : claimByLock;
-  for (let pause = LOOK_MS; ; pause = Math.min(2 * pause, LOOK_MAX_MS)) {
+  for (let pause = MIN_POLL_MS; ; pause = Math.min(2 * pause, MAX_POLL_MS)) {
     const found = await cache.getEntry(key, call);
     if (found !== undefined) return found.value;
     const claim = await tryClaim(claiming, key, call);
@@ -108,7 +108,8 @@ async function claimByEntry(
   key: string,
   call: CallOptions,
 ): Promise<Claim | null> {
-  // Caches whose names differ only behind the cut share claims: their makers of one key take turns.
+  // Caches whose names differ only after 1,000 characters share claims, so they compute equal keys
+  // serially.
   const claims = open(`quorlite.claims ${name.slice(0, 1000).toWellFormed()}`, { volatile: true });
   const first = await claims.set(key, 0, { ...call, ttlMs: CLAIM_MS, onlyIf: 'absent' });
   if (!first.changed) return null;
@@ -122,7 +123,7 @@ async function claimByEntry(
   return {
     async release() {
       clearInterval(renewal);
-      // One that cannot be removed ends by itself.
+      // A claim that cannot be removed expires.
       await claims.delete(key, { onlyIf: await held }).catch(() => null);
     },
   };

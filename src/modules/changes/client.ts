@@ -1,4 +1,4 @@
-/** `db.changes(…)`: what applications call, and what they get. */
+/** The client of `db.changes()`. */
 import { checkOptions } from '../../client/call-options.ts';
 import type { Driver } from '../../client/driver.ts';
 import type { ModuleCalls } from '../../client/module-calls.ts';
@@ -9,12 +9,11 @@ import { CHANGES } from './operations.ts';
 
 export type * from './contract.ts';
 
-/** Changes come from nodes that are at most so far behind the leader, milliseconds: not from one that is cut off. */
+/** Maximum replication lag of the serving node, which excludes partitioned nodes. */
 export const LAG_MS = 5000;
-/** How much longer than its wait a read may take. */
+/** Added to the duration of a long poll to get its timeout. */
 export const PATIENCE_MS = 10_000;
 
-/** See `ChangeFeed`. */
 export function createChanges(
   { read }: ModuleCalls,
   clock: Pick<Driver, 'pause' | 'monotonicMs'>,
@@ -29,7 +28,7 @@ export function createChanges(
         { consistency, integers: 'auto', timeoutMs: waitMs + PATIENCE_MS, signal },
       );
     const from = after === undefined ? null : String(after);
-    // Asked at once: what is changed from here on counts, whenever the loop begins.
+    // Requested immediately, so that the feed starts at this call even if the loop begins later.
     const first = page(from, 0);
     first.catch(() => {});
     return follow({ ...options, page, clock, integers }, from, first);

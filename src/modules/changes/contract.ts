@@ -82,7 +82,7 @@ export interface ChangeOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Reads what `CHANGES` answers. */
+/** Reads one result page of the `CHANGES` operation. */
 export type ReadPage = (
   after: string | null,
   waitMs: number,

@@ -1,4 +1,4 @@
-/** `db.counter(…)`: what applications call. */
+/** The client of `db.counter()` and `db.counters()`. */
 
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { CallOptions, ReadOptions } from '../../client/statements.ts';
@@ -51,7 +51,6 @@ export interface CounterEntry {
   readonly value: Integer;
 }
 
-/** Lists counters. */
 export function createCounterList({
   list,
 }: ModuleCalls): (options?: ListOptions & ReadOptions) => Promise<CounterEntry[]> {
@@ -59,7 +58,6 @@ export function createCounterList({
     (await list(LIST, [], options)).map(([name, value]) => ({ name, value }) as CounterEntry);
 }
 
-/** Counters by their names. */
 export function createCounters({ write, read }: ModuleCalls): (name: string) => Counter {
   return (counter) => {
     async function change(

@@ -1,4 +1,7 @@
-/** `db.lock(…)`, `db.semaphore(…)`, `db.lead(…)` and `db.locks()`: what applications call. */
+/**
+ * The client of distributed locks, semaphores and leader election: acquiring, renewing and
+ * releasing.
+ */
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { aborted, clientClosed } from '../../client/abort.ts';
@@ -14,7 +17,7 @@ import type { HeldLock } from './held.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from './operations.ts';
 import { isHeld, takeTurn } from './turn.ts';
 
-/** Whoever closes a client waits so long until its locks are free, milliseconds. */
+/** How long closing a client waits for its locks to be released. */
 const CLOSE_MS = 1000;
 const LEAD_OPTIONS = ['ttlMs', 'maxHoldMs', 'owner', 'permits', 'timeoutMs', 'signal'];
 
@@ -76,40 +79,38 @@ export interface LockEntry extends HeldLock {
   readonly waiters: readonly string[];
 }
 
-/** Locks of one client. */
 export interface Locks {
   lock(key: string, options?: LockOptions): Promise<Lock>;
   semaphore(key: string, permits: number, options?: LockOptions): Promise<Lock>;
   lead<T>(key: string, work: (lock: Lock) => T | Promise<T>, options?: LeadOptions): Promise<T>;
   locks(options?: ListOptions & ReadOptions): Promise<LockEntry[]>;
-  /** Frees all that this client holds, and then closes it. */
+  /** Releases all locks of this client, and then calls `client` to close it. */
   close(client: () => Promise<void>): Promise<void>;
 }
 
-/** See `Locks`. */
 export function createLocks(
   calls: ModuleCalls,
   clock: Pick<Driver, 'pause' | 'monotonicMs'>,
 ): Locks {
   const held = new Set<Lock>();
-  const holding: Holding = { calls, clock, held };
+  const context: LockContext = { calls, clock, held };
   const lock: Locks['lock'] = async (key, options) => {
     checkOptions('lock', options, [...LEAD_OPTIONS, 'waitMs', 'token']);
-    return hold(holding, key, options);
+    return acquire(context, key, options);
   };
   return {
     lock,
-    // What is no number is refused as 0 is.
+    // A value that is not a number is rejected like 0.
     semaphore: (key, permits, options) => lock(key, { ...options, permits: Number(permits) || 0 }),
     async lead(key, work, options) {
       checkOptions('lead', options, LEAD_OPTIONS);
       if (typeof work !== 'function') throw badRequest('lead requires a key and a function');
-      return lead(holding, key, work, options);
+      return lead(context, key, work, options);
     },
     locks: async (options) => listLocks(calls, options),
     async close(client) {
       if (held.size > 0) {
-        holding.closed = clientClosed('not-applied');
+        context.closed = clientClosed('not-applied');
         await Promise.all(Array.from(held, (lock) => lock.release({ timeoutMs: CLOSE_MS })));
       }
       return client();
@@ -117,74 +118,80 @@ export function createLocks(
   };
 }
 
-/** Locks whose lease has ended under their holder. */
-const lapsed: WeakSet<Lock> = new WeakSet();
+/** Locks whose lease expired while they were held. */
+const expired: WeakSet<Lock> = new WeakSet();
 
-/** What a client holds locks with. */
-interface Holding {
+/** The lock state of one client. */
+interface LockContext {
   readonly calls: ModuleCalls;
   readonly clock: Pick<Driver, 'pause' | 'monotonicMs'>;
   /** Locks that are neither released nor lost. */
   readonly held: Set<Lock>;
-  /** Set when the client closes: the locks that it frees must not go to its own waiters. */
+  /** Set when the client closes, so that the locks it releases do not go to its own waiters. */
   closed?: QuorliteError;
 }
 
-/** Gets a lock, and keeps it. Throws `LOCK_HELD`. */
-async function hold(holding: Holding, key: string, options: LockOptions = {}): Promise<Lock> {
+/** Acquires a lock and starts renewing it. Throws `LOCK_HELD`. */
+async function acquire(
+  context: LockContext,
+  key: string,
+  options: LockOptions = {},
+): Promise<Lock> {
   const { ttlMs = DEFAULT_TTL_MS, waitMs = 10_000, maxHoldMs = Infinity, owner, token } = options;
   const { signal, timeoutMs, permits = null } = options;
-  const { calls, clock } = holding;
+  const { calls, clock } = context;
   const until = clock.monotonicMs() + waitMs;
   for (;;) {
     const askedAt = clock.monotonicMs();
-    const asked =
+    const request =
       token === undefined
         ? { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner ?? null, permits] }
         : { operation: RENEW, params: [key, token, ttlMs] };
     if (signal?.aborted) throw aborted(signal, 'not-applied');
-    const answer = calls.write(asked, { timeoutMs });
-    const { rows, index } = await unlessAborted(signal, answer, (late) => {
-      void release(holding, key, Number(late.rows[0]![0]));
+    const pending = calls.write(request, { timeoutMs });
+    const { rows, index } = await unlessAborted(signal, pending, (onOrphan) => {
+      void release(context, key, Number(onOrphan.rows[0]![0]));
     });
     const given = Number(rows[0]![0]);
     const place = { key, token: given, ttlMs, holds: isHeld(rows), index, askedAt };
     try {
       const now = (): number => clock.monotonicMs();
       const leasedAt = await takeTurn({ ...calls, now }, place, until - askedAt, signal);
-      if (holding.closed) {
-        await release(holding, key, given);
-        throw holding.closed;
+      if (context.closed) {
+        await release(context, key, given);
+        throw context.closed;
       }
-      return keep(holding, { key, token: given, ttlMs, maxHoldMs, leasedAt });
+      return startRenewing(context, { key, token: given, ttlMs, maxHoldMs, leasedAt });
     } catch (error) {
       if (signal?.aborted) throw aborted(signal, 'not-applied');
-      // Whoever slept for longer than its place lasts goes to the end of the queue.
+      // A waiter that was suspended until its queue entry expired joins the end of the queue again.
       const isLost = isLoss(error) && token === undefined;
       if (!isLost || clock.monotonicMs() >= until) throw error;
     }
   }
 }
 
-/** Throws `ABORTED` when `signal` fires first; `late` gets an answer that comes nevertheless. */
+/**
+ * Throws `ABORTED` if `signal` aborts first. `onOrphan` then receives the result when it arrives.
+ */
 function unlessAborted<T>(
   signal: AbortSignal | undefined,
-  answer: Promise<T>,
-  late: (value: T) => void,
+  pending: Promise<T>,
+  onOrphan: (value: T) => void,
 ): Promise<T> {
-  if (signal === undefined) return answer;
+  if (signal === undefined) return pending;
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(aborted(signal, 'not-applied'));
     signal.addEventListener('abort', abort, { once: true });
-    answer
+    pending
       .finally(() => signal.removeEventListener('abort', abort))
-      .then((value) => (signal.aborted ? late(value) : resolve(value)), reject);
+      .then((value) => (signal.aborted ? onOrphan(value) : resolve(value)), reject);
   });
 }
 
-/** Never fails: what nobody can be told ends with the lease. */
+/** Never rejects: a lock that cannot be released expires with its lease. */
 async function release(
-  { calls }: Holding,
+  { calls }: LockContext,
   key: string,
   token: number,
   options?: CallOptions,
@@ -192,54 +199,56 @@ async function release(
   await calls.write({ operation: RELEASE, params: [key, token] }, options).catch(() => {});
 }
 
-/** A lock that is renewed until it is released or lost. */
-function keep(holding: Holding, { key, token, ...lease }: HeldLock & Lease): Lock {
-  const { held } = holding;
-  const gone = new AbortController();
+/** Returns a lock whose lease is renewed until it is released or lost. */
+function startRenewing(context: LockContext, { key, token, ...lease }: HeldLock & Lease): Lock {
+  const { held } = context;
+  const lost = new AbortController();
   function leave(why: string): boolean {
     const wasHeld = held.delete(lock);
-    if (wasHeld) gone.abort(new QuorliteError('LOCK_LOST', `lock ${JSON.stringify(key)} ${why}`));
+    if (wasHeld) lost.abort(new QuorliteError('LOCK_LOST', `lock ${JSON.stringify(key)} ${why}`));
     return wasHeld;
   }
   const lock: Lock = {
     key,
     token,
-    signal: gone.signal,
+    signal: lost.signal,
     async release(options?: CallOptions) {
-      if (leave('was released')) await release(holding, key, token, options);
+      if (leave('was released')) await release(context, key, token, options);
     },
     [Symbol.asyncDispose]: () => lock.release(),
   };
   held.add(lock);
   const end = (): void => {
-    if (leave('was lost: its lease expired')) lapsed.add(lock);
+    if (leave('was lost: its lease expired')) expired.add(lock);
   };
   const renewal = { operation: RENEW, params: [key, token] };
-  renewUntilLost(holding, renewal, lease, gone.signal).then(end, end);
+  renewUntilLost(context, renewal, lease, lost.signal).then(end, end);
   return lock;
 }
 
-/** Runs `work` whenever this client has got the lock, until it ends without having lost it. */
+/**
+ * Runs `work` each time this client acquires the lock, until `work` completes without losing it.
+ */
 async function lead<T>(
-  holding: Holding,
+  context: LockContext,
   key: string,
   work: (lock: Lock) => T | Promise<T>,
   options: LeadOptions = {},
 ): Promise<T> {
   const { signal } = options;
   for (;;) {
-    const lock = await campaign(holding, key, options);
-    // The lock is kept until the work has ended, also when its caller wants it to.
+    const lock = await campaign(context, key, options);
+    // The lock is held until `work` completes, even after the caller has aborted.
     const term = new AbortController();
     const end = (): void => term.abort(lock.signal.reason ?? aborted(signal!, 'not-applied'));
     for (const one of [lock.signal, signal]) one?.addEventListener('abort', end);
     try {
       if (signal?.aborted) throw aborted(signal, 'not-applied');
       const result = await work({ ...lock, signal: term.signal });
-      if (!lapsed.has(lock)) return result;
+      if (!expired.has(lock)) return result;
     } catch (error) {
-      // A transaction may hear of the loss before a renewal does.
-      const isLost = lock.signal.aborted ? lapsed.has(lock) : isLoss(error);
+      // A transaction may detect the loss before a renewal does.
+      const isLost = lock.signal.aborted ? expired.has(lock) : isLoss(error);
       if (!isLost) throw error;
     } finally {
       signal?.removeEventListener('abort', end);
@@ -248,20 +257,19 @@ async function lead<T>(
   }
 }
 
-/** Waits for the lock, also while the cluster is away. */
-async function campaign(holding: Holding, key: string, options: LeadOptions): Promise<Lock> {
-  const { clock } = holding;
+/** Waits for the lock, retrying while the cluster is unreachable. */
+async function campaign(context: LockContext, key: string, options: LeadOptions): Promise<Lock> {
+  const { clock } = context;
   for (;;) {
     const askedAt = clock.monotonicMs();
     try {
-      return await hold(holding, key, { ...options, waitMs: Infinity });
+      return await acquire(context, key, { ...options, waitMs: Infinity });
     } catch (error) {
       await outlast(error, askedAt, clock, options.signal);
     }
   }
 }
 
-/** Locks that are held, by their keys. */
 async function listLocks(
   { list }: ModuleCalls,
   options: (ListOptions & ReadOptions) | undefined,

@@ -1,8 +1,8 @@
-/** How a transaction names the lock that it needs. It stands apart from what clients load with their first lock. */
+/** Fencing of transactions: the operation that checks a lock at the commit. */
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { CallStatement } from '../../wire/operation.ts';
 
-/** Key, token: fails with `LOCK_LOST` unless the token holds the lock. For transactions. */
+/** Arguments: key and fencing token. Fails with `LOCK_LOST` unless that token holds the lock. */
 export const HOLD: ModuleOperation = { code: 53, name: 'locks.hold', since: 2, role: 'write' };
 
 /** Identifies one holder of a lock. Pass it as the `lock` option of a transaction. */
@@ -13,7 +13,7 @@ export interface HeldLock {
   readonly token: number;
 }
 
-/** What makes a transaction fail with `LOCK_LOST`, whose last part it is. */
+/** The statement that is appended to a transaction to fence it. */
 export function holding({ key, token }: HeldLock): CallStatement {
   return { sql: HOLD.name, params: [key, token], call: true };
 }

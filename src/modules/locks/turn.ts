@@ -1,21 +1,20 @@
 /**
- * How whoever waits for a lock hears that it is free, and how often its place in the queue is renewed meanwhile. One that is given up
- * gives its place back.
+ * Waits in a lock's queue: long-polls for the lock, renews the queue entry meanwhile, and removes
+ * it on failure.
  */
 import type { CallOptions, ReadOptions } from '../../client/statements.ts';
 import type { ModuleCall } from '../../wire/module-operation.ts';
 import { RELEASE, RENEW, TURN } from './operations.ts';
 
-/** A node is asked again after so long at the latest, milliseconds. */
-const LOOK_MS = 5000;
-/** How much longer its answer may take. */
-const PATIENCE_MS = 10_000;
-/** Giving a place back may take so long. */
-const RETURN_MS = 1000;
+/** Maximum duration of one long poll. */
+const MAX_POLL_MS = 5000;
+/** Added to the duration of a long poll to get its timeout. */
+const POLL_MARGIN_MS = 10_000;
+/** Timeout of leaving the queue. */
+const LEAVE_TIMEOUT_MS = 1000;
 
 type Rows = readonly (readonly unknown[])[];
 
-/** How the cluster is asked. */
 export interface TurnCalls {
   write(call: ModuleCall, options?: CallOptions): Promise<{ readonly rows: Rows }>;
   read(call: ModuleCall, options?: ReadOptions): Promise<Rows>;
@@ -23,29 +22,29 @@ export interface TurnCalls {
   now(): number;
 }
 
-/** A place in the queue of a lock. */
+/** An entry in a lock's queue. */
 export interface Place {
   readonly key: string;
   readonly token: number;
   readonly ttlMs: number;
-  /** Whether it holds the lock. */
+  /** Whether it already holds the lock. */
   readonly holds: boolean;
-  /** Index of the entry that gave it. */
+  /** Log index of the write that created the entry. */
   readonly index: number;
-  /** When it was asked for, by the clock of `TurnCalls`. */
+  /** When it was requested, on the clock of `now`. */
   readonly askedAt: number;
   /** Renew the lease when the wait ends, for a holder that cannot know when it was last renewed. */
   readonly needsFullLease?: boolean;
 }
 
-/** Whether a row of token and `holds` says so; the integers of a client may be bigints. */
+/** Reads the `holds` column of a `[token, holds]` row, which may be a bigint. */
 export function isHeld(rows: Rows): boolean {
   return Number(rows[0]![1]) === 1;
 }
 
 /**
- * Waits until a place holds the lock, up to `waitMs` since it was asked for. Resolves with the moment from which its lease counts;
- * throws `LOCK_HELD`, and `LOCK_LOST` when the place was lost.
+ * Waits until the entry holds the lock, at most `waitMs` after it was requested. Returns the time
+ * at which its lease started. Throws `LOCK_HELD`, or `LOCK_LOST` if the entry expired.
  */
 export async function takeTurn(
   { write, read, now }: TurnCalls,
@@ -57,10 +56,10 @@ export async function takeTurn(
   try {
     for (let isMine = holds; !isMine; ) {
       const leftMs = Math.max(0, askedAt + waitMs - now());
-      const lookMs = Math.ceil(Math.min(leftMs, ttlMs / 3, LOOK_MS));
+      const pollMs = Math.ceil(Math.min(leftMs, ttlMs / 3, MAX_POLL_MS));
       const fresh = { consistency: 'session', minIndex: index } as const;
-      const look = { operation: TURN, params: [key, token, lookMs] };
-      let rows = await read(look, { ...fresh, signal, timeoutMs: lookMs + PATIENCE_MS });
+      const poll = { operation: TURN, params: [key, token, pollMs] };
+      let rows = await read(poll, { ...fresh, signal, timeoutMs: pollMs + POLL_MARGIN_MS });
       if (needsFullLease || !isHeld(rows)) {
         const renewedAt = now();
         ({ rows } = await write({ operation: RENEW, params: [key, token] }, { signal }));
@@ -71,7 +70,7 @@ export async function takeTurn(
     return leasedAt;
   } catch (error) {
     const release = { operation: RELEASE, params: [key, token] };
-    await write(release, { timeoutMs: RETURN_MS }).catch(() => {});
+    await write(release, { timeoutMs: LEAVE_TIMEOUT_MS }).catch(() => {});
     throw error;
   }
 }

@@ -1,4 +1,4 @@
-/** `db.tokens`: what admins call. */
+/** The client of `db.tokens`. */
 import type { CallOptions } from '../../client/statements.ts';
 import type { Grant } from '../../wire/grant.ts';
 import { hexOf } from '../../wire/hex.ts';
@@ -46,17 +46,17 @@ export interface Tokens {
   revoke(name: string, options?: CallOptions): Promise<boolean>;
 }
 
-/** Six of id, sixteen of secret. */
+/** 6 bytes of id and 16 bytes of secret. */
 const RANDOM_BYTES = 22;
 
 type Write = (call: ModuleCall, options?: CallOptions) => Promise<Pick<StatementResult, 'rows'>>;
 
-/** See `Tokens`. `fill` gives the bytes of new ones. */
+/** `fill` generates the random bytes of new tokens. */
 export function tokenCalls(
   write: Write,
   fill: (bytes: Uint8Array<ArrayBuffer>) => unknown = (bytes) => crypto.getRandomValues(bytes),
 ): Tokens {
-  async function ask<T>(call: ModuleCall, options: CallOptions | undefined): Promise<T> {
+  async function send<T>(call: ModuleCall, options: CallOptions | undefined): Promise<T> {
     const { rows } = await write(call, options);
     return JSON.parse(rows![0]![0] as string);
   }
@@ -69,10 +69,10 @@ export function tokenCalls(
       const { storedKey, serverKey } = keysOfRandomToken(token);
       const verifier = Uint8Array.of(...storedKey, ...serverKey);
       const params = [name, tokenId(token)!, verifier, JSON.stringify(grant), ttlMs];
-      return { ...(await ask<TokenEntry>({ operation: CREATE, params }, options)), token };
+      return { ...(await send<TokenEntry>({ operation: CREATE, params }, options)), token };
     },
-    revoke: (name, options) => ask({ operation: REVOKE, params: [name] }, options),
-    list: ({ prefix = null, after = null, limit = null, ...options } = {}) =>
-      ask({ operation: LIST, params: [prefix, after, limit] }, options),
+    revoke: (name, options) => send({ operation: REVOKE, params: [name] }, options),
+    list: async ({ prefix = null, after = null, limit = null, ...options } = {}) =>
+      send({ operation: LIST, params: [prefix, after, limit] }, options),
   };
 }

@@ -1,4 +1,4 @@
-/** `db.notify(…)`, `db.listen(…)` and `db.topics()`: what applications call. */
+/** The client of pub/sub topics and consumer groups. */
 
 import { checkOptions } from '../../client/call-options.ts';
 import type { Driver } from '../../client/driver.ts';
@@ -19,10 +19,10 @@ import { EVENTS, LIST, publishCall } from './operations.ts';
 
 export type { TopicEvent } from './listen.ts';
 
-/** Events come from nodes that are at most so far behind the leader, milliseconds: not from one that is cut off. */
+/** Maximum replication lag of the serving node, which excludes partitioned nodes. */
 const LAG_MS = 5000;
-/** How much longer than its wait a read may take. */
-const PATIENCE_MS = 10_000;
+/** Added to the duration of a long poll to get its timeout. */
+const POLL_MARGIN_MS = 10_000;
 
 /** Options for `db.notify`. */
 export interface NotifyOptions extends CallOptions, EncodingOptions {}
@@ -98,13 +98,15 @@ function readerFor({ encoding }: EncodingOptions = {}): <T>(content: string | Ui
   return (content) => readContent(content, encoding);
 }
 
-/** See `Topics`. */
 export function createTopics(
   calls: ModuleCalls,
   clock: Pick<Driver, 'pause' | 'monotonicMs'>,
 ): Topics {
   const { read, write, list } = calls;
-  /** Index of the last event of this client: for a listener that begins behind it, that is no news. */
+  /**
+   * Log index of this client's last event. A later subscription must start after it, even on a
+   * lagging node.
+   */
   let minIndex = 0;
   return {
     async notify(topic, value, options) {
@@ -125,12 +127,13 @@ export function createTopics(
           {
             consistency: { maxLagMs: LAG_MS },
             minIndex: position === null ? minIndex : 0,
-            timeoutMs: waitMs + PATIENCE_MS,
+            timeoutMs: waitMs + POLL_MARGIN_MS,
             signal,
           },
         );
       const from = after === undefined ? null : String(after);
-      // Asked at once: what is published from here on counts, whenever the loop begins.
+      // Requested immediately, so that the subscription starts at this call even if the loop begins
+      // later.
       const first = page(from, 0);
       first.catch(() => {});
       return follow({ page, clock, signal, readContent }, from, first);

@@ -1,7 +1,4 @@
-/**
- * When a member of a group takes an event, acknowledges it or gives it back. Loaded with the first call about groups; what the client has
- * anyway comes as `Consuming`, since bundlers would make a third file of what both import.
- */
+/** The client of consumer groups: leases an event, and then acknowledges or releases it. */
 
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { CallOptions, ReadOptions } from '../../client/statements.ts';
@@ -14,10 +11,12 @@ import { DEFER, GROUPS, gapMessage, TAKE, UNGROUP, WORK } from './group-operatio
 import type { TopicEvent } from './listen.ts';
 import { ACK, type TopicReceipt } from './operations.ts';
 
-/** A member without work asks the leader again after so long, milliseconds: its own node may be cut off. */
+/**
+ * An idle consumer asks the leader again after this long, because its own node may be partitioned.
+ */
 const WAIT_MS = 20_000;
-/** How much longer than its wait a read may take. */
-const PATIENCE_MS = 10_000;
+/** Added to the duration of a long poll to get its timeout. */
+const POLL_MARGIN_MS = 10_000;
 
 /** Options for `db.consume`. */
 export interface ConsumeOptions extends EncodingOptions {
@@ -75,9 +74,8 @@ export interface GroupEntry {
   readonly gaps: number;
 }
 
-/** What a member needs of its client. */
 export interface Consuming extends Leasing {
-  readContent<T>(kept: string | Uint8Array): T;
+  readContent<T>(content: string | Uint8Array): T;
 }
 
 type Member = ConsumeOptions & { readonly topic: string; readonly group: string };
@@ -88,7 +86,7 @@ type Row = readonly [
   receipt: string,
 ];
 
-/** Events for one member, each when it is done with the one before. */
+/** Leases the next event only after the consumer has finished the previous one. */
 export async function* consume<T>(
   client: Consuming,
   topic: string,
@@ -99,13 +97,14 @@ export async function* consume<T>(
   let settling: Promise<unknown> | undefined;
   try {
     for (;;) {
-      const [event, isSettled] = keep<T>(client, member, ...(await take(client, member)));
+      const [event, isSettled] = startRenewing<T>(client, member, ...(await take(client, member)));
       let isHandled = false;
       try {
         yield event;
         isHandled = true;
       } finally {
-        // It shares a log entry with the next `take`. What nobody can be told comes again when its lease ends.
+        // Not awaited, so it shares a log entry with the next `take`. If it fails, the event is
+        // redelivered when its lease expires.
         if (!isSettled()) settling = (isHandled ? event.ack() : event.retry()).catch(() => {});
       }
     }
@@ -114,7 +113,10 @@ export async function* consume<T>(
   }
 }
 
-/** Waits for an event, also while the cluster is away: its row, and from when its lease counts. Throws `INDEX_GONE`. */
+/**
+ * Waits for an event, retrying while the cluster is unreachable. Returns its row and the start of
+ * its lease. Throws `INDEX_GONE`.
+ */
 async function take(
   { calls, clock }: Consuming,
   { topic, group, ttlMs = DEFAULT_TTL_MS, after = 0, signal }: Member,
@@ -122,38 +124,41 @@ async function take(
   const taking = { operation: TAKE, params: [topic, group, ttlMs, 1, String(after)] };
   const waiting = { operation: WORK, params: [topic, group, WAIT_MS] };
   for (;;) {
-    const askedAt = clock.monotonicMs();
+    const sentAt = clock.monotonicMs();
     try {
       const { rows, index: minIndex } = await calls.write(taking, { signal });
       const row = rows[0] as readonly unknown[] as Row | undefined;
       if (row?.[0] === null) throw new QuorliteError('INDEX_GONE', gapMessage(topic, group));
-      if (row !== undefined) return [row, askedAt];
+      if (row !== undefined) return [row, sentAt];
       await calls.read(waiting, {
         consistency: 'session',
         minIndex,
         signal,
-        timeoutMs: WAIT_MS + PATIENCE_MS,
+        timeoutMs: WAIT_MS + POLL_MARGIN_MS,
       });
     } catch (error) {
-      await outlast(error, askedAt, clock, signal);
+      await outlast(error, sentAt, clock, signal);
     }
   }
 }
 
-/** An event whose lease is renewed, and whether its member has said what becomes of it. */
-function keep<T>(
+/**
+ * Returns an event whose lease is being renewed, and a function that reports whether it was
+ * acknowledged or released.
+ */
+function startRenewing<T>(
   client: Consuming,
   { topic, group, ttlMs = DEFAULT_TTL_MS, maxHoldMs = Infinity }: Member,
-  [id, kept, attempt, receipt]: Row,
+  [id, content, attempt, receipt]: Row,
   leasedAt: number,
 ): [GroupEvent<T>, () => boolean] {
-  const value = client.readContent<T>(kept);
+  const value = client.readContent<T>(content);
   const claim = [topic, group, receipt];
-  const gone = new AbortController();
+  const lost = new AbortController();
   let isSettled = false;
   function leave(): void {
-    if (gone.signal.aborted) return;
-    gone.abort(new QuorliteError('LOCK_LOST', `this consumer no longer holds event ${id}`));
+    if (lost.signal.aborted) return;
+    lost.abort(new QuorliteError('LOCK_LOST', `this consumer no longer holds event ${id}`));
   }
   function settle(operation: ModuleOperation, ...rest: number[]): ReturnType<ModuleCalls['write']> {
     isSettled = true;
@@ -161,13 +166,13 @@ function keep<T>(
     return client.calls.write({ operation, params: [...claim, ...rest] });
   }
   const renewal = { operation: DEFER, params: [...claim, ttlMs] };
-  renewUntilLost(client, renewal, { ttlMs, maxHoldMs, leasedAt }, gone.signal).then(leave, leave);
+  renewUntilLost(client, renewal, { ttlMs, maxHoldMs, leasedAt }, lost.signal).then(leave, leave);
   const event: GroupEvent<T> = {
     id: id!,
     index: Number.parseInt(id!, 10),
     value,
     attempt: Number(attempt),
-    signal: gone.signal,
+    signal: lost.signal,
     receipt: { topic, group, receipt },
     ack: async () => (await settle(ACK)).rowsAffected > 0,
     async retry(delayMs = 0) {
@@ -179,7 +184,6 @@ function keep<T>(
   return [event, () => isSettled];
 }
 
-/** See `Topics`. */
 export async function listGroups(
   { list }: ModuleCalls,
   options: (ListOptions & ReadOptions) | undefined,
@@ -191,7 +195,6 @@ export async function listGroups(
   );
 }
 
-/** See `Topics`. */
 export async function deleteGroup(
   { write }: ModuleCalls,
   topic: string,

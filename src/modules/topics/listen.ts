@@ -1,11 +1,8 @@
-/**
- * How long a listener waits at a node, and how it goes on after failures. Loaded with the first `listen`; what the client has anyway
- * comes as `Following`, since bundlers would make a third file of what both import.
- */
+/** The long-polling loop of a topic subscription. It resumes after failures. */
 import type { Driver } from '../../client/driver.ts';
 import { outlast } from '../outlast.ts';
 
-/** A node is asked again after so long, milliseconds; its answer says how far the listener is, also where nothing is published. */
+/** Duration of one long poll. The response advances the position even if nothing was published. */
 const WAIT_MS = 20_000;
 
 /** An event that was published to a topic. */
@@ -18,33 +15,38 @@ export interface TopicEvent<T = unknown> {
   readonly value: T;
 }
 
-/** A page of events, as `EVENTS` answers it. */
+/** One result page of the `EVENTS` operation. */
 export type Page = readonly (readonly unknown[])[];
 
-/** How the cluster is asked for events. */
 export interface Following {
-  /** Events behind a position; where there are none, after `waitMs`, the position that was reached. */
+  /**
+   * Returns the events after a position. If none arrives within `waitMs`, it returns the position
+   * reached.
+   */
   page(after: string | null, waitMs: number): Promise<Page>;
   readonly clock: Pick<Driver, 'pause' | 'monotonicMs'>;
   readonly signal: AbortSignal | undefined;
-  /** What somebody published, from what is kept. */
-  readContent<T>(kept: string | Uint8Array): T;
+  /** Decodes a stored value. */
+  readContent<T>(content: string | Uint8Array): T;
 }
 
-/** All events behind a position, without one those that come from here on; `first` is the page there. Whoever is slow gets them later, and nobody else is. */
+/**
+ * Yields all events after `from`, or only new ones if it is null. `first` is the pending first
+ * result page. A slow subscriber delays only itself.
+ */
 export async function* follow<T>(
   { page, clock, signal, readContent }: Following,
   from: string | null,
   first: Promise<Page>,
 ): AsyncGenerator<TopicEvent<T>, void, undefined> {
   let after = from;
-  for (let asked = first; ; asked = page(after, after === null ? 0 : WAIT_MS)) {
-    const askedAt = clock.monotonicMs();
+  for (let pending = first; ; pending = page(after, after === null ? 0 : WAIT_MS)) {
+    const sentAt = clock.monotonicMs();
     let rows: Page = [];
     try {
-      rows = await asked;
+      rows = await pending;
     } catch (error) {
-      await outlast(error, askedAt, clock, signal);
+      await outlast(error, sentAt, clock, signal);
     }
     for (const [id, value] of rows as readonly (readonly [string, string | Uint8Array | null])[]) {
       after = id;

@@ -1,4 +1,4 @@
-/** `db.webhooks`: what admins call. */
+/** The client of `db.webhooks`. */
 
 import type { ModuleCalls } from '../../client/module-calls.ts';
 import type { CallOptions } from '../../client/statements.ts';
@@ -69,7 +69,6 @@ export function targetParams(
   return [name, url, secret, JSON.stringify(tables), after?.toString()].map((one) => one ?? null);
 }
 
-/** See `Webhooks`. */
 export function createWebhooks({ write }: ModuleCalls): Webhooks {
   return {
     async set(name, target, options) {
