@@ -1,6 +1,6 @@
 /**
- * Which headers and fields all answers of the HTTP API have, and which timeout a request gets; `config/limits.ts` has
- * the numbers.
+ * Helpers for route handlers: common response headers and fields, request timeouts, and
+ * cancellation.
  */
 import { NODE_LIMITS } from '../config/limits.ts';
 import type { ClusterSummary } from '../node/contract.ts';
@@ -10,19 +10,18 @@ import { bodyOf, type JsonText, joined } from './json/pieces.ts';
 import { type Answer, onHangUp, WholeAnswer } from './messages.ts';
 import { integer, type JsonSchema, type Shape } from './shape.ts';
 
-/** Cluster id and leader as this node knows them now. */
+/** The cluster id and leader, as currently known to this node. */
 export function summaryOf({ service }: ApiContext): ClusterSummary {
   return service.summary === undefined ? service.status() : service.summary();
 }
 
-/** A response of JSON text, with `quorlite-served-by` and `quorlite-leader`. */
 export function jsonResponse(api: ApiContext, json: string, status: number = 200): Response {
   return new Response(json, { status, headers: answerHeaders(api) });
 }
 
 /**
- * An answer about the database: the fields in `json` (`"rows":[],…`), then `index` and `history`, the cluster that the
- * index belongs to.
+ * A JSON response with the fields in `json` (`"rows":[],…`), followed by `index` and `history`, the
+ * id of the cluster that the index belongs to.
  */
 export function answerAt(
   { api }: Call<unknown>,
@@ -38,18 +37,17 @@ export function answerAt(
   return inPiecesResponse(text, api, headers);
 }
 
-/** An answer that is made while it is sent. */
+/** A response whose body is generated while it is sent. */
 export function inPiecesResponse(
   text: Iterable<string>,
   api: ApiContext,
   headers: Record<string, string>,
 ): Response {
   const response = new Response(bodyOf(text, api), { headers });
-  inPieces.add(response);
+  streamed.add(response);
   return response;
 }
 
-/** The headers of an answer in JSON. */
 export function answerHeaders(
   api: ApiContext,
   leader: number | null = summaryOf(api).leader,
@@ -64,66 +62,70 @@ export function answerHeaders(
   return headers;
 }
 
-/** Answers that are made while they are sent. */
-const inPieces = new WeakSet<Response>();
+const streamed = new WeakSet<Response>();
 
-/** Whether all of an answer is there; other bodies come as they are read. */
+/** Whether the whole body is already in memory. */
 export function isWhole(response: Response): boolean {
   const type = response.headers.get('content-type') ?? '';
-  return /^application\/(\w+\+)?json/.test(type) && !inPieces.has(response);
+  return /^application\/(\w+\+)?json/.test(type) && !streamed.has(response);
 }
 
-/** Says on an error, too, who answered and who leads. */
+/** Sets `quorlite-served-by` and `quorlite-leader`. */
 export function sayWhoServed(api: ApiContext, headers: Headers): void {
   headers.set('quorlite-served-by', String(api.service.id));
   let leader: number | null = null;
   try {
     leader = summaryOf(api).leader;
   } catch {
-    // A node that cannot even say who leads still says why the request failed.
+    // A failing node must still report the request's own error.
   }
   if (leader !== null) headers.set('quorlite-leader', String(leader));
 }
 
-/** How long the caller is willing to wait. */
 export const timeoutShape: Shape<number> = integer(
   'Request timeout in milliseconds',
   1,
   NODE_LIMITS.maxRequestTimeoutMs.max,
 );
 
-/** The timeout that a request names, or this node's default times `factor`. Throws `BAD_REQUEST` beyond the limit. */
+/**
+ * The requested timeout, or the node's default times `factor`. Throws `BAD_REQUEST` above the
+ * limit.
+ */
 export function timeoutOf(
   call: Call<unknown>,
-  named: number | undefined,
+  requested: number | undefined,
   factor: number = 1,
 ): number {
   const { requestTimeoutMs, maxRequestTimeoutMs } = call.api.limits;
-  if (named === undefined) return Math.min(requestTimeoutMs * factor, maxRequestTimeoutMs);
-  if (named <= maxRequestTimeoutMs) return named;
+  if (requested === undefined) return Math.min(requestTimeoutMs * factor, maxRequestTimeoutMs);
+  if (requested <= maxRequestTimeoutMs) return requested;
   throw new QuorliteError('BAD_REQUEST', `timeoutMs must be at most ${maxRequestTimeoutMs}`);
 }
 
-/** The timeout behind `?`. */
+/** The `timeoutMs` query parameter. */
 export function timeoutQuery(call: Call<unknown>): number | undefined {
-  const named = call.query?.get('timeoutMs') ?? null;
-  return named === null ? undefined : timeoutShape.read(digits(named), ['timeoutMs']);
+  const requested = call.query?.get('timeoutMs') ?? null;
+  return requested === null ? undefined : timeoutShape.read(digits(requested), ['timeoutMs']);
 }
 
-/** The number that a path or query parameter spells in decimal digits; else the text, for a shape to refuse. */
+/**
+ * Parses a decimal path or query parameter. Anything else is returned as a string, for a shape to
+ * reject.
+ */
 export function digits(value: string | undefined): number | string {
   return value !== undefined && /^\d{1,16}$/.test(value) ? Number(value) : String(value);
 }
 
-/** `index` and `history` in a schema of answers. */
+/** The response schema of `index` and `history`. */
 export const POSITION_SCHEMA: JsonSchema = {
   index: { type: 'integer', description: 'Log index that the response reflects' },
   history: { type: 'string', description: 'ID of the cluster that the index belongs to' },
 };
 
 /**
- * Waits for a callback of the node, or for the caller to hang up; then `giveUp` is called and `ABORTED` thrown. The
- * signal is not touched when the node calls back at once.
+ * Waits for a callback from the node. If the client disconnects first, cancels the operation and
+ * throws `ABORTED`. A synchronous callback avoids the cost of subscribing to the request's signal.
  */
 export function untilDone<T>(
   call: Call<unknown>,
@@ -140,12 +142,12 @@ export function untilDone<T>(
     }
     function aborted(): void {
       if (!settle()) return;
-      giveUp();
+      cancel();
       reject(
         new QuorliteError('ABORTED', 'the client closed the connection', { outcome: call.outcome }),
       );
     }
-    const giveUp = start(
+    const cancel = start(
       (value) => {
         if (settle()) resolve(value);
       },

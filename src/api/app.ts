@@ -1,6 +1,6 @@
 /**
- * All routes of the HTTP API, the path below which they are served, and what gets 404 or 405. Mountable anywhere:
- * `app.fetch` on every runtime.
+ * The HTTP API: route list, base path, routing, and 404 and 405 responses. `app.fetch` can be
+ * mounted on every runtime.
  */
 
 import { getPath } from 'hono/utils/url';
@@ -45,22 +45,24 @@ import { streamRoutes } from './routes/stream.ts';
 import { transactionRoutes } from './routes/transactions.ts';
 import { admitOrigin, type Serve, serveRoute } from './serve-route.ts';
 
-/** What an API is made of. */
 export interface ApiOptions {
   readonly service: NodeService;
   readonly about: About;
   readonly gate: Gate;
   /** Default: the same origin only. */
   readonly origins?: OriginPolicy | undefined;
-  /** Path below which the node is reached, such as `/db`; requests may come with it or without. Default ''. */
+  /** Mount path, such as `/db`. Requests may include it or not. Default ''. */
   readonly basePath?: string | undefined;
-  /** The base path is that of a router in front, which may be mounted itself: links of pages are relative. */
+  /**
+   * The base path belongs to an outer router, which may itself be mounted, so links in pages must
+   * be relative.
+   */
   readonly routed?: boolean | undefined;
-  /** Takes the client protocol over HTTP. */
+  /** Serves the client protocol over HTTP. */
   readonly stream?: ApiContext['stream'];
   /** Default: imports are refused. */
   readonly client?: ApiContext['client'];
-  /** Default: `/` is a plain page. */
+  /** Default: `/` is a plain page of links. */
   readonly console?: ConsoleSource | undefined;
   readonly limits?: NodeLimits | undefined;
   readonly logger?: Logger | undefined;
@@ -70,15 +72,13 @@ export interface ApiOptions {
   monotonicMs?(): number;
 }
 
-/** The API of a node. */
 export interface Api {
-  /** Answers a request; never rejects. */
+  /** Never rejects. */
   fetch(request: Request, environment?: RequestEnvironment): Promise<Response>;
-  /** The same for a server that needs neither `Request` nor `Response`; not for `HEAD`. */
+  /** Like `fetch`, without the cost of `Request` and `Response`. It does not handle `HEAD`. */
   answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer>;
 }
 
-/** All routes. */
 export const ROUTES: readonly AnyRoute[] = [
   ...sqlRoutes,
   ...transactionRoutes,
@@ -100,28 +100,22 @@ export const ROUTES: readonly AnyRoute[] = [
   ...aboutRoutes,
 ];
 
-/**
- * The API of a node.
- *
- * @example
- * const app = createApi({ service, gate, about: { version: '0.1.0' } });
- * const response = await app.fetch(new Request('http://localhost/v1/cluster'));
- */
 export function createApi(options: ApiOptions): Api & { readonly hrana: HranaDoor } {
   const api = createContext(options);
   const pathOf = pathBelow(api.basePath);
   const router = new RouteTable<Serve>();
-  const spoken = new Set<Protocol>();
+  const loadedProtocols = new Set<Protocol>();
   mount(ROUTES, 'http');
 
   function mount(routes: readonly AnyRoute[], name: DoorName): void {
-    const door = api.monitor.door(name);
-    for (const route of routes) router.add(route.method, route.path, serveRoute(api, route, door));
+    const endpoint = api.monitor.door(name);
+    for (const route of routes)
+      router.add(route.method, route.path, serveRoute(api, route, endpoint));
   }
 
-  async function speak(protocol: Protocol): Promise<void> {
+  async function loadProtocol(protocol: Protocol): Promise<void> {
     mount((await loaderOf(protocol)()).routes, protocol.name);
-    spoken.add(protocol);
+    loadedProtocols.add(protocol);
   }
 
   function answer(request: ApiRequest, environment?: RequestEnvironment): Promise<Answer> {
@@ -130,8 +124,9 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaDoo
       const found = router.match(request.method === 'HEAD' ? 'GET' : request.method, path);
       if (found === null) {
         const protocol = protocolAt(path);
-        if (!protocol || spoken.has(protocol)) return Promise.resolve(unmatched(request, path));
-        return speak(protocol).then(
+        if (!protocol || loadedProtocols.has(protocol))
+          return Promise.resolve(unmatched(request, path));
+        return loadProtocol(protocol).then(
           () => answer(request, environment),
           (error) => unrouted(request, error),
         );
@@ -152,7 +147,10 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaDoo
     ];
   }
 
-  /** What is in front of a path that would be served without it: nobody said that the node is mounted there. */
+  /**
+   * Finds a prefix without which `path` would match a route. It suggests a mount path that is not
+   * configured.
+   */
   function mountedBelow(path: string): string {
     for (
       let at = path.indexOf('/', 1), n = 0;
@@ -194,7 +192,10 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaDoo
   };
 }
 
-/** The answer to a request that failed before it had a route. Clients of libSQL show no problem documents. */
+/**
+ * The response to a request that failed before routing. libSQL clients cannot display problem
+ * documents.
+ */
 function unrouted(request: ApiRequest, error: unknown): Response {
   const isHrana = /\/v\d+\/(pipeline|cursor)$/.test(request.url);
   return isHrana ? hranaRefusal(asQuorliteError(error)) : failed(error);
@@ -204,10 +205,12 @@ function failed(error: unknown): Response {
   return problemResponse(asQuorliteError(error));
 }
 
-/** The path of a request without the base path, which a server in front may have stripped already. */
+/**
+ * Returns a request's path without the base path, which an outer server may already have stripped.
+ */
 function pathBelow(basePath: string): (request: ApiRequest) => string {
   return (request) => {
-    // It reads the URL alone.
+    // `getPath` reads only the URL.
     const path = getPath(request as Request);
     if (basePath === '' || !path.startsWith(basePath)) return path;
     const rest = path.slice(basePath.length);
@@ -216,10 +219,13 @@ function pathBelow(basePath: string): (request: ApiRequest) => string {
   };
 }
 
-/** What requests are counted under that no route takes. */
+/** The metric labels of requests that match no route. */
 const UNMATCHED = { method: 'GET', path: 'unmatched' } as const;
 
-/** A path without routes is 404; one with others is 405, which has no code of its own: `BAD_REQUEST`. */
+/**
+ * 404 for an unknown path, and 405 for a wrong method. 405 has no error code of its own and uses
+ * `BAD_REQUEST`.
+ */
 function refuse(method: string, methods: readonly string[], mounted: string): Response {
   if (methods.length === 0) {
     const hint =

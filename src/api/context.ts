@@ -1,4 +1,4 @@
-/** What the routes of one API share. */
+/** State shared by the routes of one API, and the per-request `Call`. */
 
 import type { Client } from '../client/contract.ts';
 import type { ConsoleFiles } from '../config/console-files.ts';
@@ -17,9 +17,9 @@ import type { RequestCounter } from './request-counter.ts';
 import type { RouteDescription } from './route-description.ts';
 import type { StreamServer } from './stream/contract.ts';
 
-/** What runs here, as `GET /v1/version` shows it. */
+/** The response of `GET /v1/version`. */
 export interface About {
-  /** Of the package. */
+  /** Package version. */
   readonly version: string;
   /** Engine id: name/version/hash. */
   readonly engine?: string | undefined;
@@ -27,74 +27,77 @@ export interface About {
   readonly runtime?: string | undefined;
 }
 
-/** Finds the console's files when somebody first asks; null when they are not there. */
+/** Loads the console's files on first use. Resolves to null if they are not installed. */
 export type ConsoleSource = () => Promise<ConsoleFiles | null>;
 
-/** What a node in a process does for its operator. */
+/** Operator functions of a node that runs in a server process. */
 export interface Operations {
   slowQueries(): Promise<readonly SlowQuery[]>;
   reload(): Promise<Reloaded>;
 }
 
-/** What outlives an HTTP request: a WebSocket of Hrana, or a stream that waits for its baton. */
+/**
+ * A resource that outlives an HTTP request: a Hrana WebSocket, or a Hrana stream that waits for its
+ * baton.
+ */
 export interface Guest {
-  /** It has work under way or a transaction open, which keeps a Durable Object awake. */
+  /**
+   * True during a request or an open transaction. It prevents a Durable Object from hibernating.
+   */
   readonly isBusy: boolean;
-  /** Ends it, after what is under way is answered. */
+  /** Closes the resource after its requests in flight have completed. */
   leave(): void | Promise<void>;
 }
 
-/** One API. */
 export interface ApiContext {
-  /** In a call with a token: as its caller may use it. */
+  /** In an authenticated call, the caller's guarded service. */
   readonly service: NodeService;
   readonly gate: Gate;
   readonly origins: OriginPolicy;
   readonly limits: NodeLimits;
   readonly logger: Logger;
-  /** Path below which the node is reached, such as `/db`; ''. */
+  /** Mount path, such as `/db`, or ''. */
   readonly basePath: string;
-  /** What links of pages begin with; '' where they have to be relative. */
+  /** Prefix of links in pages; '' if they must be relative. */
   readonly linkBase: string;
   readonly about: About;
-  /** Finds the console; absent where there is none. */
   readonly console: ConsoleSource | undefined;
-  /** Takes the client protocol over HTTP; absent where nobody speaks it. */
+  /** Serves the client protocol over HTTP. */
   readonly stream: Pick<StreamServer, 'exchange' | 'stats'> | undefined;
-  /** A client of this node, for imports; absent where there is none. */
+  /** Creates an embedded client, for imports. */
   readonly client: ((service: NodeService) => Client) | undefined;
   readonly guests: Set<Guest>;
   readonly bodies: BodyReader;
   readonly counter: RequestCounter;
   readonly monitor: Monitor;
   readonly operations: Operations | undefined;
-  /** Every route that is mounted, this very list. */
+  /** All native routes. */
   readonly routes: readonly RouteDescription[];
   monotonicMs(): number;
-  /** Requests so far: the last one's number names it in the log. */
+  /** Request count, which also numbers requests in the log. */
   requests: number;
   /** Exports being streamed. */
   readonly exports: { open: number };
 }
 
-/** One request on its way through a route. */
+/** One request to a route. */
 export interface Call<B = undefined> {
   readonly api: ApiContext;
   readonly request: ApiRequest;
   readonly caller: Caller;
   readonly body: B;
-  /** The parameters of the path by name. */
+  /** Path parameters by name. */
   readonly path: { readonly [name: string]: string };
-  /** The parameters behind `?`; null without. */
+  /** Null if the URL has no query string. */
   readonly query: URLSearchParams | null;
-  /** The connection that the request came over, where the runtime tells. */
+  /** The request's connection, if the runtime provides it. */
   readonly client: ReadClient | undefined;
-  /** What is known of the write so far; goes into an error that is not an operating one. */
+  /** The outcome of the write so far. An unexpected error reports it. */
   outcome: Outcome;
 }
 
-/** What a runtime may hand to `app.fetch` beside a request. */
+/** Optional second argument of `app.fetch`. */
 export interface RequestEnvironment {
-  /** The connection that it came over: the same object for all its requests. */
+  /** The same object for all requests on one connection. */
   readonly client?: ReadClient | undefined;
 }

@@ -1,19 +1,18 @@
-/** How a URL names a database (`/databases/main/v1/query`), and what is said of any name but `main`. */
+/** Database names in URLs (`/databases/main/v1/query`). A cluster has one database, `main`. */
 import { QuorliteError } from '../wire/error.ts';
 
-/** The name of a cluster's database. */
 export const MAIN = 'main';
-/** Every path of the API may stand below this one. */
+/** Optional prefix of every API path. */
 export const MAIN_PATH: string = `/databases/${MAIN}`;
 
 const NAMED = /^\/databases\/([^/]+)(.*)$/;
-/** Characters of a name that an error repeats. */
+/** Maximum length of a name quoted in an error. */
 const MAX_ECHO = 64;
 
 /** Throws `NOT_FOUND` for any other name. */
 export function requireMain(name: string): void {
   if (name === MAIN) return;
-  // libSQL's clients put their path in the place of whatever follows the last slash.
+  // libSQL clients replace everything after the last slash with their own path.
   const why = /^v\d/.test(name)
     ? `end the URL with a slash: ${MAIN_PATH}/`
     : `this cluster has one database, named "${MAIN}"`;
@@ -21,7 +20,7 @@ export function requireMain(name: string): void {
   throw new QuorliteError('NOT_FOUND', message, { hint: why });
 }
 
-/** A path without the database that it names. Throws `NOT_FOUND` when that is another. */
+/** Strips `/databases/main` from a path. Throws `NOT_FOUND` for another database. */
 export function withoutDatabase(path: string): string {
   const named = NAMED.exec(path);
   if (named === null) return path;

@@ -1,4 +1,6 @@
-/** How a request says how fresh its answer must be: `consistency`, `maxLagMs`, `minIndex`. */
+/**
+ * Read consistency options in bodies and query strings: `consistency`, `maxLagMs` and `minIndex`.
+ */
 import type { Consistency } from '../node/contract.ts';
 import type { ExportRequest } from '../node/reads/fresh-export.ts';
 import { digits } from './answer.ts';
@@ -16,7 +18,6 @@ function isLevel(value: unknown): value is (typeof LEVELS)[number] {
   return (LEVELS as readonly unknown[]).includes(value);
 }
 
-/** How fresh rows must be, as a field of a body. */
 export const consistencyShape: Shape<Consistency> = {
   schema: { oneOf: [level, lagBound], default: 'linearizable' },
   read(value, path) {
@@ -28,7 +29,7 @@ export const consistencyShape: Shape<Consistency> = {
 
 const indexShape = integer('Wait until this node has applied this log index');
 
-/** What an export may be asked for: `call` frames bring it as JSON. */
+/** The consistency options of an export, which `call` frames carry as JSON. */
 export const freshnessShape: Shape<Partial<Omit<ExportRequest, 'timeoutMs' | 'client'>>> = object<
   Partial<Omit<ExportRequest, 'timeoutMs' | 'client'>>
 >(
@@ -40,14 +41,14 @@ export const freshnessShape: Shape<Partial<Omit<ExportRequest, 'timeoutMs' | 'cl
   [],
 );
 
-/** Parameters behind `?` that say the same. */
+/** The same options as query parameters. */
 export const FRESHNESS_QUERY: { readonly [name: string]: string } = {
   consistency: 'Read consistency level: linearizable (default), session or stale',
   maxLagMs: 'Maximum replication lag in milliseconds. Cannot be combined with consistency',
   minIndex: 'Wait until this node has applied this log index',
 };
 
-/** What stands behind `?`, filled in. Throws `BAD_REQUEST`. */
+/** Reads the query parameters and applies defaults. Throws `BAD_REQUEST`. */
 export function freshnessQuery({
   query,
 }: Call<unknown>): Pick<ExportRequest, 'consistency' | 'minIndex'> {

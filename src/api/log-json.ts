@@ -1,6 +1,6 @@
 /**
- * How much `GET /v1/log` shows of entries, statements and values. Texts of statements are shown, parameters by their
- * types alone: values are data of users, and whoever looks into a log rarely needs them.
+ * Encodes log entries for `GET /v1/log`. By default parameters appear only as types, because their
+ * values are user data.
  */
 import { callName } from '../modules/operations.ts';
 import type { LogCommand, LogEntry } from '../node/contract.ts';
@@ -9,21 +9,21 @@ import type { DecodedOperation, DecodedStatement } from '../wire/operation.ts';
 import type { BoundValue, Params, Ref, SqlValue } from '../wire/value.ts';
 import { jsonOf } from './json/values.ts';
 
-/** Longest text of a statement that is shown whole, UTF-16 units. */
+/** Longer SQL is truncated. In UTF-16 code units. */
 const MAX_SQL = 2000;
-/** Longest value that is shown, UTF-16 units or bytes. */
+/** Longer values are omitted. In UTF-16 code units or bytes. */
 const MAX_VALUE = 1000;
-/** Commands are shown until they take so much of an answer, characters; the others of their entry are only counted. */
+/** Once an entry's JSON reaches this length, its remaining commands are only counted. */
 const MAX_ENTRY_CHARS = 200_000;
-/** Parameters, statements, files or settings shown of one command. */
+/** Maximum number of parameters, statements or migrations shown per command. */
 const MAX_PARTS = 100;
 
 type Values = Params<BoundValue | Ref> | undefined;
 
-/** Entries are shown until they take so much of an answer, characters. */
+/** Once the response reaches this length, the remaining entries are omitted. */
 const MAX_PAGE_CHARS = 4_000_000;
 
-/** Entries in their order, the first of them, or the last when `newest`, for as long as there is room. */
+/** Encodes as many entries as fit, in log order. `newest` prefers the last ones. */
 export function entriesJson(
   entries: readonly LogEntry[],
   newest: boolean,
@@ -40,7 +40,7 @@ export function entriesJson(
   return `[${(newest ? shown.reverse() : shown).join(',')}]`;
 }
 
-/** One entry; `values`: with the values of parameters, where they are short. */
+/** `values` includes short parameter values. */
 function entryJson(entry: LogEntry, values: boolean): string {
   const { index, term, kind, bytes, slow, wallMs, commandCount, commands, membership } = entry;
   const head = JSON.stringify({ index, term, kind, bytes, slow }).slice(0, -1);
@@ -115,7 +115,7 @@ function statementJson({ sql, params, many }: DecodedStatement, values: boolean)
   return `{${sqlJson(sql).slice(1)}${runs}${paramsJson(first, values)}}`;
 }
 
-/** `sqlLength` is there when the text was cut. */
+/** `sqlLength` is present only if the SQL was truncated. */
 function sqlJson(sql: string): string {
   if (sql.length <= MAX_SQL) return `,"sql":${JSON.stringify(sql)}`;
   return `,"sql":${JSON.stringify(sql.slice(0, MAX_SQL))},"sqlLength":${sql.length}`;

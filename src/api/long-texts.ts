@@ -1,18 +1,19 @@
-/** Encodes long SQL texts and values of a write over HTTP before the write itself, so that others have their turn. */
 import { type EncodedTexts, SQL_TEXT } from '../wire/bytes.ts';
 import { encodeLongText, LONG_TEXT_UNITS } from '../wire/long-text.ts';
 import type { Operation } from '../wire/operation.ts';
 import type { Params } from '../wire/value.ts';
 import { type Clock, Slice, workInTurns } from './turns.ts';
 
-/** What is long in an operation. */
 export interface LongTexts {
   readonly encoded: EncodedTexts;
-  /** Of those texts wherever they stand, and of values that are bytes already. */
+  /** Total size of the encoded strings and of the blob values. */
   readonly bytes: number;
 }
 
-/** The long texts of an operation as bytes: its SQL and its values. Throws `BAD_REQUEST` for SQL as writing it would. */
+/**
+ * Encodes an operation's long SQL and string values ahead of the write. Throws `BAD_REQUEST` for
+ * SQL that `writeOperation` would reject.
+ */
 export async function encodeLongTexts(clock: Clock, operation: Operation): Promise<LongTexts> {
   const encoded = new Map<string, readonly Uint8Array[]>();
   const slice = new Slice(clock);
@@ -60,7 +61,7 @@ function* textsOf(operation: Operation): Iterable<unknown> {
   }
 }
 
-/** Texts that are not well formed are left to whoever writes them: there the parameter has a name. */
+/** Skips malformed strings. `writeOperation` rejects them, and can name the parameter. */
 function* valuesOf(params: Params<unknown> = []): Iterable<unknown> {
   for (const value of Object.values(params)) {
     if (typeof value !== 'string' || (value.length >= LONG_TEXT_UNITS && value.isWellFormed())) {

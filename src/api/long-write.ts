@@ -1,5 +1,5 @@
 /**
- * Encodes and hashes writes over HTTP that have many lists of parameters or megabytes, so that others have their turn.
+ * Encodes and hashes large HTTP writes in time slices, so that they do not block the event loop.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { ByteWriter } from '../wire/bytes.ts';
@@ -7,12 +7,11 @@ import { beginStatement, beginTransaction, type Operation } from '../wire/operat
 import { writeParams } from '../wire/value.ts';
 import { type Clock, Slice } from './turns.ts';
 
-/** Fewer lists of parameters are encoded at once. */
+/** An operation with more parameter lists is encoded in time slices. */
 const MANY_LISTS = 1000;
-/** Bytes that are hashed between two looks at the clock. */
+/** Bytes hashed between clock checks. */
 const HASH_BYTES = 256 * 1024;
 
-/** Whether an operation is worth `writeInTurns`. */
 export function hasManyLists(operation: Operation): operation is Operation & { op: 'txn' } {
   if (operation.op !== 'txn') return false;
   let lists = 0;
@@ -20,7 +19,10 @@ export function hasManyLists(operation: Operation): operation is Operation & { o
   return lists > MANY_LISTS;
 }
 
-/** Appends what `writeOperation` does, in many turns. Its values are those of checked JSON, none of which is refused. */
+/**
+ * Equivalent to `writeOperation`, in time slices. The values come from validated JSON, so none is
+ * rejected.
+ */
 export async function writeInTurns(
   clock: Clock,
   out: ByteWriter,
@@ -37,7 +39,6 @@ export async function writeInTurns(
   }
 }
 
-/** The SHA-256 of bytes, in many turns when they are many. */
 export async function hashInTurns(clock: Clock, bytes: Uint8Array): Promise<Uint8Array> {
   const slice = new Slice(clock);
   const hash = sha256.create();

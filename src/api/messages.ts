@@ -1,25 +1,27 @@
 /**
- * What routes need of a request and may give as an answer: less than the web's `Request` and `Response`, whose streams and
- * signals cost Node more than a short query does.
+ * Lightweight request and response types. On Node.js, the streams and signals of `Request` and
+ * `Response` cost more than a short query.
  */
 
-/** The headers of a request. */
 export interface RequestHeaders {
   get(name: Lowercase<string>): string | null;
   has(name: Lowercase<string>): boolean;
 }
 
-/** A `Request`, or what a server has in its place. */
+/** A `Request`, or a server's cheaper substitute. */
 export interface ApiRequest
   extends Pick<Request, 'method' | 'url' | 'body' | 'arrayBuffer' | 'signal'> {
   readonly headers: RequestHeaders;
-  /** All of the body, where it has arrived already. */
+  /** The whole body, if it has already arrived. */
   readonly arrived?: Uint8Array;
-  /** Tells what `signal` tells without making one: at once when the caller is gone. Returns how to stop listening. */
+  /**
+   * Like `signal`, without creating one. Calls `listener` immediately if the client has
+   * disconnected. Returns an unsubscribe function.
+   */
   onHangUp?(listener: () => void): () => void;
 }
 
-/** An answer of which all is there. Names of headers are in lower case. */
+/** A response whose body is in memory. Header names are lower case. */
 export class WholeAnswer {
   readonly status: number;
   readonly body: string | Uint8Array<ArrayBuffer>;
@@ -32,16 +34,17 @@ export class WholeAnswer {
   }
 }
 
-/** What a route answers. */
 export type Answer = Response | WholeAnswer;
 
-/** An answer as the web has it. */
 export function toResponse(answer: Answer): Response {
   if (!(answer instanceof WholeAnswer)) return answer;
   return new Response(answer.body, { status: answer.status, headers: answer.headers });
 }
 
-/** Calls `listener` when the caller hangs up, at once when it has. Returns how to stop listening. */
+/**
+ * Calls `listener` when the client disconnects, or immediately if it already has. Returns an
+ * unsubscribe function.
+ */
 export function onHangUp(request: ApiRequest, listener: () => void): () => void {
   if (request.onHangUp !== undefined) return request.onHangUp(listener);
   const { signal } = request;

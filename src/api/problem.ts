@@ -1,14 +1,13 @@
 /**
- * How an error looks over HTTP (`application/problem+json`, RFC 9457), with its `Retry-After`; its status stands in
- * `wire/error.ts`.
+ * HTTP error responses (`application/problem+json`, RFC 9457). `wire/error.ts` defines the status
+ * of each error code.
  */
 import type { Constraint } from '../wire/constraint.ts';
 import { type ErrorCode, type Outcome, QuorliteError } from '../wire/error.ts';
 
-/** The media type of errors. */
 export const PROBLEM_TYPE = 'application/problem+json';
 
-/** Seconds after which a caller may try again, by code. */
+/** `Retry-After` in seconds, by error code. */
 const RETRY_AFTER: { readonly [code in ErrorCode]?: number } = {
   RATE_LIMITED: 1,
   OVERLOADED: 1,
@@ -19,12 +18,11 @@ const RETRY_AFTER: { readonly [code in ErrorCode]?: number } = {
   SHUTTING_DOWN: 5,
 };
 
-/** Too many bad tokens. A token's own limits allow more within a second; here nothing is gained by coming back soon. */
+/** Too many invalid tokens. Unlike a token's rate limit, this is not helped by a quick retry. */
 export class TooManyFailures extends QuorliteError {
   static readonly seconds = 10;
 }
 
-/** An error in the words of the API. */
 export interface Problem {
   readonly type: string;
   readonly title: string;
@@ -43,13 +41,13 @@ export interface Problem {
   readonly cause?: { readonly code: ErrorCode; readonly detail: string } | undefined;
 }
 
-/** Headers and status that an error wants beside those of its code. */
+/** Overrides of an error's default status and headers. */
 export interface ProblemInit {
   readonly status?: number | undefined;
   readonly headers?: { readonly [name: string]: string } | undefined;
 }
 
-/** The error as a plain object. Causes are shown when they are operating errors themselves; others may hold internals. */
+/** Includes the cause only if it is a `QuorliteError`. Other errors may expose internals. */
 export function toProblem(error: QuorliteError, status: number = error.status): Problem {
   const { cause } = error;
   return {
@@ -71,7 +69,6 @@ export function toProblem(error: QuorliteError, status: number = error.status): 
   };
 }
 
-/** The error as a response. */
 export function problemResponse(error: QuorliteError, init: ProblemInit = {}): Response {
   const status = init.status ?? error.status;
   return new Response(JSON.stringify(toProblem(error, status)), {
@@ -80,7 +77,6 @@ export function problemResponse(error: QuorliteError, init: ProblemInit = {}): R
   });
 }
 
-/** The headers that every error has. */
 export function problemHeaders(error: QuorliteError): Record<string, string> {
   const headers: Record<string, string> = {
     'content-type': PROBLEM_TYPE,
@@ -98,7 +94,7 @@ function kebab(code: ErrorCode): string {
   return code.toLowerCase().replaceAll('_', '-');
 }
 
-/** `SQL_CONSTRAINT` → `SQL constraint`: the same for every error of a code, as RFC 9457 wants titles. */
+/** `SQL_CONSTRAINT` → `SQL constraint`. RFC 9457 requires one title per problem type. */
 function titleOf(code: ErrorCode): string {
   const words = code.toLowerCase().replaceAll('_', ' ').replace('sql', 'SQL');
   return words.charAt(0).toUpperCase() + words.slice(1);

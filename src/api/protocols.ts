@@ -1,6 +1,6 @@
 /**
- * Which paths belong to the protocols of other databases, and where their routes come from. Servers load them with the first
- * request; a Worker has them when its script asks.
+ * Registry of the compatibility protocols (libSQL and rqlite). Servers load a protocol on its first
+ * request. A Worker must enable it explicitly.
  */
 
 import type { Link, LinkEvents } from '../platform/links.ts';
@@ -12,12 +12,11 @@ import type { Answer } from './messages.ts';
 import type { AnyRoute } from './route.ts';
 import type { Hrana1Type } from './route-description.ts';
 
-/** A protocol beside our own. */
 export interface Protocol {
   readonly name: DoorName;
-  /** Asked of paths for which there is no route yet. */
+  /** Tested against paths that match no route yet. */
   readonly paths: RegExp;
-  /** What a Worker calls to have it. */
+  /** The call that enables the protocol in a Worker. */
   readonly enabledBy: string;
 }
 
@@ -43,24 +42,22 @@ const PROTOCOLS: readonly Protocol[] = [RQLITE, HRANA];
 
 type Load = () => Promise<{
   readonly routes: readonly AnyRoute[];
-  /** Takes a WebSocket. */
   accept?(api: ApiContext, link: Link, offer: HranaOffer): LinkEvents;
   /** Serves a request of Hrana 1, whose paths belong to the HTTP API. Never rejects. */
   answerVersion1?(call: Call<unknown>, type: Hrana1Type): Promise<Answer>;
 }>;
 const loaders = new Map<Protocol, Load>();
 
-/** For all nodes of this program. */
+/** Registers a protocol's loader for all nodes in this process. */
 export function provideProtocol(protocol: Protocol, load: Load): void {
   loaders.set(protocol, load);
 }
 
-/** The protocol that has `path`. */
 export function protocolAt(path: string): Protocol | undefined {
   return PROTOCOLS.find(({ paths }) => paths.test(path));
 }
 
-/** Throws `NOT_SUPPORTED` when nobody has provided its code. */
+/** Throws `NOT_SUPPORTED` if the protocol has no registered loader. */
 export function loaderOf(protocol: Protocol): Load {
   const load = loaders.get(protocol);
   if (!load) throw new QuorliteError('NOT_SUPPORTED', `a Worker needs ${protocol.enabledBy}`);

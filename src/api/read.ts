@@ -1,17 +1,17 @@
-/** Runs a read for the HTTP API and waits for its whole answer. */
+/** Runs a read for the HTTP API and waits for its whole result. */
 import type { QueryRequest, QueryResult } from '../node/contract.ts';
 import { untilDone } from './answer.ts';
 import type { Call } from './context.ts';
 
-/** Runs a read; `request` is this function's from now on. Throws what the node answers. */
+/** Mutates `request`. Rejects with the node's error. */
 export function readOnce(
   call: Call<unknown>,
   request: Omit<QueryRequest, 'client'>,
 ): Promise<QueryResult> {
-  // A spread with one field more would cost V8 a new hidden class for each read.
-  const asked = Object.assign(request, { client: call.client });
+  // A spread with an extra field would create a new V8 hidden class for each read.
+  const withClient = Object.assign(request, { client: call.client });
   return untilDone<QueryResult>(call, (resolve, reject) =>
-    call.api.service.query(asked, (error, result) => {
+    call.api.service.query(withClient, (error, result) => {
       if (error !== null) reject(error);
       else resolve(result!);
     }),

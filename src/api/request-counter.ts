@@ -1,8 +1,7 @@
-/** How HTTP requests are counted for Prometheus: by route and status. */
+/** Counts HTTP requests by route and status, for Prometheus. */
 import type { Metric } from '../node/contract.ts';
 import type { RouteDescription } from './route-description.ts';
 
-/** Counts requests by route and status, for metrics. */
 export interface RequestCounter {
   count(route: Pick<RouteDescription, 'method' | 'path'>, status: number): void;
   metrics(): Metric[];

@@ -1,9 +1,11 @@
-/** Finds what serves a request. The routes are known, few and mostly without parameters: a map will do, and is ready at once. */
+/**
+ * The HTTP router. Routes are few and mostly static, so a map suffices and needs no compilation at
+ * startup.
+ */
 
 /** Handlers by method. */
 type Methods<T> = Map<string, T>;
 
-/** What serves a request, and the parameters of its path. */
 export interface FoundRoute<T> {
   readonly handler: T;
   readonly parameters: { readonly [name: string]: string };
@@ -11,7 +13,7 @@ export interface FoundRoute<T> {
 
 const NONE = {};
 
-/** See the file's comment. Paths may have parameters, such as `/v1/tokens/:name`, but no wildcards. */
+/** Paths may have parameters, such as `/v1/tokens/:name`, but no wildcards. */
 export class RouteTable<T> {
   readonly #plain: Map<string, Methods<T>> = new Map();
   readonly #withParameters: Map<
@@ -34,7 +36,6 @@ export class RouteTable<T> {
     return null;
   }
 
-  /** The methods that something serves at `path`. */
   methodsOf(path: string): string[] {
     const found = new Set(this.#plain.get(path)?.keys());
     for (const { pattern, methods } of this.#withParameters.values()) {

@@ -1,14 +1,13 @@
-/** The table of routes: one entry per method and path drives mounting, checking and OpenAPI. */
+/** The `Route` type: a route's description and its handler. */
 import type { Call } from './context.ts';
 import type { Answer } from './messages.ts';
 import type { RouteDescription } from './route-description.ts';
 
-/** One route. */
 export interface Route<B = undefined> extends RouteDescription<B> {
   handle(call: Call<B>): Answer | Promise<Answer>;
 }
 
-/** A route whose body's type no longer matters. */
+/** A route with its body type erased. */
 export type AnyRoute = Route<unknown>;
 
 /** Declares a route, so that its handler sees the type of its body. */

@@ -1,4 +1,7 @@
-/** The way of a request through its route: who calls, from where, with what body; then the answer or the problem. */
+/**
+ * The request pipeline of a route: origin check, authentication, body validation, handler, and
+ * error response.
+ */
 
 import { tryDecodeURIComponent } from 'hono/utils/url';
 import type { Door } from '../telemetry/monitor.ts';
@@ -19,40 +22,37 @@ import { roleFor, TICKET, takesTicket } from './route-description.ts';
 import { isObject, unknownField } from './shape.ts';
 import { Slice, workInTurns } from './turns.ts';
 
-/** The API as each caller has it at each door. */
+/** The context for each combination of caller and endpoint. */
 const apis = new WeakMap<ApiContext['service'], ApiContext>();
 
-/** A request that a route serves. */
 export interface Served {
   readonly request: ApiRequest;
-  /** The parameters of the path as they stand there. */
+  /** Path parameters, still percent-encoded. */
   readonly parameters: { readonly [name: string]: string };
   readonly environment: RequestEnvironment | undefined;
 }
 
-/** Serves the requests of a route. */
 export type Serve = (served: Served) => Promise<Answer>;
 
-/** What serves a route. */
-export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve {
+export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: Door): Serve {
   const role = roleFor(route);
   const name = `${route.method} ${route.path}`;
   const refuse = route.foreign ?? problemResponse;
-  const refuseFlood = keptAnswers(api, refuse);
+  const refuseFlood = cachedRefusals(api, refuse);
   return async (served) => {
     const { request } = served;
     const started = api.monotonicMs();
     let call: Mutable | undefined;
     let origin: string | null = null;
     let response: Answer;
-    let isTaken = false;
+    let reachedHandler = false;
     try {
       if (route.access !== 'open') origin = admitOrigin(api, request);
       const admitted = role && admit(api, route, served);
       const caller = admitted instanceof Promise ? await admitted : admitted;
       caller?.needs(route.hrana1 ? 'read' : role!, name);
-      const parent = door.traces ? (request.headers.get('traceparent') ?? undefined) : null;
-      call = openCall(caller ? apiOf(api, caller, door, parent) : api, route, served, caller);
+      const parent = endpoint.traces ? (request.headers.get('traceparent') ?? undefined) : null;
+      call = openCall(caller ? apiOf(api, caller, endpoint, parent) : api, route, served, caller);
       const reading = route.body && readJson(api, request);
       const json = reading instanceof Promise ? await reading : reading;
       if (route.hrana1 && isObject(json) && HRANA_1_FIELDS[route.hrana1] in json) {
@@ -64,12 +64,12 @@ export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve 
         if (route.hrana1) caller!.needs(role!, name);
         const body = route.body && readBody(api, route, request, json);
         call.body = body instanceof Promise ? await body : body;
-        isTaken = true;
+        reachedHandler = true;
         response = await route.handle(call);
       }
     } catch (thrown) {
       const error = explain(api, route, thrown, call);
-      if (!isTaken) door.meter.refused(error);
+      if (!reachedHandler) endpoint.meter.refused(error);
       if (error.code === 'RATE_LIMITED') response = await refuseFlood(error);
       else {
         response = refuse(error);
@@ -85,32 +85,35 @@ export function serveRoute(api: ApiContext, route: AnyRoute, door: Door): Serve 
   };
 }
 
-/** A flood gets the same error again and again, and late. Its answer is made once: a `Response` costs more than a short query. */
-function keptAnswers(
+/**
+ * Creates delayed `RATE_LIMITED` responses. They are cached per error, because a `Response` costs
+ * more than a short query.
+ */
+function cachedRefusals(
   api: ApiContext,
   refuse: (error: QuorliteError) => Response,
 ): (error: QuorliteError) => Promise<WholeAnswer> {
-  let kept: WeakMap<QuorliteError, WholeAnswer> | undefined;
+  let cache: WeakMap<QuorliteError, WholeAnswer> | undefined;
   return async (error) => {
     await api.gate.refusalTurn();
-    kept ??= new WeakMap();
-    let answer = kept.get(error);
-    if (answer === undefined) {
+    cache ??= new WeakMap();
+    let cached = cache.get(error);
+    if (cached === undefined) {
       const made = refuse(error);
-      answer = new WholeAnswer(await made.text(), Object.fromEntries(made.headers), made.status);
-      kept.set(error, answer);
+      cached = new WholeAnswer(await made.text(), Object.fromEntries(made.headers), made.status);
+      cache.set(error, cached);
     }
     return new WholeAnswer(
-      answer.body,
-      Object.assign(answerHeaders(api), answer.headers),
-      answer.status,
+      cached.body,
+      Object.assign(answerHeaders(api), cached.headers),
+      cached.status,
     );
   };
 }
 
 type Mutable = { -readonly [K in keyof Call<unknown>]: Call<unknown>[K] };
 
-/** Throws `FORBIDDEN`; returns an origin that needs CORS headers. */
+/** Returns the origin if it needs CORS headers. Throws `FORBIDDEN`. */
 export function admitOrigin(api: ApiContext, request: ApiRequest): string | null {
   const { headers } = request;
   const { open } = api.origins;
@@ -137,14 +140,17 @@ function admit(
   return ticket ? gate.redeem(ticket) : gate.admit(token, environment?.client);
 }
 
-/** A door reaches the node only as its caller may, and what it asks is counted and traced. */
+/**
+ * Returns a context whose service has the caller's access checks and the endpoint's metrics and
+ * tracing.
+ */
 export function apiOf(
   api: ApiContext,
   caller: Caller,
-  door: Door,
+  endpoint: Door,
   parent: TraceParent,
 ): ApiContext {
-  const service = door.enter(caller.service, parent);
+  const service = endpoint.enter(caller.service, parent);
   let own = apis.get(service);
   if (own === undefined) apis.set(service, (own = { ...api, service }));
   return own;
@@ -162,7 +168,7 @@ function openCall(
   return {
     api,
     request,
-    // Routes for everybody have none.
+    // Null for routes that need no token.
     caller: caller!,
     body: undefined,
     path: decodeAll(parameters),
@@ -207,7 +213,7 @@ function readBody(api: ApiContext, route: AnyRoute, request: ApiRequest, json: u
   return workInTurns(shape.steps(json, []), new Slice(api));
 }
 
-/** Turns whatever was thrown into what the caller is told; what should not have happened is logged with its stack. */
+/** Converts a thrown value to a client error, and logs unexpected ones with their stack. */
 function explain(
   api: ApiContext,
   route: AnyRoute,

@@ -1,35 +1,39 @@
 /**
- * How the API serves Server-Sent Events: their headers and lines, how long a quiet stream waits, when a listener comes back. Events are
- * read when the connection has taken those before, so that whoever is slow holds up nobody, and no memory.
+ * Server-Sent Events. The next events are read only after the connection has accepted the previous
+ * ones, so a slow listener blocks nothing and buffers nothing.
  */
 import { QuorliteError } from '../wire/error.ts';
 import { sayWhoServed } from './answer.ts';
 import type { Call } from './context.ts';
 
-/** Media type of the answer. */
 export const EVENT_STREAM = 'text/event-stream';
-/** After so long without an event the listener is sent a line all the same, which shows that the connection lives. */
+/** Keep-alive interval of a stream without events. */
 export const QUIET_MS = 15_000;
-/** When an `EventSource` that lost its connection comes back, milliseconds. */
+/** Reconnection delay for `EventSource`. */
 const RETRY_MS = 1000;
 
-/** One event. Without `data` a listener sees nothing of it, but remembers its `id`. */
+/** An event without `data` is not dispatched, but the listener records its `id`. */
 export interface ServerEvent {
-  /** Its type, `message` if absent. One line. */
+  /** The event type, `message` by default. A single line. */
   readonly event?: string;
-  /** What a listener that comes back names as `Last-Event-ID`. One line. */
+  /** Sent back as `Last-Event-ID` on reconnection. A single line. */
   readonly id?: string;
-  /** Any text. */
   readonly data?: string;
 }
 
-/** Reads the next events, within `QUIET_MS` or so; null ends the stream. The request of `call` is aborted when the listener leaves. */
+/**
+ * Reads the next events within about `QUIET_MS`. Null closes the stream. The request of `call` is
+ * aborted when the listener disconnects.
+ */
 export type NextEvents<B> = (
   call: Call<B>,
   isFirst: boolean,
 ) => Promise<readonly ServerEvent[] | null>;
 
-/** Answers a call with a stream of events. Throws what the first `next` throws; a later failure ends the stream. */
+/**
+ * Responds with an event stream. An error from the first `next` is thrown, and a later one closes
+ * the stream.
+ */
 export async function serveEvents<B>(call: Call<B>, next: NextEvents<B>): Promise<Response> {
   const left = new AbortController();
   const leave = (): void => left.abort();
@@ -39,7 +43,7 @@ export async function serveEvents<B>(call: Call<B>, next: NextEvents<B>): Promis
     'content-type': EVENT_STREAM,
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
-    // Proxies pass it on as it comes.
+    // Disables response buffering in proxies.
     'x-accel-buffering': 'no',
   });
   sayWhoServed(call.api, headers);
@@ -49,7 +53,7 @@ export async function serveEvents<B>(call: Call<B>, next: NextEvents<B>): Promis
   }
   const encoder = new TextEncoder();
   async function pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
-    // After a failure the listener comes back, here or at another node, and goes on behind its last event.
+    // After a failure the listener reconnects to any node, and resumes after its last event.
     const events = first === null ? await next(listening, false).catch(() => null) : [];
     if (left.signal.aborted) return;
     if (events === null) {
@@ -62,12 +66,15 @@ export async function serveEvents<B>(call: Call<B>, next: NextEvents<B>): Promis
   return new Response(body, { headers });
 }
 
-/** Where a listener was that comes back by itself; such a one cannot read an error. */
+/** Set when an `EventSource` reconnects. Such a listener cannot read an error response. */
 export function lastEventId(call: Call<unknown>): string | null {
   return call.request.headers.get('last-event-id') || null;
 }
 
-/** The event `gap` for `INDEX_GONE`: the listener goes on at 0, with what is kept. Throws every other error. */
+/**
+ * Converts `INDEX_GONE` to a `gap` event, after which the listener resumes at the oldest retained
+ * event. Rethrows other errors.
+ */
 export function gapOf(error: unknown): ServerEvent {
   if (!(error instanceof QuorliteError) || error.code !== 'INDEX_GONE') throw error;
   const { code, message: detail } = error;

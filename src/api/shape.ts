@@ -1,34 +1,31 @@
 /**
- * What a JSON body must look like, and what is said of a wrong field. A shape is one value that both checks a body and
- * describes it in OpenAPI. Checking converts the parsed JSON in place (it belongs to the request), so that the hot
- * routes allocate nothing but on error.
+ * Shapes: validators of JSON bodies that also describe them in OpenAPI. Validation converts the
+ * parsed JSON in place, so that hot routes allocate only on error.
  */
 import { QuorliteError } from '../wire/error.ts';
 import type { Steps } from '../wire/long-result.ts';
 import { didYouMean } from '../wire/nearest.ts';
 import { WholeReal } from './json/exact-numbers.ts';
 
-/** A JSON Schema (2020-12, as OpenAPI 3.1 has it). */
+/** A JSON Schema (2020-12, as in OpenAPI 3.1). */
 export type JsonSchema = { readonly [keyword: string]: unknown };
 
-/** Where a value stands in the body: field names and positions. */
+/** The location of a value in the body: field names and array indexes. */
 export type Path = (string | number)[];
 
-/** One shape. */
 export interface Shape<T> {
   readonly schema: JsonSchema;
-  /** Set on shapes that OpenAPI names once and refers to. */
+  /** Set on shapes that OpenAPI defines once and references. */
   readonly name?: string | undefined;
-  /** Checks and converts `value`, which stands at `path`; throws `BAD_REQUEST`. */
+  /** Validates and converts `value`. Throws `BAD_REQUEST`. */
   read(value: unknown, path: Path): T;
-  /** The same step by step, where a value may have a million parts. */
+  /** Incremental `read`, for values that may be very large. */
   steps?(value: unknown, path: Path): Steps<T>;
 }
 
-/** Elements of a list that are read in one step. */
 const ELEMENTS_PER_STEP = 64;
 
-/** Longest name that an error message repeats; also bounds the search for a similar one. */
+/** Maximum length of a name quoted in an error. It also bounds the search for a similar name. */
 const MAX_ECHO = 64;
 
 /** The error for a value at `path`: `params[2].$int must be …`. */
@@ -49,7 +46,7 @@ function shorten(name: string): string {
   return name.length > MAX_ECHO ? `${name.slice(0, MAX_ECHO)}…` : name;
 }
 
-/** The error for a field that does not exist, with the nearest one that does. */
+/** The error for an unknown field. It suggests a similar one. */
 export function unknownField(path: Path, name: string, known: Iterable<string>): QuorliteError {
   const names = [...known];
   const hint = name.length > MAX_ECHO ? '' : didYouMean(name, names);
@@ -58,7 +55,7 @@ export function unknownField(path: Path, name: string, known: Iterable<string>):
   return new QuorliteError('BAD_REQUEST', `unknown field "${shorten(name)}"${at}${choices}`);
 }
 
-/** What a JSON value is, for messages. */
+/** The type of a JSON value, for error messages. */
 export function kindOf(value: unknown): string {
   if (value === null) return 'null';
   if (Array.isArray(value)) return 'an array';
@@ -73,7 +70,7 @@ export function isObject(value: unknown): value is { [name: string]: unknown } {
   return !Array.isArray(value) && !(value instanceof WholeReal);
 }
 
-/** A text of `min` to `max` UTF-16 units. */
+/** A string of `min` to `max` UTF-16 code units. */
 export function text(help: string, min: number = 0, max: number = Infinity): Shape<string> {
   return {
     schema: {
@@ -91,7 +88,6 @@ export function text(help: string, min: number = 0, max: number = Infinity): Sha
   };
 }
 
-/** True or false. */
 export function flag(help: string): Shape<boolean> {
   return {
     schema: { type: 'boolean', description: help },
@@ -104,7 +100,6 @@ export function flag(help: string): Shape<boolean> {
   };
 }
 
-/** A whole number from `min` to `max`. */
 export function integer(
   help: string,
   min: number = 0,
@@ -123,7 +118,6 @@ export function integer(
   };
 }
 
-/** One of a few words. */
 export function oneOf<const T extends string>(help: string, words: readonly T[]): Shape<T> {
   return {
     schema: { type: 'string', enum: words, description: help },
@@ -136,7 +130,6 @@ export function oneOf<const T extends string>(help: string, words: readonly T[])
   };
 }
 
-/** An array of `min` to `max` elements. */
 export function list<T>(
   element: Shape<T>,
   help: string,
@@ -232,12 +225,12 @@ export function object<T>(
   }
 }
 
-/** The same shape under a name, described once in OpenAPI. */
+/** Names a shape, so that OpenAPI defines it once. */
 export function named<T>(name: string, shape: Shape<T>): Shape<T> {
   return { ...shape, name };
 }
 
-/** A shape that is only described: answers, which nobody checks at run time. */
+/** A shape for documentation only. Responses are not validated at run time. */
 export function described(name: string, schema: JsonSchema): Shape<unknown> {
   return { name, schema, read: (value) => value };
 }

@@ -1,20 +1,18 @@
-/** How long the API works on a long answer or body before other requests have their turn. */
+/** Time slicing for long work in the API, so that it does not block other requests. */
 import type { Steps } from '../wire/long-result.ts';
 
-/** What tells how long work has taken. */
 export interface Clock {
   monotonicMs(): number;
 }
 
-/** Work gives way after so many milliseconds. */
 const SLICE_MS = 10;
 
-/** Goes on in a later turn of the loop. */
+/** Resolves in a later event-loop tick. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 0));
 }
 
-/** Work that gives way between its steps. */
+/** A time slice. Long work checks `isOver` between steps, and then awaits `next`. */
 export class Slice {
   readonly #clock: Clock;
   #until: number;
@@ -24,19 +22,18 @@ export class Slice {
     this.#until = clock.monotonicMs() + SLICE_MS;
   }
 
-  /** Whether it is time for `next`. */
   get isOver(): boolean {
     return this.#clock.monotonicMs() >= this.#until;
   }
 
-  /** Goes on in a later turn. */
+  /** Yields to the event loop and starts a new slice. */
   async next(): Promise<void> {
     await nextTurn();
     this.#until = this.#clock.monotonicMs() + SLICE_MS;
   }
 }
 
-/** Takes the steps of `work`, in as many turns as they need. */
+/** Runs `work` to completion in time slices. */
 export async function workInTurns<T>(work: Steps<T>, slice: Slice): Promise<T> {
   for (;;) {
     const { done, value } = work.next();

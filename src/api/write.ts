@@ -1,4 +1,4 @@
-/** How a write over HTTP takes effect once, by its `Idempotency-Key`, and how long that key may be. */
+/** Runs a write for the HTTP API, deduplicated by its `Idempotency-Key`. */
 import type { WriteRequest } from '../node/contract.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
@@ -11,18 +11,19 @@ import { isLongBody } from './json/body.ts';
 import { encodeLongTexts, type LongTexts } from './long-texts.ts';
 import { hashInTurns, hasManyLists, writeInTurns } from './long-write.ts';
 
-/** Longest idempotency key, characters. */
 export const MAX_KEY_LENGTH = 255;
-/** Room for what stands between long values. */
+/** Allowance for the bytes between long values. */
 const SPARE_BYTES = 16 * 1024;
 
-/** What a write answered. */
 export interface Written<T extends OperationResult['type']> {
   readonly index: number;
   readonly result: OperationResult & { readonly type: T };
 }
 
-/** Runs an operation; `type` is the result that it has, `step` its place among the writes of one request. Throws what the node answers. */
+/**
+ * Runs an operation whose result has type `type`. `step` numbers the writes of one request. Rejects
+ * with the node's error.
+ */
 export async function write<T extends OperationResult['type']>(
   call: Call<unknown>,
   operation: Operation,
@@ -54,7 +55,7 @@ export async function write<T extends OperationResult['type']>(
   return { index, result: result as OperationResult & { readonly type: T } };
 }
 
-/** Throws `BAD_REQUEST` for a key that is none, and for values that SQL cannot hold. */
+/** Throws `BAD_REQUEST` for an invalid key, or for values that SQL cannot hold. */
 async function toRequest(
   call: Call<unknown>,
   operation: Operation,
@@ -73,12 +74,15 @@ async function toRequest(
   if (isLong) await writeInTurns(call.api, out, operation);
   else writeWith(texts, out, operation);
   const bytes = out.view();
-  // As a function: bytes that were encoded here need no look whether they are well formed.
+  // Passed as a function, so that the node does not validate the bytes again.
   const encoded = (to: ByteWriter): void => to.raw(bytes);
   return { operation: encoded, code, key: await keyOf(call, bytes, step), timeoutMs };
 }
 
-/** The key of a request whose operation has these bytes, if it names one. Throws `BAD_REQUEST`. */
+/**
+ * The request's idempotency key, if any, with a hash of the operation's bytes. Throws
+ * `BAD_REQUEST`.
+ */
 export async function keyOf(
   call: Call<unknown>,
   bytes: Uint8Array,
@@ -91,13 +95,13 @@ export async function keyOf(
     throw new QuorliteError('BAD_REQUEST', `the Idempotency-Key must have ${rule}`);
   }
   const hash = (await hashInTurns(call.api, bytes)).slice(0, KEY_HASH_BYTES);
-  // No key of a caller holds a line feed.
+  // A client's key cannot contain a line feed, so derived keys cannot collide with one.
   return { scope: call.caller.id, key: step === 0 ? key : `${key}\n${step}`, hash };
 }
 
-/** Appends an operation, whose `texts` need not be encoded. */
+/** Encodes an operation, reusing the strings already encoded in `texts`. */
 function writeWith(texts: LongTexts | null, out: ByteWriter, operation: Operation): void {
-  // Growing step by step would copy megabytes again and again, in one turn.
+  // Incremental growth would copy megabytes repeatedly within one tick.
   if (texts !== null) out.reserve(texts.bytes + SPARE_BYTES);
   out.encoded = texts?.encoded ?? null;
   try {

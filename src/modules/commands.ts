@@ -1,4 +1,4 @@
-/** What modules add to the shell. */
+/** Registry of the modules' shell commands. */
 
 import type { DotCommand } from '../cli/shell/dot-command.ts';
 import { cacheCommand } from './cache/commands.ts';
@@ -14,7 +14,6 @@ import {
 } from './topics/commands.ts';
 import { webhookCommand, webhooksCommand } from './webhooks/commands.ts';
 
-/** Their commands by name. */
 export const MODULE_COMMANDS: { readonly [name: string]: DotCommand } = {
   '.counter': counterCommand,
   '.counters': countersCommand,

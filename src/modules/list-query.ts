@@ -1,4 +1,4 @@
-/** How a request's URL says which names or keys are listed: `prefix`, `after`, `limit`; and what the answer looks like. */
+/** The query parameters (`prefix`, `after`, `limit`) and response schema of listing routes. */
 import { digits, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../api/answer.ts';
 import type { Call } from '../api/context.ts';
 import { freshnessQuery } from '../api/freshness.ts';
@@ -8,14 +8,12 @@ import type { QueryResult } from '../node/contract.ts';
 import type { ModuleOperation } from '../wire/module-operation.ts';
 import type { SqlInput } from '../wire/value.ts';
 
-/** What stands in the URL. */
 export const LIST_QUERY = {
   prefix: 'List only names with this prefix',
   after: 'List only names after this one; pass the last name of the previous response',
   limit: 'Maximum number of results, up to 1,000. Default: 100',
 } as const;
 
-/** The arguments of a list. */
 export function listQuery({ query }: Call<unknown>): SqlInput[] {
   const limit = query?.get('limit') ?? null;
   return [
@@ -25,7 +23,7 @@ export function listQuery({ query }: Call<unknown>): SqlInput[] {
   ];
 }
 
-/** Reads the page of a list that a request asks for. */
+/** Reads the requested result page. */
 export function readList(call: Call<unknown>, { name }: ModuleOperation): Promise<QueryResult> {
   return readOnce(call, {
     ...freshnessQuery(call),
@@ -36,7 +34,7 @@ export function readList(call: Call<unknown>, { name }: ModuleOperation): Promis
   });
 }
 
-/** The schema of an answer whose field `list` has entries with these properties. */
+/** The schema of a response whose field `list` has entries with these properties. */
 export function listAnswer(
   name: string,
   list: string,

@@ -1,10 +1,10 @@
-/** How the shell is told which names or keys are listed: `tries: after=tries:ada`. */
+/** Parses the shell arguments of a listing, such as `tries: after=tries:ada`. */
 import { UsageError } from '../cli/usage.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
 
 const AFTER = 'after=';
 
-/** Up to 1,000 of them. Throws `UsageError`. */
+/** Throws `UsageError`. */
 export function readListWords(words: readonly string[], usage: string): ListOptions {
   const isAfter = (word: string): boolean => word.startsWith(AFTER);
   const [prefix, ...more] = words.filter((word) => !isAfter(word));

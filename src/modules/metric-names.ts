@@ -1,6 +1,8 @@
-/** Which metrics modules have. Apart from their texts, which an observer in a page does not load. */
+/**
+ * Names of the modules' metrics. Their help strings are separate, so that an observer in a web page
+ * need not load them.
+ */
 
-/** Their names. */
 export const MODULE_METRIC_NAMES = [
   'counters',
   'cache_entries',

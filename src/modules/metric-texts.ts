@@ -1,7 +1,6 @@
-/** What the metrics of modules say. Apart from their operations, which a page loads before its first answer. */
+/** Help strings of the modules' metrics. */
 import type { MODULE_METRIC_NAMES } from './metric-names.ts';
 
-/** What each of them is, for people. */
 export const MODULE_METRICS: { readonly [N in (typeof MODULE_METRIC_NAMES)[number]]: string } = {
   counters: 'Number of counters',
   cache_entries: 'Entries in durable caches',

@@ -1,4 +1,4 @@
-/** All operations of modules by code and name. */
+/** Registry of all module operations, by code and by name. */
 
 import type { ModuleOperation } from '../wire/module-operation.ts';
 import { CACHE_OPERATIONS, VOLATILE_TWINS } from './cache/operations.ts';
@@ -13,7 +13,7 @@ import { TOPIC_OPERATIONS } from './topics/operations.ts';
 import { EPOCH_OPERATIONS } from './volatile/operations.ts';
 import { WEBHOOK_OPERATIONS } from './webhooks/operations.ts';
 
-/** All operations. A code is never reused. */
+/** A code is never reused. */
 export const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...COUNTER_OPERATIONS,
   ...CACHE_OPERATIONS,
@@ -34,17 +34,18 @@ for (const one of MODULE_OPERATIONS) KNOWN.set(one.code, one).set(one.name, one)
 
 const SECRET_CODES = new Set([...WEBHOOK_OPERATIONS, ...TOKEN_OPERATIONS].map(({ code }) => code));
 
-/** Whether the arguments of the operation with a code are kept from observers, the page of the log and the audit. */
+/**
+ * Whether the operation's arguments must be hidden from observers, log listings and the audit log.
+ */
 export function holdsSecrets(code: number): boolean {
   return SECRET_CODES.has(code);
 }
 
-/** What people call the operation with a code. */
+/** The display name of an operation. */
 export function callName(code: number): string {
   return moduleOperation(code)?.name ?? `operation ${code}`;
 }
 
-/** The operation with a code, or with a name; undefined when no module has it. */
 export function moduleOperation(called: number | string): ModuleOperation | undefined {
   return KNOWN.get(called);
 }

@@ -1,4 +1,4 @@
-/** Operations of modules among the statements of a transaction, as people write them down. */
+/** Module operations in the statement list of a transaction. */
 import type { ModuleCall } from '../wire/module-operation.ts';
 import type { CallStatement } from '../wire/operation.ts';
 import { type CacheChange, cacheCall } from './cache/operations.ts';
@@ -8,7 +8,9 @@ import { type TopicNotice, type TopicReceipt, topicCall } from './topics/operati
 /** A counter, cache or topic operation in the statement list of `txn`. */
 export type ModulePart = CounterChange | CacheChange | TopicNotice | TopicReceipt;
 
-/** The same as it goes to the cluster; null for what is no part of a module. Throws `BAD_REQUEST`. */
+/**
+ * Converts a module operation to a statement. Returns null for anything else. Throws `BAD_REQUEST`.
+ */
 export function callOfPart(part: object): CallStatement | null {
   const call = callIn(part);
   return call && { sql: call.operation.name, params: call.params, call: true };

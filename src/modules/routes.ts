@@ -1,4 +1,4 @@
-/** What modules serve over HTTP. */
+/** Registry of the modules' HTTP routes. */
 
 import type { AnyRoute } from '../api/route.ts';
 import type { Shape } from '../api/shape.ts';
@@ -13,7 +13,6 @@ import { groupRoutes, receiptPart } from './topics/group-routes.ts';
 import { topicPart, topicRoutes } from './topics/routes.ts';
 import { webhookRoutes } from './webhooks/routes.ts';
 
-/** Their routes. */
 export const moduleRoutes: readonly AnyRoute[] = [
   ...counterRoutes,
   ...cacheRoutes,
@@ -25,12 +24,12 @@ export const moduleRoutes: readonly AnyRoute[] = [
   ...tokenRoutes,
 ];
 
-/** What else a transaction may need to take effect, by its field. */
+/** Preconditions of `POST /v1/txn`, by body field. */
 export const MODULE_CONDITIONS: { readonly [field: string]: Shape<CallStatement> } = {
   lock: lockCondition,
 };
 
-/** What may stand among the statements of a transaction, by the field that tells it from SQL. */
+/** Module operations allowed in a transaction, by the field that identifies each. */
 export const MODULE_PARTS: { readonly [field: string]: Shape<ModulePart> } = {
   counter: counterPart,
   cache: cachePart,

@@ -1,4 +1,4 @@
-/** Cluster settings that modules bring. */
+/** Registry of the modules' cluster settings. */
 
 import type { SettingSpec } from '../state-machine/setting.ts';
 import { CACHE_SETTINGS, type CacheSetting } from './cache/settings.ts';
@@ -7,7 +7,6 @@ import { COUNTER_SETTINGS, type CounterSetting } from './counters/settings.ts';
 import { LOCK_SETTINGS, type LockSetting } from './locks/settings.ts';
 import { TOPIC_SETTINGS, type TopicSetting } from './topics/settings.ts';
 
-/** Their names. */
 export type ModuleSetting =
   | CounterSetting
   | CacheSetting
@@ -15,7 +14,6 @@ export type ModuleSetting =
   | TopicSetting
   | ChangeSetting;
 
-/** All of them. */
 export const MODULE_SETTINGS: { readonly [N in ModuleSetting]: SettingSpec } = {
   ...COUNTER_SETTINGS,
   ...CACHE_SETTINGS,

@@ -1,4 +1,4 @@
-/** Which modules the state machine runs beside SQL. */
+/** Registry of the modules that the state machine runs. */
 
 import type { AnyModule } from '../state-machine/module.ts';
 import { cache } from './cache/state.ts';
@@ -11,7 +11,7 @@ import { topics } from './topics/state.ts';
 import { epochs } from './volatile/state.ts';
 import { webhooks } from './webhooks/state.ts';
 
-/** All of them. Each knows the type of its own records. */
+/** The cast erases each module's record type. */
 export const ACTING_MODULES: readonly AnyModule[] = [
   counters,
   cache,

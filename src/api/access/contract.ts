@@ -1,63 +1,92 @@
-/** What a door of a node knows of access: the gate gives a caller for a token, and all work is done through that caller. */
+/**
+ * Access control interfaces. The gate authenticates a token as a `Caller`, and every endpoint
+ * reaches the node through that caller.
+ */
 import type { NodeService } from '../../node/contract.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Grant, Right } from '../../wire/grant.ts';
 import type { TokenVerifier } from '../../wire/token-proof.ts';
 
-/** Whose a token is, and what it grants. */
+/** The identity and grant of a token. */
 export interface Holder {
-  /** `open`: the node asks for no token. */
+  /** `open` means that the node requires no token. */
   readonly kind: 'open' | 'secret' | 'token' | 'jwt';
   readonly name: string;
   readonly id: string;
   readonly grant: Grant;
-  /** Milliseconds since 1970. */
+  /** Milliseconds since the Unix epoch. */
   readonly expiresAt: number | null;
 }
 
-/** Somebody who was let in. */
+/** An authenticated client. */
 export interface Caller {
-  /** Name of the token, for people. */
+  /** Display name of the token. */
   readonly name: string;
-  /** Differs for any two tokens, also of one name: what a door keeps between requests belongs to it. A renewed JWT keeps its id. */
+  /**
+   * Unique per token, even if names repeat. It owns the state that an endpoint retains between
+   * requests. A renewed JWT has the same id.
+   */
   readonly id: string;
   readonly holder: Holder;
-  /** The node as this caller may use it: every call is checked, narrowed, counted and audited. */
+  /**
+   * The node service, with this caller's rights, scopes, limits and auditing applied to every call.
+   */
   readonly service: NodeService;
-  /** Throws `FORBIDDEN` without that right, `UNAUTHENTICATED` when the token has ended. `what` is for the audit. */
+  /**
+   * Throws `FORBIDDEN` without the right, or `UNAUTHENTICATED` if the token is no longer valid.
+   * `what` names the operation in the audit log.
+   */
   needs(right: Right, what?: string): void;
-  /** Audits what an admin does beside the service. */
+  /** Audits an admin operation that does not go through `service`. */
   did(what: string): void;
-  /** Counts a WebSocket; returns how to end that. Throws `RATE_LIMITED`. */
+  /**
+   * Counts a WebSocket against the token's quota. Returns a release function. Throws
+   * `RATE_LIMITED`.
+   */
   connect(): () => void;
-  /** Calls back once when the token is revoked or expires, never before this returns; returns how to withdraw that. */
+  /**
+   * Calls `listener` once, never synchronously, when the token is revoked or expires. Returns an
+   * unsubscribe function.
+   */
   onEnd(listener: (error: QuorliteError) => void): () => void;
 }
 
-/** The one place that turns tokens into callers. */
+/** Authenticates tokens. It is the only source of callers. */
 export interface Gate {
-  /** False when everybody is let in (loopback without secrets). */
+  /** False if the node requires no token (loopback without secrets). */
   readonly required: boolean;
   readonly auditsReads: boolean;
-  /** Who holds `token`; a promise only when somebody has to be asked. Fails with `UNAUTHENTICATED`, `RATE_LIMITED`, `NOT_READY`. */
+  /**
+   * Authenticates `token`. Returns a promise only if the result is not cached. Fails with
+   * `UNAUTHENTICATED`, `RATE_LIMITED` or `NOT_READY`.
+   */
   admit(token: string | null, connection?: object): Caller | Promise<Caller>;
-  /** The same in a handshake: `identity` is the id of a token or a JWT, `isProved` checks the proof. */
+  /**
+   * Authenticates a handshake. `identity` is a token id or a JWT, and `isProved` checks the
+   * client's proof.
+   */
   prove(identity: string, isProved: (verifier: TokenVerifier) => boolean): Promise<Caller>;
-  /** Who has proved the API secret; where none is asked for, everybody. */
+  /** The caller for the API secret, or for every client if the node requires no token. */
   readonly owner: Caller;
-  /** A token for a URL, which stands for `caller` for one minute. */
+  /** Issues a ticket: a token for use in a URL that represents `caller` for one minute. */
   ticketFor(caller: Caller): { readonly token: string; readonly expiresAt: number };
-  /** Who holds such a one. */
+  /** Authenticates a ticket. */
   redeem(ticket: string): Promise<Caller>;
-  /** Resolves when a request may be told `RATE_LIMITED`, which in a flood is late; undefined when it may at once. */
+  /**
+   * Resolves when a `RATE_LIMITED` response may be sent, which is delayed under a flood. Undefined
+   * if there is no delay.
+   */
   refusalTurn(): Promise<void> | undefined;
 }
 
-/** How long a token is in force. */
+/** The validity period of a token. */
 export interface Lifetime {
-  /** Whether it was revoked or has expired, as far as this node knows. */
+  /** Whether the token was revoked or has expired, according to this node's state. */
   hasEnded(): boolean;
-  /** Calls back when this node knows of all but the last seconds, mostly at once. */
+  /**
+   * Calls back when this node has applied all but the last few seconds of revocations; usually
+   * synchronously.
+   */
   whenSure(done: (error: QuorliteError | null) => void): void;
   onEnd: Caller['onEnd'];
 }

@@ -1,6 +1,5 @@
 /**
- * Which headers pages of other origins may send and see, and how long browsers remember that (CORS). No cookies are in
- * use, so credentials are never allowed.
+ * CORS headers and preflight responses. The API uses no cookies, so credentials are never allowed.
  */
 import type { ApiRequest } from '../messages.ts';
 
@@ -8,17 +7,16 @@ const ALLOWED_HEADERS =
   'Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID, Traceparent, Tracestate';
 const EXPOSED_HEADERS =
   'Quorlite-Served-By, Quorlite-Leader, Quorlite-Index, Quorlite-History, ETag, Retry-After, Allow';
-/** Seconds that a browser may remember a preflight. */
 const PREFLIGHT_SECONDS = '600';
 
-/** Adds the headers of an answer to an allowed origin. */
+/** Adds the CORS response headers for an allowed origin. */
 export function corsHeaders(headers: Headers, origin: string): void {
   headers.set('access-control-allow-origin', origin);
   headers.set('access-control-expose-headers', EXPOSED_HEADERS);
   headers.append('vary', 'Origin');
 }
 
-/** The answer to `OPTIONS`; `origin` is null for the same origin. */
+/** The response to `OPTIONS`. `origin` is null for a same-origin request. */
 export function preflight(
   origin: string | null,
   methods: readonly string[],

@@ -1,6 +1,7 @@
 /**
- * Who is let in with the API secret, a token of the cluster, a JWT or a ticket; how many of them a node remembers; and after how many bad
- * ones callers get `RATE_LIMITED`. A right token always passes: locking out whoever shares an address with an attacker would be the worse harm.
+ * Authenticates the API secret, cluster tokens, JWTs and tickets, and caches the results. Too many
+ * failures yield `RATE_LIMITED`, but a valid token always passes: otherwise an attacker could lock
+ * out clients that share its address.
  */
 
 import type { ResolvedJwt } from '../../config/jwt-config.ts';
@@ -31,55 +32,52 @@ import { Share } from './guard/share.ts';
 import { Holdback } from './holdback.ts';
 import { Rate } from './rate.ts';
 
-/** Failures that are told apart and logged at once, and how fast that allowance comes back. */
+/** Burst and rate of failures that are reported and logged individually. */
 const FAILURE_BURST = 50;
 const FAILURES_PER_SECOND = 5;
-/** Tokens, and JWTs, that need no second check. */
-const REMEMBERED = 10_000;
-/** For how long the check of a JWT holds: the provider may withdraw a key. */
-const JWT_MS = 600_000;
-/** The end of a JWT, in its signature, finds it among those remembered. */
+/** Maximum number of entries in each cache. */
+const CACHE_SIZE = 10_000;
+/** TTL of a cached JWT verification. The provider may withdraw a key. */
+const JWT_TTL_MS = 600_000;
+/** A JWT is cached under the last characters of its signature. */
 const JWT_KEY_LENGTH = 16;
 const NOT_VALID = 'the token is invalid, revoked or expired';
 
-/** What a gate is made of. */
 export interface GateOptions extends GuardHost {
-  /** Null: everybody is let in. */
+  /** Null disables authentication. */
   readonly secret: string | null;
-  /** Goes into the key of tickets, too. */
+  /** Also part of the signing key of tickets. */
   readonly secretRaft?: string | null;
   readonly jwt?: ResolvedJwt | null;
   readonly stretch?: Stretch | undefined;
-  /** Told of failures, at most at the rate above. */
+  /** Called for failed authentications, at most at `FAILURES_PER_SECOND`. */
   failed?(): void;
 }
 
-/** A caller that was here before. */
-interface Known {
+interface CachedCaller {
   readonly caller: Caller;
   readonly lifetime: Lifetime;
-  /** The token itself, once it was shown; in memory only. */
+  /** The plaintext token, once a client has presented it. It is never stored. */
   token?: string;
 }
 
-/** See the file's comment. */
 export class NodeGate implements Gate {
   readonly required: boolean;
   readonly owner: Caller;
   readonly auditsReads: boolean;
   readonly #options: GateOptions;
-  /** Observers have none. */
+  /** Undefined on observers. */
   readonly #table: TokenTable | undefined;
   readonly #lifetimes: Lifetimes;
-  /** By their ids, and by themselves. */
-  readonly #tokens = new Map<string, Known>();
-  readonly #shown = new Map<string, Known>();
-  readonly #jwts = new Map<string, Known & { readonly until: number }>();
+  /** Cluster tokens by id, and by plaintext. */
+  readonly #tokens = new Map<string, CachedCaller>();
+  readonly #byPlaintext = new Map<string, CachedCaller>();
+  readonly #jwts = new Map<string, CachedCaller & { readonly until: number }>();
   readonly #verifying = new Map<string, Promise<Caller>>();
-  readonly #checks: Checks;
+  readonly #verifications: Checks;
   readonly #shares = new Map<string, Share>();
-  readonly #company = new Company();
-  readonly #holdback: Holdback;
+  readonly #contention = new Company();
+  readonly #throttle: Holdback;
   readonly #failures = new Rate(FAILURES_PER_SECOND, FAILURE_BURST);
   #tooMany: QuorliteError | undefined;
   #signer: Tickets | undefined;
@@ -91,8 +89,8 @@ export class NodeGate implements Gate {
     this.auditsReads = audit?.level === 'all';
     this.#table = service.inside && new TokenTable(service, service.inside, platform);
     this.#lifetimes = new Lifetimes(platform, this.#table);
-    this.#checks = new Checks(limits.maxConnections);
-    this.#holdback = new Holdback(platform, limits.maxConnections / 2);
+    this.#verifications = new Checks(limits.maxConnections);
+    this.#throttle = new Holdback(platform, limits.maxConnections / 2);
     const [kind, name] = this.required
       ? (['secret', 'api'] as const)
       : (['open', 'local'] as const);
@@ -117,8 +115,8 @@ export class NodeGate implements Gate {
     if (token === null)
       throw this.#failure('a token is required: send Authorization: Bearer TOKEN');
     if (token === '') throw this.#failure('the Authorization header must be: Bearer TOKEN');
-    const known = this.#knownToken(token) ?? this.#knownJwt(token);
-    if (known !== undefined && !known.lifetime.hasEnded()) return known.caller;
+    const cached = this.#cachedToken(token) ?? this.#cachedJwt(token);
+    if (cached !== undefined && !cached.lifetime.hasEnded()) return cached.caller;
     if (isSecret(token, secret)) return this.owner;
     const id = tokenId(token);
     if (id !== undefined) return this.#admitToken(id, token);
@@ -132,7 +130,7 @@ export class NodeGate implements Gate {
       const caller = await this.admit(identity);
       if (isProved(keysOfRandomToken(identity))) return caller;
     } catch (error) {
-      // A client that hears of a rate would come again with the same token.
+      // After `RATE_LIMITED` a client would retry with the same token.
       if (error !== this.#tooMany) throw error;
     }
     throw new QuorliteError('UNAUTHENTICATED', NOT_VALID);
@@ -153,12 +151,12 @@ export class NodeGate implements Gate {
       );
     }
     if (holder === this.owner.id) return this.owner;
-    if (typeof holder === 'object') return this.#inForce(this.#meet(holder)).caller;
+    if (typeof holder === 'object') return this.#requireValid(this.#createCaller(holder)).caller;
     return (await this.#stored(holder, () => true)).caller;
   }
 
   refusalTurn(): Promise<void> | undefined {
-    return this.#holdback.turn();
+    return this.#throttle.turn();
   }
 
   get #tickets(): Tickets {
@@ -166,21 +164,23 @@ export class NodeGate implements Gate {
     return (this.#signer ??= new Tickets(JSON.stringify([secret, secretRaft]), stretch));
   }
 
-  #knownToken(token: string): Known | undefined {
-    const known = token.startsWith('qlt_') ? this.#shown.get(token) : undefined;
-    return known && this.#table?.isTrusted ? known : undefined;
+  #cachedToken(token: string): CachedCaller | undefined {
+    const cached = token.startsWith('qlt_') ? this.#byPlaintext.get(token) : undefined;
+    return cached && this.#table?.isTrusted ? cached : undefined;
   }
 
   async #admitToken(id: string, token: string): Promise<Caller> {
-    const shown = this.#tokens.get(id)?.token;
-    const known = await this.#stored(id, ({ storedKey }) =>
-      shown ? isSecret(token, shown) : equalBytes(keysOfRandomToken(token).storedKey, storedKey),
+    const plaintext = this.#tokens.get(id)?.token;
+    const cached = await this.#stored(id, ({ storedKey }) =>
+      plaintext
+        ? isSecret(token, plaintext)
+        : equalBytes(keysOfRandomToken(token).storedKey, storedKey),
     );
-    known.token = token;
-    return remember(this.#shown, token, known).caller;
+    cached.token = token;
+    return putCached(this.#byPlaintext, token, cached).caller;
   }
 
-  async #stored(id: string, isProved: (verifier: TokenVerifier) => boolean): Promise<Known> {
+  async #stored(id: string, isProved: (verifier: TokenVerifier) => boolean): Promise<CachedCaller> {
     const table = this.#table;
     if (table === undefined) {
       throw this.#failure(
@@ -194,20 +194,21 @@ export class NodeGate implements Gate {
     const stored = table.get(id);
     if (stored?.id !== id || !isProved(verifierOf(stored))) throw this.#failure(NOT_VALID);
     const { name, grant, expiresAt } = stored;
-    const known = this.#tokens.get(id) ?? this.#meet({ kind: 'token', name, id, grant, expiresAt });
-    return this.#inForce(remember(this.#tokens, id, known));
+    const cached =
+      this.#tokens.get(id) ?? this.#createCaller({ kind: 'token', name, id, grant, expiresAt });
+    return this.#requireValid(putCached(this.#tokens, id, cached));
   }
 
-  #knownJwt(jwt: string): Known | undefined {
+  #cachedJwt(jwt: string): CachedCaller | undefined {
     if (this.#jwts.size === 0) return undefined;
-    const known = this.#jwts.get(jwt.slice(-JWT_KEY_LENGTH));
-    return known?.token === jwt && this.#now() < known.until ? known : undefined;
+    const cached = this.#jwts.get(jwt.slice(-JWT_KEY_LENGTH));
+    return cached?.token === jwt && this.#now() < cached.until ? cached : undefined;
   }
 
   #admitJwt(jwt: string, config: ResolvedJwt, connection: object = {}): Promise<Caller> {
     let verifying = this.#verifying.get(jwt);
     if (verifying !== undefined) return verifying;
-    verifying = this.#checks
+    verifying = this.#verifications
       .run(connection, () => this.#verify(jwt, config))
       .finally(() => this.#verifying.delete(jwt));
     this.#verifying.set(jwt, verifying);
@@ -222,26 +223,30 @@ export class NodeGate implements Gate {
       const error = reword(asQuorliteError(thrown, 'not-applied'));
       throw error.retryable ? error : this.#failure(`the JWT is not valid: ${error.message}`);
     }
-    const known = { ...this.#inForce(this.#meet(holder)), token: jwt, until: this.#now() + JWT_MS };
-    return remember(this.#jwts, jwt.slice(-JWT_KEY_LENGTH), known).caller;
+    const cached = {
+      ...this.#requireValid(this.#createCaller(holder)),
+      token: jwt,
+      until: this.#now() + JWT_TTL_MS,
+    };
+    return putCached(this.#jwts, jwt.slice(-JWT_KEY_LENGTH), cached).caller;
   }
 
-  #meet(holder: Holder): Known {
+  #createCaller(holder: Holder): CachedCaller {
     const share =
       this.#shares.get(holder.id) ??
-      new Share(holder.grant.limits ?? {}, this.#options, this.#company);
-    remember(this.#shares, holder.id, share);
+      new Share(holder.grant.limits ?? {}, this.#options, this.#contention);
+    putCached(this.#shares, holder.id, share);
     const lifetime = this.#lifetimes.of(holder);
     return { caller: guardedCaller(this.#options, holder, lifetime, share), lifetime };
   }
 
-  #inForce(known: Known): Known {
-    if (!known.lifetime.hasEnded()) return known;
+  #requireValid(cached: CachedCaller): CachedCaller {
+    if (!cached.lifetime.hasEnded()) return cached;
     const now = new Date(this.#options.platform.clock.wallMs()).toISOString();
     throw this.#failure(`the token has expired: the time on this node is ${now}`);
   }
 
-  /** Beyond the rate all get one error, which is made once, and no line in the log. */
+  /** Above the failure rate, all failures share one error object and are not logged. */
   #failure(message: string): QuorliteError {
     if (!this.#failures.take(this.#now())) {
       return (this.#tooMany ??= new TooManyFailures(
@@ -266,10 +271,10 @@ function verifierOf({ verifier }: StoredToken): TokenVerifier {
   };
 }
 
-/** The oldest makes room. */
-function remember<T>(map: Map<string, T>, key: string, value: T): T {
+/** Inserts into a bounded cache, evicting the oldest entry. */
+function putCached<T>(map: Map<string, T>, key: string, value: T): T {
   map.delete(key);
-  if (map.size >= REMEMBERED) map.delete(map.keys().next().value!);
+  if (map.size >= CACHE_SIZE) map.delete(map.keys().next().value!);
   map.set(key, value);
   return value;
 }

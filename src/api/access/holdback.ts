@@ -1,6 +1,7 @@
 /**
- * How many `RATE_LIMITED` answers a node gives at once over HTTP, and for how long it holds back the others. Most of what a refusal costs
- * is reading the request and writing the answer, so only a late answer makes a flood cheaper: its connection asks nothing meanwhile.
+ * Delays `RATE_LIMITED` responses over HTTP under a flood. Most of a refusal's cost is reading the
+ * request and writing the response. Only a delay reduces that, because the connection sends nothing
+ * meanwhile.
  */
 import type { Platform } from '../../platform/contract.ts';
 import { Fifo } from '../../wire/fifo.ts';
@@ -8,28 +9,30 @@ import { Rate } from './rate.ts';
 
 const PROMPT_PER_SECOND = 100;
 const HELD_MS = 250;
-/** So many are let go at a time, then there is a pause: over however many connections a flood comes, it gets a small part of the loop. */
+/**
+ * Delayed responses are released in small batches, so a flood gets little of the event loop however
+ * many connections it uses.
+ */
 const PACE = { answers: 2, pauseMs: 1 } as const;
 
-/** The refusals of one node. */
 export class Holdback {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
-  readonly #most: number;
+  readonly #maxHeld: number;
   readonly #prompt = new Rate(PROMPT_PER_SECOND);
-  /** Those whose time is over. */
+  /** Responses whose delay has elapsed. */
   readonly #due = new Fifo<() => void>();
   #held = 0;
 
-  /** Beyond `most` that are held, answers go at once: each keeps a connection. */
-  constructor(platform: Pick<Platform, 'clock' | 'timers'>, most: number) {
+  /** Each delayed response occupies a connection, so at most `maxHeld` are delayed. */
+  constructor(platform: Pick<Platform, 'clock' | 'timers'>, maxHeld: number) {
     this.#platform = platform;
-    this.#most = most;
+    this.#maxHeld = maxHeld;
   }
 
-  /** Resolves when a refusal may be sent; undefined when it may at once. */
+  /** Resolves when a refusal may be sent. Undefined if there is no delay. */
   turn(): Promise<void> | undefined {
     const { clock, timers } = this.#platform;
-    if (this.#prompt.take(clock.monotonicMs()) || this.#held >= this.#most) return undefined;
+    if (this.#prompt.take(clock.monotonicMs()) || this.#held >= this.#maxHeld) return undefined;
     this.#held++;
     return new Promise((release) => {
       timers.after(HELD_MS, () => {

@@ -1,40 +1,35 @@
 /**
- * Which pages may call a node from a browser: those of its own origin and of `origins`; without a token the Host header
- * is checked, too. The rules hold for HTTP and for WebSocket upgrades. The Host header counts so that a name that an
- * attacker rebinds to this machine does not become "same origin" (DNS rebinding).
+ * Origin policy for HTTP requests and WebSocket upgrades. Web pages may call a node from its own
+ * origin and from `origins`. A node without authentication also checks the Host header, to prevent
+ * DNS rebinding.
  */
 import { isLoopback } from '../../config/address.ts';
 import { QuorliteError } from '../../wire/error.ts';
 
-/** What of a request counts. Names as in HTTP; null when absent. */
+/** The request headers that the policy reads; null if absent. */
 export interface CallerHeaders {
   readonly host: string | null;
   readonly origin: string | null;
-  /** `sec-fetch-site`, `sec-fetch-mode`: sent by browsers alone. */
+  /** `sec-fetch-site` and `sec-fetch-mode`, which only browsers send. */
   readonly site: string | null;
   readonly mode: string | null;
 }
 
-/** Judges requests by where they come from. */
 export interface OriginPolicy {
-  /** Whether the Host header counts; callers may skip reading `site` and `mode` otherwise. */
+  /** True without authentication. If false, callers need not read `site` and `mode`. */
   readonly open: boolean;
-  /** Throws `FORBIDDEN`. Returns the origin when it is another one and allowed (it needs CORS headers), else null. */
+  /** Returns an allowed cross-origin, which needs CORS headers, or null. Throws `FORBIDDEN`. */
   admit(caller: CallerHeaders): string | null;
 }
 
-/**
- * Makes the policy of a node.
- *
- * @example
- * createOriginPolicy({ origins: ['https://app.example'], url: 'http://127.0.0.1:4001', authenticated: true });
- */
 export function createOriginPolicy(options: {
-  /** Allowed beside the same origin, as `scheme://host[:port]`; `*` for any, only with a token. */
+  /**
+   * Allowed cross-origins, as `scheme://host[:port]`. `*` allows any, and requires authentication.
+   */
   readonly origins: readonly string[];
-  /** The node's own URL: its host is a good Host header. */
+  /** The node's own URL. Its host is a valid Host header. */
   readonly url: string;
-  /** Whether every call needs a token. */
+  /** Whether every call requires a token. */
   readonly authenticated: boolean;
 }): OriginPolicy {
   const { authenticated } = options;
@@ -66,7 +61,7 @@ export function createOriginPolicy(options: {
   function admit({ host, origin, site, mode }: CallerHeaders): string | null {
     if (!authenticated) checkHost(host);
     if (origin === null) {
-      // Without a token, a page of another site could still load a URL of ours (as an image, say) and cost work.
+      // Another site could still cause work by loading a URL of this node, for example as an image.
       if (!authenticated && site === 'cross-site' && mode !== 'navigate') throw crossOrigin();
       return null;
     }
@@ -83,7 +78,7 @@ function crossOrigin(): QuorliteError {
   });
 }
 
-/** Scheme aside: a proxy that ends TLS hides it from us. */
+/** Ignores the scheme, which a TLS-terminating proxy hides. */
 function isSameHost(origin: string, host: string): boolean {
   const separator = origin.indexOf('://');
   if (separator < 0) return false;
@@ -95,7 +90,8 @@ function normalize(origin: string): string {
   if (url === null || url.host === '' || url.pathname.length > 1 || url.search !== '') {
     throw new QuorliteError('CONFIG_INVALID', `origins: "${origin}" is not scheme://host[:port]`);
   }
-  // Extensions and native shells have schemes whose origin URL calls opaque; browsers send scheme and host.
+  // `URL` treats the origins of extensions and native shells as opaque, but browsers send their
+  // scheme and host.
   return url.origin === 'null' ? `${url.protocol}//${url.host}` : url.origin;
 }
 

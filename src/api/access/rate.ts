@@ -1,6 +1,5 @@
-/** A rate with a burst, as a token bucket. */
+/** A token-bucket rate limiter. */
 
-/** See the file's comment. */
 export class Rate {
   readonly #perMs: number;
   readonly #burst: number;
@@ -12,7 +11,7 @@ export class Rate {
     this.#burst = burst;
   }
 
-  /** Counts one at `now`, monotonic milliseconds; false when it is one too many. */
+  /** Counts one event at `now`, in monotonic milliseconds. Returns false if it exceeds the rate. */
   take(now: number): boolean {
     this.#left = Math.min(this.#burst, this.#left + (now - this.#countedAt) * this.#perMs);
     this.#countedAt = now;

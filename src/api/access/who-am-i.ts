@@ -1,8 +1,8 @@
-/** What a caller is told of its own token, at every door. */
+/** The `whoami` response, shared by the HTTP API and the client protocol. */
 import { hasRight, isNarrowed, RIGHTS } from '../../wire/grant.ts';
 import type { Caller, Gate } from './contract.ts';
 
-/** With the rights that its own include; `audited`: even its reads are. */
+/** `rights` includes implied rights. `audited` means that reads are audited too. */
 export function whoAmI({ auditsReads: audited }: Gate, { holder }: Caller): object {
   const { name, kind, grant, expiresAt } = holder;
   const rights = RIGHTS.filter((right) => hasRight(grant, right));

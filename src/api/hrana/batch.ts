@@ -1,8 +1,10 @@
 /**
- * Which steps of a batch go to the cluster as one command. Clients spell "all or nothing" as BEGIN, statements that each
- * depend on the one before, COMMIT, and a ROLLBACK for when that failed. That needs no lock and no round trips, and outlives a
- * change of leader; if it only reads, this node answers it. The steps of a table rebuild, from DROP TABLE to the rename, are
- * also one command. Any other step runs by itself.
+ * Runs Hrana batches and evaluates their step conditions.
+ *
+ * Clients express an atomic batch as BEGIN, statements that each depend on the previous one,
+ * COMMIT, and a conditional ROLLBACK. This pattern is sent as one command, which needs no lock or
+ * round trips and survives a failover. If it only reads, it runs on this node. The steps of a table
+ * rebuild, from DROP TABLE to the rename, are also one command. Any other step runs on its own.
  */
 import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { maintenanceOf } from '../../state-machine/sql-text.ts';
@@ -16,21 +18,20 @@ import { isControl, type Kind, kindOf, switchesKeysOff } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 import type { Work } from './work.ts';
 
-/** A transaction of which all is known. */
-interface Whole {
+/** A transaction that is entirely contained in the batch. */
+interface WholeTransaction {
   readonly stmts: Stmt[];
   readonly kinds: Kind[];
   readonly mayWrite: boolean;
 }
 
-/** A batch on its way. */
 export class Batch {
-  /** Of the steps so far. */
+  /** One per step that has run or was skipped. */
   readonly outcomes: StepOutcome[] = [];
   readonly #work: Work;
   readonly #stream: Stream;
   readonly #steps: readonly Step[];
-  /** Found at the first DROP TABLE. */
+  /** Computed at the first DROP TABLE. */
   #rebuilds: RebuildFinder | undefined;
 
   constructor(work: Work, stream: Stream, steps: readonly Step[]) {
@@ -39,13 +40,16 @@ export class Batch {
     this.#steps = steps;
   }
 
-  /** Runs all steps. */
+  /** Runs all remaining steps. */
   async finish(): Promise<StepOutcome[]> {
     for (let stmt = this.next(); stmt !== null; stmt = this.next()) await this.run(stmt);
     return this.outcomes;
   }
 
-  /** Skips steps up to one whose condition holds; null at the end. Throws when the stream was closed meanwhile. */
+  /**
+   * Skips to the next step whose condition holds. Returns null at the end. Throws if the stream was
+   * closed.
+   */
   next(): Stmt | null {
     const { outcomes } = this;
     while (outcomes.length < this.#steps.length) {
@@ -57,7 +61,7 @@ export class Batch {
     return null;
   }
 
-  /** Runs what `next` gave, with the whole transaction that it begins. */
+  /** Runs the statement that `next` returned, or the whole transaction that it begins. */
   async run(stmt: Stmt): Promise<void> {
     const work = this.#work;
     if (work.slice.isOver) await work.slice.next();
@@ -110,14 +114,14 @@ export class Batch {
     }
   }
 
-  /** What stands between BEGIN and COMMIT, when the next steps are such a transaction. */
-  async #wholeTransaction(): Promise<Whole | null> {
+  /** Returns the statements between BEGIN and COMMIT if the next steps match the atomic pattern. */
+  async #wholeTransaction(): Promise<WholeTransaction | null> {
     const steps = this.#steps;
     const work = this.#work;
     const begin = this.outcomes.length;
     const first = kindOf(steps[begin]!.stmt.sql);
     if (first.verb !== 'begin' || !this.#stream.isAutocommit) return null;
-    const whole: Whole = { stmts: [], kinds: [], mayWrite: first.mode !== 'readonly' };
+    const whole: WholeTransaction = { stmts: [], kinds: [], mayWrite: first.mode !== 'readonly' };
     for (let at = begin + 1; at < steps.length && follows(steps[at]!.condition, at - 1); at++) {
       const { stmt } = steps[at]!;
       const kind = kindOf(stmt.sql);
@@ -131,8 +135,8 @@ export class Batch {
     return null;
   }
 
-  /** False when its steps have to run one by one after all. */
-  async #runWhole(whole: Whole): Promise<boolean> {
+  /** Returns false if the steps must run one by one instead. */
+  async #runWhole(whole: WholeTransaction): Promise<boolean> {
     const { outcomes } = this;
     const { stmts, kinds, mayWrite } = whole;
     const writes = mayWrite && kinds.some(needsWriter);
@@ -143,7 +147,8 @@ export class Batch {
       for (const outcome of [NO_RESULT, ...results, NO_RESULT, null]) outcomes.push(outcome);
     } catch (thrown) {
       const error = this.#work.explain(thrown);
-      // What no statement is to blame for is the COMMIT's. Those before it were undone, and show no results.
+      // An error without a statement is attributed to COMMIT. Earlier statements were rolled back
+      // and show no results.
       const failed = error.statement ?? stmts.length;
       const first = outcomes.push(NO_RESULT);
       for (let i = 0; i <= stmts.length; i++) outcomes.push(i < failed ? NO_RESULT : null);
@@ -153,7 +158,7 @@ export class Batch {
     return true;
   }
 
-  async #write({ stmts, kinds }: Whole): Promise<StatementResult[]> {
+  async #write({ stmts, kinds }: WholeTransaction): Promise<StatementResult[]> {
     const work = this.#work;
     const bound: Bound[] = [];
     for (const [i, stmt] of stmts.entries()) {

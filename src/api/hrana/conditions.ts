@@ -1,9 +1,7 @@
-/** Whether a step of a batch runs, and which conditions make a transaction all or nothing. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { Condition } from './requests.ts';
 import type { StepOutcome } from './results.ts';
 
-/** Whether a condition holds after steps with these outcomes. */
 export function holds(
   condition: Condition,
   outcomes: readonly StepOutcome[],
@@ -26,7 +24,7 @@ export function holds(
   }
 }
 
-/** Whether, within a transaction, it holds just when step `before` went well. */
+/** Whether, inside a transaction, the condition holds exactly if step `before` succeeded. */
 export function follows(condition: Condition | null, before: number): boolean {
   const parts = partsOf(condition).filter(
     (one) => one.type !== 'not' || one.cond.type !== 'is_autocommit',
@@ -34,7 +32,7 @@ export function follows(condition: Condition | null, before: number): boolean {
   return parts.length === 1 && isOk(parts[0]!, before);
 }
 
-/** Whether, once step `begin` went well, it holds just when step `commit` did not. */
+/** Whether, after step `begin` succeeded, the condition holds exactly if step `commit` did not. */
 export function cleansUp(condition: Condition | null, begin: number, commit: number): boolean {
   const [part, ...others] = partsOf(condition).filter((one) => !isOk(one, begin));
   return others.length === 0 && part?.type === 'not' && isOk(part.cond, commit);

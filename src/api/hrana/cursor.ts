@@ -1,6 +1,6 @@
 /**
- * How the results of a batch come entry by entry (Hrana 3). A step runs when its entries are asked for, and a read outside of
- * a transaction holds no more rows than were asked for, however many it has.
+ * Hrana 3 cursors. Each step runs when its entries are fetched. A read outside a transaction is
+ * streamed, so its size is not limited by memory.
  */
 import type { QueryStream } from '../../node/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -16,14 +16,11 @@ import { kindOf } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 import type { Work } from './work.ts';
 
-/** Rows that are read at a time. */
-const ROWS = 256;
-/** Entries are handed out until they have so many characters. */
-const CHARS = 64 * 1024;
+const ROWS_PER_FETCH = 256;
+/** `take` stops after this many characters. */
+const MAX_CHARS = 64 * 1024;
 
-/** One cursor. */
 export class Cursor {
-  /** All entries were taken. */
   isDone = false;
   /** False once the last step has run or is streaming from its own snapshot. Only rows remain, and they need no stream. */
   needsStream = true;
@@ -35,12 +32,12 @@ export class Cursor {
     this.#entries = this.#run(stream, steps);
   }
 
-  /** The next entries as JSON, at most `count`. Never rejects. */
+  /** Returns up to `count` entries as JSON. Never rejects. */
   async take(count: number): Promise<string[]> {
     const { slice } = this.#work;
     if (slice.isOver) await slice.next();
     const taken: string[] = [];
-    for (let chars = 0; !this.isDone && chars < CHARS && taken.length < count; ) {
+    for (let chars = 0; !this.isDone && chars < MAX_CHARS && taken.length < count; ) {
       const { done, value } = await this.#entries.next();
       if (done) {
         this.isDone = true;
@@ -53,7 +50,7 @@ export class Cursor {
     return taken;
   }
 
-  /** Steps that have not begun never will. */
+  /** Discards the steps that have not started. */
   close(): void {
     void this.#entries.return();
   }
@@ -83,13 +80,13 @@ export class Cursor {
   }
 }
 
-/** The entries of a step that has run; returns its outcome without rows. */
+/** Yields the entries of a completed step, and returns its outcome without rows. */
 function* entriesOf(work: Work, ran: StepOutcome, step: number): Generator<string, StepOutcome> {
   const outcome = decodable(work, ran);
   if (outcome === null) return null;
   if (outcome instanceof QuorliteError) {
     yield `{"type":"step_error","step":${step},"error":${errorJson(outcome)}}`;
-    // The conditions of later steps ask whether the statement succeeded, as they do in a pipeline.
+    // Conditions of later steps depend on whether the statement itself succeeded, as in a pipeline.
     return outcome === ran ? outcome : NO_RESULT;
   }
   yield stepBegin(step, outcome.columns);
@@ -126,7 +123,9 @@ async function* streamed(
 
 function nextRows(source: QueryStream): Promise<[SqlValue[][], boolean]> {
   return new Promise((resolve, reject) =>
-    source.next(ROWS, (error, rows, done) => (error ? reject(error) : resolve([rows, done]))),
+    source.next(ROWS_PER_FETCH, (error, rows, done) =>
+      error ? reject(error) : resolve([rows, done]),
+    ),
   );
 }
 

@@ -1,4 +1,4 @@
-/** What `describe` says of a statement without running it: parameters, columns, and whether it writes. */
+/** The `describe` request: a statement's parameters and columns, and whether it writes. */
 import { pragmaAt } from '../../state-machine/pragmas.ts';
 import { firstTokens } from '../../state-machine/sql-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
@@ -11,7 +11,7 @@ import { tokensOf } from './sql/tokens.ts';
 import type { Stream } from './stream.ts';
 import type { Work } from './work.ts';
 
-/** A `DescribeResult`. Throws what compiling the statement throws. */
+/** Returns a `DescribeResult` as JSON. Throws if the statement does not compile. */
 export async function describe(work: Work, stream: Stream, sql: string): Promise<string> {
   work.admit(sql);
   const [first, ...words] = firstTokens(sql, 0, 4);
@@ -53,7 +53,9 @@ async function columnsOfRead(
   }
 }
 
-/** Only the transaction has its schema, and it cannot compile a statement without running it. */
+/**
+ * Only the transaction sees its own schema, and it cannot compile a statement without running it.
+ */
 async function columnsInTransaction(
   work: Work,
   stream: Stream,
@@ -78,10 +80,10 @@ function withoutRows(sql: string): string {
   return `${sql.slice(0, limit ?? end)} LIMIT 0${sql.slice(end)}`;
 }
 
-/** Those of RETURNING are the ones that a SELECT from the same table has. */
+/** The columns of RETURNING are those of an equivalent SELECT from the same table. */
 async function columnsOfWrite(work: Work, stream: Stream, sql: string): Promise<readonly Column[]> {
   if (kindOf(sql).verb !== 'write') return [];
-  // A transaction may have made its table, and explains nothing.
+  // Not in a transaction, which may have created the table and cannot run EXPLAIN.
   if (stream.isAutocommit) await work.read(bind(unbound(`EXPLAIN ${sql}`)));
   const tokens = [...tokensOf(sql)].filter(({ depth }) => depth === 0);
   const returning = tokens.findIndex(({ word }) => word === 'RETURNING');
@@ -98,7 +100,7 @@ async function columnsOfWrite(work: Work, stream: Stream, sql: string): Promise<
   return (await stream.execute(work, unbound(select))).columns ?? [];
 }
 
-/** With 0 for each parameter, which LIMIT takes, too. */
+/** Binds 0 to each parameter, because LIMIT accepts it too. */
 function unbound(sql: string): Stmt {
   return { ...plainStmt(sql), args: parametersOf(sql).names.map(() => 0) };
 }

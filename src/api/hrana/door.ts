@@ -1,11 +1,13 @@
-/** What a node knows of Hrana before its code is loaded: where WebSockets go, and what has to end when the node stops. */
+/**
+ * The part of Hrana that is always loaded: it accepts WebSockets, and closes open streams at
+ * shutdown.
+ */
 import { acceptLate } from '../../platform/late-link.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { ApiContext } from '../context.ts';
 import { HRANA, loaderOf } from '../protocols.ts';
 import type { HranaOffer } from './offer.ts';
 
-/** The door of one node. */
 export class HranaDoor {
   readonly #api: ApiContext;
 
@@ -13,18 +15,21 @@ export class HranaDoor {
     this.#api = api;
   }
 
-  /** Takes a WebSocket. Its client sends requests without waiting for an answer to its greeting. */
+  /**
+   * Clients send requests without waiting for the response to their hello, so messages are buffered
+   * while the code loads.
+   */
   accept(link: Link, offer: HranaOffer): LinkEvents {
     const api = this.#api;
-    const taker = loaderOf(HRANA)().then((hrana) => () => hrana.accept!(api, link, offer));
-    return acceptLate(link, taker, api.limits.maxBodyBytes);
+    const handler = loaderOf(HRANA)().then((hrana) => () => hrana.accept!(api, link, offer));
+    return acceptLate(link, handler, api.limits.maxBodyBytes);
   }
 
   get uses(): number {
-    return [...this.#api.guests].filter((guest) => guest.isBusy).length;
+    return [...this.#api.guests].filter((resource) => resource.isBusy).length;
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#api.guests].map((guest) => guest.leave()));
+    await Promise.all([...this.#api.guests].map((resource) => resource.leave()));
   }
 }

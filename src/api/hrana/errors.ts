@@ -1,4 +1,4 @@
-/** Which code and message a client of libSQL gets for an error: those that it would get from its own server, where there is one. */
+/** Maps errors to the codes and messages of libSQL's server, where an equivalent exists. */
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import { withHint } from './refusal.ts';
 
@@ -8,12 +8,12 @@ const CODES: { readonly [code in ErrorCode]?: string } = {
   RESULT_TOO_LARGE: 'RESPONSE_TOO_LARGE',
 };
 
-/** A refusal for which Hrana or SQLite has a code. Nothing was applied. */
+/** An error with a Hrana or SQLite code. Nothing was applied. */
 export function hranaError(code: string, message: string, hint?: string): QuorliteError {
   return new QuorliteError('BAD_REQUEST', message, { sqliteCode: code, hint });
 }
 
-/** The error as JSON. `code` is SQLite's primary one, as `@libsql/client` has it for files, too. */
+/** `code` is SQLite's primary result code, as `@libsql/client` also reports it for local files. */
 export function errorJson(error: QuorliteError): string {
   const { sqliteCode } = error;
   const primary = sqliteCode?.replace(/^(SQLITE_[A-Z]+)_.*/, '$1');
@@ -25,7 +25,7 @@ export function errorJson(error: QuorliteError): string {
 }
 
 function messageOf(error: QuorliteError): string {
-  // ORMs take the names of columns from the end of SQLite's own words.
+  // ORMs parse column names from the end of SQLite's message.
   if (error.code === 'SQL_CONSTRAINT') return error.message;
   // Retry loops match SQLite's text or the name of its code, and most clients show only the message.
   if (error.code === 'CONFLICT') {

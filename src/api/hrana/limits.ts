@@ -1,19 +1,15 @@
-/**
- * How long a Hrana stream waits for its next HTTP request, and a silent WebSocket stays open. How many SQL texts a client may
- * store, how large a batch may be, and how much it may send before its greeting. The other bounds are the node's own (`config/limits.ts`).
- */
+/** Limits specific to Hrana. The node limits in `config/limits.ts` also apply. */
 
-/** A stream that holds something is forgotten after so long without a request, milliseconds. */
+/** Idle timeout of a stateful stream between HTTP requests. */
 export const STREAM_IDLE_MS = 60_000;
-/** A WebSocket is closed after so long without a message, at least: the protocol has no pings. Milliseconds. */
+/** Minimum idle time before a WebSocket is closed. The protocol has no pings. */
 export const SOCKET_IDLE_MS = 600_000;
-/** Texts that one stream or WebSocket may store. */
+/** Stored SQL strings per stream or WebSocket. */
 export const MAX_STORED_TEXTS = 1024;
-/** Their characters together. */
+/** Total length of those strings. */
 export const MAX_STORED_CHARS: number = 4 * 1024 * 1024;
-/** Bytes of a greeting. */
 export const MAX_HELLO_BYTES: number = 16 * 1024;
-/** Steps of a batch, statements of a script, requests of a pipeline. */
+/** Steps of a batch, statements of a script, or requests of a pipeline. */
 export const MAX_STEPS = 200_000;
-/** Characters of stored SQL that the steps of one batch may stand for. */
+/** Total length of the stored SQL that one batch may reference. */
 export const MAX_BATCH_CHARS: number = 64 * 1024 * 1024;

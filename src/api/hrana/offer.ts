@@ -1,20 +1,22 @@
-/** Which WebSocket upgrades ask for Hrana, and which version they get. */
+/** Subprotocol negotiation for Hrana over WebSocket. */
 import { QuorliteError } from '../../wire/error.ts';
 import { MAIN } from '../database-name.ts';
 
-/** Best first. */
+/** In order of preference. */
 const SUBPROTOCOLS = ['hrana3', 'hrana2', 'hrana1'];
 
-/** What a client of libSQL asks for when it connects. */
 export interface HranaOffer {
-  /** The path of the node, such as '' or `/db`. */
+  /** The node's mount path, such as '' or `/db`. */
   readonly basePath: string;
   readonly database: string;
-  /** Undefined when none of those offered is spoken here. */
+  /** Undefined if no offered version is supported. */
   readonly protocol: string | undefined;
 }
 
-/** Undefined without a subprotocol of Hrana: at `/` a program that mounts a node may have WebSockets of its own. */
+/**
+ * Undefined if no Hrana subprotocol is offered. An app that mounts a node at `/` may have its own
+ * WebSockets there.
+ */
 export function hranaOffer(
   path: string,
   header: (name: string) => string | null,
@@ -29,7 +31,7 @@ export function hranaOffer(
   };
 }
 
-/** Throws `BAD_REQUEST` for an offer without a version in common. */
+/** Throws `BAD_REQUEST` if no offered version is supported. */
 export function requireVersion(offer: HranaOffer | undefined): void {
   if (offer === undefined || offer.protocol !== undefined) return;
   const message = `unsupported Hrana version: offer one of ${SUBPROTOCOLS.join(', ')}`;

@@ -1,16 +1,18 @@
-/** How a refused HTTP request looks to a client of libSQL, which shows `message` and `code` of plain JSON alone. */
+/**
+ * HTTP error responses for libSQL clients, which display only `message` and `code` of a plain JSON
+ * body.
+ */
 import type { QuorliteError } from '../../wire/error.ts';
 import { problemHeaders } from '../problem.ts';
 
-/** The message of an error with its hint: Hrana has no field for that. */
+/** Appends the hint to the message, because Hrana has no field for it. */
 export function withHint({ message, hint }: QuorliteError): string {
   return hint === undefined ? message : `${message}; ${hint}`;
 }
 
-/** The error as a response. */
 export function hranaRefusal(error: QuorliteError): Response {
   const message = withHint(error);
-  // The client for Go shows only the field `error`.
+  // The Go client shows only `error`.
   const body = { message, code: error.sqliteCode ?? error.code, error: message };
   const headers = { ...problemHeaders(error), 'content-type': 'application/json' };
   return new Response(JSON.stringify(body), { status: error.status, headers });

@@ -1,6 +1,6 @@
 /**
- * What Hrana's requests look like in JSON, and which are malformed. Unlike our own API it ignores unknown fields, as its
- * specification asks, and null stands for absent.
+ * Parses and validates Hrana requests. As the specification requires, unknown fields are ignored
+ * and null means absent.
  */
 
 import { decodeBase64 } from '../../wire/base64.ts';
@@ -12,13 +12,12 @@ import { MAX_PARAMS } from '../json/values.ts';
 import { flag, integer, isObject, kindOf, refuse, text } from '../shape.ts';
 import { MAX_STEPS } from './limits.ts';
 
-/** A JSON object that is not checked yet. */
+/** An unvalidated JSON object. */
 export type Fields = { readonly [name: string]: unknown };
 
-/** A text of SQL, or the id under which it was stored. */
+/** SQL, or the id under which it was stored. */
 export type SqlSource = string | number;
 
-/** A statement with its arguments. */
 export interface Stmt<Sql = string> {
   readonly sql: Sql;
   readonly args: readonly BoundValue[];
@@ -26,44 +25,39 @@ export interface Stmt<Sql = string> {
   readonly wantRows: boolean;
 }
 
-/** When a step of a batch runs. */
 export type Condition =
   | { readonly type: 'ok' | 'error'; readonly step: number }
   | { readonly type: 'not'; readonly cond: Condition }
   | { readonly type: 'and' | 'or'; readonly conds: readonly Condition[] }
   | { readonly type: 'is_autocommit' };
 
-/** A step of a batch. */
 export interface Step<Sql = string> {
   readonly condition: Condition | null;
   readonly stmt: Stmt<Sql>;
 }
 
-/** What is asked of a stream, over either transport. */
+/** A request to a stream, over HTTP or WebSocket. */
 export type StreamRequest<Sql = string> =
   | { readonly type: 'execute'; readonly stmt: Stmt<Sql> }
   | { readonly type: 'batch'; readonly steps: readonly Step<Sql>[] }
   | { readonly type: 'sequence' | 'describe'; readonly sql: Sql }
   | { readonly type: 'get_autocommit' };
 
-/** What is asked of the stored texts. */
 export type StoreRequest =
   | { readonly type: 'store_sql'; readonly id: number; readonly sql: string }
   | { readonly type: 'close_sql'; readonly id: number };
 
-/** Steps of a batch that are read between two looks at the clock. */
-const STEPS_PER_LOOK = 8;
+const STEPS_PER_YIELD = 8;
 const NONE: readonly never[] = [];
 const ID = integer('', -(2 ** 31), 2 ** 32 - 1);
 const TEXT = text('');
 const FLAG = flag('');
 
-/** A statement without arguments. */
 export function plainStmt(sql: string, wantRows: boolean = false): Stmt {
   return { sql, args: NONE, named: NONE, wantRows };
 }
 
-/** `value` as an object. This and all below throw `BAD_REQUEST`. */
+/** This and the following readers throw `BAD_REQUEST`. */
 export function fieldsOf(value: unknown, name: string): Fields {
   if (isObject(value)) return value;
   throw refuse(
@@ -72,30 +66,27 @@ export function fieldsOf(value: unknown, name: string): Fields {
   );
 }
 
-/** A field that is an array. */
 export function listIn(fields: Fields, name: string): readonly unknown[] {
   const value = fields[name];
   if (Array.isArray(value)) return value;
   throw refuse([name], 'must be an array');
 }
 
-/** A field that is a number of 32 bits. */
+/** Reads a 32-bit integer. */
 export function idIn(fields: Fields, name: string): number {
   return ID.read(fields[name] ?? null, [name]);
 }
 
-/** A field that is a text. */
 export function textIn(fields: Fields, name: string): string {
   const value = fields[name] ?? null;
   return typeof value === 'string' ? value : TEXT.read(value, [name]);
 }
 
-/** Whether a field is there. */
 export function has(fields: Fields, name: string): boolean {
   return (fields[name] ?? null) !== null;
 }
 
-/** A request that both transports have. */
+/** Reads a request that is common to HTTP and WebSocket. */
 export function* readRequest(fields: Fields): Steps<StreamRequest<SqlSource> | StoreRequest> {
   const type = textIn(fields, 'type');
   switch (type) {
@@ -117,7 +108,6 @@ export function* readRequest(fields: Fields): Steps<StreamRequest<SqlSource> | S
   }
 }
 
-/** The steps of the field `batch`. */
 export function* readBatch(fields: Fields): Steps<Step<SqlSource>[]> {
   const steps: Step<SqlSource>[] = [];
   for (const given of listIn(fieldsOf(fields['batch'], 'batch'), 'steps')) {
@@ -126,7 +116,7 @@ export function* readBatch(fields: Fields): Steps<Step<SqlSource>[]> {
       ? readCondition(step['condition'], steps.length)
       : null;
     if (steps.push({ condition, stmt: readStmt(step) }) > MAX_STEPS) throw tooManySteps();
-    if (steps.length % STEPS_PER_LOOK === 0) yield;
+    if (steps.length % STEPS_PER_YIELD === 0) yield;
   }
   return steps;
 }
@@ -215,16 +205,14 @@ function readFloat(value: unknown): BoundValue {
   throw refuse(['a float'], 'must be a number');
 }
 
-/** The error for a `type` that the protocol does not have. */
 export function unknownType(what: string, type: string): Error {
   return refuse([JSON.stringify(type)], `is not a Hrana ${what} type`);
 }
 
-/** The error for more than one request may hold. */
-export function tooManySteps(most: string = `${MAX_STEPS} statements`): QuorliteError {
+export function tooManySteps(limit: string = `${MAX_STEPS} statements`): QuorliteError {
   return new QuorliteError(
     'ENTRY_TOO_LARGE',
-    `a request may have at most ${most}; nothing was executed`,
+    `a request may have at most ${limit}; nothing was executed`,
     {
       hint: 'send them in several requests, or load them with quorlite import',
     },

@@ -1,4 +1,4 @@
-/** What a request to a stream is answered with, over either transport. */
+/** Executes a stream request and encodes its response, for both HTTP and WebSocket. */
 import { QuorliteError } from '../../wire/error.ts';
 import { type JsonText, joined } from '../json/pieces.ts';
 import { Batch } from './batch.ts';
@@ -12,7 +12,7 @@ import { kindOf, switchesKeysOff } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 import type { Work } from './work.ts';
 
-/** `mayBeLast`: nobody knows of a statement that will follow on this stream. */
+/** `mayBeLast` is true unless another statement is known to follow on this stream. */
 export async function respond(
   work: Work,
   stream: Stream,
@@ -24,7 +24,7 @@ export async function respond(
   const started = api.monotonicMs();
   switch (request.type) {
     case 'execute': {
-      if (mayBeLast && stream.isAutocommit) refuseVainSwitch(work, request.stmt.sql);
+      if (mayBeLast && stream.isAutocommit) refuseIneffectivePragma(work, request.stmt.sql);
       const result = decodable(work, await stream.execute(work, request.stmt));
       if (result instanceof QuorliteError) throw result;
       return joined(
@@ -54,13 +54,13 @@ export async function respond(
   }
 }
 
-/** The response that has nothing to tell. */
+/** A response without a result. */
 export function done({ type }: { readonly type: string }): string {
   return `{"type":"${type}"}`;
 }
 
 /** `client.execute()` opens a stream for each statement. Below feature level 3, a later DROP TABLE would delete child rows. */
-function refuseVainSwitch(work: Work, sql: string): void {
+function refuseIneffectivePragma(work: Work, sql: string): void {
   if (!switchesKeysOff(kindOf(sql)) || work.protectsRebuilds) return;
   throw hranaError(
     'SQLITE_AUTH',

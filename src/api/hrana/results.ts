@@ -1,4 +1,7 @@
-/** How rows and results stand in Hrana's JSON: integers as text, a REAL as a float also when it is whole, long ones in pieces. */
+/**
+ * Encodes results as Hrana JSON. Integers are strings, a whole REAL stays a float, and long results
+ * are streamed.
+ */
 import { encodeBase64 } from '../../wire/base64.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { areLong } from '../../wire/long-result.ts';
@@ -8,38 +11,34 @@ import { isWholeReal } from '../../wire/whole-reals.ts';
 import { inPieces, type JsonText, joined } from '../json/pieces.ts';
 import { errorJson } from './errors.ts';
 
-/** What became of a step of a batch; null when it was skipped. */
+/** Null if the step was skipped. */
 export type StepOutcome = StatementResult | QuorliteError | null;
 
-/** The result of a statement that neither changes nor returns rows. */
 export const NO_RESULT: StatementResult = { rowsAffected: 0, lastInsertRowid: 0 };
 
-/** So many values of one result, or results of one list, are written at once. */
+/** Larger results, and longer lists of results, are streamed. */
 const FEW_VALUES = 1000;
 const FEW_RESULTS = 32;
 
 const NO_COLUMNS: readonly Column[] = [];
 const NO_ROWS: readonly SqlValue[][] = [];
 const NO_RESULT_JSON = resultJson(NO_RESULT, 0);
-/** The errors of a short batch that has none, by its length. */
+/** Precomputed `step_errors` of short successful batches, by length. */
 const NO_ERRORS = Array.from({ length: FEW_RESULTS }, (_, n) => JSON.stringify(Array(n)));
-/** The results of one statement share their columns. */
+/** Results of one statement share their column array. */
 const knownColumns = new WeakMap<readonly Column[], string>();
 
-/** The field `cols`. */
 export function columnsJson(columns: readonly Column[] = NO_COLUMNS): string {
   let json = knownColumns.get(columns);
   if (json === undefined) knownColumns.set(columns, (json = `"cols":${JSON.stringify(columns)}`));
   return json;
 }
 
-/** The fields that say what a statement has changed. */
 export function changesJson({ rowsAffected, lastInsertRowid }: StatementResult): string {
   const rowid = lastInsertRowid === 0 && rowsAffected === 0 ? 'null' : `"${lastInsertRowid}"`;
   return `"affected_row_count":${rowsAffected},"last_insert_rowid":${rowid}`;
 }
 
-/** One row. */
 export function rowJson(row: readonly SqlValue[]): string {
   let json = '[';
   for (let i = 0; i < row.length; i++)
@@ -62,14 +61,17 @@ function valueJson(row: readonly SqlValue[], column: number): string {
   return `{"type":"float","value":${floatJson(value)}}`;
 }
 
-/** With a point or an exponent, for parsers that tell floats by them. JSON has no infinity but by overflow. */
+/**
+ * Always has a point or an exponent, which some parsers need to recognise a float. Infinity is
+ * written as an overflow.
+ */
 function floatJson(value: number): string {
   if (!Number.isFinite(value)) return value < 0 ? '-9e999' : '9e999';
   const digits = Object.is(value, -0) ? '-0' : String(value);
   return /[.e]/.test(digits) ? digits : `${digits}.0`;
 }
 
-/** A `StmtResult`. SQLite does not count rows that were only looked at; typed clients need the field. */
+/** A `StmtResult`. SQLite does not count scanned rows, but typed clients require `rows_read`. */
 export function resultJson(result: StatementResult, ms: number): JsonText {
   return resultEnding(result, durationJson(ms));
 }
@@ -86,7 +88,7 @@ function resultEnding(result: StatementResult, duration: string): JsonText {
   return joined(`{${columnsJson(columns)},"rows":`, listJson(rows, rowJson, isLong), counts);
 }
 
-/** A `BatchResult`. Statements are not timed one by one: each has an equal share of `ms`. */
+/** A `BatchResult`. Statements are not timed individually, so each gets an equal share of `ms`. */
 export function batchJson(outcomes: readonly StepOutcome[], ms: number): JsonText {
   let [timed, failed] = [0, 0];
   for (const one of outcomes) {
@@ -104,7 +106,7 @@ export function batchJson(outcomes: readonly StepOutcome[], ms: number): JsonTex
   return joined('{"step_results":', results, ',"step_errors":', errors, '}');
 }
 
-/** An array; a long one is made while it is sent. */
+/** A JSON array. A long one is generated while it is sent. */
 export function listJson<T>(
   items: readonly T[],
   json: (item: T) => JsonText,

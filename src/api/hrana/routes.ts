@@ -1,4 +1,4 @@
-/** The paths of libSQL's server, and what a version gets that is not spoken here. Loaded when somebody first asks for one. */
+/** The routes of libSQL's server. Loaded on the first request for one of them. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import { MAIN, requireMain } from '../database-name.ts';
@@ -30,7 +30,7 @@ function hrana(
   });
 }
 
-function unspoken(): never {
+function unsupportedVersion(): never {
   throw new QuorliteError('NOT_FOUND', 'unsupported Hrana version', {
     hint: 'send JSON to /v2/pipeline, /v3/pipeline or /v3/cursor',
   });
@@ -45,15 +45,15 @@ function dump({ request }: Call): Response {
   return new Response(null, { status: 307, headers: { location: 'v1/export?format=sql' } });
 }
 
-/** Rights beyond `read` are checked statement by statement. */
+/** Rights beyond `read` are checked per statement. */
 export const routes: readonly AnyRoute[] = [
   hrana('GET', '/v2', 'page', () => new Response('Hrana 2')),
   hrana('GET', '/v3', 'page', () => new Response('Hrana 3')),
   hrana('POST', '/v2/pipeline', 'read', (call) => pipeline(call, 2)),
   hrana('POST', '/v3/pipeline', 'read', (call) => pipeline(call, 3)),
   hrana('POST', '/v3/cursor', 'read', cursor),
-  hrana('POST', '/v:version/pipeline', 'page', unspoken),
-  hrana('POST', '/v:version/cursor', 'page', unspoken),
+  hrana('POST', '/v:version/pipeline', 'page', unsupportedVersion),
+  hrana('POST', '/v:version/cursor', 'page', unsupportedVersion),
   hrana('GET', '/health', 'open', health),
   hrana('GET', '/version', 'read', ({ api }) => new Response(`quorlite ${api.about.version}`)),
   hrana('GET', '/dump', 'page', dump),

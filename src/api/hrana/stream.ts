@@ -1,7 +1,7 @@
 /**
- * What a stream of Hrana keeps of the SQLite connection that it stands for: an open transaction, and its
- * `ConnectionState`. A transaction that has ended by bad luck stays in the way until its client ends it, too: the
- * statements that were meant for it must not take effect one by one.
+ * A Hrana stream emulates a SQLite connection: an open transaction and a `ConnectionState`. An
+ * aborted transaction stays attached until the client closes it, so that its remaining statements
+ * cannot run in autocommit mode.
  */
 
 import { ConnectionState } from '../../client/connection-state.ts';
@@ -24,17 +24,20 @@ import { type Kind, kindOf } from './sql/kind.ts';
 import type { Work } from './work.ts';
 
 const KEYS_ARE_OFF: Bound = { sql: 'SELECT 0 AS foreign_keys', params: [] };
-const NOTHING: Bound = { sql: 'PRAGMA shrink_memory', params: [] };
+const NO_OP: Bound = { sql: 'PRAGMA shrink_memory', params: [] };
 
-/** One stream. Its owner asks one thing at a time. */
+/** The owner must not make concurrent calls. */
 export class Stream {
   readonly state: ConnectionState = new ConnectionState();
-  /** Of the protocol: from 3 on clients can ask whether a transaction is open. */
+  /** Protocol version. From 3, clients can ask whether a transaction is open. */
   readonly #version: number;
   #transaction: TransactionHandle | null = null;
-  /** Those of a transaction that SAVEPOINT began, which ends when the first is released; else null. */
+  /**
+   * The savepoints of a transaction begun by SAVEPOINT, which commits when the first is released.
+   * Otherwise null.
+   */
   #savepoints: string[] | null = null;
-  /** That of the last request: a token may be renewed amid a transaction. */
+  /** The service of the latest request. A token may be renewed during a transaction. */
   #service: NodeService | null = null;
   #isClosed = false;
 
@@ -55,24 +58,29 @@ export class Stream {
     return this.#isClosed;
   }
 
-  /** Whether `sql` calls `last_insert_rowid()` or `changes()` in a way that a plain read cannot answer. */
+  /**
+   * Whether `sql` calls `last_insert_rowid()` or `changes()` in a way that a plain read cannot
+   * serve.
+   */
   readsCounters(sql: string): boolean {
     return this.state.readsCounters(sql);
   }
 
-  /** Runs a statement of any kind. */
   async execute(work: Work, stmt: Stmt): Promise<StatementResult> {
     this.requireOpen();
     this.#service = work.call.api.service;
     work.admit(stmt.sql);
     const kind = kindOf(stmt.sql);
     const running = this.isAutocommit
-      ? this.#alone(work, kind, bind(stmt))
-      : this.#within(work, kind, stmt);
+      ? this.#runAutocommit(work, kind, bind(stmt))
+      : this.#runInTransaction(work, kind, stmt);
     return work.keep(await running, stmt.wantRows);
   }
 
-  /** Runs statements that `bindWithin` made as a whole transaction; an error has the position of the one that failed. */
+  /**
+   * Runs statements from `bindWithin` as one transaction. An error has the position of the failed
+   * statement.
+   */
   async atomically(
     work: Work,
     statements: readonly Bound[],
@@ -100,25 +108,25 @@ export class Stream {
   }
 
   /**
-   * A statement as it runs in a transaction. Foreign keys that were off at its beginning stay off, as in SQLite: migrations of
-   * drizzle-kit switch them on behind the first of several tables that they rebuild.
+   * Binds a statement for use in a transaction. As in SQLite, foreign keys that were off at BEGIN
+   * stay off: drizzle-kit migrations switch them on after the first of several table rebuilds.
    */
   bindWithin(kind: Kind, stmt: Stmt): Bound {
     if (kind.verb !== 'foreignKeys' || !this.state.keysOff) return bind(stmt);
-    return kind.on === null ? KEYS_ARE_OFF : NOTHING;
+    return kind.on === null ? KEYS_ARE_OFF : NO_OP;
   }
 
-  /** Rolls back what is open. */
+  /** Rolls back an open transaction. */
   close(): void {
     this.#isClosed = true;
-    void this.#leave()?.rollback();
+    void this.#detachTransaction()?.rollback();
   }
 
   requireOpen(): void {
     if (this.#isClosed) throw hranaError('STREAM_CLOSED', 'the stream is closed');
   }
 
-  #alone(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> | StatementResult {
+  #runAutocommit(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> | StatementResult {
     switch (kind.verb) {
       case 'read':
         return this.readsCounters(bound.sql) ? this.#write(work, bound, false) : work.read(bound);
@@ -186,7 +194,7 @@ export class Stream {
     return NO_RESULT;
   }
 
-  /** Runs a statement that needs a transaction around it. */
+  /** Begins a transaction for a statement that requires one. */
   async #beginFor(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> {
     const staysOpen = kind.verb === 'savepoint';
     work.changesSchema ||= !staysOpen;
@@ -194,7 +202,7 @@ export class Stream {
     try {
       await this.#run(work, kind, bound);
     } catch (error) {
-      void this.#leave()?.rollback();
+      void this.#detachTransaction()?.rollback();
       throw error;
     }
     if (staysOpen) this.#savepoints = [folded(kind.name)];
@@ -202,12 +210,12 @@ export class Stream {
     return NO_RESULT;
   }
 
-  async #within(work: Work, kind: Kind, stmt: Stmt): Promise<StatementResult> {
+  async #runInTransaction(work: Work, kind: Kind, stmt: Stmt): Promise<StatementResult> {
     if (kind.verb === 'begin') {
       throw hranaError('SQLITE_ERROR', 'cannot start a transaction within a transaction');
     }
     if (kind.verb === 'rollback') {
-      await this.#leave()!.rollback();
+      await this.#detachTransaction()!.rollback();
       return NO_RESULT;
     }
     const savepoints = this.#savepoints;
@@ -233,24 +241,25 @@ export class Stream {
       );
       return NO_RESULT;
     } catch (error) {
-      // `OR ROLLBACK` ends a transaction by SQLite's own rules, which a client can follow that can ask.
+      // `OR ROLLBACK` aborts the transaction, as in SQLite. Only Hrana 3 clients can detect the
+      // return to autocommit.
       if (
         this.#version >= 3 &&
         !transaction.isOpen &&
         (error as QuorliteError).code === 'SQL_CONSTRAINT'
       )
-        this.#leave();
+        this.#detachTransaction();
       throw error;
     }
   }
 
   async #commit(work: Work): Promise<StatementResult> {
     this.requireOpen();
-    await this.#leave()!.commit(work.limits());
+    await this.#detachTransaction()!.commit(work.limits());
     return NO_RESULT;
   }
 
-  #leave(): TransactionHandle | null {
+  #detachTransaction(): TransactionHandle | null {
     const transaction = this.#transaction;
     this.#transaction = null;
     this.#savepoints = null;

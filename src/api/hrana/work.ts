@@ -1,4 +1,7 @@
-/** How one request of Hrana reaches the node, and how many bytes of rows all its statements may return (`maxReadBytes`). */
+/**
+ * Runs the reads and writes of one Hrana request on the node, and limits their combined result size
+ * to `maxReadBytes`.
+ */
 import type { CallLimits } from '../../client/driver.ts';
 import type { Consistency, QueryRequest, QueryStream } from '../../node/contract.ts';
 import { tableBytes } from '../../state-machine/kept.ts';
@@ -13,18 +16,17 @@ import { write } from '../write.ts';
 import type { Stmt } from './requests.ts';
 import { type Bound, bind } from './sql/arguments.ts';
 
-/** A change of the schema may take so many times as long as other requests. */
+/** Timeout multiplier for schema changes. */
 const SLOW_FACTOR = 6;
-/** No setting of `sqlBytes` refuses a statement of so many characters. */
+/** Statements up to this length pass any `sqlBytes` setting. */
 const SHORT_CHARS = 256;
 
-/** See the file's comment. */
 export class Work {
   readonly call: Call<unknown>;
   readonly slice: Slice;
-  /** Of the columns, rows and descriptions that wait to be sent. */
+  /** Size of the results that wait to be sent. */
   bytes = 0;
-  /** A transaction that it begins will change the schema, which may take long. */
+  /** A transaction begun by this request will change the schema, which may be slow. */
   changesSchema = false;
 
   constructor(call: Call<unknown>) {
@@ -32,17 +34,19 @@ export class Work {
     this.slice = new Slice(call.api);
   }
 
-  /** Not with a token whose statements have a limit of time. */
+  /** False for a token with a `timeMs` limit. */
   get mayBeSlow(): boolean {
     return this.call.caller.holder.grant.limits?.timeMs === undefined;
   }
 
-  /** Whether the cluster keeps child rows in table rebuilds, which it does from feature level 3. */
+  /**
+   * Whether the cluster preserves child rows in table rebuilds, which it does from feature level 3.
+   */
   get protectsRebuilds(): boolean {
     return (this.call.api.service.status().features?.level ?? 1) >= 3;
   }
 
-  /** Throws for a statement that must not begin: it is too long, or the answer is full. */
+  /** Throws if the statement is too long or the response is already full. */
   admit(sql: string): void {
     const { service, limits } = this.call.api;
     if (sql.length > SHORT_CHARS) refuseLongStatement(sql, 0, service.settings()['sqlBytes']!);
@@ -56,12 +60,12 @@ export class Work {
     );
   }
 
-  /** What goes into the answer of a result. */
+  /** Counts a result towards the response size, dropping its rows unless `wantRows`. */
   keep(result: StatementResult, wantRows: boolean): StatementResult {
     if (result.rows === undefined) return result;
-    const kept = wantRows ? result : { ...result, rows: undefined };
-    this.bytes += tableBytes(kept);
-    return kept;
+    const retained = wantRows ? result : { ...result, rows: undefined };
+    this.bytes += tableBytes(retained);
+    return retained;
   }
 
   async read(bound: Bound): Promise<StatementResult> {
@@ -69,24 +73,28 @@ export class Work {
     return { rowsAffected: 0, lastInsertRowid: 0, columns, rows };
   }
 
-  /** Reads of one moment without a transaction; null when one of them fails, or a write came between them. */
+  /**
+   * Runs reads at one log index without a transaction. Returns null if a read fails or a write
+   * intervenes.
+   */
   async readAll(stmts: readonly Stmt[]): Promise<StatementResult[] | null> {
     const { bytes } = this;
     const results: StatementResult[] = [];
-    let moment: number | undefined;
+    let firstIndex: number | undefined;
     try {
       for (const stmt of stmts) {
         this.admit(stmt.sql);
-        const query = this.#query(bind(stmt), moment === undefined ? 'linearizable' : 'stale');
+        const query = this.#query(bind(stmt), firstIndex === undefined ? 'linearizable' : 'stale');
         const { columns, rows, index } = await readOnce(this.call, query);
-        if (index !== (moment ??= index)) break;
+        if (index !== (firstIndex ??= index)) break;
         results.push(
           this.keep({ rowsAffected: 0, lastInsertRowid: 0, columns, rows }, stmt.wantRows),
         );
         if (this.slice.isOver) await this.slice.next();
       }
     } catch (error) {
-      // What is wrong with a statement is told when they run one by one; a cluster that does not answer is not asked twice.
+      // Statement errors are reported when the reads run one by one. An unavailable cluster is not
+      // tried twice.
       if (this.explain(error).retryable) throw error;
     }
     if (results.length === stmts.length) return results;
@@ -94,7 +102,7 @@ export class Work {
     return null;
   }
 
-  /** A read whose rows come as they are taken, however many. */
+  /** Opens a streaming read without size limits. */
   openRows(bound: Bound): Promise<QueryStream> {
     const { api, client } = this.call;
     const request = { ...this.#query(bound), client, maxRows: Infinity, maxBytes: Infinity };
@@ -108,14 +116,14 @@ export class Work {
     return (await write(this.call, operation, this.timeoutMs(slow), 'statement')).result.result;
   }
 
-  /** All or nothing, as one command. */
+  /** Runs the statements atomically, as one command. */
   async writeAll(statements: readonly Bound[], slow: boolean): Promise<StatementResult[]> {
     const operation = { op: 'txn', statements, slow: slow && this.mayBeSlow } as const;
     const { result } = await write(this.call, operation, this.timeoutMs(slow), 'statements');
     return result.results as StatementResult[];
   }
 
-  /** Of a step of a transaction. */
+  /** The limits of a transaction step. */
   limits(): CallLimits {
     return { timeoutMs: this.timeoutMs(this.changesSchema), signal: undefined };
   }
@@ -124,7 +132,7 @@ export class Work {
     return timeoutOf(this.call, undefined, slow ? SLOW_FACTOR : 1);
   }
 
-  /** What the client is told of something thrown; what should not have happened is logged. */
+  /** Converts a thrown value to a client error, and logs unexpected ones. */
   explain(thrown: unknown): QuorliteError {
     const error = asQuorliteError(thrown, 'unknown');
     if (error !== thrown) {

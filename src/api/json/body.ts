@@ -1,6 +1,4 @@
-/**
- * Which request bodies are refused: of a wrong media type, encoded or too large; `config/limits.ts` has the numbers.
- */
+/** Reads request bodies, and enforces their media type, encoding and size limits. */
 import type { NodeLimits } from '../../config/limits.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { ApiRequest, RequestHeaders } from '../messages.ts';
@@ -8,35 +6,35 @@ import type { Clock } from '../turns.ts';
 import { parseLongJson } from './long-bodies.ts';
 import { jsonText, parseJson } from './parse.ts';
 
-/** The media types that an HTML form can send to another site without being asked first. */
+/** Media types that an HTML form can send cross-site without a preflight. */
 const FORM_TYPES: ReadonlySet<string> = new Set([
   'application/x-www-form-urlencoded',
   'multipart/form-data',
   'text/plain',
 ]);
 
-/** Bodies of so many bytes are parsed in several turns. */
+/** Bodies of this size or more are parsed in time slices. */
 export const LONG_BYTES: number = 128 * 1024;
 
-/** The limits that reading a body needs. */
 export type BodyLimits = Pick<NodeLimits, 'maxBodyBytes' | 'maxNesting' | 'maxPendingBytes'>;
 
-/** Reads bodies for one API and bounds what all of them hold together. */
+/** Reads the bodies of one API and limits their combined memory. */
 export interface BodyReader {
   /**
    * The parsed body; undefined when it is empty. Throws `BAD_REQUEST` (media type, UTF-8, JSON, depth),
    * `ENTRY_TOO_LARGE` (one body) and `OVERLOADED` (all bodies being read).
    */
   json(request: ApiRequest): Promise<unknown>;
-  /** The same of a short body that has arrived and is within the limits; of any other undefined, which leaves it to `json`. */
+  /**
+   * Synchronous `json` for a short body that has already arrived. Returns undefined for any other.
+   */
   jsonNow(request: ApiRequest): unknown;
-  /** A body of JSON as its text, any other as bytes; so is one of more than `most` bytes, which is too long for its purpose. */
-  textOrBytes(request: ApiRequest, most: number): Promise<string | Uint8Array>;
-  /** The bytes of a body of at most `most`. Throws as `json` does about sizes. */
-  bytes(request: ApiRequest, most: number): Promise<Uint8Array>;
+  /** Returns a JSON body of up to `maxBytes` as a validated string, and any other body as bytes. */
+  textOrBytes(request: ApiRequest, maxBytes: number): Promise<string | Uint8Array>;
+  /** Throws the same size errors as `json`. */
+  bytes(request: ApiRequest, maxBytes: number): Promise<Uint8Array>;
 }
 
-/** Refuses the three form types, whatever the route. */
 export function refuseForms(contentType: string | null): void {
   if (contentType === null || contentType === 'application/json') return;
   const type = mediaType(contentType);
@@ -51,39 +49,38 @@ function mediaType(contentType: string): string {
   return (end < 0 ? contentType : contentType.slice(0, end)).trim().toLowerCase().slice(0, 64);
 }
 
-/** Whether a body is long enough to be worked through in several turns; true when it does not say. */
+/** Whether a body should be processed in time slices. True if its length is unknown. */
 export function isLongBody(headers: RequestHeaders): boolean {
   return !(declaredLength(headers.get('content-length')) < LONG_BYTES);
 }
 
-/** Makes a reader with these limits. */
 export function createBodyReader(limits: BodyLimits, clock: Clock): BodyReader {
-  const together = Math.max(limits.maxPendingBytes, limits.maxBodyBytes);
+  const maxTotal = Math.max(limits.maxPendingBytes, limits.maxBodyBytes);
   let held = 0;
 
   function hold(bytes: number): void {
-    if (held + bytes > together) {
-      throw new QuorliteError('OVERLOADED', `concurrent request bodies exceed ${together} bytes`, {
+    if (held + bytes > maxTotal) {
+      throw new QuorliteError('OVERLOADED', `concurrent request bodies exceed ${maxTotal} bytes`, {
         hint: 'retry with fewer concurrent requests, or raise limits.maxPendingBytes on the node',
       });
     }
     held += bytes;
   }
 
-  /** Reads a body, and holds its bytes until `use` has returned. */
+  /** Reads a body, and accounts for its bytes until `use` has returned. */
   async function read<T>(
     request: ApiRequest,
-    most: number,
+    maxBytes: number,
     use: (bytes: Uint8Array) => T | Promise<T>,
   ): Promise<T> {
     const declared = declaredLength(request.headers.get('content-length'));
-    if (declared > most) throw tooLarge(most);
+    if (declared > maxBytes) throw tooLarge(maxBytes);
     if (declared === 0) return use(new Uint8Array(0));
-    let mine = 0;
+    let ownBytes = 0;
     function grow(bytes: number): void {
       hold(bytes);
-      mine += bytes;
-      if (mine > most) throw tooLarge(most);
+      ownBytes += bytes;
+      if (ownBytes > maxBytes) throw tooLarge(maxBytes);
     }
     try {
       const bytes =
@@ -92,7 +89,7 @@ export function createBodyReader(limits: BodyLimits, clock: Clock): BodyReader {
           : await readChunks(request, declared, grow);
       return await use(bytes);
     } finally {
-      held -= mine;
+      held -= ownBytes;
     }
   }
 
@@ -108,18 +105,20 @@ export function createBodyReader(limits: BodyLimits, clock: Clock): BodyReader {
     json: (request) => read(request, limits.maxBodyBytes, (bytes) => parse(request, bytes)),
     jsonNow(request) {
       const { arrived } = request;
-      const room = Math.min(LONG_BYTES - 1, limits.maxBodyBytes, together - held);
-      return arrived !== undefined && arrived.length <= room ? parse(request, arrived) : undefined;
+      const capacity = Math.min(LONG_BYTES - 1, limits.maxBodyBytes, maxTotal - held);
+      return arrived !== undefined && arrived.length <= capacity
+        ? parse(request, arrived)
+        : undefined;
     },
-    textOrBytes: (request, most) =>
+    textOrBytes: (request, maxBytes) =>
       read(request, limits.maxBodyBytes, (bytes) => {
         refuseEncoded(request.headers);
         const type = request.headers.get('content-type');
         if (type === null || mediaType(type) !== 'application/json') return bytes;
         requireJson(request.headers);
-        return bytes.length > most ? bytes : jsonText(bytes, limits.maxNesting);
+        return bytes.length > maxBytes ? bytes : jsonText(bytes, limits.maxNesting);
       }),
-    bytes: (request, most) => read(request, most, (bytes) => bytes),
+    bytes: (request, maxBytes) => read(request, maxBytes, (bytes) => bytes),
   };
 }
 
@@ -128,7 +127,7 @@ function declaredLength(header: string | null): number {
   return header === null ? Number.NaN : Number(header);
 }
 
-/** The fast way: the server has checked that the body is as long as it says. */
+/** Fast path for a short body. The server has enforced its `content-length`. */
 async function readDeclared(
   request: ApiRequest,
   declared: number,
@@ -140,7 +139,7 @@ async function readDeclared(
   return bytes;
 }
 
-/** Each chunk is copied when it comes, so that no turn of the loop copies all of a long body. */
+/** Copies each chunk on arrival, so that no single tick copies a whole long body. */
 async function readChunks(
   request: ApiRequest,
   declared: number,

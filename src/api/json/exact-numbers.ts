@@ -1,13 +1,13 @@
 /**
- * How large integers and numbers such as `5.0` in a request keep their value and type. `JSON.parse` rounds integers
- * beyond 2^53 and forgets that `5.0` was no integer, and not every runtime shows a reviver the source text. So what it
- * has found to be JSON is read once more here when it holds such a number.
+ * Preserves large integers and numbers such as `5.0` in requests. `JSON.parse` rounds integers
+ * beyond 2^53 and reads `5.0` as 5, and not every runtime gives a reviver the source text. A body
+ * with such numbers is therefore parsed a second time here.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { readJson } from '../../wire/json-reader.ts';
 import type { Real } from '../../wire/value.ts';
 
-/** A whole number that was written with a point or an exponent. Nothing else in a parsed text is one. */
+/** A whole number written with a point or an exponent. Only the parser creates instances. */
 export class WholeReal implements Real {
   readonly $real: number;
 
@@ -16,14 +16,14 @@ export class WholeReal implements Real {
   }
 }
 
-/** Characters of a 64-bit integer. */
 const INT64_CHARS = 20;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
 /**
- * Reads a text that `JSON.parse` takes: safe integers and fractions are numbers, other integers of 64 bits are bigints, whole
- * numbers with a point or an exponent are `WholeReal`. Throws `BAD_REQUEST` for an integer that no value in SQL is equal to.
+ * Parses valid JSON. Safe integers and fractions become numbers, other 64-bit integers bigints, and
+ * whole numbers with a point or an exponent `WholeReal`. Throws `BAD_REQUEST` for an integer that
+ * no SQL value equals.
  *
  * @example
  * readExactly('[5, 5.0, 1234567890123456789]'); // [5, WholeReal 5, 1234567890123456789n]

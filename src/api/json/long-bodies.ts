@@ -1,23 +1,21 @@
 /**
- * How much of a long body is parsed at a time, so that others have their turn. Bodies are cut at commas, of whichever
- * array or object is open there; what comes of it is what `parseJson` gives.
+ * Parses a long JSON body in time slices, with the same result as `parseJson`. It scans for commas
+ * at any depth, and `PieceParser` parses the pieces between them.
  */
 
 import { type Clock, Slice, workInTurns } from '../turns.ts';
 import { endOfString, notJson, tooDeep } from './parse.ts';
 import { PieceParser, TEXT_BYTES } from './piece-parser.ts';
 
-/** A piece has at least so many bytes, unless it is the last of its array or object. */
+/** Minimum size of a piece, except the last of an array or object. */
 const PIECE_BYTES = 64 * 1024;
-/** Bytes that are looked over between two looks at the clock. */
-const LOOK_BYTES = 64 * 1024;
-/** Blanks and numbers have fewer bytes than this. */
+const SCAN_BYTES = 64 * 1024;
+/** Maximum length of a number or a run of whitespace. */
 const TOKEN_BYTES = 1024 * 1024;
 
 const QUOTE = 34;
 const COMMA = 44;
 
-/** As `parseJson`, in as many turns of the loop as it takes. */
 export async function parseLongJson(
   bytes: Uint8Array,
   maxNesting: number,
@@ -25,20 +23,23 @@ export async function parseLongJson(
 ): Promise<unknown> {
   const parser = new PieceParser(bytes);
   const slice = new Slice(clock);
-  /** Where the open brackets stand, and the elements within them that were begun last; those of the body itself first. */
+  /**
+   * For each depth, the offsets of the open bracket and of the current element. Depth 0 is the body
+   * itself.
+   */
   const brackets = [-1];
   const elements = [parser.at];
   let depth = 0;
-  /** Where something stood last that is neither blank nor part of a number. */
+  /** Offset of the last string end, comma or bracket. */
   let mark = 0;
   for (let at = parser.at; at < bytes.length; ) {
-    const until = Math.min(at + LOOK_BYTES, bytes.length);
+    const until = Math.min(at + SCAN_BYTES, bytes.length);
     for (; at < until; at++) {
       const byte = bytes[at]!;
       if (byte === QUOTE) {
-        const most = at + TEXT_BYTES;
-        const end = endOfString(bytes, at + 1, Math.min(most, bytes.length));
-        if (end >= most) {
+        const limit = at + TEXT_BYTES;
+        const end = endOfString(bytes, at + 1, Math.min(limit, bytes.length));
+        if (end >= limit) {
           await workInTurns(parser.parseTo(depth, brackets, elements), slice);
           await workInTurns(parser.text(at), slice);
           at = parser.at - 1;

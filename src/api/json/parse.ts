@@ -1,6 +1,6 @@
 /**
- * Refuses a body that is no JSON in UTF-8 or nests deeper than `maxNesting` (`config/limits.ts`). Deep nesting is what
- * bodies of a few bytes per level can hurt a process with. No number is changed.
+ * Parses JSON bodies without changing any number. Rejects invalid UTF-8, and nesting deeper than
+ * `maxNesting`, with which a small body could exhaust the stack.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { readExactly } from './exact-numbers.ts';
@@ -18,7 +18,7 @@ export function parseJson(bytes: Uint8Array, maxNesting: number): unknown {
   return isRounded ? readExactly(text) : value;
 }
 
-/** The text of JSON no deeper than `maxNesting`, as it came: its numbers are whatever JSON allows. Throws `BAD_REQUEST`. */
+/** Validates JSON and returns it unchanged as a string. Throws `BAD_REQUEST`. */
 export function jsonText(bytes: Uint8Array, maxNesting: number): string {
   roundsNumbers(bytes, maxNesting);
   const text = decoded(bytes);
@@ -42,12 +42,10 @@ function parsed(text: string): unknown {
   }
 }
 
-/** A body of other bytes. */
 export function notUtf8(): QuorliteError {
   return new QuorliteError('BAD_REQUEST', 'the body is not UTF-8');
 }
 
-/** A body that the parser refused. */
 export function notJson(reason: string): QuorliteError {
   return new QuorliteError('BAD_REQUEST', `the body is not JSON: ${reason}`);
 }
@@ -57,14 +55,14 @@ const POINT = 46;
 const ZERO = 48;
 const E = 101;
 const BACKSLASH = 92;
-/** Texts that end within so many bytes are the rule: calling `indexOf` takes longer. */
-const NEAR = 64;
+/** Most strings are shorter than this, and a loop finds their end faster than `indexOf`. */
+const SHORT_STRING = 64;
 /** Integers of fewer digits are safe. */
 const UNSAFE_DIGITS = 16;
 
 /**
- * Counts brackets outside of texts, and tells whether there are numbers that `JSON.parse` would change: long ones, those with
- * an exponent or with a fraction of zeros. What is not JSON is left to the parser.
+ * Checks the nesting depth, and returns whether `JSON.parse` might change a number: a long one, or
+ * one with an exponent or a fraction of zeros. Syntax errors are left to the parser.
  */
 export function roundsNumbers(bytes: Uint8Array, maxNesting: number): boolean {
   let rounds = false;
@@ -87,7 +85,7 @@ export function roundsNumbers(bytes: Uint8Array, maxNesting: number): boolean {
       if ((bytes[i + 1]! | 32) === E) rounds = true;
       continue;
     }
-    // `[` 91 and `{` 123, `]` 93 and `}` 125 differ in bit 5 alone.
+    // `[` (91) and `{` (123) differ only in bit 5, as do `]` (93) and `}` (125).
     const folded = byte | 32;
     if (folded === 123) {
       if (++depth > maxNesting) throw tooDeep(maxNesting);
@@ -98,21 +96,23 @@ export function roundsNumbers(bytes: Uint8Array, maxNesting: number): boolean {
   return rounds;
 }
 
-/** What is nested deeper than allowed. */
 export function tooDeep(maxNesting: number): QuorliteError {
   return new QuorliteError('BAD_REQUEST', `the body nests deeper than ${maxNesting} levels`);
 }
 
-/** Where the text ends whose first character is at `from`: at its quote, or at the end of all. From `to` on nothing is looked at. */
+/**
+ * Returns the offset of the closing quote of the string whose content starts at `from`. The search
+ * stops at `to`.
+ */
 export function endOfString(bytes: Uint8Array, from: number, to: number = bytes.length): number {
   let at = from;
-  for (const near = from + NEAR; at < near; at++) {
+  for (const near = from + SHORT_STRING; at < near; at++) {
     if (at >= to || bytes[at] === QUOTE) return at;
     if (bytes[at] === BACKSLASH) at++;
   }
-  const looked = to < bytes.length ? bytes.subarray(0, to) : bytes;
+  const searched = to < bytes.length ? bytes.subarray(0, to) : bytes;
   for (;;) {
-    const end = looked.indexOf(QUOTE, at);
+    const end = searched.indexOf(QUOTE, at);
     if (end < 0) return to;
     let escapes = 0;
     while (end - escapes > at && bytes[end - 1 - escapes] === BACKSLASH) escapes++;
@@ -121,7 +121,7 @@ export function endOfString(bytes: Uint8Array, from: number, to: number = bytes.
   }
 }
 
-/** False behind the end. */
+/** False for `undefined`, past the end of the input. */
 function isDigit(byte: number): boolean {
   return byte >= ZERO && byte < ZERO + 10;
 }

@@ -1,7 +1,6 @@
 /**
- * How many fields an object of a long body may have, and how many values an array. Each piece is parsed by
- * `JSON.parse`, which also says what is wrong with it. A piece takes some steps, between which others may have their
- * turn: it can be one long text.
+ * Assembles a long JSON body from pieces. `JSON.parse` parses each piece and reports its syntax
+ * errors. The methods are generators that yield between steps, because even one string can be long.
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { setField } from '../../wire/json-reader.ts';
@@ -15,49 +14,55 @@ const BYTE_ORDER_MARK = [0xef, 0xbb, 0xbf];
 const SPACE = 32;
 const COLON = 58;
 const BRACE = 123;
-/** No shape has more, and an object slows down with them. */
-const MOST_FIELDS = 100_000;
-/** The same of arrays whose elements have none. */
-const MOST_SCALARS = 1_000_000;
-/** Texts of so many bytes are parsed on their own. No name is so long. */
+/** No valid request has more, and large objects are slow. */
+const MAX_FIELDS = 100_000;
+/** The equivalent limit for arrays of scalars. */
+const MAX_SCALARS = 1_000_000;
+/** Strings of this size are parsed separately. Field names must be shorter. */
 export const TEXT_BYTES: number = 64 * 1024;
-/** Bytes of them that are parsed in one step. */
+/** Bytes of a long string that are parsed in one step. */
 const STEP_BYTES = 256 * 1024;
 const BLANK = /^[ \t\n\r]*$/;
 const COMMA_FIRST = /^[ \t\n\r]*,/;
-/** In a parser's message; lines and columns would be those of the piece. */
+/** The position in a `JSON.parse` message. Line and column refer to the piece, and are dropped. */
 const POSITION = /position (\d+)( \(line.*\))?/;
 
 type Fields = { [name: string]: unknown };
 
-/** An array or object that has begun. */
-interface Part {
+/** An open array or object. */
+interface Container {
   readonly value: unknown[] | Fields;
   readonly open: string;
   readonly close: string;
-  /** Something that may stand in it. */
+  /** A placeholder element, used to make a fragment parseable. */
   readonly element: string;
-  /** Fields of an object so far. */
+  /** Number of object fields so far. */
   count: number;
-  /** What may come next, if not its end: an element, which an `element` behind a comma has to be, or a comma. */
+  /**
+   * The expected token: an element or the end (`any`), an element after a comma, or a comma or the
+   * end.
+   */
   next: 'any' | 'element' | 'comma';
 }
 
-function arrayPart(): Part {
+function arrayPart(): Container {
   return { value: [], open: '[', close: ']', element: '0', count: 0, next: 'any' };
 }
 
-function objectPart(): Part {
+function objectPart(): Container {
   return { value: {}, open: '{', close: '}', element: '"":0', count: 0, next: 'any' };
 }
 
-/** Is told of the brackets and commas at which it may cut. The body itself is taken for the only element of an array. */
+/**
+ * The scanner passes in the brackets and commas at which to cut. The body is treated as the only
+ * element of an outer array.
+ */
 export class PieceParser {
-  /** Up to here everything is parsed. */
+  /** Offset of the first unparsed byte. */
   at = 0;
   readonly #bytes: Uint8Array;
-  readonly #parts: Part[] = [arrayPart()];
-  /** UTF-16 units up to `at`, and up to the text that is parsed now. */
+  readonly #parts: Container[] = [arrayPart()];
+  /** UTF-16 offsets of `at` and of the current piece, for error positions. */
   #units = 0;
   #textAt = 0;
 
@@ -66,12 +71,15 @@ export class PieceParser {
     if (BYTE_ORDER_MARK.every((byte, i) => bytes[i] === byte)) this.at = BYTE_ORDER_MARK.length;
   }
 
-  /** Arrays and objects that have begun. */
+  /** Number of open arrays and objects. */
   get depth(): number {
     return this.#parts.length - 1;
   }
 
-  /** Parses up to the comma before `elements[depth]`, and begins the arrays and objects around it: their brackets are given. */
+  /**
+   * Parses up to the comma before `elements[depth]`, opening the enclosing arrays and objects at
+   * `brackets`.
+   */
   *parseTo(depth: number, brackets: readonly number[], elements: readonly number[]): Steps<void> {
     for (;;) {
       const element = elements[this.depth]!;
@@ -81,7 +89,7 @@ export class PieceParser {
     }
   }
 
-  /** The part begun last ends with the bracket at `at`. */
+  /** Closes the innermost array or object at the bracket at `at`. */
   *close(at: number): Steps<void> {
     yield* this.#parse(at, String.fromCharCode(this.#bytes[at]!));
     if (this.depth === 0)
@@ -89,7 +97,7 @@ export class PieceParser {
     this.#parts.pop();
   }
 
-  /** Parses the long text whose quote is at `quote`, where `parseTo` has led; `at` is behind its end then. */
+  /** Parses the long string that opens at `quote`, and advances past it. Call `parseTo` first. */
   *text(quote: number): Steps<void> {
     const part = this.#parts.at(-1)!;
     if (!Array.isArray(part.value) && !this.#isNamed(quote)) throw longName();
@@ -98,19 +106,19 @@ export class PieceParser {
     for (let isLast = false; !isLast; ) {
       const piece = pieceOfText(this.#bytes, this.at, STEP_BYTES);
       isLast = piece.isLast;
-      const behind = piece.end < this.#bytes.length ? '"' : '';
-      pieces.push(this.#parsed('"', this.#take(piece.end), behind) as string);
+      const suffix = piece.end < this.#bytes.length ? '"' : '';
+      pieces.push(this.#parsed('"', this.#take(piece.end), suffix) as string);
       yield;
     }
     this.#step();
-    // In one go: `+=` would leave that to whoever looks at the text first.
+    // `join` flattens the string now. `+=` would defer that cost to its first reader.
     const text = pieces.join('');
     for (const name in named) named[name] = text;
     append(part, named);
     part.next = 'comma';
   }
 
-  /** The value of the body. */
+  /** Parses the remainder and returns the body's value. */
   *end(): Steps<unknown> {
     const { length } = this.#bytes;
     if (this.depth > 0) yield* this.#parse(length, '');
@@ -120,7 +128,7 @@ export class PieceParser {
     throw notJson(values.length === 0 ? 'it is blank' : 'there is more than one value');
   }
 
-  /** Parses elements up to `end`, where a comma stands, or what is taken for the end of the part. */
+  /** Parses elements up to `end`, which is a comma or the end of the array or object. */
   *#parse(end: number, close: string | null): Steps<void> {
     const part = this.#parts.at(-1)!;
     const from = this.at;
@@ -153,14 +161,14 @@ export class PieceParser {
     part.next = 'element';
   }
 
-  /** Whether a colon stands before `at`. */
+  /** Whether a colon precedes `at`. */
   #isNamed(at: number): boolean {
     let before = at - 1;
     while (before > this.at && this.#bytes[before]! <= SPACE) before--;
     return this.#bytes[before] === COLON;
   }
 
-  /** Begins the array or object whose bracket stands at `bracket`. */
+  /** Opens the array or object at `bracket`. */
   #begin(bracket: number): void {
     const part = this.#parts.at(-1)!;
     const named = this.#upTo(bracket, '[]');
@@ -171,7 +179,10 @@ export class PieceParser {
     this.#parts.push(begun);
   }
 
-  /** Parses up to the first character of a value, and steps over it: its name, or its place, with `value` there. */
+  /**
+   * Parses up to a value and skips its first character. Returns a one-element container with
+   * `value` as a placeholder.
+   */
   #upTo(begin: number, value: string): Fields {
     const part = this.#parts.at(-1)!;
     const before = part.next === 'comma' ? part.element : '';
@@ -181,7 +192,7 @@ export class PieceParser {
     return named;
   }
 
-  /** Goes past a character of one byte. */
+  /** Skips a one-byte character. */
   #step(): void {
     this.at++;
     this.#units++;
@@ -199,10 +210,13 @@ export class PieceParser {
     }
   }
 
-  /** Parses the text taken last, with something around it that counts for no position. */
-  #parsed(before: string, text: string, behind: string): unknown {
+  /**
+   * Parses the current piece between a prefix and a suffix, and maps error positions back to the
+   * body.
+   */
+  #parsed(before: string, text: string, suffix: string): unknown {
     try {
-      return JSON.parse(before + text + behind);
+      return JSON.parse(before + text + suffix);
     } catch (error) {
       const shift = this.#textAt - before.length;
       const { message } = error as Error;
@@ -218,21 +232,21 @@ function longName(): QuorliteError {
   );
 }
 
-/** Adds the elements of a piece; tells how many there are. */
-function append(part: Part, piece: unknown): number {
+/** Appends the elements of a piece and returns their number. */
+function append(part: Container, piece: unknown): number {
   const { value } = part;
   if (Array.isArray(value)) {
     const items = piece as unknown[];
     for (const item of items) value.push(item);
-    if (value.length > MOST_SCALARS && typeof value[0] !== 'object') {
-      throw new QuorliteError('BAD_REQUEST', `an array has more than ${MOST_SCALARS} values`);
+    if (value.length > MAX_SCALARS && typeof value[0] !== 'object') {
+      throw new QuorliteError('BAD_REQUEST', `an array has more than ${MAX_SCALARS} values`);
     }
     return items.length;
   }
   const fields = Object.entries(piece as Fields);
   part.count += fields.length;
-  if (part.count > MOST_FIELDS) {
-    throw new QuorliteError('BAD_REQUEST', `an object has more than ${MOST_FIELDS} fields`);
+  if (part.count > MAX_FIELDS) {
+    throw new QuorliteError('BAD_REQUEST', `an object has more than ${MAX_FIELDS} fields`);
   }
   for (const [name, item] of fields) setField(value, name, item);
   return fields.length;

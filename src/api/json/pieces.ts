@@ -1,15 +1,18 @@
-/** In which pieces a long answer is made and sent, so that others have their turn and nobody holds all of it. */
+/**
+ * Generates long JSON responses in pieces, so that they neither block the event loop nor are held
+ * in memory whole.
+ */
 import { type Clock, Slice } from '../turns.ts';
 
-/** Characters that are sent at once, at least. */
+/** Minimum length of a chunk sent to the socket. */
 const CHUNK = 64 * 1024;
 
-/** A text, or the pieces of a long one, each made when it is asked for. */
+/** A string, or the lazily generated pieces of a long one. */
 export type JsonText = string | Iterable<string>;
 
 const encoder = new TextEncoder();
 
-/** Texts behind each other. */
+/** Concatenates. The result is lazy if any argument is. */
 export function joined(...texts: readonly JsonText[]): JsonText {
   let whole = '';
   for (const text of texts) {
@@ -19,7 +22,7 @@ export function joined(...texts: readonly JsonText[]): JsonText {
   return whole;
 }
 
-/** The same, however short: `texts` are made when they are asked for. */
+/** Concatenates lazily. */
 export function* inPieces(texts: Iterable<JsonText>): Generator<string> {
   for (const text of texts) {
     if (typeof text === 'string') yield text;
@@ -27,7 +30,7 @@ export function* inPieces(texts: Iterable<JsonText>): Generator<string> {
   }
 }
 
-/** What a response is made of. */
+/** Converts JSON to a response body. */
 export function bodyOf(text: JsonText, clock: Clock): string | ReadableStream<Uint8Array> {
   if (typeof text === 'string') return text;
   const pieces = text[Symbol.iterator]();
@@ -35,7 +38,7 @@ export function bodyOf(text: JsonText, clock: Clock): string | ReadableStream<Ui
   let isBegun = false;
   return new ReadableStream({
     async pull(controller) {
-      // What is told took its turn already.
+      // Yield before the first chunk, because computing the result has used up this time slice.
       if (!isBegun || slice.isOver) await slice.next();
       isBegun = true;
       let chunk = '';

@@ -1,4 +1,4 @@
-/** Rows as JSON text: at once, or in pieces when they are long. */
+/** Encodes rows as JSON, in pieces if they are long. */
 import { rowBytes, valueBytes } from '../../state-machine/kept.ts';
 import { encodeBase64 } from '../../wire/base64.ts';
 import { type Outcome, QuorliteError } from '../../wire/error.ts';
@@ -7,18 +7,20 @@ import type { SqlValue } from '../../wire/value.ts';
 import type { JsonText } from './pieces.ts';
 import { isPlain, jsonOf } from './values.ts';
 
-/** How rows are written. */
 export type RowFormat = 'arrays' | 'objects';
 type Row = readonly SqlValue[];
 
-/** More rows come in pieces. */
+/** More rows than this are encoded in pieces. */
 const FEW_ROWS = 500;
-/** Bytes of values in a piece, and characters, at least. */
+/** Minimum size of a piece. */
 const PIECE_BYTES = 64 * 1024;
-/** Bytes of a piece in Base64: whole groups of three. */
+/** A multiple of three, so that Base64 pieces need no padding. */
 const BLOB_BYTES = 48 * 1024;
 
-/** Rows as a JSON array: text when they are few and short. Throws `BAD_REQUEST` for objects with two columns of one name. */
+/**
+ * Encodes rows as a JSON array. Throws `BAD_REQUEST` for duplicate column names in the `objects`
+ * format.
+ */
 export function rowsText(
   columns: readonly Column[],
   rows: readonly Row[],
@@ -38,7 +40,7 @@ function isShort(rows: readonly Row[]): boolean {
   return bytes < PIECE_BYTES;
 }
 
-/** `keys`: what stands before each value of an object, null for arrays. */
+/** `keys` has the `"name":` prefix of each value, or is null for arrays. */
 function* rowPieces(keys: readonly string[] | null, rows: readonly Row[]): Generator<string> {
   let piece = '[';
   for (let i = 0; i < rows.length; i++) {
@@ -75,12 +77,11 @@ function* longRow(keys: readonly string[] | null, row: Row): Generator<string> {
   yield close!;
 }
 
-/** A long text as JSON. */
 export function* textPieces(text: string): Generator<string> {
   yield '"';
   for (let at = 0; at < text.length; ) {
     let end = Math.min(at + PIECE_BYTES, text.length);
-    // Both halves of a pair stand in one piece: alone each would be escaped.
+    // Do not split a surrogate pair, because each half would be escaped.
     if ((text.charCodeAt(end - 1) & 0xfc00) === 0xd800 && end < text.length) end++;
     yield JSON.stringify(text.slice(at, end)).slice(1, -1);
     at = end;
@@ -96,15 +97,14 @@ function* blobPieces(bytes: Uint8Array): Generator<string> {
   yield '"}';
 }
 
-/** Rows as a JSON array of arrays. */
 export function jsonRows(rows: readonly Row[]): string {
   if (rows.every(isPlain)) return JSON.stringify(rows);
   return `[${rows.map((row) => `[${row.map(jsonOf).join(',')}]`).join(',')}]`;
 }
 
 /**
- * Rows as a JSON array of objects keyed by column name. Two columns of one name would lose a value silently, so they are
- * refused: name them apart with AS, or ask for arrays.
+ * Encodes rows as objects keyed by column name. Duplicate names are rejected, because they would
+ * silently lose a value.
  */
 export function jsonObjects(
   columns: readonly Column[],
@@ -120,7 +120,7 @@ function keysOf(columns: readonly Column[], outcome: Outcome): string[] {
   return columns.map(({ name }) => `${JSON.stringify(name)}:`);
 }
 
-/** Throws `BAD_REQUEST` for two columns of one name, which no object can have. */
+/** Throws `BAD_REQUEST` for duplicate column names. */
 export function refuseRepeated(columns: readonly Column[], outcome: Outcome): void {
   const repeated = repeatedColumn(columns);
   if (repeated === null) return;

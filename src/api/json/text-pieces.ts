@@ -1,42 +1,43 @@
-/** Where a long text in JSON may be cut, so that each piece is a text of its own. */
 import { endOfString } from './parse.ts';
 
 const BACKSLASH = 92;
 const U = 117;
-/** Bytes of `\u0000`, the longest escape, and of the others. */
+/** Lengths of `\u0000` and of the other escapes. */
 const LONGEST_ESCAPE = 6;
 const ESCAPE = 2;
 
-/** A piece of a text, which ends before `end`; `isLast` when its quote, or the end of all, stands there. */
+/** `end` is exclusive. `isLast` means that the closing quote or the end of input is there. */
 export interface TextPiece {
   readonly end: number;
   readonly isLast: boolean;
 }
 
-/** The piece of some `most` bytes at `from`, where no character and no escape is under way. */
-export function pieceOfText(bytes: Uint8Array, from: number, most: number): TextPiece {
-  const until = from + most;
+/**
+ * Cuts about `maxBytes` from a JSON string at `from`, without splitting a character or an escape.
+ */
+export function pieceOfText(bytes: Uint8Array, from: number, maxBytes: number): TextPiece {
+  const until = from + maxBytes;
   if (until >= bytes.length) return { end: endOfString(bytes, from), isLast: true };
   const end = endOfString(bytes, from, until);
   if (end < until) return { end, isLast: true };
   return { end: beforeEscape(bytes, from, beforeCharacter(bytes, until)), isLast: false };
 }
 
-/** No character has more than three bytes that go on with one. */
+/** A UTF-8 character has at most three continuation bytes. */
 function beforeCharacter(bytes: Uint8Array, at: number): number {
   let begin = at;
   while (begin > at - 3 && (bytes[begin]! & 0xc0) === 0x80) begin--;
   return begin;
 }
 
-/** Where the escape begins that `at` would cut, else `at`. */
+/** Returns the start of the escape that `at` would split, or `at`. */
 function beforeEscape(bytes: Uint8Array, from: number, at: number): number {
   const nearest = bytes.subarray(at - LONGEST_ESCAPE + 1, at).lastIndexOf(BACKSLASH);
   if (nearest < 0) return at;
   const begin = at - LONGEST_ESCAPE + 1 + nearest;
   let run = begin;
   while (run > from && bytes[run - 1] === BACKSLASH) run--;
-  // Every second one of a run is what the one before it stands for.
+  // In a run of backslashes, every second one is itself escaped.
   if ((begin - run) % 2 === 1) return at;
   const length = bytes[begin + 1] === U ? LONGEST_ESCAPE : ESCAPE;
   return begin + length > at ? begin : at;

@@ -1,14 +1,17 @@
 /**
- * How SQL values look in JSON (`$int`, `$blob`, `$real`, `$ref`), and how many parameters a statement may have. Nothing
- * is lost: what JSON has is itself, the rest is an object with one tag.
+ * The lossless JSON encoding of SQL values. A value that JSON cannot represent is an object with
+ * one tag:
  *
- * - an integer beyond ±(2^53 − 1) is `{"$int": "9223372036854775807"}`; parameters may hold it as a plain number, too,
- * - bytes are `{"$blob": "base64"}`,
- * - ±Infinity is `{"$real": "Infinity"}`,
- * - a parameter that must be REAL is `5.0`, `5e0` or, for languages that write 5 for it, `{"$real": "5"}`,
- * - a value from an earlier statement of a transaction is `{"$ref": {"statement": 0, "column": "id", "row": 0}}`.
+ * - An integer beyond ±(2^53 − 1) is `{"$int": "9223372036854775807"}`. In parameters it may also
+ *   be a plain number.
+ * - A blob is `{"$blob": "base64"}`.
+ * - ±Infinity is `{"$real": "Infinity"}`.
+ * - A whole parameter that must be REAL is `5.0`, `5e0` or `{"$real": "5"}`.
+ * - A value from an earlier statement of a transaction is `{"$ref": {"statement": 0, "column":
+ *   "id", "row": 0}}`.
  *
- * Numbers without point and exponent, except −0, bind as INTEGER, all others as REAL, true and false as 1 and 0.
+ * Numbers without a point or an exponent bind as INTEGER, except −0. Other numbers bind as REAL,
+ * and booleans as 1 and 0.
  */
 
 import { decodeBase64, encodeBase64 } from '../../wire/base64.ts';
@@ -27,22 +30,22 @@ import {
 } from '../shape.ts';
 import { WholeReal } from './exact-numbers.ts';
 
-/** Most parameters of one statement, as SQLite was compiled. */
+/** SQLite's compile-time limit on the parameters of one statement. */
 export const MAX_PARAMS = 32_766;
 
-/** So many are read one by one. */
+/** Lists up to this length yield after each parameter. */
 const FEW_PARAMS = 100;
 
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 const TAGS = ['$int', '$blob', '$real'] as const;
-/** From here on a number may stand for several integers. */
+/** From this magnitude, a double no longer identifies one integer. */
 const UNSAFE = 2 ** 53;
 const BEYOND_REAL = 'exceeds the range of a REAL; write {"$real": "Infinity"} for infinity';
-/** A number as JSON writes it, or an infinity. */
+/** A JSON number, or an infinity. */
 const REAL = /^-?(?:(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|Infinity)$/;
 
-/** A value out of parsed JSON. `refs`: whether `$ref` may stand here. Throws `BAD_REQUEST`. */
+/** Converts a parsed JSON value. `refs` allows `$ref`. Throws `BAD_REQUEST`. */
 export function readJsonValue(value: unknown, path: Path, refs: boolean): SqlInput | Ref {
   if (typeof value === 'number') {
     if (Number.isFinite(value)) return value;
@@ -141,7 +144,6 @@ function tagSchema(tag: string, content: object): object {
   };
 }
 
-/** A value as JSON, for OpenAPI and for reading. */
 export const valueShape: Shape<SqlInput> = named('Value', {
   schema: {
     description: 'A SQL value. Values that JSON cannot represent use $int, $real or $blob',
@@ -155,7 +157,6 @@ export const valueShape: Shape<SqlInput> = named('Value', {
   read: (value, path) => readJsonValue(value, path, false) as SqlInput,
 });
 
-/** An integer of 64 bits. */
 export function int64Shape(help: string): Shape<number | bigint> {
   const int = tagSchema('$int', { type: 'string', pattern: '^-?[0-9]{1,19}$' });
   return {
@@ -168,7 +169,7 @@ export function int64Shape(help: string): Shape<number | bigint> {
   };
 }
 
-/** The same where a reference may stand. */
+/** A value or a `$ref`. */
 export const inputShape: Shape<SqlInput | Ref> = named('ValueOrRef', {
   schema: { anyOf: [valueShape, tagSchema('$ref', { ...refShape.schema })] },
   read: (value, path) => readJsonValue(value, path, true),
@@ -186,7 +187,7 @@ function paramsOf<V>(name: string, element: Shape<V>): Shape<Params<V>> {
     },
     read: (value, path) => readParams(value, path, element),
     *steps(value, path) {
-      // A value may have megabytes, which Base64 makes work of.
+      // Yield per value, because decoding megabytes of Base64 is slow.
       if (!Array.isArray(value) || value.length > FEW_PARAMS)
         return readParams(value, path, element);
       const depth = path.length;
@@ -226,22 +227,19 @@ function readParams<V>(value: unknown, path: Path, element: Shape<V>): Params<V>
   return value as Params<V>;
 }
 
-/** Parameters of a statement that stands alone. */
 export const paramsShape: Shape<Params<SqlInput>> = paramsOf('Params', valueShape);
 
-/** Parameters of a statement in a transaction: `$ref` may stand in them. */
+/** Parameters in a transaction, which may contain `$ref`. */
 export const txnParamsShape: Shape<Params<SqlInput | Ref>> = paramsOf('TxnParams', inputShape);
 
-/** The SQL text of a request. */
 export const sqlShape: Shape<string> = text('SQL text', 1);
 
-/** One value as JSON text. */
 export function jsonOf(value: SqlValue): string {
   switch (typeof value) {
     case 'number':
       if (Object.is(value, -0)) return '-0';
       if (Math.abs(value) < UNSAFE) return String(value);
-      // The exponent says that it is no integer.
+      // The exponent marks the value as REAL.
       return Number.isFinite(value) ? value.toExponential() : `{"$real":"${value}"}`;
     case 'string':
       return JSON.stringify(value);

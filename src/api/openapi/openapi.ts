@@ -1,10 +1,10 @@
-/** The OpenAPI 3.1 document, out of the table of routes, and what it says of each status. */
+/** Generates the OpenAPI 3.1 document from the route table. */
 import { PROBLEM_TYPE } from '../problem.ts';
 import { type RouteDescription, roleFor, TICKET, takesTicket } from '../route-description.ts';
 import type { JsonSchema, Shape } from '../shape.ts';
 import { problemShape } from './problem-schema.ts';
 
-/** Statuses described once for all routes; the codes behind them are in the problem. */
+/** Error responses, shared by all routes. */
 const FAILURES: { readonly [status: string]: string } = {
   400: 'Invalid request: BAD_REQUEST, or an SQL_… code',
   401: 'UNAUTHENTICATED: the token is missing, invalid, revoked or expired',
@@ -23,7 +23,6 @@ const FAILURES: { readonly [status: string]: string } = {
   504: 'TIMEOUT: the outcome field reports whether a write was applied',
 };
 
-/** Builds the document. */
 export function openApi(
   routes: readonly RouteDescription[],
   version: string,
@@ -129,11 +128,9 @@ function failures(route: RouteDescription): { [status: string]: unknown } {
   if (query?.['ifVersion'] !== undefined) statuses.add('412');
   if (keyed) statuses.add('422');
   return Object.fromEntries(
-    [...statuses].sort().map((status) => [
-      status,
-      // A probe answers 503 with its own shape.
-      { $ref: `#/components/responses/Problem${status}` },
-    ]),
+    [...statuses]
+      .sort()
+      .map((status) => [status, { $ref: `#/components/responses/Problem${status}` }]),
   );
 }
 
@@ -162,7 +159,7 @@ function isShape(value: object): value is Shape<unknown> {
   return 'read' in value && typeof value.read === 'function';
 }
 
-/** A schema in which shapes are replaced by their own schemas, named ones by a reference. */
+/** Replaces shapes with their schemas, and named shapes with references. */
 function inline(value: unknown, schemas: Map<string, unknown>): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map((element) => inline(element, schemas));

@@ -1,8 +1,7 @@
-/** How the OpenAPI document describes errors. */
+/** The OpenAPI schema of errors. */
 import { CONSTRAINT_KINDS } from '../../wire/constraint.ts';
 import { described, type Shape } from '../shape.ts';
 
-/** A problem, for OpenAPI. */
 export const problemShape: Shape<unknown> = described('Problem', {
   type: 'object',
   required: ['type', 'title', 'status', 'code', 'detail', 'outcome', 'retryable'],

@@ -1,4 +1,4 @@
-/** How the OpenAPI document describes what the SQL routes answer: columns, rows, changed rows. */
+/** OpenAPI schemas of the responses of the SQL routes. */
 import { POSITION_SCHEMA } from '../answer.ts';
 import { valueShape } from '../json/values.ts';
 import { described, type JsonSchema, type Shape } from '../shape.ts';

@@ -1,6 +1,7 @@
 /**
- * Serves the console with its caching and security headers. It is one page and its files, which need no token; what the
- * page asks for then does. Nothing is inline and nothing comes from elsewhere, so the policy allows neither.
+ * Serves the web console with its caching and security headers. Its static files need no token, but
+ * its API calls do. It has no inline or third-party content, so the content security policy allows
+ * neither.
  */
 import type { ConsoleFiles } from '../../config/console-files.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -20,7 +21,7 @@ const POLICY = [
   "require-trusted-types-for 'script'",
 ].join('; ');
 
-const SAFE: { readonly [header: string]: string } = {
+const SECURITY_HEADERS: { readonly [header: string]: string } = {
   'content-security-policy': POLICY,
   'cross-origin-resource-policy': 'same-origin',
   'permissions-policy': 'camera=(), geolocation=(), microphone=()',
@@ -29,17 +30,18 @@ const SAFE: { readonly [header: string]: string } = {
   'x-frame-options': 'DENY',
 };
 
-/** In the page: whether it has to ask for a token. */
+/** The meta tag from which the console learns whether to prompt for a token. */
 const ACCESS = '<meta name="quorlite-access" content="open"';
 
-/** Where the files are, relative to the page. */
+/** Directory of the static files, relative to the page. */
 const FOLDER = 'console';
 
-/** The page; where the console is not there, a plain one. */
+/** Falls back to a plain page if the console is not installed. */
 async function page(call: Call): Promise<Response> {
   const { api, request } = call;
   const { pathname } = new URL(request.url);
-  // Both pages have relative links, so their path must end in a slash. There may be more of it than is known here.
+  // Both pages have relative links, so their path must end in a slash. The redirect is relative,
+  // because a proxy may have stripped a prefix.
   if (api.basePath !== '' && pathname === api.basePath) {
     const location = `./${pathname.slice(pathname.lastIndexOf('/') + 1)}/`;
     return new Response(null, { status: 308, headers: { location } });
@@ -51,12 +53,13 @@ async function page(call: Call): Promise<Response> {
     : found.page;
   let policy = POLICY;
   if (api.linkBase !== '') {
-    // A framework that strips the path takes the slash along: the page must not depend on it.
+    // A framework that strips the mount path also strips the slash, so the page needs an explicit
+    // base.
     html = html.replace('<head>', () => `<head><base href="${escapeHtml(api.linkBase)}/">`);
     policy = POLICY.replace("base-uri 'none'", "base-uri 'self'");
   }
   const headers = {
-    ...SAFE,
+    ...SECURITY_HEADERS,
     'content-security-policy': policy,
     'content-type': 'text/html; charset=utf-8',
     'cache-control': 'no-cache',
@@ -64,7 +67,7 @@ async function page(call: Call): Promise<Response> {
   return new Response(html, { headers });
 }
 
-/** A file, whose name changes whenever its content does. */
+/** File names contain a content hash, so files are cached as immutable. */
 async function file(call: Call): Promise<Response> {
   const found = await filesOf(call);
   const name = call.path['file']!;
@@ -73,23 +76,23 @@ async function file(call: Call): Promise<Response> {
     throw new QuorliteError('NOT_FOUND', 'no such path');
   }
   const headers: Record<string, string> = {
-    ...SAFE,
+    ...SECURITY_HEADERS,
     'content-type': known.type,
     'cache-control': 'public, max-age=31536000, immutable',
     etag: `"${name}"`,
     vary: 'Accept-Encoding',
   };
-  const { headers: asked } = call.request;
-  if (asked.get('if-none-match') === headers['etag']) {
+  const { headers: requestHeaders } = call.request;
+  if (requestHeaders.get('if-none-match') === headers['etag']) {
     return new Response(null, { status: 304, headers });
   }
   const gzipped = await found.read(name);
-  if (!takesGzip(asked.get('accept-encoding'))) {
+  if (!acceptsGzip(requestHeaders.get('accept-encoding'))) {
     return new Response(inflate(gzipped), { headers });
   }
   headers['content-encoding'] = 'gzip';
   headers['content-length'] = String(gzipped.length);
-  // Workers would compress once more unless they are told.
+  // Otherwise Workers would compress the body again.
   const init: ResponseInit & { encodeBody: 'manual' } = { headers, encodeBody: 'manual' };
   return new Response(gzipped as Uint8Array<ArrayBuffer>, init);
 }
@@ -99,7 +102,7 @@ function filesOf({ api }: Call): Promise<ConsoleFiles | null> {
 }
 
 /** Whether an `Accept-Encoding` names gzip and does not refuse it (RFC 9110, section 12.5.3). */
-function takesGzip(header: string | null): boolean {
+function acceptsGzip(header: string | null): boolean {
   return (header ?? '').split(',').some((part) => {
     const [coding, ...parameters] = part
       .trim()
@@ -114,7 +117,6 @@ function inflate(gzipped: Uint8Array): ReadableStream<Uint8Array> {
   return whole.pipeThrough(new DecompressionStream('gzip'));
 }
 
-/** The routes of the console. */
 export const consoleRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

@@ -1,7 +1,4 @@
-/**
- * `GET /` of a node that has no console: one plain page of links. No script, no style sheet from elsewhere, nothing to
- * load.
- */
+/** The fallback for `GET /` on a node without the console: a self-contained page of links. */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { encodeBase64 } from '../../wire/base64.ts';
 import type { Call } from '../context.ts';
@@ -14,7 +11,6 @@ const POLICY = [
   "frame-ancestors 'none'",
 ];
 
-/** System fonts and colours, light and dark alike. */
 const STYLE = [
   ':root{color-scheme:light dark}',
   'body{font:16px/1.5 system-ui,sans-serif;max-width:40rem;margin:4rem auto;padding:0 1rem}',
@@ -32,7 +28,7 @@ const LINKS: readonly (readonly [path: string, text: string])[] = [
 
 let policy = '';
 
-/** The style is allowed by its hash, so that nothing else inline would be. Made when first asked for: starts are counted. */
+/** Allows the inline style by its hash. The hash is computed on first use, to keep startup fast. */
 function contentSecurityPolicy(): string {
   policy ||= POLICY.join('; ').replace(
     'STYLE',
@@ -41,7 +37,7 @@ function contentSecurityPolicy(): string {
   return policy;
 }
 
-/** The page. Role and leader are shown where no token protects them. */
+/** Role and leader are shown only if the node requires no token. */
 export function pageResponse({ api }: Call): Response {
   return new Response(render(facts(api), api.linkBase || '.'), {
     headers: {
@@ -71,7 +67,7 @@ function render(shown: readonly [string, string][], base: string): string {
   const list = shown.map(
     ([name, value]) => `<dt>${escapeHtml(name)}</dt><dd>${escapeHtml(value)}</dd>`,
   );
-  // Relative where the path that the API is mounted below is not known.
+  // Links are relative if the mount path is unknown.
   const links = LINKS.map(
     ([path, text]) =>
       `<li><a href="${escapeHtml(base)}${path}"><code>${path}</code></a> ${escapeHtml(text)}</li>`,
@@ -89,7 +85,6 @@ function render(shown: readonly [string, string][], base: string): string {
 `;
 }
 
-/** Text as HTML that shows it. */
 export function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, (letter) => `&#${letter.charCodeAt(0)};`);
 }

@@ -1,4 +1,7 @@
-/** `GET /openapi.json`, `/v1/version`, and `/v1/stream` for who forgot to upgrade. */
+/**
+ * `GET /openapi.json`, `GET /v1/version`, and the error for `GET /v1/stream` without a WebSocket
+ * upgrade.
+ */
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { jsonResponse } from '../answer.ts';
 import type { ApiContext, Call } from '../context.ts';
@@ -21,7 +24,7 @@ const versionAnswer = described('Version', {
 
 const documents = new WeakMap<ApiContext, string>();
 
-/** Built at the first request: nobody else pays for it. */
+/** Built on the first request. */
 function document({ api }: Call): Response {
   let text = documents.get(api);
   if (text === undefined) {
@@ -32,8 +35,8 @@ function document({ api }: Call): Response {
 }
 
 /**
- * Browsers keep from a page why its WebSocket was refused, and any answer that does not name its origin. This one is for
- * all to read: it says no more than whether the page's origin is allowed.
+ * Browsers hide from a web page why its WebSocket was refused. Any origin may read this response,
+ * which reveals only whether that origin is allowed.
  */
 function stream({ api, request }: Call): Response {
   let problem = new QuorliteError('BAD_REQUEST', 'GET /v1/stream must be opened as a WebSocket');
@@ -45,7 +48,6 @@ function stream({ api, request }: Call): Response {
   return problemResponse(problem, { headers: { 'access-control-allow-origin': '*' } });
 }
 
-/** The routes about the node itself. */
 export const aboutRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

@@ -1,4 +1,4 @@
-/** `/v1/backups`, for admins: take a full copy and how long that may take, list backups, download one. */
+/** `/v1/backups`: create, list and download backups. */
 import { download } from '../../client/backup-download.ts';
 import { askBackups } from '../../node/ask-backups.ts';
 import type { BackupRequest } from '../../node/backup-contract.ts';
@@ -8,21 +8,21 @@ import type { Answer } from '../messages.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, object } from '../shape.ts';
 
-/** A copy may take so many times as long as other requests. */
+/** Timeout multiplier for operations on a full backup. */
 const TIMEOUT_FACTOR = 60;
 
-const MOMENT = { index: { type: 'integer' }, time: { type: 'string' } } as const;
+const POINT = { index: { type: 'integer' }, time: { type: 'string' } } as const;
 const ENTRY = {
   type: 'object',
   required: ['name', 'cluster', 'from', 'to', 'copies', 'keys'],
   properties: {
     name: { type: 'string' },
     cluster: { type: 'string' },
-    from: { type: 'object', properties: MOMENT },
-    to: { type: 'object', properties: MOMENT },
+    from: { type: 'object', properties: POINT },
+    to: { type: 'object', properties: POINT },
     copies: {
       type: 'array',
-      items: { type: 'object', properties: { ...MOMENT, bytes: { type: 'integer' } } },
+      items: { type: 'object', properties: { ...POINT, bytes: { type: 'integer' } } },
     },
     keys: {
       type: 'array',
@@ -32,7 +32,11 @@ const ENTRY = {
   },
 } as const;
 
-function ask(call: Call<unknown>, request: BackupRequest, factor?: number): Promise<unknown> {
+function requestBackups(
+  call: Call<unknown>,
+  request: BackupRequest,
+  factor?: number,
+): Promise<unknown> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call), factor);
   return new Promise((resolve, reject) => {
     askBackups(call.api.service, request, timeoutMs, (error, answer) =>
@@ -43,8 +47,8 @@ function ask(call: Call<unknown>, request: BackupRequest, factor?: number): Prom
 
 async function archive(call: Call): Promise<Response> {
   const name = call.path['name']!;
-  const chunks = download((request) => ask(call, request), name);
-  // What is no name of a backup has failed here, before it gets into a header.
+  const chunks = download((request) => requestBackups(call, request), name);
+  // An invalid name fails here, before it is used in a header.
   const first = await chunks.next();
   const headers = {
     'content-type': 'application/x-tar',
@@ -68,18 +72,20 @@ async function archive(call: Call): Promise<Response> {
   return new Response(body, { headers });
 }
 
-/** Answers what reads or writes a whole copy. */
+/** Runs a request that reads or writes a full backup, with a longer timeout. */
 export async function answerSlowly(call: Call<unknown>, request: BackupRequest): Promise<Answer> {
-  return jsonResponse(call.api, JSON.stringify(await ask(call, request, TIMEOUT_FACTOR)));
+  return jsonResponse(
+    call.api,
+    JSON.stringify(await requestBackups(call, request, TIMEOUT_FACTOR)),
+  );
 }
 
-/** What all routes of backups have. */
+/** Properties common to all backup routes. */
 export const BACKUP_ROUTE = {
   access: 'admin',
   query: { timeoutMs: 'Request timeout in milliseconds' },
 } as const;
 
-/** See the file's comment. */
 export const backupRoutes: readonly AnyRoute[] = [
   route({
     ...BACKUP_ROUTE,
@@ -102,7 +108,10 @@ export const backupRoutes: readonly AnyRoute[] = [
       properties: { backups: { type: 'array', items: ENTRY } },
     }),
     handle: async (call) =>
-      jsonResponse(call.api, JSON.stringify({ backups: await ask(call, { op: 'list' }) })),
+      jsonResponse(
+        call.api,
+        JSON.stringify({ backups: await requestBackups(call, { op: 'list' }) }),
+      ),
   }),
   route({
     ...BACKUP_ROUTE,

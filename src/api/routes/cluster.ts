@@ -1,6 +1,6 @@
 /**
- * `/v1/cluster`: status, members, leadership, and how long such a change may wait. Each change answers when it is in
- * force.
+ * `/v1/cluster`: status, membership changes and leadership transfer. A change responds once it has
+ * taken effect.
  */
 import { parseNodeUrl } from '../../config/address.ts';
 import type { AdminRequest, ClusterStatus } from '../../node/contract.ts';
@@ -16,7 +16,7 @@ import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, flag, integer, object, oneOf, refuse, type Shape, text } from '../shape.ts';
 
-/** A new member has to catch up first: changes wait longer than other requests. */
+/** Timeout multiplier for changes, because a new member must catch up first. */
 const TIMEOUT_FACTOR = 6;
 const MAX_URL_LENGTH = 2048;
 
@@ -149,7 +149,7 @@ function memberOf(call: Call<unknown>): number {
   return nodeId.read(digits(call.path['id']), ['id']);
 }
 
-/** The leader's view is worth a short wait only. */
+/** Timeout for fetching the leader's view. */
 const VIEW_MS = 1000;
 
 const viewShape = oneOf('Node whose view to return', ['own', 'leader'] as const);
@@ -167,7 +167,6 @@ async function status(call: Call): Promise<Response> {
   return jsonResponse(api, JSON.stringify(seen ?? service.status()));
 }
 
-/** The routes of the cluster. */
 export const clusterRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

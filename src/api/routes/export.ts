@@ -1,4 +1,4 @@
-/** `GET /v1/export`: the database or some tables as a download, its name and type, and to how many at a time. */
+/** `GET /v1/export`: downloads the database or selected tables. */
 import { type Export, openExport, readForm } from '../../export/export.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import type { ExportForm, ExportFormat } from '../../wire/export-form.ts';
@@ -41,7 +41,7 @@ async function exportDatabase(call: Call): Promise<Response> {
   }
 }
 
-/** Answers with what is open, which counts among the open ones. */
+/** Streams an open export, and decrements `exports.open` when it closes. */
 function exportOf(call: Call, source: Export, form: ExportForm): Response {
   const { api } = call;
   let open = true;
@@ -52,14 +52,14 @@ function exportOf(call: Call, source: Export, form: ExportForm): Response {
     source.close();
   }
 
-  // Pulled by the socket: a slow reader holds a snapshot, never memory.
+  // The socket pulls chunks, so a slow reader pins a snapshot but buffers nothing.
   const stream = new ReadableStream<Uint8Array>(
     {
       async pull(controller) {
         try {
           let chunk: Uint8Array | null;
           do {
-            // What has no length yet is made while it is read.
+            // An export of unknown length is generated as it is read, so yield between chunks.
             if (source.bytes === undefined) await nextTurn();
             if (!open) return;
             chunk = source.read(api.limits.snapshotChunkBytes);
@@ -115,7 +115,6 @@ function disposition({ format = 'sqlite', tables }: ExportForm, index: number): 
   return `attachment; filename="${stem}${ending}"`;
 }
 
-/** The route. */
 export const exportRoute: AnyRoute = route({
   method: 'GET',
   path: '/v1/export',

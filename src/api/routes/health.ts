@@ -1,4 +1,4 @@
-/** `GET /livez` and `/readyz`: for probes, so without a token. */
+/** `GET /livez` and `/readyz`. Probes need no token. */
 import type { Health } from '../../node/contract.ts';
 import { jsonResponse, summaryOf } from '../answer.ts';
 import type { Call } from '../context.ts';
@@ -22,12 +22,11 @@ function show(call: Call, { ok, reasons }: Health): Response {
   return jsonResponse(call.api, JSON.stringify({ ok, reasons }), ok ? 200 : 503);
 }
 
-/** `noleader` is what the probes of rqlite ask. */
+/** rqlite's probes send `noleader`. */
 function readiness({ api, request }: Call): Health {
   return /[?&]noleader\b/.test(request.url) ? api.service.live() : api.service.readiness();
 }
 
-/** The routes of health. */
 export const healthRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
@@ -45,7 +44,7 @@ export const healthRoutes: readonly AnyRoute[] = [
     answer: healthAnswer,
     handle(call) {
       const response = show(call, readiness(call));
-      // A proxy has no token, and must not take nodes of two clusters for one.
+      // A proxy has no token, but must not mix nodes of different clusters.
       response.headers.set('quorlite-history', summaryOf(call.api).clusterId);
       return response;
     },

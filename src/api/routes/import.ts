@@ -1,4 +1,4 @@
-/** `POST /v1/import` and `DELETE /v1/import`: one import at a time, and how often it tells how far it is. */
+/** `POST` and `DELETE /v1/import`. A node runs one import at a time. */
 import type { Client } from '../../client/contract.ts';
 import type { ImportOptions, ImportProgress, ImportResult } from '../../import/contract.ts';
 import { optionsOfTexts, TEXT_OPTIONS } from '../../import/option-texts.ts';
@@ -13,15 +13,15 @@ const LINES = 'application/x-ndjson';
 const JSON_TYPE = 'application/json';
 const PROGRESS_MS = 250;
 
-/** APIs that have a body put aside. */
+/** APIs with an import in progress. */
 const importing = new WeakSet<ApiContext>();
 
 async function importBody(call: Call): Promise<Response> {
-  if (call.request.headers.get('accept')?.includes(LINES)) return inLines(call);
-  return answer(call, JSON_TYPE, JSON.stringify(await importFrom(call, new AbortController())));
+  if (call.request.headers.get('accept')?.includes(LINES)) return streamProgress(call);
+  return respond(call, JSON_TYPE, JSON.stringify(await importFrom(call, new AbortController())));
 }
 
-/** Imports the body of a request. Stops when the caller hangs up. */
+/** Imports the request body. Aborts if the client disconnects. */
 export async function importFrom(
   { api, request, query }: Call,
   stop: AbortController,
@@ -36,17 +36,20 @@ export async function importFrom(
     name: query?.get('name') ?? undefined,
   };
   importing.add(api);
-  const forget = onHangUp(request, () => stop.abort());
+  const stopListening = onHangUp(request, () => stop.abort());
   try {
     return await clientOf(api).import(body, { ...options, ...listeners, signal: stop.signal });
   } finally {
-    forget();
+    stopListening();
     importing.delete(api);
   }
 }
 
-/** The answer begins with its first line, when all of the body is here; what fails before that is a problem like any other. */
-function inLines(call: Call): Promise<Response> {
+/**
+ * Streams progress as JSON lines. The response starts with the first line, after the whole body has
+ * arrived; earlier failures are ordinary error responses.
+ */
+function streamProgress(call: Call): Promise<Response> {
   return new Promise((resolve, reject) => {
     const stop = new AbortController();
     let lines: ReadableStreamDefaultController<Uint8Array>;
@@ -54,7 +57,7 @@ function inLines(call: Call): Promise<Response> {
       start: (controller) => void (lines = controller),
       cancel: () => stop.abort(),
     });
-    const response = answer(call, LINES, body);
+    const response = respond(call, LINES, body);
     let [next, phase] = [0, ''];
     function send(line: object, isLast: boolean = false): void {
       resolve(response);
@@ -84,7 +87,7 @@ function clientOf({ client, service }: ApiContext): Client {
   return client(service);
 }
 
-function answer({ api }: Call, type: string, body: string | ReadableStream<Uint8Array>): Response {
+function respond({ api }: Call, type: string, body: string | ReadableStream<Uint8Array>): Response {
   const headers = new Headers({
     'content-type': type,
     'cache-control': 'no-store',
@@ -94,7 +97,6 @@ function answer({ api }: Call, type: string, body: string | ReadableStream<Uint8
   return new Response(body, { headers });
 }
 
-/** The routes of imports. */
 export const importRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',
@@ -116,7 +118,7 @@ export const importRoutes: readonly AnyRoute[] = [
     access: 'admin',
     answer: JSON_TYPE,
     handle: async (call) =>
-      answer(
+      respond(
         call,
         JSON_TYPE,
         JSON.stringify({ discarded: await clientOf(call.api).discardImport() }),

@@ -1,4 +1,7 @@
-/** `GET` and `POST /v1/live`: a live query as Server-Sent Events, and what `snapshot`, `update` and `failure` hold. */
+/**
+ * `GET` and `POST /v1/live`: a live query as the Server-Sent Events `snapshot`, `update` and
+ * `failure`.
+ */
 import { type Difference, Differences } from '../../client/live/differences.ts';
 import { following, WAIT_MS } from '../../client/live/pace.ts';
 import type { Consistency } from '../../node/contract.ts';
@@ -23,7 +26,10 @@ import { Slice, workInTurns } from '../turns.ts';
 
 const SUMMARY = 'Subscribe to a live query as Server-Sent Events: the initial result, then updates';
 const FORMAT = 'Row format: arrays (default) or objects';
-/** Parameters, a value such as `{"$int": …}`, and what is refused in there by its name. */
+/**
+ * Deep enough for a tagged value such as `{"$int": …}`, and for invalid content in it to get a
+ * specific error.
+ */
 const PARAMS_NESTING = 4;
 
 interface LiveBody {
@@ -59,7 +65,7 @@ function serve(call: Call<unknown>, body: LiveBody): Promise<Response> {
 
   async function next(listening: Call<unknown>, isFirst: boolean): Promise<ServerEvent[]> {
     const waitMs = isFirst ? 0 : WAIT_MS;
-    const answer = await readOnce(listening, {
+    const result = await readOnce(listening, {
       sql: LIVE,
       call: true,
       params: [sql, encoded.view(), differences.version, waitMs],
@@ -67,11 +73,11 @@ function serve(call: Call<unknown>, body: LiveBody): Promise<Response> {
       minIndex,
       timeoutMs: timeoutMs + waitMs,
     });
-    // An observer may have had its first rows from the cluster.
-    minIndex = answer.index;
+    // An observer may have fetched the first result from the cluster.
+    minIndex = result.index;
     const slice = new Slice(call.api);
-    const difference = await workInTurns(differences.take(answer), slice);
-    return difference ? [await workInTurns(eventOf(difference, answer.index, format), slice)] : [];
+    const difference = await workInTurns(differences.take(result), slice);
+    return difference ? [await workInTurns(eventOf(difference, result.index, format), slice)] : [];
   }
 
   let hasFailed = false;
@@ -80,7 +86,8 @@ function serve(call: Call<unknown>, body: LiveBody): Promise<Response> {
       return hasFailed ? null : await next(listening, isFirst);
     } catch (thrown) {
       const error = asQuorliteError(thrown, 'not-applied');
-      // An `EventSource` that comes back and is refused never tries again.
+      // An `EventSource` never retries after an error status, so a reconnecting one gets a
+      // `failure` event instead.
       if (isFirst && !(error.retryable && lastEventId(call))) throw error;
       hasFailed = true;
       return [{ event: 'failure', data: JSON.stringify(toProblem(error)) }];
@@ -94,8 +101,8 @@ function* eventOf(
   format: RowFormat | undefined,
 ): Steps<ServerEvent> {
   const { columns, rows, before, isNew, added, changed, removed } = difference;
-  const field = (name: string, all: Rows, places: readonly number[]): JsonText[] => {
-    const picked = places.map((at) => all[at]!);
+  const field = (name: string, all: Rows, indexes: readonly number[]): JsonText[] => {
+    const picked = indexes.map((at) => all[at]!);
     return [`,"${name}":`, rowsText(columns, picked, format, 'not-applied')];
   };
   const fields = isNew
@@ -114,7 +121,7 @@ function* eventOf(
   return { event: isNew ? 'snapshot' : 'update', id: String(index), data: `${data}}` };
 }
 
-/** Where each row stands among those of before, followed by the added and the changed ones. */
+/** The index of each row in the concatenation of the previous, added and changed rows. */
 function orderOf({ from, before, added, changed }: Difference): number[] {
   const order = from.slice();
   let next = before.length;
@@ -122,7 +129,7 @@ function orderOf({ from, before, added, changed }: Difference): number[] {
   return order;
 }
 
-/** What stands behind `?`, as a body. Throws `BAD_REQUEST`. */
+/** Converts query parameters to a request body. Throws `BAD_REQUEST`. */
 function bodyInQuery(call: Call<unknown>): LiveBody {
   const { sql, params, key, format } = Object.fromEntries(call.query ?? []);
   const fields = {
@@ -145,7 +152,6 @@ function parsedParams(json: string): unknown {
   }
 }
 
-/** See the file's comment. */
 export const liveRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

@@ -1,4 +1,4 @@
-/** `GET /v1/log`: the newest entries of this node's log, and how many a request gets. */
+/** `GET /v1/log`: lists entries of this node's log. */
 import { QuorliteError } from '../../wire/error.ts';
 import { answerAt, digits, POSITION_SCHEMA } from '../answer.ts';
 import type { Call } from '../context.ts';
@@ -129,7 +129,6 @@ function named(call: Call, name: string): string | undefined {
   return call.query?.get(name) ?? undefined;
 }
 
-/** The route of the log. */
 export const logRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

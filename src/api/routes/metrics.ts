@@ -1,11 +1,11 @@
-/** `GET /metrics` in the text format of Prometheus, version 0.0.4, with the numbers of connected clients. */
+/** `GET /metrics` in the Prometheus text format, version 0.0.4. */
 
 import type { Metric } from '../../node/contract.ts';
 import { sample } from '../../telemetry/monitor.ts';
 import { type AnyRoute, route } from '../route.ts';
 import type { StreamServerStats } from '../stream/contract.ts';
 
-/** Samples as text: grouped by name, in the order in which the names came. */
+/** Groups samples by metric family, in order of first appearance. */
 export function metricsText(samples: readonly Metric[]): string {
   const groups = new Map<string, Metric[]>();
   for (const sample of samples) {
@@ -43,7 +43,6 @@ function number(value: number): string {
   return value === -Infinity ? '-Inf' : String(value);
 }
 
-/** What the server of clients counts. */
 function clientMetrics(stats: StreamServerStats): Metric[] {
   const { connections, running, observers } = stats;
   return [
@@ -57,10 +56,8 @@ function clientMetrics(stats: StreamServerStats): Metric[] {
   ];
 }
 
-/** The media type of such a text. */
 export const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8';
 
-/** The route of metrics. */
 export const metricsRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

@@ -1,4 +1,4 @@
-/** `POST /v1/migrate`: its body, and how long it waits. */
+/** `POST /v1/migrate`. */
 import { requireMigrationLevel } from '../../client/migration-level.ts';
 import type { Migration } from '../../wire/operation.ts';
 import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutShape, untilDone } from '../answer.ts';
@@ -52,7 +52,7 @@ const migrateAnswer = described('MigrateAnswer', {
   },
 });
 
-/** Migrations may rebuild tables: they wait longer than other writes. */
+/** Timeout multiplier, because migrations may rebuild tables. */
 const TIMEOUT_FACTOR = 6;
 
 async function migrate(call: Call<MigrateBody>): Promise<Answer> {
@@ -73,7 +73,6 @@ async function migrate(call: Call<MigrateBody>): Promise<Answer> {
   return answerAt(call, `"applied":${JSON.stringify(applied)},"current":${current}`, index);
 }
 
-/** The route of migrations. */
 export const migrateRoutes: readonly AnyRoute[] = [
   route<MigrateBody>({
     method: 'POST',

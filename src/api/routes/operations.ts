@@ -1,4 +1,7 @@
-/** `GET /v1/slow-queries` and `POST /v1/config/reload`, which concern the node that is asked and no other. */
+/**
+ * `GET /v1/slow-queries` and `POST /v1/config/reload`. Both apply only to the node that receives
+ * them.
+ */
 import { QuorliteError } from '../../wire/error.ts';
 import { jsonResponse } from '../answer.ts';
 import type { Call, Operations } from '../context.ts';
@@ -20,9 +23,9 @@ const SLOW_QUERY = {
   },
 } as const;
 
-async function answer(
+async function respond(
   { api, caller, request }: Call,
-  ask: (node: Operations) => Promise<object>,
+  run: (node: Operations) => Promise<object>,
 ): Promise<Response> {
   if (!api.operations)
     throw new QuorliteError(
@@ -30,10 +33,9 @@ async function answer(
       'this operation is available only on Node.js, Deno and Bun',
     );
   if (request.method === 'POST') caller.did('reload');
-  return jsonResponse(api, JSON.stringify(await ask(api.operations)));
+  return jsonResponse(api, JSON.stringify(await run(api.operations)));
 }
 
-/** The routes for the operator of one node. */
 export const operationsRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
@@ -44,7 +46,7 @@ export const operationsRoutes: readonly AnyRoute[] = [
       type: 'object',
       properties: { queries: { type: 'array', items: SLOW_QUERY } },
     }),
-    handle: (call) => answer(call, async (node) => ({ queries: await node.slowQueries() })),
+    handle: (call) => respond(call, async (node) => ({ queries: await node.slowQueries() })),
   }),
   route({
     method: 'POST',
@@ -55,6 +57,6 @@ export const operationsRoutes: readonly AnyRoute[] = [
       type: 'object',
       properties: { applied: NAMES, needRestart: NAMES },
     }),
-    handle: (call) => answer(call, (node) => node.reload()),
+    handle: (call) => respond(call, (node) => node.reload()),
   }),
 ];

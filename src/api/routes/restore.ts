@@ -1,4 +1,4 @@
-/** `/v1/restore` and `/v1/backups/verify`, for admins. */
+/** `POST /v1/restore` and `POST /v1/backups/verify`. */
 import type { RestoreRequest, VerifyRequest } from '../../node/restore-contract.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, flag, integer, object, text } from '../shape.ts';
@@ -25,7 +25,6 @@ const VERIFIED = {
   warnings: { type: 'array', items: { type: 'string' } },
 };
 
-/** See the file's comment. */
 export const restoreRoutes: readonly AnyRoute[] = [
   route({
     ...BACKUP_ROUTE,

@@ -48,7 +48,6 @@ function getSettings(call: Call): Answer {
   return answerAt(call, `"settings":${settings}`, service.status().index);
 }
 
-/** The routes of the cluster settings. */
 export const settingsRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

@@ -1,4 +1,4 @@
-/** `POST /v1/snapshot`: checkpoints on request, and how long they may take. */
+/** `POST /v1/snapshot`: writes a checkpoint on demand. */
 
 import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutQuery, untilDone } from '../answer.ts';
 import type { Call } from '../context.ts';
@@ -19,7 +19,7 @@ const snapshotAnswer = described('SnapshotAnswer', {
   },
 });
 
-/** A large database takes its time: a checkpoint may take longer than other requests. */
+/** Timeout multiplier, because a checkpoint of a large database is slow. */
 const TIMEOUT_FACTOR = 6;
 
 async function snapshot(call: Call<Nothing>): Promise<Answer> {
@@ -37,7 +37,6 @@ async function snapshot(call: Call<Nothing>): Promise<Answer> {
   return answerAt(call, `"bytes":${bytes}`, index);
 }
 
-/** The routes of whole databases. */
 export const snapshotRoutes: readonly AnyRoute[] = [
   route<Nothing>({
     method: 'POST',

@@ -1,4 +1,4 @@
-/** `POST /v1/execute`, `/v1/query`, `/v1/txn`, `/v1/batch`: their bodies and answers. */
+/** `POST /v1/execute`, `/v1/query`, `/v1/txn` and `/v1/batch`. */
 import { callOfPart } from '../../modules/parts.ts';
 import { MODULE_CONDITIONS, MODULE_PARTS } from '../../modules/routes.ts';
 import type { Consistency } from '../../node/contract.ts';
@@ -33,10 +33,9 @@ import { write } from '../write.ts';
 
 const slow = flag('Raise the step limit for a long-running write, such as indexing a large table');
 const count = integer('Expected number of rows');
-/** So many results are written at once. */
+/** Longer lists of results are streamed. */
 const FEW_RESULTS = 100;
 type Result = StatementResult | StatementFailure;
-/** How rows are written. */
 export const formatShape: Shape<RowFormat> = oneOf(
   'Row format: arrays (default), or objects keyed by column name',
   ['arrays', 'objects'],
@@ -55,7 +54,7 @@ const executeBody: Shape<ExecuteBody> = object<ExecuteBody>(
   ['sql'],
 );
 
-/** What no node will compile is not sent to all of them first. */
+/** Rejects oversized SQL before it is replicated. */
 function refuseLong({ api }: Call<unknown>, sql: string, statement?: number): void {
   refuseLongStatement(sql, 0, api.service.settings()['sqlBytes']!, statement);
 }
@@ -72,7 +71,7 @@ async function execute(call: Call<ExecuteBody>): Promise<Answer> {
   return answerAt(call, statementFields(result.result, shown), index);
 }
 
-/** What one statement did, with its `rows` as text. */
+/** The JSON fields of a statement's result. `rows` is already encoded. */
 export function statementFields(
   { rowsAffected, lastInsertRowid, columns }: StatementResult,
   rows: JsonText,
@@ -124,7 +123,7 @@ interface TxnBody {
   readonly format?: RowFormat;
 }
 
-/** Conditions of modules by their fields. */
+/** Module conditions, by body field. */
 type Conditions = { readonly [field: string]: CallStatement | undefined };
 
 const statementShape: Shape<Statement> = object<Statement>(
@@ -143,13 +142,13 @@ const statementShape: Shape<Statement> = object<Statement>(
   ['sql'],
 );
 
-/** The field by which an operation of a module is known. */
+/** The field that identifies `value` as a module operation, if any. */
 function moduleField(value: unknown): string | undefined {
   const fields = isObject(value) ? Object.keys(MODULE_PARTS) : [];
   return fields.find((name) => Object.hasOwn(value as object, name));
 }
 
-/** A statement, or an operation of a module. */
+/** A SQL statement or a module operation. */
 const partShape: Shape<Statement> = {
   schema: { oneOf: [statementShape, ...Object.values(MODULE_PARTS)] },
   *steps(value, path) {
@@ -239,7 +238,7 @@ async function batch(call: Call<BatchBody>): Promise<Answer> {
   return answerAt(call, resultsText(result.results, format), index);
 }
 
-/** What several statements did. */
+/** The JSON field `results`. */
 export function resultsText(results: readonly Result[], format: RowFormat | undefined): JsonText {
   if (format === 'objects') {
     for (const one of results) if ('columns' in one) refuseRepeated(one.columns ?? [], 'applied');
@@ -266,7 +265,6 @@ function* resultTexts(
   yield ']';
 }
 
-/** The routes that run SQL. */
 export const sqlRoutes: readonly AnyRoute[] = [
   route<ExecuteBody>({
     method: 'POST',

@@ -1,4 +1,7 @@
-/** `POST /v1/stream`: the client protocol without a WebSocket, for clients behind proxies that refuse upgrades. */
+/**
+ * `POST /v1/stream`: the client protocol without a WebSocket, for clients whose proxy refuses
+ * upgrades.
+ */
 import { QuorliteError } from '../../wire/error.ts';
 import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream.ts';
 import type { Call } from '../context.ts';
@@ -12,19 +15,18 @@ async function exchange({ api, request, caller }: Call): Promise<Response> {
   if (api.stream === undefined) {
     throw new QuorliteError('NOT_SUPPORTED', 'this node does not serve the client protocol');
   }
-  const most = api.limits.maxBodyBytes + MESSAGE_EXTRA_BYTES;
-  const message = await api.bodies.bytes(request, most);
+  const maxBytes = api.limits.maxBodyBytes + MESSAGE_EXTRA_BYTES;
+  const message = await api.bodies.bytes(request, maxBytes);
   const headers = {
     'content-type': STREAM_MEDIA_TYPE,
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
-    // Answers are wanted as they come (nginx).
+    // Disables response buffering in nginx.
     'x-accel-buffering': 'no',
   };
   return new Response(api.stream.exchange(message, 'an HTTP client', caller), { headers });
 }
 
-/** The route of the client protocol over HTTP. */
 export const streamRoutes: readonly AnyRoute[] = [
   route({
     method: 'POST',

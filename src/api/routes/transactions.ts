@@ -1,4 +1,7 @@
-/** `/v1/transactions`: interactive transactions in JSON. The leader has them, so each request may go to any node. */
+/**
+ * `/v1/transactions`: interactive transactions. The leader holds their state, so each request may
+ * go to any node.
+ */
 import type { WriteRequest } from '../../node/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
@@ -32,7 +35,7 @@ import { described, flag, integer, object, oneOf, text } from '../shape.ts';
 import { keyOf } from '../write.ts';
 import { formatShape, resultsText, statementFields } from './sql.ts';
 
-/** Statements without a `sequence` get a number by chance, above this one. */
+/** A statement without a `sequence` gets a random number above this. */
 const SEQUENCE_MAX = 2 ** 32;
 
 interface BeginBody {
@@ -56,7 +59,7 @@ async function begin(call: Call<BeginBody>): Promise<Answer> {
   const { mode = 'deferred', slow } = call.body;
   const id = randomHex(12);
   const step = { action: mode, id, ticket: 0, number: 0, flags: slow ? FLAG_SLOW : 0 };
-  const { ticket } = await ask(call, step, call.body.timeoutMs, false);
+  const { ticket } = await sendStep(call, step, call.body.timeoutMs, false);
   return answerAt(call, `"id":"${id}-${ticket}"`, 0);
 }
 
@@ -77,7 +80,7 @@ async function commit(call: Call<unknown>): Promise<Answer> {
   call.outcome = 'unknown';
   const outcome = await send(call, { operation, key, timeoutMs });
   if (outcome.ok) return answerAt(call, `"id":"${call.path['id']}"`, outcome.index);
-  // The leader did not have it: an earlier request may have committed it.
+  // The leader did not know the transaction, so an earlier request may have committed it.
   if (key === undefined && outcome.index > 0 && outcome.error.code === 'TRANSACTION_ENDED') {
     const hint =
       'if this was the first commit attempt, nothing was applied; send an Idempotency-Key with commits to get a definite outcome';
@@ -87,7 +90,7 @@ async function commit(call: Call<unknown>): Promise<Answer> {
 }
 
 async function rollback(call: Call<undefined>): Promise<Answer> {
-  await ask(call, stepOf(call, 'rollback'), timeoutQuery(call), true);
+  await sendStep(call, stepOf(call, 'rollback'), timeoutQuery(call), true);
   return answerAt(call, `"id":"${call.path['id']}"`, 0);
 }
 
@@ -102,17 +105,20 @@ async function run(
     flags: format === 'objects' ? FLAG_DISTINCT : 0,
     statement: encodeStatement(sql, params),
   };
-  return (await ask(call, step, timeoutMs, sequence !== undefined)).results;
+  return (await sendStep(call, step, timeoutMs, sequence !== undefined)).results;
 }
 
-/** A step without an answer may have run: unless the caller can repeat it, the transaction is rolled back. */
-async function ask(
+/**
+ * Sends a step. A step without a response may have run, so the transaction is rolled back unless
+ * the client can safely retry.
+ */
+async function sendStep(
   call: Call<unknown>,
   step: Step,
-  namedMs: number | undefined,
+  requestedMs: number | undefined,
   isRepeatable: boolean,
 ): Promise<{ ticket: number; results: readonly StatementResult[] }> {
-  const timeoutMs = timeoutOf(call, namedMs);
+  const timeoutMs = timeoutOf(call, requestedMs);
   const outcome = await send(call, { operation: encoded(STEP_CODE, step), timeoutMs }).catch(
     (error: QuorliteError) => ({ ok: false, error }) as const,
   );
@@ -166,7 +172,7 @@ const STATEMENT_FIELDS = {
 };
 const PATH = '/v1/transactions';
 
-/** The routes. A token that may not write gets read-only transactions. */
+/** A token without the `write` right gets read-only transactions. */
 export const transactionRoutes: readonly AnyRoute[] = [
   route<BeginBody>({
     method: 'POST',

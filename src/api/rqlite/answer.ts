@@ -1,17 +1,17 @@
-/** Headers, escapes and indentation of the answers of rqlite's API, the version that they name, and redirects to the leader. */
+/** Responses of the rqlite API: headers, escaping, indentation and redirects to the leader. */
 import { QuorliteError } from '../../wire/error.ts';
 import { inPiecesResponse, summaryOf } from '../answer.ts';
 import type { Call } from '../context.ts';
 import { type Answer, type ApiRequest, WholeAnswer } from '../messages.ts';
 import type { Options } from './options.ts';
 
-/** The release whose API this is. */
+/** The rqlite release that this API emulates. */
 export const RQLITE_VERSION = 'v10.2.7+quorlite';
 
-/** Go escapes these, which in JSON stand in texts alone. */
+/** Go's JSON encoder escapes these. They occur only inside strings. */
 const ESCAPED = /[<>&\u2028\u2029]/g;
 
-/** An answer of JSON: a text, or pieces of which the last is returned. */
+/** `json` is a string, or a generator that yields pieces and returns the last one. */
 export function answerJson(
   { api }: Call,
   { given }: Options,
@@ -46,7 +46,7 @@ function escaped(json: string): string {
   return json.replace(ESCAPED, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** Indents JSON piece by piece. None ends within an escape, `[]` or `{}`. */
+/** Indents JSON piece by piece. A piece must not end inside an escape, `[]` or `{}`. */
 function createIndenter(): (piece: string) => string {
   let [depth, isInText] = [0, false];
   const newLine = (change: number): string => `\n${'    '.repeat((depth += change))}`;
@@ -60,7 +60,10 @@ function createIndenter(): (piece: string) => string {
     });
 }
 
-/** 301 for a request with `redirect` that has reached a follower, else null. Throws `NO_QUORUM`. */
+/**
+ * Returns a 301 if a request with `redirect` has reached a follower, otherwise null. Throws
+ * `NO_QUORUM`.
+ */
 export function redirection({ api, request }: Call, { given }: Options): Response | null {
   if (!given.has('redirect') || summaryOf(api).leader === api.service.id) return null;
   if (proxyOf(request) !== null) return null;
@@ -73,14 +76,16 @@ export function redirection({ api, request }: Call, { given }: Options): Respons
   return new Response(null, { status: 301, headers });
 }
 
-/** The origin of the proxy that a request came through. Its caller may not reach the nodes, and is told of no other address. */
+/**
+ * The origin of the proxy that forwarded a request, if any. Its client may be unable to reach nodes
+ * directly, and is given no other address.
+ */
 export function proxyOf({ headers }: ApiRequest): string | null {
   const host = headers.get('x-forwarded-host')?.split(',')[0];
   const url = `${headers.get('x-forwarded-proto')?.startsWith('https') ? 'https' : 'http'}://${host}`;
   return host && URL.canParse(url) ? new URL(url).origin : null;
 }
 
-/** While this node knows of none. */
 export function noLeader(): QuorliteError {
   return new QuorliteError('NO_QUORUM', 'leader not found');
 }

@@ -1,4 +1,7 @@
-/** `/db/backup`, `/db/load` and `/boot` of rqlite's API, as exports and imports; which scripts are short enough for one write. */
+/**
+ * rqlite's `/db/backup`, `/db/load` and `/boot`, implemented as exports and imports. A short script
+ * runs as one write.
+ */
 import { badRequest } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import type { Answer } from '../messages.ts';
@@ -10,7 +13,7 @@ import { askOwnRoute } from './own-routes.ts';
 import { execute } from './sql.ts';
 
 const MAX_SCRIPT_BYTES = 1024 * 1024;
-/** How a script begins that is neither a dump, nor a SQLite file, nor compressed. */
+/** Matches the start of a plain script, as opposed to a dump, a SQLite file or compressed data. */
 const SCRIPT = /^\s*(?:CREATE|INSERT|REPLACE|UPDATE|DELETE|ALTER|DROP|WITH)\b/i;
 const HEAD_BYTES = 64;
 
@@ -19,8 +22,8 @@ export async function backup(call: Call, options: Options): Promise<Answer> {
   const { given } = options;
   const format = given.get('fmt') || 'binary';
   if (!/^(binary|delete|sql)$/.test(format)) throw badRequest('fmt must be binary, delete or sql');
-  const elsewhere = given.has('noleader') ? null : redirection(call, options);
-  if (elsewhere !== null) return elsewhere;
+  const redirect = given.has('noleader') ? null : redirection(call, options);
+  if (redirect !== null) return redirect;
   const query = new URLSearchParams({
     format: format === 'sql' ? 'sql' : 'sqlite',
     consistency: given.has('noleader') ? 'stale' : 'linearizable',
@@ -37,7 +40,10 @@ export async function backup(call: Call, options: Options): Promise<Answer> {
   return new Response(response.body?.pipeThrough(new CompressionStream('gzip')), { headers });
 }
 
-/** `POST /db/load` and `/boot`. Foreign keys are off in rqlite unless they are asked for, so its rows may refer to nothing. */
+/**
+ * `POST /db/load` and `/boot`. rqlite disables foreign keys by default, so dangling references are
+ * allowed.
+ */
 export async function load(call: Call, options: Options): Promise<Answer> {
   let { request } = call;
   if (Number(request.headers.get('content-length') ?? Infinity) <= MAX_SCRIPT_BYTES) {

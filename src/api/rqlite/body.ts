@@ -1,4 +1,4 @@
-/** Which bodies rqlite's API takes, and which SQL value a parameter in them stands for. */
+/** Parses the request bodies and parameter values of the rqlite API. */
 import { hexToBytes } from '@noble/hashes/utils.js';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
@@ -12,18 +12,20 @@ import { MAX_PARAMS } from '../json/values.ts';
 import { isObject } from '../shape.ts';
 import { Slice } from '../turns.ts';
 
-/** One element of a request, which gets one result. Its text may hold several statements. */
+/** One element of a request, which gets one result. Its SQL may contain several statements. */
 export interface Item {
   readonly sql: string;
   readonly values: readonly SqlInput[];
   readonly named: ReadonlyMap<string, SqlInput> | undefined;
 }
 
-/** Bytes that are read between two looks at the clock. */
+/** Bytes processed between clock checks. */
 const STEP = 65_536;
 const NO_VALUES: readonly SqlInput[] = [];
 
-/** The elements of a short body that has arrived; null leaves it to `readList`, which also says what is wrong. */
+/**
+ * Fast path for a short body that has arrived. On null, call `readList`, which also reports errors.
+ */
 export function listNow({ api, request }: Call): readonly unknown[] | null {
   if (request.headers.get('content-type') !== 'application/json') return null;
   try {
@@ -34,7 +36,7 @@ export function listNow({ api, request }: Call): readonly unknown[] | null {
   }
 }
 
-/** The elements of a request: one text, or JSON under any other media type. Throws `BAD_REQUEST`. */
+/** `text/plain` is a single SQL string, and any other media type is JSON. Throws `BAD_REQUEST`. */
 export async function readList(call: Call): Promise<readonly unknown[]> {
   const { api, request } = call;
   if (request.headers.get('content-type')?.startsWith('text/plain')) {
@@ -45,7 +47,7 @@ export async function readList(call: Call): Promise<readonly unknown[]> {
   throw badRequest('invalid request: the body must be an array of statements');
 }
 
-/** A body of JSON, whatever it is called; undefined when it is empty. */
+/** Parses the body as JSON regardless of its media type. Returns undefined if it is empty. */
 export async function readJson({ api, request }: Call): Promise<unknown> {
   const { maxBodyBytes, maxNesting } = api.limits;
   try {
@@ -62,7 +64,7 @@ export async function readJson({ api, request }: Call): Promise<unknown> {
   }
 }
 
-/** Throws `BAD_REQUEST` for what is no UTF-8. */
+/** Throws `BAD_REQUEST` for invalid UTF-8. */
 export async function textOf({ api }: Call, bytes: Uint8Array): Promise<string> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
   const slice = new Slice(api);
@@ -78,7 +80,7 @@ export async function textOf({ api }: Call, bytes: Uint8Array): Promise<string> 
   }
 }
 
-/** The element at `position`. Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST`. */
 export function* readItem(element: unknown, position: number): Steps<Item> {
   if (typeof element === 'string') return { sql: element, values: NO_VALUES, named: undefined };
   if (!Array.isArray(element) || typeof element[0] !== 'string') {
@@ -106,7 +108,7 @@ export function* readItem(element: unknown, position: number): Steps<Item> {
   return { sql: element[0], values, named };
 }
 
-/** Whether it is its own value. */
+/** Whether a JSON value binds without conversion. */
 export function isScalar(value: unknown): value is SqlInput {
   if (typeof value === 'string') return value[1] !== "'" || !mayBeBlob(value);
   if (typeof value === 'number') return Number.isFinite(value);
@@ -117,7 +119,7 @@ function mayBeBlob(text: string): boolean {
   return /^x'/i.test(text) && text.length % 2 === 1 && text.endsWith("'");
 }
 
-/** A text like `x'01ff'` with other characters than digits stays a text. */
+/** Converts a byte array or `x'01ff'`. A string with other than hex digits stays a string. */
 function* readBlob(value: unknown, position: number): Steps<Uint8Array | string> {
   const isText = typeof value === 'string';
   if (!isText && !Array.isArray(value)) throw unsupported(position);

@@ -1,4 +1,4 @@
-/** `/status`, `/nodes`, `/leader`, `/remove` and `/snapshot` of rqlite's API: the cluster in its words. */
+/** rqlite's `/status`, `/nodes`, `/leader`, `/remove` and `/snapshot`. */
 import type { ClusterStatus, MemberStatus } from '../../node/contract.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
@@ -56,7 +56,7 @@ function storeOf({ api: { service } }: Call): object {
   };
 }
 
-/** `GET /nodes`, by their ids or as a list. */
+/** `GET /nodes`: an object keyed by id, or a list with `ver=2`. */
 export function nodes(call: Call, options: Options): Answer {
   const { given } = options;
   if (!/^[12]?$/.test(given.get('ver') ?? '')) throw badRequest('ver must be 1 or 2');
@@ -100,11 +100,11 @@ function hostOf(url: string): string {
   return URL.canParse(url) ? new URL(url).host : '';
 }
 
-/** `POST /leader`: it always waits. */
+/** `POST /leader`. It always waits for the transfer. */
 export async function stepDown(call: Call): Promise<Answer> {
   const body = await readJson(call);
-  const isAnybody = body === undefined || (isObject(body) && !body['id']);
-  const to = isAnybody ? undefined : memberIn(call, body);
+  const isAnyTarget = body === undefined || (isObject(body) && !body['id']);
+  const to = isAnyTarget ? undefined : memberIn(call, body);
   await askOwnRoute(call, 'POST', '/v1/cluster/transfer', { body: { to } });
   return new Response(null);
 }
@@ -112,8 +112,8 @@ export async function stepDown(call: Call): Promise<Answer> {
 /** `DELETE /remove`. */
 export async function remove(call: Call, options: Options): Promise<Answer> {
   const id = String(memberIn(call, await readJson(call)));
-  const elsewhere = redirection(call, options);
-  if (elsewhere !== null) return elsewhere;
+  const redirect = redirection(call, options);
+  if (redirect !== null) return redirect;
   await askOwnRoute(call, 'DELETE', '/v1/cluster/members/:id', { path: { id } });
   return new Response(null);
 }

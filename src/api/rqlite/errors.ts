@@ -1,13 +1,16 @@
-/** Which errors of rqlite's API stand among the results and which have a status, and their words. */
+/**
+ * Errors of the rqlite API. Statement errors appear among the results, and others set the HTTP
+ * status.
+ */
 import type { ErrorCode, QuorliteError } from '../../wire/error.ts';
 import { codeNumber } from '../../wire/sqlite-codes.ts';
 import { problemHeaders } from '../problem.ts';
 import type { Result } from './results.ts';
 
-/** What a write gets that was sent as a query. */
+/** rqlite's message for a write sent as a query. */
 export const NOT_A_QUERY = 'attempt to change database via query operation';
 
-const OF_STATEMENTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const STATEMENT_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'BAD_REQUEST',
   'SQL_ERROR',
   'SQL_CONSTRAINT',
@@ -19,12 +22,11 @@ const OF_STATEMENTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'RESULT_TOO_LARGE',
 ]);
 
-/** Whether it is about what was sent, and left nothing behind. */
+/** Whether the statement itself caused the error, and nothing was applied. */
 export function isOfStatement({ code, outcome }: QuorliteError): boolean {
-  return outcome === 'not-applied' && OF_STATEMENTS.has(code);
+  return outcome === 'not-applied' && STATEMENT_CODES.has(code);
 }
 
-/** The result of a statement that failed. */
 export function failedResult(error: QuorliteError, operation: 'execute' | 'query'): Result {
   return {
     error: statementText(error, operation),
@@ -32,7 +34,7 @@ export function failedResult(error: QuorliteError, operation: 'execute' | 'query
   };
 }
 
-/** Programs match SQLite's own messages, so nothing is added to those. */
+/** Programs match SQLite's own messages, so those get no hint. */
 function statementText(error: QuorliteError, operation: 'execute' | 'query'): string {
   const { code, message } = error;
   if (code === 'SQL_READ_ONLY' && operation === 'query') return NOT_A_QUERY;
@@ -43,12 +45,11 @@ function statementText(error: QuorliteError, operation: 'execute' | 'query'): st
   return code === 'SQL_ERROR' || code === 'SQL_CONSTRAINT' ? message : failureText(error);
 }
 
-/** An error in one line. */
 export function failureText({ message, hint }: QuorliteError): string {
   return hint === undefined ? message : `${message}; ${hint}`;
 }
 
-/** The answer to a request that failed as a whole. rqlite has 401 for missing rights, too. */
+/** The response to a request that failed as a whole. rqlite also uses 401 for missing rights. */
 export function refusal(error: QuorliteError): Response {
   const status = error.code === 'FORBIDDEN' ? 401 : error.status;
   const headers = new Headers(problemHeaders(error));

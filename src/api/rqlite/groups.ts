@@ -1,29 +1,31 @@
-/** Which statements of a request to rqlite's API take effect together or not at all. */
+/** Splits the statements of an rqlite request into atomic groups. */
 import { isLoosening, pragmaAt } from '../../state-machine/pragmas.ts';
 import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { firstTokens } from '../../wire/sql-tokenizer.ts';
 import type { Part } from './statements.ts';
 
-/** All or nothing. */
 export interface Group {
-  /** Without its BEGIN and COMMIT. */
+  /** Excludes BEGIN and COMMIT. */
   readonly parts: Part[];
-  /** Position of its last result. */
+  /** Position of the group's last result. */
   lastItem: number;
 }
 
 const CONTROL = /^(?:BEGIN|COMMIT|END|PRAGMA)\b/i;
 
 /**
- * Together stand the statements of one text, those from BEGIN to COMMIT, and all behind a PRAGMA that switches foreign keys off: it
- * holds within one command, and a DROP TABLE without it would delete rows of other tables. A BEGIN without its COMMIT stays, and is
- * refused with all that follows it. The statements of a table rebuild, from DROP TABLE to the rename, also form one group.
+ * These statements share a group:
+ * - Those of one SQL string.
+ * - Those from BEGIN to COMMIT. An unmatched BEGIN stays in the group, which is then rejected.
+ * - Those of a table rebuild, from DROP TABLE to the rename.
+ * - All after a PRAGMA that disables foreign keys. The PRAGMA lasts for one command, and a DROP
+ *   TABLE without it would delete child rows.
  */
 export function* groupsOf(parts: readonly Part[], isTransaction: boolean): Steps<Group[]> {
   const groups: Group[] = [];
   let isToTheEnd = isTransaction;
-  /** Where the open BEGIN stands in the last group. */
+  /** Position of the open BEGIN in the last group. */
   let begin = -1;
   const rebuilds = new RebuildFinder();
   for (let at = 0; parts.length > 1 && at < parts.length; at++) {

@@ -1,10 +1,12 @@
-/** What stands behind the `?` of a request to rqlite's API: flags count by their presence, and unknown names are ignored, as there. */
+/**
+ * Query parameters of the rqlite API. As in rqlite, a flag is set by its presence, and unknown
+ * names are ignored.
+ */
 import { badRequest } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 
-/** The parameters of a request. */
 export interface Options {
-  /** The first value of each. */
+  /** The first value of each parameter. */
   readonly given: ReadonlyMap<string, string>;
   readonly timeoutMs: number | undefined;
   readonly dbTimeoutMs: number | undefined;
@@ -23,7 +25,7 @@ const UNIT_MS: { readonly [unit: string]: number } = {
 };
 const TERM = /(\d+(?:\.\d*)?|\.\d+)([nuµμm]?s|m|h)/gy;
 
-/** Most requests have the URL of the one before. */
+/** One-entry cache, because most requests repeat the previous URL. */
 let last = { url: '', options: readOptions('') };
 
 /** Throws `BAD_REQUEST`. */
@@ -56,7 +58,7 @@ function readOptions(search: string): Options {
   };
 }
 
-/** A duration as Go writes it, such as `1m30s`, in whole milliseconds; zero sets no bound. */
+/** Parses a Go duration, such as `1m30s`, to whole milliseconds. Zero yields undefined. */
 function durationOf(given: Options['given'], name: string): number | undefined {
   const text = given.get(name) ?? '0';
   if (text === '0') return undefined;
@@ -69,7 +71,7 @@ function durationOf(given: Options['given'], name: string): number | undefined {
   return Math.ceil(ms) || undefined;
 }
 
-/** What a request names, or the node's default, within the node's limit. */
+/** The requested or default timeout, capped at the node's limit. */
 export function waitOf({ api: { limits } }: Call, namedMs: number | undefined): number {
   return Math.min(namedMs ?? limits.requestTimeoutMs, limits.maxRequestTimeoutMs);
 }

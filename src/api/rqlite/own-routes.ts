@@ -1,10 +1,12 @@
-/** Lets a route of our own API do the work of one of rqlite's, with the right that it needs. */
+/**
+ * Implements an rqlite route by calling a native route, after checking the right that it requires.
+ */
 import type { Call } from '../context.ts';
 import { toResponse } from '../messages.ts';
 import type { AnyRoute } from '../route.ts';
 import { type Method, roleFor } from '../route-description.ts';
 
-/** `changes` say what that route is asked. Throws what it throws. */
+/** `changes` overrides fields of the call. */
 export async function askOwnRoute(
   call: Call,
   method: Method,

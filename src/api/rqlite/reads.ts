@@ -1,4 +1,4 @@
-/** Which consistency each of rqlite's levels gets, and how much the queries of one request may return together. */
+/** Runs rqlite queries: maps consistency levels, and limits the combined result size. */
 import { handleOver } from '../../client/interactive/handle.ts';
 import type { Consistency } from '../../node/contract.ts';
 import { tableBytes } from '../../state-machine/kept.ts';
@@ -13,14 +13,17 @@ import { type Options, waitOf } from './options.ts';
 import type { Report, Result } from './results.ts';
 import type { Part } from './statements.ts';
 
-/** Texts in double quotes that are looked for in one statement, each by compiling it. */
+/** Maximum number of double-quoted literals rewritten per statement. Each costs a compilation. */
 const MAX_REQUOTES = 1000;
-/** Characters of a query whose length needs no look. */
+/** Queries up to this length skip the `sqlBytes` check. */
 const SHORT_TEXT = 4096;
 
 type Read = (part: Part) => Promise<Result>;
 
-/** A linearizable read costs no entry of the log and runs on any node, so `weak` and `strong` are that, too. */
+/**
+ * `weak` and `strong` are both linearizable, because such a read needs no log entry and runs on any
+ * node.
+ */
 export function consistencyOf({ api }: Call, { given, freshnessMs }: Options): Consistency {
   const level = given.get('level')?.toLowerCase();
   const isLocal =
@@ -29,7 +32,7 @@ export function consistencyOf({ api }: Call, { given, freshnessMs }: Options): C
   return freshnessMs === undefined ? 'stale' : { maxLagMs: freshnessMs };
 }
 
-/** Runs queries; one that fails does not stop the others. */
+/** A failed query does not stop the others. */
 export function runReads(call: Call, options: Options, parts: readonly Part[]): Promise<Report> {
   const timeoutMs = waitOf(call, options.dbTimeoutMs ?? options.timeoutMs);
   const consistency = consistencyOf(call, options);
@@ -48,7 +51,7 @@ export function runReads(call: Call, options: Options, parts: readonly Part[]): 
   );
 }
 
-/** Throws any other error. */
+/** Reports an exceeded `freshness` as rqlite does, and rethrows any other error. */
 function staleRead(error: QuorliteError, consistency: Consistency): Report {
   if (typeof consistency !== 'object' || error.code !== 'NOT_READY') throw error;
   return { results: [], error: 'stale read' };
@@ -58,23 +61,23 @@ async function readAll(
   call: Call,
   options: Options,
   parts: readonly Part[],
-  asked: Consistency,
+  requested: Consistency,
   timeoutMs: number,
 ): Promise<Report> {
-  let [index, isOneMoment] = [-1, true];
+  let [index, isSameIndex] = [-1, true];
   const report = await readEach(call, parts, async ({ sql, params }) => {
-    // With its first answer the node has shown that it is fresh enough for this request.
-    const consistency = index < 0 ? asked : 'stale';
+    // The first read has shown that the node is fresh enough for this request.
+    const consistency = index < 0 ? requested : 'stale';
     const result = await readOnce(call, { sql, params, consistency, timeoutMs });
-    isOneMoment &&= index < 0 || index === result.index;
+    isSameIndex &&= index < 0 || index === result.index;
     index = result.index;
     return result;
   });
-  if (isOneMoment || !options.given.has('transaction')) return report;
+  if (isSameIndex || !options.given.has('transaction')) return report;
   return readInTransaction(call, parts, timeoutMs);
 }
 
-/** Again, since a write came between them. */
+/** Repeats the reads in a transaction, after a write came between them. */
 async function readInTransaction(
   call: Call,
   parts: readonly Part[],
@@ -131,7 +134,10 @@ async function readRequoting(call: Call, part: Part, read: Read): Promise<Result
   }
 }
 
-/** Finds the texts in double quotes of a write without running it, on a node that has just applied an entry of this request. */
+/**
+ * Rewrites a write's double-quoted literals by compiling it. A stale read suffices, because the
+ * node has just applied an entry of this request.
+ */
 export async function requoteByCompiling(call: Call, part: Part): Promise<void> {
   const prefix = 'EXPLAIN ';
   const explained = { ...part, sql: prefix + part.sql };
@@ -141,13 +147,12 @@ export async function requoteByCompiling(call: Call, part: Part): Promise<void> 
       readOnce(call, { sql, params, consistency: 'stale', timeoutMs }),
     );
   } catch (error) {
-    // The write will tell what else is wrong with it.
+    // The write itself will report any other error.
     if (!(error instanceof QuorliteError)) throw error;
   }
   part.sql = explained.sql.slice(prefix.length);
 }
 
-/** The error of a request whose results together are too large. */
 export function tooMuch(bytes: number): QuorliteError {
   return new QuorliteError('RESULT_TOO_LARGE', `these statements return more than ${bytes} bytes`, {
     hint: 'send several requests, or raise limits.maxReadBytes on the node',

@@ -1,51 +1,50 @@
-/** The results of statements in rqlite's JSON, with its order of keys; fields that are zero or empty are left out. */
+/** Encodes results as rqlite JSON, with rqlite's key order. Zero and empty fields are omitted. */
 import type { Column, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { isWholeReal } from '../../wire/whole-reals.ts';
 import type { Options } from './options.ts';
 import { typeOf, valueJson } from './values.ts';
 
-/** What became of one element of a request. */
+/** The result of one request element. */
 export interface Result extends Partial<StatementResult> {
   readonly error?: string | undefined;
   readonly sqliteErrno?: number | undefined;
 }
 
-/** What became of a request. */
+/** The results of a request. */
 export interface Report {
   readonly results: readonly Result[];
-  /** Why it broke off. */
+  /** Set if the request was interrupted. */
   readonly error?: string | undefined;
-  /** Of its last entry in the log. */
+  /** Log index of the request's last entry. */
   readonly index?: number | undefined;
   readonly sequence?: bigint | undefined;
 }
 
-/** How an answer is written. */
 export interface Manner {
   readonly given: Options['given'];
   readonly isQuery: boolean;
-  /** What the request took, when it asks. */
+  /** Duration of the request, if it has `timings`. */
   readonly seconds: number | undefined;
 }
 
 type Row = readonly SqlValue[];
 
-/** Characters of a piece, at least. */
+/** Minimum length of a piece. */
 const PIECE = 16 * 1024;
 
-/** Yields the pieces of a long answer, and returns the last or only one. */
-export function* reportJson(report: Report, manner: Manner): Generator<string, string> {
+/** Yields the pieces of a long response, and returns the last or only one. */
+export function* reportJson(report: Report, format: Manner): Generator<string, string> {
   const { results, error, index, sequence } = report;
-  const { given, seconds } = manner;
-  // Statements are not timed one by one.
+  const { given, seconds } = format;
+  // Statements are not timed individually.
   const time = seconds === undefined ? '' : `,"time":${seconds / results.length}`;
   let text = '{"results":[';
   for (let i = 0; i < results.length; i++) {
     const result = results[i]!;
     if (i > 0) text += ',';
     if (result.error !== undefined) {
-      text += errorJson(result, manner);
+      text += errorJson(result, format);
     } else if (result.columns !== undefined) {
       text = `${yield* rowsJson(text, result.columns, result.rows!, given)}${time}}`;
     } else {
@@ -63,7 +62,7 @@ export function* reportJson(report: Report, manner: Manner): Generator<string, s
   return `${text}}`;
 }
 
-/** `errors=v1` asks for the text alone, `v2` for the object with SQLite's codes. */
+/** `errors=v1` selects only the message, and `v2` only the object with SQLite's codes. */
 function errorJson({ error: message, sqliteErrno }: Result, { given, isQuery }: Manner): string {
   const sqlite = sqliteErrno && { code: sqliteErrno & 255, extended_code: sqliteErrno };
   return JSON.stringify({
@@ -79,7 +78,7 @@ function changesJson({ lastInsertRowid, rowsAffected }: Result, more: string): s
   return `{${(id + count + more).slice(1)}}`;
 }
 
-/** Goes on behind `before`, and leaves the object open. */
+/** Appends to `before`, and leaves the object open. */
 function* rowsJson(
   before: string,
   columns: readonly Column[],
@@ -117,13 +116,13 @@ function typeIn(row: Row | undefined, at: number): string {
   return isWholeReal(row, at) ? 'real' : typeOf(row[at]!);
 }
 
-/** How the rows of some columns are written. */
+/** Precomputed JSON fragments for a list of columns. */
 interface Layout {
   readonly isObjects: boolean;
   readonly names: string;
   readonly cells: readonly {
     readonly at: number;
-    /** What stands before the value. */
+    /** The separator and key before the value. */
     readonly key: string;
     /** Both are '' for an expression. */
     readonly declared: string;
@@ -131,14 +130,14 @@ interface Layout {
   }[];
 }
 
-/** A statement that is run again has the same list of columns. */
+/** Repeated runs of a statement share their column array. */
 const layouts = new WeakMap<readonly Column[], Layout>();
 
 function layoutOf(columns: readonly Column[], isObjects: boolean): Layout {
   const known = layouts.get(columns);
   if (known?.isObjects === isObjects) return known;
   let order = columns.map(({ name }, at): [string, number] => [name, at]);
-  // As in a map of Go: sorted, and of two with one name the last.
+  // As in a Go map, keys are sorted and the last duplicate wins.
   if (isObjects) order = [...new Map(order)].sort(([a], [b]) => (a < b ? -1 : 1));
   const cells = order.map(([name, at], i) => {
     const declared = columns[at]!.decltype?.toLowerCase() ?? '';

@@ -1,4 +1,4 @@
-/** The routes of rqlite's HTTP API, the right that each needs, and how Basic auth brings a token. */
+/** The routes of the rqlite API, with their required rights and Basic authentication. */
 
 import { badRequest } from '../../wire/error.ts';
 import type { Role } from '../../wire/module-operation.ts';
@@ -31,7 +31,7 @@ const TABLE: readonly (readonly [Method, path: string, Role, Handler])[] = [
   ['POST', '/snapshot', 'admin', snapshot],
 ];
 
-/** All of them; `protocols.ts` knows their paths before they are loaded. */
+/** `protocols.ts` must list the same paths. */
 export const routes: readonly AnyRoute[] = TABLE.map(([method, path, access, handler]) =>
   route({
     method,
@@ -42,7 +42,7 @@ export const routes: readonly AnyRoute[] = TABLE.map(([method, path, access, han
     token: tokenOf,
     foreign: refusal,
     handle(call) {
-      if (method === 'POST') refuseFormsOfPages(call.request);
+      if (method === 'POST') refuseBrowserForms(call.request);
       return handler(call, optionsOf(call));
     },
   }),
@@ -50,7 +50,7 @@ export const routes: readonly AnyRoute[] = TABLE.map(([method, path, access, han
 
 const decoder = new TextDecoder();
 
-/** The password, whatever the user is called, or a bearer token. */
+/** The Basic password, with any user name, or a bearer token. */
 function tokenOf({ headers }: ApiRequest): string | null {
   const header = headers.get('authorization');
   if (header === null || !/^basic /i.test(header)) return bearerToken(header);
@@ -64,8 +64,11 @@ function tokenOf({ headers }: ApiRequest): string | null {
   }
 }
 
-/** A browser remembers a password, and would send it along with the form of any page that `origins` lets in. */
-function refuseFormsOfPages({ headers }: ApiRequest): void {
+/**
+ * Prevents CSRF: a browser caches the password, and would send it with a form from any page that
+ * `origins` allows.
+ */
+function refuseBrowserForms({ headers }: ApiRequest): void {
   if (!headers.has('origin')) return;
   if (/^application\/(json|octet-stream)\s*(;|$)/.test(headers.get('content-type') ?? '')) return;
   throw badRequest(

@@ -1,4 +1,4 @@
-/** `/db/execute`, `/db/query` and `/db/request` of rqlite's API: what is read, what goes through the log, and what `queue` does. */
+/** rqlite's `/db/execute`, `/db/query` and `/db/request`. */
 import { badRequest } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { mayRead } from '../../wire/may-read.ts';
@@ -15,22 +15,25 @@ import { type Part, plainParts, readParts } from './statements.ts';
 import { finish } from './steps.ts';
 import { Writes } from './writes.ts';
 
-/** Of the last queued write; it begins at the time in nanoseconds. */
+/** Sequence number of the last queued write. It starts at the current time in nanoseconds. */
 let sequence = 0n;
 
-/** `POST /db/execute`, or the same for `script`. A queued write is answered when it is committed, like any other. */
+/**
+ * `POST /db/execute`, or the same for `script`. A queued write responds after its commit, like any
+ * other.
+ */
 export async function execute(call: Call, options: Options, script?: string): Promise<Answer> {
   const started = startOf(call, options);
   const list = script === undefined ? (listNow(call) ?? (await readList(call))) : [script];
   const isQueued = options.given.has('queue');
   const parts =
     isQueued && list.length === 0 ? [] : (plainParts(list) ?? (await partsOf(call, list)));
-  const elsewhere = redirection(call, options);
-  if (elsewhere !== null) return elsewhere;
+  const redirect = redirection(call, options);
+  if (redirect !== null) return redirect;
   const report = await runWrites(call, options, parts);
-  if (!isQueued || report.error !== undefined) return answer(call, options, report, started);
+  if (!isQueued || report.error !== undefined) return respond(call, options, report, started);
   sequence = (sequence || BigInt(Date.now()) * 1_000_000n) + 1n;
-  return answer(call, options, { results: [], sequence }, started);
+  return respond(call, options, { results: [], sequence }, started);
 }
 
 /** `GET` and `POST /db/query`. */
@@ -43,25 +46,25 @@ export async function query(call: Call, options: Options): Promise<Answer> {
   const parts = plainParts(list) ?? (await partsOf(call, list));
   return (
     redirectionOfRead(call, options) ??
-    answer(call, options, await runReads(call, options, parts), started, true)
+    respond(call, options, await runReads(call, options, parts), started, true)
   );
 }
 
-/** `POST /db/request`: when one statement writes, all go through the log. */
+/** `POST /db/request`. If any statement writes, all go through the log. */
 export async function request(call: Call, options: Options): Promise<Answer> {
   const started = startOf(call, options);
   const list = listNow(call) ?? (await readList(call));
   const parts = plainParts(list) ?? (await partsOf(call, list));
   if (await finish(mayAllRead(parts), call.api)) {
-    const elsewhere = redirectionOfRead(call, options);
-    if (elsewhere !== null) return elsewhere;
+    const redirect = redirectionOfRead(call, options);
+    if (redirect !== null) return redirect;
     const report = await runReads(call, options, parts);
     const writes = report.results.some(({ error }) => error === NOT_A_QUERY);
-    if (!writes) return answer(call, options, report, started);
+    if (!writes) return respond(call, options, report, started);
   }
   return (
     redirection(call, options) ??
-    answer(call, options, await runWrites(call, options, parts), started)
+    respond(call, options, await runWrites(call, options, parts), started)
   );
 }
 
@@ -100,7 +103,7 @@ function startOf({ api }: Call, { given }: Options): number | undefined {
   return given.has('timings') ? api.monotonicMs() : undefined;
 }
 
-function answer(
+function respond(
   call: Call,
   options: Options,
   report: Report,

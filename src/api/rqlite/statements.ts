@@ -1,6 +1,6 @@
 /**
- * Cuts the texts of a request to rqlite's API into statements, and says which value goes to which parameter: by name where one is
- * given, else in order. How many statements a request may have.
+ * Splits the SQL strings of an rqlite request into statements, and binds values by name where
+ * given, otherwise by position.
  */
 
 import { QuorliteError } from '../../wire/error.ts';
@@ -14,23 +14,23 @@ import { hasQuotesInValues, requoteValues } from './double-quotes.ts';
 
 /** One statement of a request. */
 export interface Part {
-  /** Changes when a text in double quotes is found. */
+  /** Mutated when a double-quoted literal is rewritten. */
   sql: string;
   readonly params: readonly SqlInput[];
-  /** Position of the result that it gives, unless a later statement of the same text does. */
+  /** Position of the result. Of several statements in one string, the last provides it. */
   readonly item: number;
 }
 
 const MAX_STATEMENTS = 500_000;
-/** Characters that are passed between two looks at the clock. */
+/** Characters scanned between clock checks. */
 const STEP = 65_536;
-/** A text without these is one statement with plain parameters. */
+/** SQL without these characters is one statement with positional parameters. */
 const NOT_PLAIN = /[;:@$#]/;
 const STARTS_PLAIN = /^[a-z]/i;
 /** A parameter prefix without a name, which SQLite rejects. */
 const NAMELESS = /^[:@$#]:*$/;
 
-/** What `readParts` gives for the usual request, one plain statement; null for any other. */
+/** Fast path of `readParts` for one plain statement. Returns null for any other request. */
 export function plainParts(list: readonly unknown[]): Part[] | null {
   const element = list[0];
   const isList = Array.isArray(element);
@@ -46,7 +46,10 @@ function isPlain(sql: string): boolean {
   return sql.length <= STEP && STARTS_PLAIN.test(sql) && !NOT_PLAIN.test(sql);
 }
 
-/** All statements in their order; empty texts have none. Those beyond `sqlBytes` will fail, and are not looked into. Throws `BAD_REQUEST`, `ENTRY_TOO_LARGE`. */
+/**
+ * Returns all statements in order. Statements longer than `sqlBytes` will fail, so they are not
+ * scanned. Throws `BAD_REQUEST` or `ENTRY_TOO_LARGE`.
+ */
 export function* readParts(list: readonly unknown[], sqlBytes: number): Steps<Part[]> {
   const parts: Part[] = [];
   for (let position = 0; position < list.length; position++) {
@@ -89,7 +92,7 @@ function* split(
     const binds = (named || left.length > 0) && end - from <= sqlBytes;
     const { sql, params } = binds ? yield* bind(whole.sql, named, left) : whole;
     from = yield* beginOfNext(text, end);
-    // Values that are left over make the last statement fail.
+    // Surplus values make the last statement fail.
     add(parts, { sql, params: from < text.length ? params : [...params, ...left.reverse()], item });
   }
 }
@@ -103,14 +106,17 @@ function* beginOfNext(text: string, from: number): Steps<number> {
   }
 }
 
-/** The statement with `?` for every parameter. It takes values from the end of `left`; where one is missing it will fail. */
+/**
+ * Replaces every parameter with `?`, popping values from `left`. A missing value makes the
+ * statement fail later.
+ */
 function* bind(text: string, named: Item['named'], left: SqlInput[]): Steps<Omit<Part, 'item'>> {
-  /** SQLite's number of each name, and of each place where a parameter stands. */
+  /** SQLite's parameter number for each name, and for each occurrence. */
   const numbers = new Map<string, number>();
-  const places: number[] = [];
+  const occurrences: number[] = [];
   const values: (SqlInput | undefined)[] = [];
   let [sql, copied, count] = ['', 0, 0];
-  for (const tokens = new Tokens(text); tokens.token !== '' && places.length <= MAX_PARAMS; ) {
+  for (const tokens = new Tokens(text); tokens.token !== '' && occurrences.length <= MAX_PARAMS; ) {
     const { at, kind } = tokens;
     const name = tokens.next();
     if (kind === 'parameter' && !NAMELESS.test(name)) {
@@ -119,7 +125,7 @@ function* bind(text: string, named: Item['named'], left: SqlInput[]): Steps<Omit
       if (number > MAX_PARAMS) break;
       count = Math.max(count, number);
       numbers.set(name, number);
-      places.push(number);
+      occurrences.push(number);
       if (name[0] !== '?') values[number] = named?.get(name.slice(1));
       sql += `${text.slice(copied, at)}?`;
       copied = at + name.length;
@@ -128,6 +134,6 @@ function* bind(text: string, named: Item['named'], left: SqlInput[]): Steps<Omit
   }
   for (let n = 1; n <= count && left.length > 0; n++)
     if (values[n] === undefined) values[n] = left.pop();
-  const params = places.map((number) => values[number]).filter((value) => value !== undefined);
+  const params = occurrences.map((number) => values[number]).filter((value) => value !== undefined);
   return { sql: sql + text.slice(copied), params };
 }

@@ -1,11 +1,10 @@
-/** When work on a request to rqlite's API is done at once, and when in turns. */
 import type { Steps } from '../../wire/long-result.ts';
 import { type Clock, Slice, workInTurns } from '../turns.ts';
 
-/** Steps that are taken without a look at the clock. */
+/** Steps that run without checking the clock. */
 const FEW_STEPS = 32;
 
-/** The result of `work`. */
+/** Runs `work` synchronously if it is short, otherwise in time slices. */
 export function finish<T>(work: Steps<T>, clock: Clock): T | Promise<T> {
   for (let step = 0; step < FEW_STEPS; step++) {
     const { done, value } = work.next();

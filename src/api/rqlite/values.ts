@@ -1,14 +1,17 @@
-/** How SQL values look in rqlite's JSON. Its driver turns some into booleans, times and texts by their column's declared type. */
+/**
+ * Encodes SQL values as rqlite JSON. Like rqlite's driver, it converts to booleans, times and
+ * strings by the declared column type.
+ */
 import { encodeBase64 } from '../../wire/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { JsonText } from '../json/pieces.ts';
 import { textPieces } from '../json/rows.ts';
 
-/** Longer values come in pieces; whole groups of three bytes, for Base64. */
+/** Longer values are encoded in pieces. A multiple of three, for Base64. */
 const PIECE = 48 * 1024;
 const TEXT_TYPE = /^(?:text$|json$|n?varchar|nchar|clob|(?:varying|native) character)/;
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d)(?:(:\d\d)(\.\d{1,9})?([+-]\d\d:\d\d)?)?)?Z?$/;
-/** Integers beyond it are milliseconds since 1970, others seconds. */
+/** Larger integers are Unix milliseconds, and others Unix seconds. */
 const MAX_SECONDS = 1e12;
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -23,11 +26,11 @@ export function valueJson(value: SqlValue, declared: string, blobsAsArrays: bool
   if (typeof value === 'string')
     return value.length > PIECE ? textPieces(value) : JSON.stringify(value);
   if (declared === 'boolean' && typeOf(value) === 'integer') return String(value > 0);
-  // As SQLite writes it: parsers read that as infinity.
+  // SQLite's spelling, which parsers read as infinity.
   return String(value).replace('Infinity', '9e999');
 }
 
-/** The type of an expression that has this value. */
+/** The type that rqlite reports for an expression with this value. */
 export function typeOf(value: SqlValue): string {
   if (typeof value === 'object') return value === null ? '' : 'blob';
   if (typeof value === 'string') return 'text';
@@ -38,7 +41,7 @@ function blobJson(bytes: Uint8Array, declared: string, asArray: boolean): JsonTe
   try {
     if (TEXT_TYPE.test(declared)) return valueJson(decoder.decode(bytes), '', false);
   } catch {
-    // What is no UTF-8 stays bytes.
+    // Invalid UTF-8 is encoded as a blob.
   }
   const pieces = blobPieces(bytes, asArray);
   return bytes.length > PIECE ? pieces : [...pieces].join('');
@@ -53,7 +56,7 @@ function* blobPieces(bytes: Uint8Array, asArray: boolean): Generator<string> {
   yield asArray ? ']' : '"';
 }
 
-/** In RFC 3339; null for what is no time. */
+/** Formats a time as RFC 3339. Returns null if the value is not a time. */
 function timeOf(value: string | number | bigint): string | null {
   if (typeof value !== 'string') {
     if (typeof value === 'bigint' || !Number.isInteger(value)) return null;

@@ -1,6 +1,6 @@
 /**
- * How the statements of a request to rqlite's API become commands of the log, and how many go into one. They are sent as one
- * transaction. When one fails that should stand alone, nothing was applied: those before it are sent again, then those behind it.
+ * Runs the writes of an rqlite request. Many groups are sent as one transaction. If one group
+ * fails, nothing was applied: the groups before it are sent again, then those after it.
  */
 import { ConnectionState } from '../../client/connection-state.ts';
 import { effectOf } from '../../state-machine/database/effect.ts';
@@ -20,27 +20,26 @@ import { requoteByCompiling, tooMuch } from './reads.ts';
 import type { Report, Result } from './results.ts';
 import type { Part } from './statements.ts';
 
-/** Groups in one command. */
+/** Per command. */
 const MAX_GROUPS = 10_000;
-/** How often one group is sent again for texts in double quotes. */
+/** Maximum retries of one group for double-quoted literals. */
 const MAX_REQUOTES = 100;
 const NOTHING: Result = {};
 
-/** The writes of one request. */
 export class Writes {
   readonly #call: Call;
   readonly #options: Options;
   readonly #groups: readonly Group[];
   readonly #results: Result[] = [];
   readonly #state = new ConnectionState();
-  /** The first group that has no result yet, and how many are sent next. */
+  /** The first group without a result, and the number of groups to send next. */
   #at = 0;
   #size = MAX_GROUPS;
   #isSlow = false;
   #requotes = 0;
   #commands = 0;
   #resultBytes = 0;
-  /** Of the last command that took effect. */
+  /** Log index of the last applied command. */
   #index = 0;
 
   constructor(call: Call, options: Options, groups: readonly Group[]) {
@@ -49,19 +48,19 @@ export class Writes {
     this.#groups = groups;
   }
 
-  /** Throws only when nothing was applied, since clients send a request again that has a bad status. */
+  /** Throws only if nothing was applied, because clients retry a request after an error status. */
   async run(): Promise<Report> {
     const { maxReadBytes } = this.#call.api.limits;
     let slice: Slice | undefined;
     while (this.#at < this.#groups.length) {
       const groups = this.#groups.slice(this.#at, this.#at + this.#size);
       const parts = groups.length === 1 ? groups[0]!.parts : groups.flatMap((one) => one.parts);
-      if (this.#resultBytes > maxReadBytes) return this.#brokenOff(groups, tooMuch(maxReadBytes));
+      if (this.#resultBytes > maxReadBytes) return this.#interrupted(groups, tooMuch(maxReadBytes));
       try {
         this.#succeeded(groups, parts, await this.#send(parts));
       } catch (error) {
         if (!(error instanceof QuorliteError)) throw error;
-        if (!isOfStatement(error)) return this.#brokenOff(groups, error);
+        if (!isOfStatement(error)) return this.#interrupted(groups, error);
         slice ??= new Slice(this.#call.api);
         await this.#refused(groups, parts, error, slice);
         if (slice.isOver) await slice.next();
@@ -88,7 +87,7 @@ export class Writes {
       ? write(call, { op: 'execute', ...statements[0]!, slow }, timeoutMs, 'statement', step)
       : write(call, { op: 'txn', statements, slow }, timeoutMs, 'statements', step));
     this.#index = index;
-    // A transaction that took effect has no failures among its results.
+    // A committed transaction has no failures among its results.
     return result.type === 'statement' ? [result.result] : (result.results as StatementResult[]);
   }
 
@@ -103,10 +102,13 @@ export class Writes {
       this.#results[parts[i]!.item] = one;
       this.#resultBytes += tableBytes(one);
     }
-    this.#pass(groups.length, Math.min(2 * groups.length, MAX_GROUPS));
+    this.#advance(groups.length, Math.min(2 * groups.length, MAX_GROUPS));
   }
 
-  /** Decides what is sent next. Limits name no statement: halving finds it. */
+  /**
+   * Chooses what to send after a failure. Limit errors identify no statement, so it is found by
+   * bisection.
+   */
   async #refused(
     groups: readonly Group[],
     parts: readonly Part[],
@@ -128,7 +130,10 @@ export class Writes {
     }
   }
 
-  /** Saves an entry of the log for each further text. Behind a change of the schema only the log knows which columns there are. */
+  /**
+   * Saves a log entry for each further literal. Stops at a schema change, after which the columns
+   * cannot be known in advance.
+   */
   async #requoteOthers(parts: readonly Part[], slice: Slice): Promise<void> {
     for (const part of parts) {
       if (part.sql.includes('"')) await requoteByCompiling(this.#call, part);
@@ -143,11 +148,11 @@ export class Writes {
     else
       this.#fill(lastItem, { error: `not applied: statement ${item} of its transaction failed` });
     this.#results[item] = result;
-    this.#pass(1, 1);
+    this.#advance(1, 1);
   }
 
-  /** Some clients look at nothing but the results, so these tell it, too. */
-  #brokenOff(sent: readonly Group[], failure: QuorliteError): Report {
+  /** Reports an interruption in the results too, because some clients read nothing else. */
+  #interrupted(sent: readonly Group[], failure: QuorliteError): Report {
     if (this.#index === 0 && failure.outcome === 'not-applied') throw failure;
     const error = `${failureText(failure)} (outcome: ${failure.outcome})`;
     this.#fill(sent.at(-1)!.lastItem, { error });
@@ -161,7 +166,7 @@ export class Writes {
     while (this.#results.length <= lastItem) this.#results.push(result);
   }
 
-  #pass(groups: number, nextSize: number): void {
+  #advance(groups: number, nextSize: number): void {
     this.#at += groups;
     this.#size = nextSize;
     this.#isSlow = false;

@@ -1,17 +1,12 @@
-/**
- * Calls of connected clients that are neither writes nor reads: `ready`, `status`, `settings`. Those that few clients
- * make are in `rare-calls.ts`.
- */
 import { settingsAtLevel } from '../../state-machine/settings.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { DecodedCall } from '../../wire/stream-service.ts';
 import type { OpenRequests } from './contract.ts';
 
-/** Takes what a call came to. */
 export type Answer = (error: QuorliteError | null, value: unknown) => void;
 
-/** Answers a call with JSON. */
+/** Returns a callback that sends a call's result as JSON. */
 export function answerOf(requests: OpenRequests, request: number): Answer {
   return (error, value) => {
     if (!requests.isRunning(request)) return;
@@ -20,7 +15,6 @@ export function answerOf(requests: OpenRequests, request: number): Answer {
   };
 }
 
-/** Answers a call that clients make from the beginning; false when it is none of those. */
 export function answerCall(requests: OpenRequests, request: number, call: DecodedCall): boolean {
   const { service } = requests.context;
   const answer = answerOf(requests, request);

@@ -1,6 +1,7 @@
 /**
- * When a connected client is disconnected: it does not log in, sends too much or does not take its answers (`limits.ts`
- * has the numbers).
+ * One client connection of the binary client protocol: handshake, frame dispatch, output batching
+ * and draining. It is closed if the client does not authenticate, sends too much, or stops reading
+ * (`limits.ts`).
  */
 
 import type { TimerHandle } from '../../platform/contract.ts';
@@ -25,19 +26,16 @@ import { MESSAGE_EXTRA_BYTES } from './limits.ts';
 import { Requests } from './requests.ts';
 import type { Proved } from './token-proofs.ts';
 
-/** What a connection needs of its server. */
 export interface ConnectionContext extends RequestContext, HandshakeContext {
-  /** Body of the newest leader frame. */
+  /** Body of the current leader frame. */
   leaderBody(): Uint8Array;
-  /** The client proved itself. */
   authenticated(connection: StreamConnection): void;
   closed(connection: StreamConnection): void;
 }
 
-/** Speaks the protocol with one client. */
 export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisitor {
   context: ConnectionContext;
-  /** Where answers are written; `flushSoon` follows each. */
+  /** Output buffer. Call `flushSoon` after each frame. */
   readonly frames: FrameWriter = new FrameWriter();
   readonly #link: Link;
   readonly #remote: string;
@@ -48,14 +46,14 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #proved = false;
   #flushing = false;
   #draining = false;
-  /** The token came along: there is nothing to prove. */
+  /** Set if the transport has already authenticated the client. */
   readonly #admitted: Caller | null;
   #stopListening: (() => void) | undefined;
   #disconnect: (() => void) | undefined;
-  /** For one message only: the link ends with its last answer. */
+  /** The connection carries one message, and closes after its last response. */
   #once = false;
 
-  /** `admitted`: the token came along, as with HTTP, so that there is nothing to prove. */
+  /** Pass `admitted` to skip the handshake, as HTTP does. */
   constructor(
     context: ConnectionContext,
     link: Link,
@@ -80,22 +78,21 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     });
   }
 
-  /** Whether the client ever proved itself. */
+  /** Stays true after the connection closes. */
   get isAuthenticated(): boolean {
     return this.#proved;
   }
 
-  /** The newest feature level that the client can apply. */
   get level(): number {
     return this.#handshake.level;
   }
 
-  /** Requests without an answer yet. */
+  /** Number of requests in flight. */
   get running(): number {
     return this.#requests.size;
   }
 
-  /** Bytes of answers that the client has not taken yet. */
+  /** Bytes of responses that the client has not read yet. */
   get bufferedBytes(): number {
     return this.#link.bufferedBytes + this.frames.length;
   }
@@ -109,25 +106,25 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   message(bytes: Uint8Array): void {
     if (this.#state === 'closed') return;
     const { limits } = this.context;
-    const most =
+    const maxBytes =
       this.#state === 'open' ? limits.messageBytes + MESSAGE_EXTRA_BYTES : limits.handshakeBytes;
     try {
-      if (bytes.length > most)
-        throw malformed(`a message of ${bytes.length} bytes exceeds ${most}`);
+      if (bytes.length > maxBytes)
+        throw malformed(`a message of ${bytes.length} bytes exceeds ${maxBytes}`);
       readFrames(bytes, this);
     } catch (error) {
       this.refuse(asQuorliteError(error));
     }
   }
 
-  /** Takes the only message that there will be, and closes after its last answer. */
+  /** Handles the connection's only message, and closes after its last response. */
   messageOnce(bytes: Uint8Array): void {
     this.message(bytes);
     this.#once = true;
     this.leaveWhenIdle();
   }
 
-  /** The client took bytes of what was sent, where the medium tells: streams may go on. */
+  /** Converts bytes read from an HTTP response into credit for streams. */
   taken(bytes: number): void {
     this.#requests.creditAll(bytes);
   }
@@ -139,18 +136,18 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   }
 
   frame(type: number, request: number, input: ByteReader, end: number): void {
-    if (this.#state === 'handshake') this.#greet(type, input, end);
+    if (this.#state === 'handshake') this.#handleHandshake(type, input, end);
     else if (this.#state === 'open') this.#dispatch(type, request, input, end);
   }
 
-  #greet(type: number, input: ByteReader, end: number): void {
+  #handleHandshake(type: number, input: ByteReader, end: number): void {
     if (type === StreamFrame.hello) {
       this.#handshake.hello(input, end, this.frames);
     } else if (type === StreamFrame.proof) {
       const proved = this.#handshake.proof(input, end);
       if (proved instanceof Promise) {
-        proved.then((it) => this.#letIn(it)).catch((error) => this.refuse(asQuorliteError(error)));
-      } else this.#letIn(proved);
+        proved.then((it) => this.#accept(it)).catch((error) => this.refuse(asQuorliteError(error)));
+      } else this.#accept(proved);
     } else {
       throw new QuorliteError(
         'UNAUTHENTICATED',
@@ -160,7 +157,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.flushSoon();
   }
 
-  #letIn({ caller = this.context.gate?.owner, signature }: Proved): void {
+  #accept({ caller = this.context.gate?.owner, signature }: Proved): void {
     if (this.#state !== 'handshake') return;
     const { platform, logger } = this.context;
     this.#disconnect = caller?.connect();
@@ -172,7 +169,10 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#welcome(signature);
   }
 
-  /** From here on requests reach the node as `caller` may, for as long as its token is in force. */
+  /**
+   * Requests now use the caller's guarded service. The connection closes when its token becomes
+   * invalid.
+   */
   #open(caller: Caller | undefined): void {
     this.#state = 'open';
     this.#proved = true;
@@ -232,7 +232,6 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     }
   }
 
-  /** Tells who leads. */
   sendLeader(body: Uint8Array): void {
     if (this.#state !== 'open') return;
     this.frames.begin(StreamFrame.leader, 0);
@@ -241,7 +240,6 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.flushSoon();
   }
 
-  /** Sends an error; with request 0 it is about the connection. */
   sendError(request: number, error: QuorliteError): void {
     this.frames.begin(StreamFrame.error, request);
     writeError(this.frames.out, error);
@@ -255,7 +253,9 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.flushSoon();
   }
 
-  /** What is written until pending I/O has had its turn goes out as one message. Never call it amid a frame. */
+  /**
+   * Batches the frames of this tick into one message. Must not be called in the middle of a frame.
+   */
   flushSoon(): void {
     if (this.frames.length >= this.context.limits.flushBytes) {
       this.#flush();
@@ -276,7 +276,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#close('the client is not reading its responses');
   }
 
-  /** Says why, then closes. */
+  /** Sends the error, then closes. */
   refuse(error: QuorliteError): void {
     if (this.#state === 'closed') return;
     const { logger, proofs, platform, door } = this.context;
@@ -292,7 +292,10 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#close(error.code);
   }
 
-  /** The node stops: the client is told to go elsewhere, running requests are still answered. */
+  /**
+   * Starts a graceful shutdown: the client is asked to reconnect elsewhere, and requests in flight
+   * complete.
+   */
   drain(): void {
     if (this.#state === 'handshake') {
       this.refuse(new QuorliteError('SHUTTING_DOWN', 'the node is shutting down'));
@@ -304,7 +307,6 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     }
   }
 
-  /** Closes after the last answer, while draining. */
   leaveWhenIdle(): void {
     if (!(this.#draining || this.#once) || this.#requests.size > 0) return;
     this.context.platform.timers.soon(() => {
@@ -313,7 +315,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     });
   }
 
-  /** Closes without further ado; running requests are given up. */
+  /** Closes immediately and cancels requests in flight. */
   abandon(): void {
     this.#close('the node is shutting down');
   }

@@ -1,4 +1,6 @@
-/** What the server of the client protocol is to others, and what its connections, requests and streams are to each other. */
+/**
+ * Interfaces of the client protocol's server, and between its connections, requests and streams.
+ */
 
 import type { NodeService, ReadClient } from '../../node/contract.ts';
 import type { Platform } from '../../platform/contract.ts';
@@ -11,90 +13,91 @@ import type { DecodedCall } from '../../wire/stream-service.ts';
 import type { Caller, Gate } from '../access/contract.ts';
 import type { StreamLimits } from './limits.ts';
 
-/** Numbers for metrics. */
 export interface StreamServerStats {
   readonly connections: number;
   readonly running: number;
   readonly accepted: number;
-  /** Observers that are fed. */
   readonly observers: number;
 }
 
-/** Serves clients over links. */
 export interface StreamServer {
-  /** Takes a link that was accepted at `STREAM_PATH`; returns where its events go. `remote` is for the log. */
+  /**
+   * Accepts a link opened at `STREAM_PATH`, and returns its event handlers. `remote` is used for
+   * logging.
+   */
   accept(link: Link, remote: string): LinkEvents;
   /**
-   * Answers the frames of one HTTP request, whose caller was let in: the body of the response, which ends with the last
-   * answer. For clients whose WebSockets do not get through.
+   * Serves the frames of one authenticated HTTP request, for clients that cannot use WebSockets.
+   * Returns the response body, which closes after the last frame.
    */
   exchange(message: Uint8Array, remote: string, caller: Caller): ReadableStream<Uint8Array>;
   stats(): StreamServerStats;
-  /** Sends clients elsewhere, answers what runs within `limits.drainMs`, closes; then calls `done`. */
+  /**
+   * Redirects clients, lets requests finish for up to `limits.drainMs`, closes all connections, and
+   * calls `done`.
+   */
   close(done: () => void): void;
 }
 
-/** What requests need of the server. */
 export interface RequestContext {
-  /** For requests: as their caller may use it. */
+  /** After authentication, the caller's guarded service. */
   readonly service: NodeService;
-  /** Absent in a page, where whoever is let in may do everything. */
+  /** Absent in a web page, where every accepted client has all rights. */
   readonly gate?: Gate | undefined;
   readonly caller?: Caller;
   readonly platform: Platform;
   readonly limits: StreamLimits;
   readonly logger: Logger;
-  /** Observers that are fed, by all connections. */
+  /** Observer feeds, across all connections. */
   readonly feeds: Set<RunningRequest>;
-  /** Absent: nothing is counted or traced. */
+  /** Absent disables metrics and tracing. */
   readonly door?: Door | undefined;
-  /** Requests that few clients make, or what loads them. */
   readonly rare: RareRequests | (() => Promise<RareRequests>);
 }
 
-/** The client of a connection, to whom its requests are answered. */
+/** A connection, as seen by its requests. */
 export interface ConnectedClient extends ReadClient {
   readonly context: RequestContext;
-  /** Where answers are written; `flushSoon` follows each. */
+  /** Output buffer. Call `flushSoon` after each frame. */
   readonly frames: FrameWriter;
-  /** The newest feature level that the client can apply. */
+  /** The highest feature level that the client supports. */
   readonly level: number;
   readonly isDraining: boolean;
-  /** Sends an error; with request 0 it is about the connection. */
+  /** Request 0 means a connection-level error. */
   sendError(request: number, error: QuorliteError): void;
-  /** What is written until pending I/O has had its turn goes out as one message. Never call it amid a frame. */
+  /**
+   * Batches the frames of this tick into one message. Must not be called in the middle of a frame.
+   */
   flushSoon(): void;
-  /** Closes after the last answer, while draining. */
+  /** While draining, closes the connection once no request is in flight. */
   leaveWhenIdle(): void;
 }
 
-/** The requests of one connection, where each of them leaves its answer. */
+/** The requests of one connection, as seen by their handlers. */
 export interface OpenRequests {
   readonly context: RequestContext;
   readonly frames: FrameWriter;
-  /** Whether the request still waits for its (last) answer. */
+  /** Whether the request still awaits its final response. */
   isRunning(request: number): boolean;
-  /** Sends what was written for a request that goes on. */
+  /** Sends the frames written for an unfinished request. */
   flushSoon(): void;
-  /** Ends a request whose answer was written. */
+  /** Completes a request whose final frame was written. */
   finish(request: number): void;
-  /** Ends a request with an error. */
   fail(request: number, error: QuorliteError): void;
 }
 
-/** A running request. */
 export interface RunningRequest {
-  /** Bytes that it holds. */
+  /** Memory held by the request. */
   readonly bytes: number;
-  /** Gives up; nothing is answered afterwards. */
+  /** No response is sent afterwards. */
   cancel(): void;
-  /** The client takes so many bytes more; streams have it. */
+  /** Grants flow-control credit. Only streams have this method. */
   credit?(bytes: number): void;
-  /** The node stops, which ends what has no end of its own. */
+  /** Terminates an open-ended request at shutdown. */
   readonly end?: ((error: QuorliteError) => void) | undefined;
 }
 
-/** One that is started after it was noted. */
+/** A request that is started after it is registered. */
 export interface StartedRequest extends RunningRequest {
   start(): void;
 }

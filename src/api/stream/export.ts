@@ -1,4 +1,4 @@
-/** The database as a file, chunk by chunk, as fast as the client takes it and without holding the node up. */
+/** Streams an export to a client, under its flow control. */
 import { type Export, openExport } from '../../export/export.ts';
 import type { ExportRequest } from '../../node/reads/fresh-export.ts';
 import { asQuorliteError } from '../../wire/error.ts';
@@ -6,36 +6,36 @@ import type { ExportForm } from '../../wire/export-form.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { OpenRequests, StartedRequest } from './contract.ts';
 
-/** One export. Each turn of the loop sends one chunk. */
+/** Sends one chunk per event-loop tick. */
 export class ExportStream implements StartedRequest {
   readonly bytes: number = 0;
   readonly #requests: OpenRequests;
   readonly #request: number;
-  readonly #asked: ExportRequest;
+  readonly #options: ExportRequest;
   readonly #form: ExportForm;
   #credit: number;
-  /** Gives up waiting for it to begin. */
-  #leave: () => void = () => {};
+  /** Cancels the wait for the export to open. */
+  #cancelOpening: () => void = () => {};
   #source: Export | null = null;
   #scheduled = false;
 
   constructor(
     requests: OpenRequests,
     request: number,
-    asked: ExportRequest,
+    options: ExportRequest,
     form: ExportForm,
     credit: number,
   ) {
     this.#requests = requests;
     this.#request = request;
-    this.#asked = asked;
+    this.#options = options;
     this.#form = form;
     this.#credit = Math.min(credit, requests.context.limits.streamCreditBytes);
   }
 
   start(): void {
     const { service } = this.#requests.context;
-    this.#leave = openExport(service, this.#asked, this.#form, (error, source) => {
+    this.#cancelOpening = openExport(service, this.#options, this.#form, (error, source) => {
       if (!this.#requests.isRunning(this.#request)) source?.close();
       else if (error) this.#requests.fail(this.#request, error);
       else {
@@ -51,7 +51,7 @@ export class ExportStream implements StartedRequest {
   }
 
   cancel(): void {
-    this.#leave();
+    this.#cancelOpening();
     this.#source?.close();
     this.#source = null;
   }
@@ -76,7 +76,7 @@ export class ExportStream implements StartedRequest {
       this.#requests.fail(this.#request, asQuorliteError(error, 'not-applied'));
       return;
     }
-    // An empty frame would say that this is the end.
+    // An empty frame would mark the end.
     if (chunk?.length === 0) {
       this.#sendSoon();
       return;

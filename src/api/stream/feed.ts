@@ -1,7 +1,7 @@
 /**
- * Whether an observer is fed by a node, and with what: entries as they are applied, or a snapshot when they are gone.
- * Nothing is sent beyond the observer's credit and nothing is kept for it: one that is too slow for the log finds
- * itself behind it.
+ * Replicates to an observer: entries as they are applied, or a snapshot if they were compacted.
+ * Nothing is sent beyond the observer's credit, and nothing is retained for it, so a slow observer
+ * may fall out of the log.
  */
 import type { FeedSource } from '../../node/observers/feed-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
@@ -13,25 +13,27 @@ import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { OpenRequests, StartedRequest } from './contract.ts';
 import { SnapshotFeed } from './snapshot-feed.ts';
 
-/** One observer's feed. */
 export class FeedStream implements StartedRequest {
   readonly bytes: number;
   readonly #requests: OpenRequests;
   readonly #request: number;
-  readonly #asked: ObserveRequest;
+  readonly #observe: ObserveRequest;
   readonly #source: FeedSource;
-  /** The newest feature level that the observer can apply. */
+  /** The highest feature level that the observer supports. */
   readonly #level: number;
   #credit: number;
-  /** Everything up to here was sent. */
+  /** Index of the last entry sent. */
   #sent: number;
-  /** The observer's last entry is one of ours. */
-  #isOurs = false;
+  /** The observer's last entry is known to be in this node's log. */
+  #logMatches = false;
   #snapshot: SnapshotFeed | null = null;
   #snapshotWanted: boolean;
-  /** How often the observer asked for our position, and how often by our last answer. */
-  #asks = 0;
-  #answered = 0;
+  /**
+   * Number of position requests (zero credits) received, and the number covered by the last
+   * response.
+   */
+  #positionRequests = 0;
+  #positionsSent = 0;
   #scheduled = false;
   #ended = false;
   #wakeTimer: TimerHandle | null = null;
@@ -39,24 +41,24 @@ export class FeedStream implements StartedRequest {
   #sentAt = Number.NEGATIVE_INFINITY;
   #stopWatching: () => void = () => {};
 
-  /** `level`: the newest that the observer can apply. Throws `ENGINE_MISMATCH`, `CLUSTER_MISMATCH`, `NOT_READY`. */
+  /** Throws `ENGINE_MISMATCH`, `CLUSTER_MISMATCH` or `NOT_READY`. */
   constructor(
     requests: OpenRequests,
     request: number,
-    asked: ObserveRequest,
+    observe: ObserveRequest,
     source: FeedSource,
     level: number,
   ) {
     this.#requests = requests;
     this.#request = request;
-    this.#asked = asked;
+    this.#observe = observe;
     this.#source = source;
     this.#level = level;
-    this.bytes = asked.hashes.length;
-    this.#credit = Math.min(asked.credit, requests.context.limits.streamCreditBytes);
-    this.#sent = asked.index;
-    this.#snapshotWanted = asked.snapshot;
-    checkObserver(asked, source);
+    this.bytes = observe.hashes.length;
+    this.#credit = Math.min(observe.credit, requests.context.limits.streamCreditBytes);
+    this.#sent = observe.index;
+    this.#snapshotWanted = observe.snapshot;
+    checkObserver(observe, source);
   }
 
   start(): void {
@@ -72,7 +74,7 @@ export class FeedStream implements StartedRequest {
   }
 
   credit(bytes: number): void {
-    if (bytes === 0) this.#asks++;
+    if (bytes === 0) this.#positionRequests++;
     this.#credit = Math.min(this.#credit + bytes, this.#requests.context.limits.streamCreditBytes);
     this.#pumpSoon();
   }
@@ -86,7 +88,6 @@ export class FeedStream implements StartedRequest {
     this.#releaseSnapshot();
   }
 
-  /** The node stops, or feeds nobody any more. */
   end(error: QuorliteError): void {
     if (this.#ended) return;
     this.cancel();
@@ -98,10 +99,10 @@ export class FeedStream implements StartedRequest {
     this.#wakeTimer = null;
   }
 
-  /** One frame per turn of the loop, after what the node has to do. */
+  /** Sends one frame per event-loop tick, after the node's own work. */
   #pumpSoon(): void {
     if (this.#scheduled || this.#ended) return;
-    if (this.#credit <= 0 && this.#asks === this.#answered) return;
+    if (this.#credit <= 0 && this.#positionRequests === this.#positionsSent) return;
     this.#scheduled = true;
     this.#requests.context.platform.timers.soon(() => {
       this.#scheduled = false;
@@ -115,19 +116,20 @@ export class FeedStream implements StartedRequest {
   }
 
   #pump(): void {
-    if (this.#credit > 0 && this.#mayGoOn()) {
+    if (this.#credit > 0 && this.#maySend()) {
       requireObserverLevel(this.#level, this.#source.level);
       if (this.#snapshotWanted) this.#pumpSnapshot();
       else this.#pumpEntries();
     }
-    if (!this.#ended && this.#asks !== this.#answered) this.#answer();
+    if (!this.#ended && this.#positionRequests !== this.#positionsSent) this.#sendPosition();
   }
 
-  /** An observer that sleeps is woken now and then only, unless it asked. */
-  #mayGoOn(): boolean {
-    const { wakeMs } = this.#asked;
+  /** A hibernating observer is woken at most every `wakeMs`, unless it has made a request. */
+  #maySend(): boolean {
+    const { wakeMs } = this.#observe;
     const { clock, timers } = this.#requests.context.platform;
-    if (wakeMs === 0 || this.#asks !== this.#answered || this.#snapshotWanted) return true;
+    if (wakeMs === 0 || this.#positionRequests !== this.#positionsSent || this.#snapshotWanted)
+      return true;
     const wait = this.#sentAt + wakeMs - clock.monotonicMs();
     if (wait <= 0) return true;
     this.#wakeTimer ??= timers.after(wait, () => {
@@ -138,12 +140,12 @@ export class FeedStream implements StartedRequest {
   }
 
   #openSnapshot(): SnapshotFeed {
-    this.#snapshot = new SnapshotFeed(this.#source, this.#asked.hashes, this.#requests.context);
+    this.#snapshot = new SnapshotFeed(this.#source, this.#observe.hashes, this.#requests.context);
     this.#watchSnapshot();
     return this.#snapshot;
   }
 
-  /** Old pages are not kept for an observer that does not take them. */
+  /** Releases the pinned pages if the observer stops reading them. */
   #watchSnapshot(): void {
     const { platform, limits } = this.#requests.context;
     this.#snapshotTimer = platform.timers.after(limits.snapshotIdleMs, () => {
@@ -178,7 +180,7 @@ export class FeedStream implements StartedRequest {
       this.#send();
       if (snapshot.isOver) {
         this.#sent = snapshot.index;
-        this.#isOurs = true;
+        this.#logMatches = true;
         this.#snapshotWanted = false;
         this.#releaseSnapshot();
       }
@@ -187,11 +189,11 @@ export class FeedStream implements StartedRequest {
   }
 
   #pumpEntries(): void {
-    if (!this.#isOurs && !this.#checkPast()) return;
+    if (!this.#logMatches && !this.#checkLogMatch()) return;
     const { frames, context } = this.#requests;
     const entries = this.#source.entriesBehind(this.#sent, context.limits.feedFrameBytes);
     if (entries === null) {
-      this.#sayBehind();
+      this.#sendBehind();
       return;
     }
     const last = entries.at(-1);
@@ -204,16 +206,19 @@ export class FeedStream implements StartedRequest {
     this.#pumpSoon();
   }
 
-  /** Whether the observer's last entry is one of ours. A node that is behind the observer cannot tell yet. */
-  #checkPast(): boolean {
-    const { index, term } = this.#asked;
+  /**
+   * Checks the observer's last entry against this node's log. A node that lags the observer cannot
+   * decide yet.
+   */
+  #checkLogMatch(): boolean {
+    const { index, term } = this.#observe;
     if (index > this.#source.applied().index) return false;
-    this.#isOurs = index === 0 || this.#source.termAt(index) === term;
-    if (!this.#isOurs) this.#sayBehind();
-    return this.#isOurs;
+    this.#logMatches = index === 0 || this.#source.termAt(index) === term;
+    if (!this.#logMatches) this.#sendBehind();
+    return this.#logMatches;
   }
 
-  #sayBehind(): void {
+  #sendBehind(): void {
     const { frames } = this.#requests;
     frames.begin(StreamFrame.feed, this.#request);
     frames.out.u8(FeedPart.behind);
@@ -222,15 +227,15 @@ export class FeedStream implements StartedRequest {
     this.#requests.finish(this.#request);
   }
 
-  #answer(): void {
+  #sendPosition(): void {
     const { frames } = this.#requests;
     const source = this.#source;
     const { index, term } = source.applied();
-    this.#answered = this.#asks;
+    this.#positionsSent = this.#positionRequests;
     frames.begin(StreamFrame.feed, this.#request);
     frames.out.u8(FeedPart.position);
     const [lagMs, hash] = [source.lagMs(), source.databaseHash()];
-    writePosition(frames.out, { asked: this.#asks, index, term, lagMs, hash });
+    writePosition(frames.out, { asked: this.#positionRequests, index, term, lagMs, hash });
     frames.end();
     this.#requests.flushSoon();
   }
@@ -242,7 +247,7 @@ export class FeedStream implements StartedRequest {
   }
 }
 
-/** An observer that would make something else of the entries than the cluster does is fed no more. */
+/** An observer below the cluster's feature level would apply entries differently. */
 function requireObserverLevel(newest: number, level: number): void {
   if (level <= newest) return;
   throw new QuorliteError(
@@ -252,23 +257,23 @@ function requireObserverLevel(newest: number, level: number): void {
   );
 }
 
-/** An observer of another cluster, or with another engine, cannot be fed. */
-function checkObserver(asked: ObserveRequest, source: FeedSource): void {
+/** Rejects an observer of another cluster or with another engine. */
+function checkObserver(observe: ObserveRequest, source: FeedSource): void {
   const history = source.history();
   if (history === '') {
     throw new QuorliteError('NOT_READY', 'this node has not joined a cluster yet');
   }
-  if (asked.engine !== source.engine) {
+  if (observe.engine !== source.engine) {
     throw new QuorliteError(
       'ENGINE_MISMATCH',
-      `the observer runs ${asked.engine}, but this node runs ${source.engine}`,
+      `the observer runs ${observe.engine}, but this node runs ${source.engine}`,
       { hint: 'run the same release and the same engine on both' },
     );
   }
-  if (asked.history !== '' && asked.history !== history) {
+  if (observe.history !== '' && observe.history !== history) {
     throw new QuorliteError(
       'CLUSTER_MISMATCH',
-      `the observer has data from cluster ${asked.history}, but this node belongs to ${history}`,
+      `the observer has data from cluster ${observe.history}, but this node belongs to ${history}`,
     );
   }
 }

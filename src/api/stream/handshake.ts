@@ -1,6 +1,4 @@
-/**
- * Whether the token and the protocol version of a connecting client are accepted: hello → challenge → proof → welcome.
- */
+/** The server side of the client handshake: hello → challenge → proof → welcome. */
 
 import type { Entropy } from '../../platform/contract.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
@@ -13,19 +11,18 @@ import { NONCE_BYTES, type StreamHello } from '../../wire/stream-handshake.ts';
 import type { Gate } from '../access/contract.ts';
 import type { Proved, TokenProofs } from './token-proofs.ts';
 
-/** What the handshake needs of the server. */
 export interface HandshakeContext {
   readonly entropy: Entropy;
-  /** Null when the node asks for no token. */
+  /** Null if the node requires no token. */
   readonly proofs: TokenProofs | null;
   readonly gate?: Gate | undefined;
 }
 
-/** The handshake of one connection. Any error ends the connection. */
+/** Any error closes the connection. */
 export class ServerHandshake {
   readonly #context: HandshakeContext;
   #hello: StreamHello | null = null;
-  /** Set by the challenge; the transcript is empty where nothing is to be proved. */
+  /** Set by the challenge. Empty if no proof is required. */
   #transcript: Uint8Array | null = null;
 
   constructor(context: HandshakeContext) {
@@ -36,12 +33,12 @@ export class ServerHandshake {
     return this.#hello?.agent ?? '';
   }
 
-  /** The newest feature level that the client can apply. */
+  /** The highest feature level that the client supports. */
   get level(): number {
     return this.#hello?.level ?? FIRST_LEVELS[1];
   }
 
-  /** Takes a hello and appends the challenge. */
+  /** Reads the hello and writes the challenge. */
   hello(input: ByteReader, end: number, frames: FrameWriter): void {
     if (this.#hello) throw malformed('a second hello');
     const helloBody = input.bytes.slice(input.at, end);
@@ -65,7 +62,7 @@ export class ServerHandshake {
     frames.end();
   }
 
-  /** Takes the one proof. Fails with `UNAUTHENTICATED`. */
+  /** Checks the proof; only one attempt is allowed. Fails with `UNAUTHENTICATED`. */
   proof(input: ByteReader, end: number): Proved | Promise<Proved> {
     const { proofs, gate } = this.#context;
     const transcript = this.#transcript;
@@ -75,12 +72,15 @@ export class ServerHandshake {
   }
 }
 
-/** Reads a hello where nothing is to be proved. Throws `NOT_SUPPORTED` for one of other versions. */
+/**
+ * Reads the hello of an already authenticated client. Throws `NOT_SUPPORTED` if there is no common
+ * version.
+ */
 export function checkHello(input: ByteReader, end: number): void {
   commonVersion(readHello(input, end));
 }
 
-/** The newest version that both speak. */
+/** The highest protocol version that both sides support. */
 function commonVersion(hello: StreamHello): number {
   const version = Math.min(hello.newest, STREAM_PROTOCOL.newest);
   if (version < hello.oldest || version < STREAM_PROTOCOL.oldest) {

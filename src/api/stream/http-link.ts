@@ -1,22 +1,20 @@
-/** A link that lasts for one HTTP request: frames in its body, answers in the body of the response. */
+/** A `Link` that lasts for one HTTP request, and sends its frames in the response body. */
 import type { Link } from '../../platform/links.ts';
 
-/** What becomes of the answers. */
 export interface HttpLinkEvents {
-  /** The client took so many bytes. */
+  /** The client has read `bytes` more bytes. */
   taken(bytes: number): void;
-  /** The client is gone. */
   closed(reason: string): void;
 }
 
-/** Answers as a body that the socket pulls, so that a slow reader is seen in `bufferedBytes`. */
+/** The socket pulls the body, so a slow reader shows in `bufferedBytes`. */
 export class HttpLink implements Link {
   readonly body: ReadableStream<Uint8Array>;
   #events: HttpLinkEvents | null = null;
   #queue: Uint8Array[] = [];
   #bytes = 0;
   #ended = false;
-  /** Waits for bytes, or for the end. */
+  /** Resumes a pull that waits for bytes or for the end. */
   #wake: () => void = () => {};
 
   constructor() {
@@ -41,7 +39,10 @@ export class HttpLink implements Link {
     this.#wake();
   }
 
-  /** The response ends after what was sent; a request that it does not answer is lost, which the client sees. */
+  /**
+   * Closes the response after the queued frames. The client treats requests without a response as
+   * lost.
+   */
   close(): void {
     this.#ended = true;
     this.#wake();

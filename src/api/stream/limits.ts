@@ -1,64 +1,59 @@
 /**
- * How many clients and observers may connect to a node, how many before they have logged in, and how long a login may
- * take. How many requests, streams of rows and exports each may have at once, how long its messages may be, and how
- * much of a stream is sent ahead. When a client that does not take its answers gets `OVERLOADED`, and when it is cut
- * off. How long an observer may take for a snapshot, and requests when the node stops. The limits are those of one node
- * and never reach the state machine.
+ * Limits of the client protocol's server. They are node limits, and never affect the state machine.
  */
 import type { NodeLimits } from '../../config/limits.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Every queue, buffer and wait of the stream server, with its unit. */
 export interface StreamLimits {
   /** Open client connections. */
   readonly connections: number;
-  /** Connections that have not proved themselves yet. */
+  /** Connections that have not authenticated yet. */
   readonly unauthenticatedConnections: number;
-  /** Milliseconds until a connection must have proved itself. */
+  /** Time allowed for the handshake. */
   readonly handshakeMs: number;
-  /** Bytes of a message before the handshake ended. */
+  /** Size of a message during the handshake. */
   readonly handshakeBytes: number;
-  /** Bytes of a request afterwards; a message may carry small ones beside it (`MESSAGE_EXTRA_BYTES`). */
+  /** Size of a request. Its message may also carry small ones (`MESSAGE_EXTRA_BYTES`). */
   readonly messageBytes: number;
-  /** Requests of one connection that run at a time. */
+  /** Concurrent requests per connection. */
   readonly requests: number;
-  /** Bytes of one connection's requests that run at a time. */
+  /** Total size of the concurrent requests of a connection. */
   readonly requestBytes: number;
-  /** Bytes of answers that a client has not taken yet: beyond, new requests are `OVERLOADED`. */
+  /** Unread response bytes above which new requests fail with `OVERLOADED`. */
   readonly bufferedBytes: number;
-  /** Bytes of answers that a client has not taken yet: beyond, it is disconnected. */
+  /** Unread response bytes above which the client is disconnected. */
   readonly stalledBytes: number;
-  /** Row streams and exports of one connection at a time. */
+  /** Concurrent row streams and exports per connection. */
   readonly streams: number;
-  /** Bytes that a client may grant a row stream in advance. */
+  /** Maximum flow-control credit of a stream. */
   readonly streamCreditBytes: number;
-  /** Bytes of rows that are put into one frame, about. */
+  /** Target size of a frame of rows. */
   readonly rowsFrameBytes: number;
-  /** Bytes of a chunk of an export. */
+  /** Size of an export chunk. */
   readonly chunkBytes: number;
-  /** Observers that are fed at a time. */
+  /** Concurrent observers. */
   readonly observers: number;
-  /** Bytes of entries that an observer gets in one frame, about. */
+  /** Target size of a frame of entries for an observer. */
   readonly feedFrameBytes: number;
-  /** Milliseconds that a snapshot may wait for its observer, and that it may take in all. */
+  /** Idle timeout and total timeout of a snapshot for an observer. */
   readonly snapshotIdleMs: number;
   readonly snapshotMs: number;
-  /** Longest time that a client may ask to wait, milliseconds. */
+  /** Maximum timeout that a client may request. */
   readonly timeoutMs: number;
-  /** Bytes of answers that are sent at once instead of after the turn. */
+  /** Output of this size is sent without waiting for the end of the tick. */
   readonly flushBytes: number;
-  /** Milliseconds between two looks at who leads. */
+  /** Interval between checks for a new leader. */
   readonly leaderPollMs: number;
-  /** Milliseconds that running requests get when the node stops. */
+  /** Time that requests get to finish at shutdown. */
   readonly drainMs: number;
 }
 
-/** Clients gather small requests, up to 256 KiB, into the message of a large one. */
+/** Clients batch up to 256 KiB of small requests into the message of a large one. */
 export const MESSAGE_EXTRA_BYTES: number = 512 * KIB;
 
-/** What no operator sets. */
+/** Limits that are not configurable. */
 const FIXED = {
   handshakeMs: 5_000,
   handshakeBytes: 4 * KIB,
@@ -73,8 +68,8 @@ const FIXED = {
 };
 
 /**
- * The limits of a node's clients. `longest` is the longest message of the runtime, where there is one: clients are told
- * what is left for a request, and send no longer ones.
+ * `longest` is the runtime's maximum message size, if any. It caps the request size that is
+ * announced to clients.
  */
 export function streamLimits(
   node: NodeLimits,
@@ -83,7 +78,8 @@ export function streamLimits(
   return {
     ...FIXED,
     connections: node.maxConnections,
-    // The clients of a node that died come all at once; strangers still leave room for those who have a token.
+    // All clients of a failed node reconnect together. Unauthenticated connections must still leave
+    // capacity for the others.
     unauthenticatedConnections: Math.max(256, node.maxConnections >> 1),
     messageBytes: Math.min(node.maxBodyBytes, longest - MESSAGE_EXTRA_BYTES),
     requests: node.maxClientRequests,

@@ -1,4 +1,7 @@
-/** Calls of connected clients for operators: metrics, checkpoints, backups, changes of the members. */
+/**
+ * The `call` frames of the client protocol: status, settings, metrics, checkpoints, backups and
+ * membership changes.
+ */
 
 import { askBackups } from '../../node/ask-backups.ts';
 import type { BackupRequest } from '../../node/backup-contract.ts';
@@ -11,7 +14,10 @@ import type { OpenRequests } from './contract.ts';
 
 type JsonObject = { readonly [name: string]: unknown };
 
-/** Runs a call and answers it. Throws `BAD_REQUEST` for a wrong argument, `NOT_SUPPORTED` for an unknown method. */
+/**
+ * Runs a call and sends its result. Throws `BAD_REQUEST` for an invalid argument, and
+ * `NOT_SUPPORTED` for an unknown method.
+ */
 export function startCall(requests: OpenRequests, request: number, call: DecodedCall): void {
   const { service, gate, caller } = requests.context;
   const argument = parseArgument(call.argument);
@@ -38,7 +44,7 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
   }
 }
 
-/** The argument of a call. Throws `BAD_REQUEST` when it is no object. */
+/** Throws `BAD_REQUEST` unless the argument is a JSON object. */
 export function parseArgument(text: string): JsonObject {
   let value: unknown;
   try {
@@ -59,7 +65,6 @@ const ADMIN_FIELDS = {
   transfer: ['op', 'to'],
 } as const;
 
-/** Checks what a client asks to do to the cluster. */
 function readAdmin(argument: JsonObject): AdminRequest {
   const { op } = argument;
   const fields = Object.entries(ADMIN_FIELDS).find(([name]) => name === op)?.[1] as

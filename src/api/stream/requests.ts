@@ -1,4 +1,4 @@
-/** Which requests of a connected client run, and which are refused as `OVERLOADED`. */
+/** Admits, runs and responds to the requests of one client connection. */
 import type { QueryRequest } from '../../node/contract.ts';
 import { inTurns } from '../../node/in-turns.ts';
 import { type ByteReader, ByteWriter, malformed } from '../../wire/bytes.ts';
@@ -35,13 +35,12 @@ import type {
 import { LateRequest } from './late-request.ts';
 import { RowStream } from './rows.ts';
 
-/** What the body of a long answer has room for at first. */
+/** Initial buffer size for a long response. */
 const LONG_BODY_BYTES = 256 * 1024;
 
-/** A placeholder until the service has told how to cancel. */
+/** A placeholder until the service has returned the cancel function. */
 function nothing(): void {}
 
-/** Starts, answers and forgets the requests of one connection. */
 export class Requests implements OpenRequests {
   readonly frames: FrameWriter;
   readonly #connection: ConnectedClient;
@@ -67,7 +66,9 @@ export class Requests implements OpenRequests {
     return this.#running.size;
   }
 
-  /** Starts a request; what is wrong with it is its answer. Throws only when the request id cannot be answered. */
+  /**
+   * Starts a request, and sends any error as its response. Throws only for an invalid request id.
+   */
   start(type: FrameType, request: number, input: ByteReader, end: number): void {
     if (request === 0 || this.#running.has(request)) throw malformed(`request id ${request}`);
     const bytes = end - input.at;
@@ -109,7 +110,8 @@ export class Requests implements OpenRequests {
     const timeoutMs = this.#timeout(input.uint());
     const trace = readTrace(input, end);
     const operation = restOfFrame(input, end);
-    // Writes that wait for a transaction must not keep it from its end.
+    // Transaction steps get double the limit, so that writes waiting for a transaction cannot block
+    // its commit.
     this.#admit(bytes, isStep(operation[0]) ? 2 : 1);
     if (operation.length === 0) throw malformed('a write without operation');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
@@ -121,7 +123,7 @@ export class Requests implements OpenRequests {
     const submit = (operation: Uint8Array): void => {
       running.cancel = this.context.service.write(
         { operation, session, timeoutMs, trace },
-        (outcome) => this.#answerWrite(request, outcome),
+        (outcome) => this.#sendOutcome(request, outcome),
       );
     };
     // Only these may need code that comes late: a setting may turn the change feed on.
@@ -140,10 +142,10 @@ export class Requests implements OpenRequests {
     this.#withRare(request, () => submit(kept));
   }
 
-  #answerWrite(request: number, outcome: CommandOutcome): void {
+  #sendOutcome(request: number, outcome: CommandOutcome): void {
     if (!this.#running.has(request)) return;
     if (isLongOutcome(outcome)) {
-      this.#answerLong(request, StreamFrame.outcome, function* (out) {
+      this.#sendLong(request, StreamFrame.outcome, function* (out) {
         yield* writeLongOutcome(out, outcome);
         writeConstraintNotes(out, outcome);
       });
@@ -156,8 +158,8 @@ export class Requests implements OpenRequests {
     this.finish(request);
   }
 
-  /** Answers with a body that is written in many turns. */
-  #answerLong(request: number, type: FrameType, write: (out: ByteWriter) => Steps<void>): void {
+  /** Encodes a long response in time slices. */
+  #sendLong(request: number, type: FrameType, write: (out: ByteWriter) => Steps<void>): void {
     const body = new ByteWriter(LONG_BODY_BYTES);
     inTurns(this.context.platform, write(body), (error) => {
       if (!this.#running.has(request)) return;
@@ -208,7 +210,7 @@ export class Requests implements OpenRequests {
       const tables = () =>
         result.tables ?? (query.tables ? service.tablesRead(query.sql) : undefined);
       if (areLong(result.rows)) {
-        this.#answerLong(request, StreamFrame.result, function* (out) {
+        this.#sendLong(request, StreamFrame.result, function* (out) {
           writeResultHead(out, { ...result, tables: tables() });
           yield* writeLongRows(out, result.rows);
         });
@@ -225,7 +227,8 @@ export class Requests implements OpenRequests {
       this.frames.end();
       this.finish(request);
     });
-    // One that waits for a change goes on at another node when this one stops.
+    // At shutdown, a read that waits for a change fails, so that the client resumes it on another
+    // node.
     const end = (error: QuorliteError): void => {
       cancel();
       this.fail(request, error);
@@ -309,29 +312,25 @@ export class Requests implements OpenRequests {
     if (running.credit) this.#streams++;
   }
 
-  /** The request may have been answered before its cancel function was known. */
+  /** The request may have completed before its cancel function was returned. */
   #replace(request: number, running: RunningRequest): void {
     if (this.#running.has(request)) this.#running.set(request, running);
   }
 
-  /** Whether the request still waits for its (last) answer. */
   isRunning(request: number): boolean {
     return this.#running.has(request);
   }
 
-  /** Sends what was written for a request that goes on. */
   flushSoon(): void {
     this.#connection.flushSoon();
   }
 
-  /** Ends a request whose answer was written. */
   finish(request: number): void {
     this.#forget(request);
     this.#connection.flushSoon();
     this.#connection.leaveWhenIdle();
   }
 
-  /** Ends a request with an error. */
   fail(request: number, error: QuorliteError): void {
     this.#connection.sendError(request, error);
     this.finish(request);
@@ -346,29 +345,26 @@ export class Requests implements OpenRequests {
     return running;
   }
 
-  /** The client takes so many bytes more. */
   credit(request: number, bytes: number): void {
     this.#running.get(request)?.credit?.(bytes);
   }
 
-  /** The client took so many bytes of whatever it gets. */
+  /** Grants credit to every stream. */
   creditAll(bytes: number): void {
     for (const running of this.#running.values()) running.credit?.(bytes);
   }
 
-  /** The client does not want the answer any more. */
   cancel(request: number): void {
     this.#forget(request)?.cancel();
     this.#connection.leaveWhenIdle();
   }
 
-  /** What has no end of its own ends: the node stops. */
+  /** Terminates open-ended requests at shutdown. */
   endFeeds(): void {
     const error = new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
     for (const request of [...this.#running.values()]) request.end?.(error);
   }
 
-  /** The connection is gone. */
   cancelAll(): void {
     const running = [...this.#running.values()];
     this.#running.clear();

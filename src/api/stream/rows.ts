@@ -1,4 +1,4 @@
-/** A read whose rows go to the client as they come, as fast as it takes them. */
+/** Streams the rows of a read to a client, under its flow control. */
 import type { QueryRequest, QueryStream } from '../../node/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 import { writeColumns, writeRows } from '../../wire/result.ts';
@@ -6,16 +6,16 @@ import * as StreamFrame from '../../wire/stream-frames.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { OpenRequests, StartedRequest } from './contract.ts';
 
-/** Rows that are asked for first; afterwards as many as fill a frame. */
+/** Size of the first fetch. Later fetches adapt to fill a frame. */
 const FIRST_ROWS = 16;
 const MAX_ROWS = 4096;
 
-/** One streaming read. Frames are sent while the client's credit is positive, so at most one frame exceeds it. */
+/** Frames are sent while the credit is positive, so at most one frame exceeds it. */
 export class RowStream implements StartedRequest {
   readonly bytes: number;
   readonly #requests: OpenRequests;
   readonly #request: number;
-  readonly #asked: QueryRequest;
+  readonly #query: QueryRequest;
   #credit: number;
   #stream: QueryStream | null = null;
   #cancelOpening: () => void = () => {};
@@ -26,19 +26,19 @@ export class RowStream implements StartedRequest {
   constructor(
     requests: OpenRequests,
     request: number,
-    asked: QueryRequest,
+    query: QueryRequest,
     bytes: number,
     credit: number,
   ) {
     this.bytes = bytes;
     this.#requests = requests;
     this.#request = request;
-    this.#asked = asked;
+    this.#query = query;
     this.#credit = Math.min(credit, requests.context.limits.streamCreditBytes);
   }
 
   start(): void {
-    const cancel = this.#requests.context.service.stream(this.#asked, (error, stream) => {
+    const cancel = this.#requests.context.service.stream(this.#query, (error, stream) => {
       if (this.#ended) stream?.close();
       else if (error || !stream) this.#fail(asQuorliteError(error, 'not-applied'));
       else this.#open(stream);
@@ -69,7 +69,7 @@ export class RowStream implements StartedRequest {
     else this.#cancelOpening();
   }
 
-  /** One frame per turn of the loop: a long stream must not hold the node up. */
+  /** One frame per event-loop tick, so that a long stream does not block the node. */
   #pullSoon(): void {
     if (this.#pulling || this.#ended || !this.#stream || this.#credit <= 0) return;
     const stream = this.#stream;

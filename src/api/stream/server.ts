@@ -1,4 +1,7 @@
-/** Accepts clients of the client protocol, tells them who leads, and sends them away when the node stops. */
+/**
+ * The server of the binary client protocol. It accepts connections, announces the leader, and
+ * drains clients at shutdown.
+ */
 
 import type { NodeService } from '../../node/contract.ts';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
@@ -15,29 +18,21 @@ import { HttpLink } from './http-link.ts';
 import type { StreamLimits } from './limits.ts';
 import type { TokenProofs } from './token-proofs.ts';
 
-/** What a stream server is made of. */
 export interface StreamServerOptions {
   readonly service: NodeService;
   readonly platform: Platform;
   readonly logger: Logger;
-  /** What clients prove their tokens to; null: this node asks for none. */
+  /** Null if the node requires no token. */
   readonly proofs: TokenProofs | null;
   readonly limits: StreamLimits;
-  /** Absent: the API secret is the only token. */
+  /** If absent, the API secret is the only token. */
   readonly gate?: Gate | undefined;
-  /** Absent: nothing is counted or traced. */
+  /** Absent disables metrics and tracing. */
   readonly door?: Door | undefined;
-  /** Requests that few clients make, or what loads them. */
   readonly rare: RareRequests | (() => Promise<RareRequests>);
 }
 
-/**
- * Creates the server end of `GET /v1/stream`.
- *
- * @example
- * const server = createStreamServer({ service, platform, logger, proofs: proofsOfSecret(secret, platform.entropy), limits: streamLimits(DEFAULT_LIMITS), rare: rareRequests });
- * const events = server.accept(link, '127.0.0.1:53312');
- */
+/** Creates the server side of `GET /v1/stream`. */
 export function createStreamServer(options: StreamServerOptions): StreamServer {
   const { service, platform, logger, limits } = options;
   const connections = new Set<StreamConnection>();
@@ -63,7 +58,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     leaderBody: () => encodeLeader(service),
     authenticated() {
       unauthenticated--;
-      poll ??= platform.timers.after(limits.leaderPollMs, lookWhoLeads);
+      poll ??= platform.timers.after(limits.leaderPollMs, pollLeader);
     },
     closed(connection) {
       if (!connections.delete(connection)) return;
@@ -72,13 +67,15 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     },
   };
 
-  /** The node's view changes seldom; looking is cheaper than being told of every change. */
-  function lookWhoLeads(): void {
-    poll = platform.timers.after(limits.leaderPollMs, lookWhoLeads);
-    tellWhoLeads();
+  /**
+   * The leader rarely changes, so polling is cheaper than a notification for every state change.
+   */
+  function pollLeader(): void {
+    poll = platform.timers.after(limits.leaderPollMs, pollLeader);
+    announceLeader();
   }
 
-  function tellWhoLeads(): void {
+  function announceLeader(): void {
     const now = encodeLeader(service);
     if (equalBytes(now, leader)) return;
     leader = now;
@@ -139,8 +136,8 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
         done();
       };
       if (connections.size === 0) idle();
-      // Whoever is sent away goes straight to the new leader.
-      tellWhoLeads();
+      // Lets drained clients connect directly to the new leader.
+      announceLeader();
       for (const connection of [...connections]) connection.drain();
     },
   };

@@ -1,4 +1,7 @@
-/** A snapshot on its way to an observer: what its pages lack, frame by frame, from a state that is kept meanwhile. */
+/**
+ * Sends an observer a snapshot from a pinned state. Only pages that differ from the observer's are
+ * sent.
+ */
 import type { FeedSource } from '../../node/observers/feed-contract.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
@@ -8,17 +11,15 @@ import { writeFeedPage, writeFeedSnapshot } from '../../wire/feeding.ts';
 import { FeedPart } from '../../wire/observe.ts';
 import type { StreamLimits } from './limits.ts';
 
-/** Pages that are compared in one turn of the loop. */
-const PAGES_PER_TURN = 32_768;
+const PAGES_PER_TICK = 32_768;
 const HASH_BYTES = 8;
 
-/** What it needs of the server. */
 export interface SnapshotFeedContext {
   readonly platform: Platform;
   readonly limits: StreamLimits;
 }
 
-/** One snapshot. First `prepare` until it is true, then `write` until it is over, then `release`. */
+/** Call `prepare` until it returns true, `write` until `isOver`, and then `release`. */
 export class SnapshotFeed {
   readonly #source: FeedSource;
   readonly #state: FrozenState;
@@ -30,7 +31,7 @@ export class SnapshotFeed {
   #movedAt: number;
   #pages: number[] = [];
   #compared = 0;
-  /** What is to be written: -1 the beginning, then sections, then pages. */
+  /** The next part to write: -1 for the header, then each section, then pages. */
   #step = -1;
   #nextPage = 0;
   #released = false;
@@ -44,21 +45,19 @@ export class SnapshotFeed {
     this.#begunAt = this.#movedAt = context.platform.clock.monotonicMs();
   }
 
-  /** Index that it is as of. */
   get index(): number {
     return this.#state.meta.index;
   }
 
-  /** Whether all of it was written. */
   get isOver(): boolean {
     return this.#step >= this.#state.sections.length && this.#nextPage >= this.#pages.length;
   }
 
-  /** Finds some of the pages that the observer lacks; true when all are found. */
+  /** Compares the next batch of page hashes. Returns true when all are compared. */
   prepare(): boolean {
     this.check();
     const { pageCount } = this.#state.meta;
-    const end = Math.min(pageCount, this.#compared + PAGES_PER_TURN);
+    const end = Math.min(pageCount, this.#compared + PAGES_PER_TICK);
     for (let page = this.#compared + 1; page <= end; page++) {
       if (this.#isLacking(page)) this.#pages.push(page);
     }
@@ -69,22 +68,22 @@ export class SnapshotFeed {
   #isLacking(page: number): boolean {
     const { lo, hi } = this.#state.pageHash(page);
     const at = (page - 1) * HASH_BYTES;
-    // A page that the observer's database does not reach is all zero there.
+    // Pages beyond the end of the observer's database count as all zero.
     if (at >= this.#hashes.byteLength) return lo !== 0 || hi !== 0;
     return this.#hashes.getInt32(at, true) !== lo || this.#hashes.getInt32(at + 4, true) !== hi;
   }
 
-  /** The body of the next frame, about `bytes` long. */
+  /** Writes the body of the next frame, of about `bytes`. */
   write(out: ByteWriter, bytes: number): void {
     const { sections } = this.#state;
     this.#movedAt = this.#context.platform.clock.monotonicMs();
-    if (this.#step < 0) this.#writeBeginning(out);
+    if (this.#step < 0) this.#writeHeader(out);
     else if (this.#step < sections.length) this.#writeSection(out, this.#step);
     else this.#writePages(out, bytes);
     if (this.#step < sections.length) this.#step++;
   }
 
-  #writeBeginning(out: ByteWriter): void {
+  #writeHeader(out: ByteWriter): void {
     const { meta, sections } = this.#state;
     out.u8(FeedPart.snapshot);
     writeFeedSnapshot(out, {
@@ -116,7 +115,7 @@ export class SnapshotFeed {
     }
   }
 
-  /** Throws `SNAPSHOT_TOO_OLD` when the observer took nothing for long, or the state is gone. */
+  /** Throws `SNAPSHOT_TOO_OLD` after a timeout, or if the node's state was replaced. */
   check(): void {
     const { platform, limits } = this.#context;
     const now = platform.clock.monotonicMs();
@@ -133,7 +132,7 @@ export class SnapshotFeed {
     if (this.#released) return;
     this.#released = true;
     this.#pages = [];
-    // Pins of a state that was replaced went with it.
+    // If the state was replaced, its pins were discarded with it.
     if (this.#source.generation === this.#generation) this.#state.release();
   }
 }

@@ -1,4 +1,4 @@
-/** What a node checks the proofs of its clients' tokens with. Loaded only where a node has any. */
+/** Verifies the token proofs of the client handshake. */
 
 import type { Entropy } from '../../platform/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -15,18 +15,18 @@ import {
 import type { Caller, Gate } from '../access/contract.ts';
 import { Rate } from '../access/rate.ts';
 
-/** What a right proof gives; nothing where none is asked for. */
+/** The result of a valid proof. Empty if no proof is required. */
 export interface Proved {
-  /** Absent: who has the API secret. */
+  /** Absent for the API secret. */
   readonly caller?: Caller;
   /** The node's own proof. */
   readonly signature?: Uint8Array | undefined;
 }
 
-/** Checks proofs: of the API secret here, of other tokens at the gate. */
+/** Checks proofs of the API secret, and delegates other tokens to the gate. */
 export class TokenProofs {
   readonly transcript: typeof proofTranscript = proofTranscript;
-  /** Refused clients that are worth a warning each. */
+  /** Limits the warnings logged for refused clients. */
   readonly refusals: Rate = new Rate(5, 50);
   readonly #ofSecret: () => TokenVerifier;
 
@@ -34,7 +34,10 @@ export class TokenProofs {
     this.#ofSecret = ofSecret;
   }
 
-  /** What a challenge says: the same for all tokens, so nobody learns which exist. */
+  /**
+   * The key derivation of a challenge. It is the same for all tokens, so it does not reveal which
+   * exist.
+   */
   derivationOf(identity: string): typeof UNSTRETCHED {
     return identity === '' ? this.#ofSecret() : UNSTRETCHED;
   }
@@ -51,7 +54,7 @@ export class TokenProofs {
         hint: 'pass the API secret or a token to connect()',
       });
     }
-    // The frame's buffer is used again.
+    // The frame's buffer is reused.
     const proof = new Uint8Array(given);
     let signature: Uint8Array | undefined;
     function isProved(verifier: TokenVerifier): boolean {
@@ -66,10 +69,7 @@ export class TokenProofs {
   }
 }
 
-/**
- * For a node with an API secret. The verifier is made when the first client proves itself: its thousands of
- * hashes would be a good part of every start.
- */
+/** The verifier is derived on first use, because its thousands of hashes would slow every start. */
 export function proofsOfSecret(secret: string, entropy: Entropy, stretch?: Stretch): TokenProofs {
   const salt = new Uint8Array(SALT_BYTES);
   entropy.fill(salt);

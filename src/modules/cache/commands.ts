@@ -1,4 +1,4 @@
-/** `.cache` of the shell. */
+/** The shell command `.cache`. */
 import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { formatRows } from '../../cli/shell/format.ts';
 import type { Shell } from '../../cli/shell/runner.ts';
@@ -10,7 +10,7 @@ import type { CacheResult } from './client.ts';
 
 const USAGE =
   '.cache NAME [volatile] get KEY|set KEY JSON [ttlMs=N]|take KEY|delete KEY|clear|keys [PREFIX] [after=KEY]';
-/** Words behind each verb, at least and at most. */
+/** Minimum and maximum number of arguments of each verb. */
 const WORDS: { readonly [verb: string]: readonly [number, number] } = {
   get: [1, 1],
   set: [2, 3],
@@ -20,15 +20,14 @@ const WORDS: { readonly [verb: string]: readonly [number, number] } = {
   keys: [0, 2],
 };
 
-/** See the file's comment. */
 export const cacheCommand: DotCommand = {
   usage: USAGE,
   help: 'Read, write or list cache entries',
   async run(shell, [name, ...given], signal) {
     const volatile = given[0] === 'volatile';
     const [verb = '', ...words] = given.slice(Number(volatile));
-    const [least, most] = (Object.hasOwn(WORDS, verb) && WORDS[verb]) || [Infinity, 0];
-    if (name === undefined || words.length < least || words.length > most) throw usage();
+    const [min, max] = (Object.hasOwn(WORDS, verb) && WORDS[verb]) || [Infinity, 0];
+    if (name === undefined || words.length < min || words.length > max) throw usage();
     const { timeoutMs, client, settings } = shell;
     const { consistency } = settings;
     const call = { signal, timeoutMs };
@@ -73,7 +72,6 @@ function ttlIn(word: string | undefined): number | undefined {
   return Number(digits);
 }
 
-/** Bytes as such, all else as JSON. */
 function shown(value: unknown): SqlValue {
   return value instanceof Uint8Array ? value : exactJson(value);
 }

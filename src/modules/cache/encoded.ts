@@ -1,4 +1,7 @@
-/** How the value of a `set` gets from the log into a cache: as the bytes that it came in, without becoming a text on the way. */
+/**
+ * Cache values in their wire encoding. The value of a `set` is copied from the log to the store
+ * without being decoded.
+ */
 import { ByteReader, ByteWriter, malformed, refuseNoUtf8 } from '../../wire/bytes.ts';
 import {
   type BoundValue,
@@ -10,20 +13,20 @@ import {
   writeValue,
 } from '../../wire/value.ts';
 
-/** Up to so many bytes a look at each is quicker than a call that checks UTF-8. */
+/** Up to this size, a loop is faster than a call to the UTF-8 validator. */
 const SHORT_BYTES = 256;
-/** As many as `SET` takes, which has most. */
+/** The argument count of `SET`, which is the highest. */
 export const MOST_ARGUMENTS = 7;
 
-/** A text or bytes as `writeValue` wrote them to `bytes[start, end)`. */
+/** A string or blob in `bytes[start, end)`, as encoded by `writeValue`. */
 export class EncodedContent {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
-  /** Without tag and length. */
+  /** Excludes the tag and the length prefix. */
   readonly length: number;
 
-  /** Takes the next value of `input`. Throws `BAD_REQUEST`. */
+  /** Consumes the next value of `input`. Throws `BAD_REQUEST`. */
   constructor(input: ByteReader) {
     this.bytes = input.bytes;
     this.start = input.at;
@@ -37,7 +40,6 @@ export class EncodedContent {
     return new EncodedContent(new ByteReader(out.bytes));
   }
 
-  /** Whether this is `RESERVATION`. */
   get isReservation(): boolean {
     return this.bytes[this.start] === TAG_NULL;
   }
@@ -54,12 +56,12 @@ export const RESERVATION: EncodedContent = new EncodedContent(
   new ByteReader(Uint8Array.of(TAG_NULL, 0)),
 );
 
-/** Whether a value with this tag can stand in a cache. */
+/** Whether a cache can store a value with this tag. */
 export function isContent(tag: number | undefined): boolean {
   return tag === TAG_TEXT || tag === TAG_BLOB;
 }
 
-/** Goes past a text or bytes, and returns their length. Throws `BAD_REQUEST`. */
+/** Skips a string or blob and returns its length. Throws `BAD_REQUEST`. */
 export function skipContent(input: ByteReader): number {
   const isText = input.u8() === TAG_TEXT;
   const length = input.uint();
@@ -69,7 +71,7 @@ export function skipContent(input: ByteReader): number {
   return length;
 }
 
-/** False also for what is too long to be looked at byte by byte. */
+/** Also false above `SHORT_BYTES`. */
 export function isShortAscii(bytes: Uint8Array, start: number, end: number): boolean {
   if (end - start > SHORT_BYTES) return false;
   let bits = 0;
@@ -77,35 +79,38 @@ export function isShortAscii(bytes: Uint8Array, start: number, end: number): boo
   return bits < 128;
 }
 
-/** The cache that was named last: a text that is decoded anew is hashed anew. */
-let named = '';
+/** The last cache name. Reusing the string saves decoding and hashing it again. */
+let lastName = '';
 
-/** The first argument. Throws `BAD_REQUEST`. */
+/** Reads the cache name, which is the first argument. Throws `BAD_REQUEST`. */
 export function readName(input: ByteReader): BoundValue {
   const { bytes, at } = input;
-  const { length } = named;
+  const { length } = lastName;
   if (bytes[at] === TAG_TEXT && bytes[at + 1] === length) {
     let same = 0;
-    while (same < length && bytes[at + 2 + same] === named.charCodeAt(same)) same++;
+    while (same < length && bytes[at + 2 + same] === lastName.charCodeAt(same)) same++;
     if (same === length) {
       input.skip(2 + length);
-      return named;
+      return lastName;
     }
   }
   const name = readValue(input);
-  // Only a short one of ASCII is its own bytes.
-  if (typeof name === 'string' && input.at - at === 2 + name.length) named = name;
+  // Only a short ASCII name can be compared with its bytes directly.
+  if (typeof name === 'string' && input.at - at === 2 + name.length) lastName = name;
   return name;
 }
 
-/** Reads the arguments of a write to a cache; the third one stays an `EncodedContent` if it `isValue`. Throws `BAD_REQUEST`. */
+/**
+ * Reads the arguments of a cache write. With `isValue`, the third stays an `EncodedContent`. Throws
+ * `BAD_REQUEST`.
+ */
 export function readArguments(input: ByteReader, isValue: boolean): BoundValue[] {
   const count = input.u8() === PARAMS_POSITIONAL ? input.uint() : 0;
   if (count === 0 || count > MOST_ARGUMENTS) throw malformed('arguments of a write to a cache');
   const args: unknown[] = [readName(input), null, null, null, null, null, null];
   for (let i = 1; i < count; i++) {
-    const stays = isValue && i === 2 && isContent(input.bytes[input.at]);
-    args[i] = stays ? new EncodedContent(input) : readValue(input);
+    const staysEncoded = isValue && i === 2 && isContent(input.bytes[input.at]);
+    args[i] = staysEncoded ? new EncodedContent(input) : readValue(input);
   }
   input.finish();
   return args as BoundValue[];

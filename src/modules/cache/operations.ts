@@ -1,21 +1,26 @@
 /**
- * Which operations caches have, with their codes, roles and arguments; what a change may look like. Arguments stand in
- * the order given; those left out are null. A value is a text of JSON, or bytes. All answer rows of a value and a
- * version; what is not there has the version 0.
+ * Cache operations: codes, roles and positional arguments. Omitted arguments are null. A value is a
+ * JSON string or bytes. Results are rows of value and version; a missing entry has version 0.
  */
 import { badRequest } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 import { type EncodingOptions, writeContent } from '../content.ts';
 
-/** Cache, key, value, ttlMs, onlyIf ('absent', 'present' or a version), keepTtl, previous (whether to answer what was there). */
+/**
+ * Cache, key, value, ttlMs, onlyIf ('absent', 'present' or a version), keepTtl, previous (whether
+ * to return the old value).
+ */
 export const SET: ModuleOperation = { code: 40, name: 'cache.set', since: 2, role: 'write' };
 /** Cache, key, onlyIf, previous. */
 export const DELETE: ModuleOperation = { code: 41, name: 'cache.delete', since: 2, role: 'write' };
 /** Cache. */
 export const CLEAR: ModuleOperation = { code: 42, name: 'cache.clear', since: 2, role: 'write' };
-/** Cache, then keys: a row for each. */
+/** Cache, then keys. Returns a row for each key. */
 export const GET: ModuleOperation = { code: 43, name: 'cache.get', since: 2, role: 'read' };
-/** Cache, prefix, after, limit: a row of key and version for each; without a cache, of the name of each cache and 0. */
+/**
+ * Cache, prefix, after, limit. Returns rows of key and version. With a null cache, returns rows of
+ * cache name and 0.
+ */
 export const KEYS: ModuleOperation = { code: 44, name: 'cache.keys', since: 2, role: 'read' };
 /**
  * Cache, key. Returns the entry if it exists. Otherwise stores a reservation in its place and returns the reservation's version.
@@ -34,7 +39,6 @@ export const TOUCH: ModuleOperation = { code: 89, name: 'cache.touch', since: 3,
 /** Maximum number of keys in one `TOUCH`. */
 export const MAX_TOUCHED_KEYS = 1000;
 
-/** All of them. */
 export const CACHE_OPERATIONS: readonly ModuleOperation[] = [
   SET,
   DELETE,
@@ -45,22 +49,23 @@ export const CACHE_OPERATIONS: readonly ModuleOperation[] = [
   TOUCH,
 ];
 
-/** Codes from here on are those of volatile caches, which have a log of their own. */
+/** Offset of the codes of volatile caches, which have their own log. */
 export const VOLATILE_CODES = 128;
 
-/** The operations of volatile caches, in the same order: they take the same arguments. */
+/**
+ * The volatile equivalents of `CACHE_OPERATIONS`, in the same order and with the same arguments.
+ */
 export const VOLATILE_TWINS: readonly ModuleOperation[] = CACHE_OPERATIONS.map((one) => ({
   ...one,
   code: one.code + VOLATILE_CODES,
   name: `volatile.${one.name}`,
 }));
 
-/** An operation of caches for those of one kind. */
+/** Selects the durable or the volatile variant of an operation. */
 export function ofKind(operation: ModuleOperation, volatile: boolean | undefined): ModuleOperation {
   return volatile ? VOLATILE_TWINS[CACHE_OPERATIONS.indexOf(operation)]! : operation;
 }
 
-/** Whether the operation with this name is one of volatile caches. */
 export function isVolatile(name: string): boolean {
   return name.startsWith('volatile.cache.');
 }
@@ -94,7 +99,7 @@ export interface CacheChange extends EncodingOptions {
   readonly onlyIf?: CacheCondition | undefined;
 }
 
-/** The operation that a change stands for; `previous`: it answers what was there. Throws `BAD_REQUEST`. */
+/** Converts a change to an operation. `previous` requests the old value. Throws `BAD_REQUEST`. */
 export function cacheCall(change: CacheChange, previous: boolean = false): ModuleCall {
   const {
     cache,
@@ -126,7 +131,7 @@ export function cacheCall(change: CacheChange, previous: boolean = false): Modul
   return { operation, params: [cache] };
 }
 
-/** `onlyIf` as an argument. Throws `BAD_REQUEST`. */
+/** Encodes `onlyIf` as an argument. Throws `BAD_REQUEST`. */
 export function conditionOf(onlyIf: CacheCondition | undefined): string | number | null {
   if (onlyIf === undefined) return null;
   const given = typeof onlyIf === 'object' && onlyIf !== null ? onlyIf.version : onlyIf;

@@ -1,6 +1,7 @@
 /**
- * The write that caches get most: a `set` that does not ask what was there. Key and value stand in the log as they do in a store, so
- * they are copied and nothing is decoded. Whatever is not that simple, or wrong, is left to `rules.ts`, which would give the same result.
+ * Fast path for an unconditional `set`. The log and the store encode key and value identically, so
+ * they are copied without decoding. Any other or invalid `set` falls back to `rules.ts`, which
+ * gives the same results.
  */
 import type { ByteReader } from '../../wire/bytes.ts';
 import { PARAMS_POSITIONAL, TAG_NULL, TAG_POSITIVE, TAG_TEXT } from '../../wire/value.ts';
@@ -8,16 +9,19 @@ import { isContent, isShortAscii, MOST_ARGUMENTS, readName, skipContent } from '
 import { type CacheMoment, mostValueBytes, nameIn } from './rules.ts';
 import type { Store } from './store/store.ts';
 
-/** Arguments without options. */
-const FEWEST = 3;
-/** What follows the time to live: no condition, no `keepTtl`, no `previous`. */
-const NO_MORE = [TAG_NULL, TAG_POSITIVE, 0, TAG_POSITIVE, 0];
+/** Argument count of a `set` without options. */
+const MIN_ARGUMENTS = 3;
+/** The encoding of the arguments after the TTL: no condition, `keepTtl` or `previous`. */
+const DEFAULT_OPTIONS = [TAG_NULL, TAG_POSITIVE, 0, TAG_POSITIVE, 0];
 
-/** Runs the `set` whose arguments are all of `input`, and returns its version; 0 when it did nothing. Throws `BAD_REQUEST`. */
+/**
+ * Runs the `set` encoded in `input`. Returns the new version, or 0 if the fast path does not apply.
+ * Throws `BAD_REQUEST`.
+ */
 export function setPlain(store: Store, input: ByteReader, at: CacheMoment): number {
   const { bytes } = input;
   const count = input.u8() === PARAMS_POSITIONAL ? input.uint() : 0;
-  if (count !== FEWEST && count !== MOST_ARGUMENTS) return 0;
+  if (count !== MIN_ARGUMENTS && count !== MOST_ARGUMENTS) return 0;
   const cache = readName(input);
   const start = input.at + 1;
   if (!skipShortKey(input) || !isContent(bytes[input.at])) return 0;
@@ -29,7 +33,7 @@ export function setPlain(store: Store, input: ByteReader, at: CacheMoment): numb
   return store.putBody(nameIn(cache), bytes, start, keyEnd, end, at.elapsed + ttlMs);
 }
 
-/** False unless it is ASCII, with a length of one byte. */
+/** Returns false unless the key is ASCII and has a one-byte length. */
 function skipShortKey(input: ByteReader): boolean {
   const length = input.u8() === TAG_TEXT ? input.u8() : 0;
   if (length === 0 || length > 127) return false;
@@ -37,12 +41,12 @@ function skipShortKey(input: ByteReader): boolean {
   return isShortAscii(input.bytes, input.at - length, input.at);
 }
 
-/** 0 unless the options are a time to live, or none. */
+/** Returns the TTL, or 0 if any other option is set. */
 function ttlAlone(input: ByteReader): number {
   const tag = input.u8();
   if (tag !== TAG_NULL && tag !== TAG_POSITIVE) return 0;
   const ttlMs = tag === TAG_NULL ? Infinity : input.uint();
-  if (input.remaining !== NO_MORE.length) return 0;
-  for (const byte of NO_MORE) if (input.u8() !== byte) return 0;
+  if (input.remaining !== DEFAULT_OPTIONS.length) return 0;
+  for (const byte of DEFAULT_OPTIONS) if (input.u8() !== byte) return 0;
   return ttlMs;
 }

@@ -1,4 +1,4 @@
-/** `/v1/cache/{cache}` and `/v1/cache/{cache}/{key}`, and entries among the statements of `POST /v1/txn`. */
+/** The `/v1/cache` routes, and cache operations in `POST /v1/txn`. */
 import {
   answerAt,
   answerHeaders,
@@ -62,11 +62,11 @@ const conditionShape: Shape<CacheCondition> = {
     ],
     description: 'Condition that the current entry must meet',
   },
-  // Whoever makes the operation looks at it.
+  // `cacheCall` validates it.
   read: (value) => value as CacheCondition,
 };
 
-/** A change of a cache among the statements of a transaction. */
+/** A cache operation in a transaction. */
 export const cachePart: Shape<CacheChange> = object<Omit<CacheChange, 'encoding'>>(
   {
     cache: text('Cache name', 1, 1024),
@@ -146,7 +146,7 @@ async function names(call: Call): Promise<Answer> {
   return answerAt(call, `"caches":${JSON.stringify(rows.map(([cache]) => ({ cache })))}`, index);
 }
 
-/** The values below some keys, or without any a list of keys. */
+/** Gets several values, or lists keys if the request names none. */
 async function getMany(call: Call): Promise<Answer> {
   const keys = call.query?.getAll('key') ?? [];
   if (keys.length === 0) {
@@ -168,7 +168,7 @@ async function getMany(call: Call): Promise<Answer> {
   return answerAt(call, `"entries":[${entries}]`, index);
 }
 
-/** A value as it is. Throws `NOT_FOUND` for none. */
+/** Responds with the raw value. Throws `NOT_FOUND` if there is none. */
 function valueResponse(
   call: Call<unknown>,
   value: SqlValue,
@@ -204,7 +204,7 @@ function changeResponse(call: Call<unknown>, { version, changed, index }: Change
   return answerAt(call, `"version":${version},"changed":${changed}`, index, etag);
 }
 
-/** Throws what an unmet condition comes to. */
+/** Throws `VERSION_MISMATCH` if the condition failed. */
 function requireMet(condition: SqlInput, { changed, version }: Changed): void {
   if (changed || condition === null) return;
   const is = version === 0 ? 'the entry does not exist' : `the entry has version ${version}`;
@@ -260,7 +260,7 @@ function flagIn({ query }: Call<unknown>, name: string): boolean {
   throw badRequest(`${name} must be true or false`);
 }
 
-/** The version that the caller expects, `present`, or null. Throws `BAD_REQUEST`. */
+/** Reads `ifVersion` or `If-Match`. Throws `BAD_REQUEST`. */
 function conditionIn({ query, request }: Call): number | 'present' | null {
   const version = query?.get('ifVersion') ?? null;
   const match = request.headers.get('if-match');
@@ -276,7 +276,6 @@ function conditionIn({ query, request }: Call): number | 'present' | null {
   throw badRequest('If-Match must be * or one quoted version, as returned in the ETag header');
 }
 
-/** See the file's comment. */
 export const cacheRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

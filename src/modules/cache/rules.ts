@@ -1,6 +1,6 @@
 /**
- * What each cache operation does, durable or volatile: conditions (`onlyIf`), time to live, longest key, largest value, how
- * many keys are read at once.
+ * The semantics of cache operations, shared by durable and volatile caches: conditions, TTLs,
+ * reservations and size limits.
  */
 import type { Page } from '../../state-machine/first-keys.ts';
 import type { ClusterSettings } from '../../state-machine/settings.ts';
@@ -11,44 +11,47 @@ import { listIn, refuseLarge, textIn, ttlIn } from '../arguments.ts';
 import { EncodedContent, RESERVATION } from './encoded.ts';
 import { MAX_TOUCHED_KEYS } from './operations.ts';
 
-/** Longest name and longest key, UTF-16 units. */
+/** For names and keys, in UTF-16 code units. */
 const MAX_NAME_LENGTH = 1024;
-/** Most keys that are read at once. */
+/** Per read. */
 const MAX_KEYS = 1000;
 /** The TTL of a reservation in milliseconds. It removes those of crashed clients, and bounds how long a value may take to compute. */
 const RESERVATION_MS = 3_600_000;
 
-/** What stands below a key. */
+/** A cache entry. */
 export interface Stored {
-  /** A text of JSON, or a copy of bytes. Null for a reservation (see `RESERVE_KEY`), which callers see as a missing entry. */
+  /**
+   * A JSON string or a copy of the bytes. Null for a reservation (see `RESERVE_KEY`), which callers
+   * see as a missing entry.
+   */
   readonly value: string | Uint8Array | null;
   readonly version: number;
-  /** Replicated milliseconds; `Infinity` for never. */
+  /** Expiry time on the replicated clock, or `Infinity`. */
   readonly endsAt: number;
 }
 
-/** Where entries are kept. Those whose time is over are not there. */
+/** Storage of cache entries. Expired entries are not visible. */
 export interface CacheStore {
   get(cache: string, key: string): Stored | undefined;
   /** Returns the new version. */
   put(cache: string, key: string, value: EncodedContent, endsAt: number): number;
   /** Makes an entry the most recently used one, if it exists. Its value, version and expiry time stay. */
   touch(cache: string, key: string): void;
-  /** Of an entry that is there. */
+  /** The entry must exist. */
   remove(cache: string, key: string): void;
-  /** False when there was nothing. */
+  /** Returns false if the cache was empty. */
   clear(cache: string): boolean;
 }
 
-/** When and within which limits an operation runs. */
+/** The replicated time and settings under which an operation runs. */
 export interface CacheMoment {
   readonly elapsed: number;
   readonly settings: Pick<ClusterSettings, 'valueBytes' | 'cacheBytes' | 'resultBytes'>;
-  /** In a transaction, a condition that does not hold is an error. */
+  /** True in a transaction, where a failed condition is an error. */
   readonly strict: boolean;
 }
 
-/** Checks arguments, and throws `BAD_REQUEST`; what it returns runs the operation. */
+/** Validates arguments, and returns a function that runs the operation. Throws `BAD_REQUEST`. */
 export type CacheRule = (
   args: readonly BoundValue[],
 ) => (store: CacheStore, at: CacheMoment) => StatementResult;
@@ -63,8 +66,8 @@ const KEY_COLUMNS: StatementResult['columns'] = [
   { name: 'version', decltype: 'INTEGER' },
 ];
 
-/** What was there before, where somebody asked for it, and the version that is there now. */
-function answer(entry: Stored | undefined, version: number, changed: boolean): StatementResult {
+/** A result row: the value, if requested, and the current version. */
+function result(entry: Stored | undefined, version: number, changed: boolean): StatementResult {
   return {
     rowsAffected: changed ? 1 : 0,
     lastInsertRowid: 0,
@@ -73,12 +76,12 @@ function answer(entry: Stored | undefined, version: number, changed: boolean): S
   };
 }
 
-/** The name of a cache. Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST`. */
 export function nameIn(given: BoundValue | undefined): string {
   return textIn(given, 'the name of a cache', MAX_NAME_LENGTH);
 }
 
-/** A key. Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST`. */
 export function keyIn(given: BoundValue | undefined): string {
   return textIn(given, 'a key', MAX_NAME_LENGTH);
 }
@@ -89,17 +92,16 @@ function valueIn(given: unknown): EncodedContent {
   throw badRequest('the value in a cache is bytes or a text of JSON');
 }
 
-/** Half of the room at most, so that its key finds a place, too. */
+/** At most half the capacity, so that the key fits too. */
 export function mostValueBytes({ settings }: CacheMoment): number {
   return Math.min(settings.valueBytes, settings.cacheBytes / 2);
 }
 
-/** What a `set` answers that wrote this version, and was not asked what was there. */
+/** The result of a successful `set` without `previous`. */
 export function wasSet(version: number): StatementResult {
-  return answer(undefined, version, true);
+  return result(undefined, version, true);
 }
 
-/** See `SET`. */
 export const set: CacheRule = (args) => {
   const cache = nameIn(args[0]);
   const key = keyIn(args[1]);
@@ -118,11 +120,10 @@ export const set: CacheRule = (args) => {
     }
     const endsAt = keepsTtl && old !== undefined ? old.endsAt : at.elapsed + ttlMs;
     const version = store.put(cache, key, value, endsAt);
-    return answer(previous ? old : undefined, version, true);
+    return result(previous ? old : undefined, version, true);
   };
 };
 
-/** See `DELETE`. */
 export const remove: CacheRule = (args) => {
   const cache = nameIn(args[0]);
   const key = keyIn(args[1]);
@@ -136,28 +137,25 @@ export const remove: CacheRule = (args) => {
       return unmet(cache, key, old, previous, at);
     }
     if (found !== undefined) store.remove(cache, key);
-    return answer(previous ? old : undefined, 0, old !== undefined);
+    return result(previous ? old : undefined, 0, old !== undefined);
   };
 };
 
-/** See `CLEAR`. */
 export const clear: CacheRule = (args) => {
   const cache = nameIn(args[0]);
-  return (store) => answer(undefined, 0, store.clear(cache));
+  return (store) => result(undefined, 0, store.clear(cache));
 };
 
-/** See `RESERVE_KEY`. */
 export const reserve: CacheRule = (args) => {
   const cache = nameIn(args[0]);
   const key = keyIn(args[1]);
   return (store, at) => {
     const old = visible(store.get(cache, key));
-    if (old !== undefined) return answer(old, old.version, false);
+    if (old !== undefined) return result(old, old.version, false);
     return wasSet(store.put(cache, key, RESERVATION, at.elapsed + RESERVATION_MS));
   };
 };
 
-/** See `TOUCH`. */
 export const touch: CacheRule = (args) => {
   if (args.length > 2 * MAX_TOUCHED_KEYS)
     throw badRequest(`cache.touch takes at most ${MAX_TOUCHED_KEYS} keys`);
@@ -165,11 +163,10 @@ export const touch: CacheRule = (args) => {
   for (let i = 0; i < args.length; i += 2) entries.push([nameIn(args[i]), keyIn(args[i + 1])]);
   return (store) => {
     for (const [cache, key] of entries) store.touch(cache, key);
-    return answer(undefined, 0, false);
+    return result(undefined, 0, false);
   };
 };
 
-/** See `GET`. */
 export const get: CacheRule = (args) => {
   const cache = nameIn(args[0]);
   const count = args.length - 1;
@@ -180,19 +177,18 @@ export const get: CacheRule = (args) => {
     for (let i = 0, length = 0; i < count; i++) {
       const entry = visible(store.get(cache, args[i + 1] as string));
       length += entry?.value?.length ?? 0;
-      if (length > resultBytes) throw tooMuch(resultBytes);
+      if (length > resultBytes) throw resultTooLarge(resultBytes);
       rows[i] = [entry?.value ?? null, entry?.version ?? 0];
     }
     return { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
   };
 };
 
-/** The arguments of `KEYS`: a cache and a page of its keys, or null and a page of the names of caches. Throws `BAD_REQUEST`. */
+/** Validates the arguments of `KEYS`. A null name lists caches. Throws `BAD_REQUEST`. */
 export function keysIn([name, ...given]: readonly BoundValue[]): [string | null, Page] {
   return [name === null ? null : nameIn(name), listIn(given)];
 }
 
-/** What `KEYS` answers. */
 export function keysAnswer(rows: [key: string, version: number][]): StatementResult {
   return { rowsAffected: 0, lastInsertRowid: 0, columns: KEY_COLUMNS, rows };
 }
@@ -239,13 +235,13 @@ function unmet(
   { strict }: CacheMoment,
 ): StatementResult {
   const version = entry?.version ?? 0;
-  if (!strict) return answer(previous ? entry : undefined, version, false);
+  if (!strict) return result(previous ? entry : undefined, version, false);
   const is = entry === undefined ? 'is not there' : `has version ${version}`;
   const what = `key ${JSON.stringify(key)} of cache ${JSON.stringify(cache)} ${is}`;
   throw new QuorliteError('VERSION_MISMATCH', `${what}, which onlyIf does not allow`);
 }
 
-function tooMuch(resultBytes: number): QuorliteError {
+function resultTooLarge(resultBytes: number): QuorliteError {
   return new QuorliteError('RESULT_TOO_LARGE', `the values have more than ${resultBytes} bytes`, {
     hint: 'read fewer keys at once, or raise the cluster setting resultBytes',
   });

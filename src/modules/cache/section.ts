@@ -1,6 +1,7 @@
 /**
- * The checkpoint format of durable caches. A segment is two pairs: its entries, written when it has grown, and the stamps of those
- * that are still there. So an entry that goes costs the next checkpoint a short list, not a segment.
+ * The checkpoint format of durable caches. Each segment has two pairs: its entries, rewritten when
+ * it grows, and the stamps of its live entries. Removing an entry therefore costs the next
+ * checkpoint only a short list.
  */
 import type { ModuleMark, SectionChange, SectionPair } from '../../state-machine/state-module.ts';
 import { must } from '../../wire/assert.ts';
@@ -10,15 +11,19 @@ import { type FrozenEntries, readEntries } from './store/frozen.ts';
 import type { Segment } from './store/segment.ts';
 import type { Store } from './store/store.ts';
 
-/** Version of the encoding: the first byte of every value. */
+/** The first byte of every value. */
 const FORMAT = 2;
 /** A superset of format 2, for segments with touched entries or reservations. These exist only from feature level 3 on. */
 const EXTENDED_FORMAT = 3;
 
-/** The first byte of a key; the id of a segment follows. The head has the version that was given last, and the seed. */
+/**
+ * The first byte of a key, followed by a segment id. The head holds the last version and the seed.
+ */
 const Pair = { head: 0, entries: 1, stamps: 2 } as const;
 
-/** What makes the pairs of a store as it is now. `changed` is what the store notes. */
+/**
+ * Snapshots a store for a checkpoint. `changed` maps segment ids to the epoch of their last change.
+ */
 export function freezeSection(
   store: Store,
   changed: ReadonlyMap<number, number>,

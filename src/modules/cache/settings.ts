@@ -1,12 +1,10 @@
-/** How many entries and bytes all caches of a cluster may have together. */
+/** Cluster settings for the combined capacity of all caches. */
 import type { SettingSpec } from '../../state-machine/setting.ts';
 
 const MIB = 1024 * 1024;
 
-/** Their names. */
 export type CacheSetting = 'cacheEntries' | 'cacheBytes';
 
-/** See the file's comment. */
 export const CACHE_SETTINGS: { readonly [N in CacheSetting]: SettingSpec } = {
   cacheEntries: {
     default: 1_000_000,

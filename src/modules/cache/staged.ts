@@ -1,6 +1,6 @@
 /**
- * What the commands of an entry have done to durable caches. Later commands see it, readers do not until the whole entry has taken
- * effect, and the last command's part can be taken back.
+ * Stages a log entry's changes to durable caches. Later commands see them, but readers do not until
+ * the entry commits. The changes of the last command can be rolled back.
  */
 import type { EncodedContent } from './encoded.ts';
 import type { CacheStore, Stored } from './rules.ts';
@@ -15,25 +15,29 @@ interface Change {
   /** The change only marks the entry as recently used. Later commands see no difference. */
   readonly isTouch: boolean;
   readonly endsAt: number;
-  /** The one that was given last, with this change. */
+  /** The store's last version after this change. */
   readonly version: number;
-  /** Takes it out of the overlays again. */
+  /** Removes the change from the overlays. */
   undo: (() => void) | null;
 }
 
-/** The last change to each key of a cache since it was cleared, which stands below ''. */
+/**
+ * The last change to each key of a cache since it was cleared. The clear itself is stored under ''.
+ */
 type Overlay = Map<string, Change>;
 
-/** See the file's comment. */
 export class StagedCaches implements CacheStore {
-  /** Of the entry, replicated milliseconds. */
+  /** Replicated time of the entry. */
   now = 0;
   readonly #store: Store;
   #changes: Change[] = [];
-  /** So many belong to commands that succeeded. */
+  /** Number of changes by commands that succeeded. */
   #settled = 0;
-  /** So many stand in the overlays, which are brought up to date when a command looks: a plain `set` does not. */
-  #laid = 0;
+  /**
+   * Number of changes in the overlays. Overlays are updated on read, so a plain `set` does not pay
+   * for them.
+   */
+  #overlaid = 0;
   readonly #overlays = new Map<string, Overlay | undefined>();
 
   constructor(store: Store) {
@@ -78,11 +82,12 @@ export class StagedCaches implements CacheStore {
   }
 
   #overlay(cache: string): Overlay | undefined {
-    while (this.#laid < this.#changes.length) this.#lay(this.#changes[this.#laid++]!);
+    while (this.#overlaid < this.#changes.length)
+      this.#addToOverlay(this.#changes[this.#overlaid++]!);
     return this.#overlays.get(cache);
   }
 
-  #lay(change: Change): void {
+  #addToOverlay(change: Change): void {
     const { cache, key, isTouch } = change;
     if (isTouch) return;
     const overlay = this.#overlays.get(cache);
@@ -96,14 +101,14 @@ export class StagedCaches implements CacheStore {
     change.undo = () => (before ? overlay.set(key, before) : overlay.delete(key));
   }
 
-  /** A command ended; what it did stays only if it succeeded. */
+  /** Finishes a command, and rolls back its changes unless it succeeded. */
   settle(ok: boolean): void {
     if (ok) this.#settled = this.#changes.length;
     while (this.#changes.length > this.#settled) this.#changes.pop()!.undo?.();
-    this.#laid = Math.min(this.#laid, this.#settled);
+    this.#overlaid = Math.min(this.#overlaid, this.#settled);
   }
 
-  /** Hands to the store what has succeeded; returns how many changes that were. */
+  /** Writes the settled changes to the store, and returns their number. */
   commit(): number {
     const store = this.#store;
     const count = this.#settled;
@@ -122,6 +127,6 @@ export class StagedCaches implements CacheStore {
     if (this.#changes.length > 0) this.#changes = [];
     if (this.#overlays.size > 0) this.#overlays.clear();
     this.#settled = 0;
-    this.#laid = 0;
+    this.#overlaid = 0;
   }
 }

@@ -1,4 +1,4 @@
-/** Durable caches in the state machine: their store, which changes when a whole entry has taken effect, and what metrics say of it. */
+/** Durable caches in the state machine. The store changes only when a whole entry commits. */
 import { andThen } from '../../state-machine/first-keys.ts';
 import type { StoreModule } from '../../state-machine/module.ts';
 import { atOnce } from '../../state-machine/pace.ts';
@@ -17,7 +17,6 @@ import { freezeSection, restoreSection } from './section.ts';
 import { StagedCaches } from './staged.ts';
 import { Store } from './store/store.ts';
 
-/** See the file's comment. */
 export class DurableCaches implements ModuleState {
   readonly section = 'cache';
   readonly lookups: Lookups = new Lookups();
@@ -52,7 +51,7 @@ export class DurableCaches implements ModuleState {
     this.#evictions += this.store.tidy(this.staged.commit(), settings);
   }
 
-  /** As `ModuleRecords.takeOver`. */
+  /** Adopts the contents of `other`, for a restore. */
   takeOver(other: DurableCaches): void {
     other.staged.now = this.staged.now;
     this.#changed = other.#changed;
@@ -60,7 +59,7 @@ export class DurableCaches implements ModuleState {
     this.staged = other.staged;
   }
 
-  /** The store for a reader at this moment of replicated time. */
+  /** The store as seen by a reader at replicated time `now`. */
   seenAt(now: number): Store {
     this.store.now = now;
     return this.store;
@@ -90,7 +89,7 @@ export class DurableCaches implements ModuleState {
     return { ...freezeSection(this.store, this.#changed), isBare: this.isEmpty, release() {} };
   }
 
-  /** What was written counts as bytes of the log. */
+  /** Counts only segments, because written data is already counted as log bytes. */
   dirtySince(): number {
     return this.#changed.size;
   }
@@ -109,7 +108,7 @@ function staging(rule: CacheRule): Operate {
   };
 }
 
-/** In a transaction it sees what the commands before have done. */
+/** In a transaction, it sees the changes of earlier commands. */
 const get: Operate = (args) => (caches, at) =>
   caches.lookups.get(at.wall === undefined ? caches.staged : caches.seenAt(at.elapsed), args, at);
 
@@ -123,7 +122,6 @@ const keys: Operate = (args) => {
   };
 };
 
-/** See the file's comment. */
 export const cache: StoreModule<DurableCaches> = {
   section: 'cache',
   open: () => new DurableCaches(),

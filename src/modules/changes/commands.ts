@@ -1,4 +1,4 @@
-/** `.changes` of the shell. */
+/** The shell command `.changes`. */
 import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { displayValue } from '../../cli/shell/format.ts';
 import { UsageError } from '../../cli/usage.ts';
@@ -6,7 +6,7 @@ import { changeJson } from './json.ts';
 
 const USAGE = '.changes [TABLE…] [after=ID] [count=N]';
 
-/** Tells words like `after=7`, with one of these names, from the names of tables. */
+/** Separates options such as `after=7` from table names. */
 export function tablesAndOptions<N extends string>(
   words: readonly string[],
   names: readonly N[],
@@ -20,7 +20,6 @@ export function tablesAndOptions<N extends string>(
   return { ...Object.fromEntries(options), ...(tables.length > 0 && { tables }) };
 }
 
-/** `.changes`. */
 export const changesCommand: DotCommand = {
   usage: USAGE,
   help: 'Stream the change feed; each line is an event id and one change',

@@ -1,4 +1,6 @@
-/** Makes the events that a listener sees out of blocks: leaves out other tables, names the columns, finds the keys. */
+/**
+ * Decodes blocks of the change feed into events: filters tables, names columns and extracts keys.
+ */
 import type { IntegerMode, Row } from '../../client/contract.ts';
 import { ByteReader, malformed, readCounted } from '../../wire/bytes.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
@@ -8,22 +10,21 @@ import type { Change, ChangeEvent } from './client.ts';
 import { foldedName, Item, LAST_ITEM, type TableLayout } from './format.ts';
 import type { BlockRow } from './operations.ts';
 
-/** SQLite keeps texts that are no UTF-8; they come as they do in queries. */
+/** Not fatal, because SQLite can store invalid UTF-8. Queries decode it the same way. */
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** Events, and the position behind them. */
+/** Events, and the position to resume after. */
 export interface ChangePage {
   readonly events: readonly ChangeEvent[];
   readonly reached: string;
 }
 
-/** What a listener has asked for. */
-interface Asked {
+interface DecodeOptions {
   wants(table: string): boolean;
   readonly integers: IntegerMode;
 }
 
-/** Reads what `CHANGES` has answered for these tables. */
+/** Decodes a result of `CHANGES`. */
 export function decodePage(
   rows: readonly (readonly SqlValue[])[],
   tables: readonly string[] | null | undefined,
@@ -36,17 +37,20 @@ export function decodePage(
   return { events, reached: rows.at(-1)![0] as string };
 }
 
-function eventsOf([, index, first, had, time, more, body]: BlockRow, asked: Asked): ChangeEvent[] {
+function eventsOf(
+  [, index, first, had, time, more, body]: BlockRow,
+  options: DecodeOptions,
+): ChangeEvent[] {
   const input = new ByteReader(body);
   const layouts = readLayouts(input);
-  const wanted = layouts.map(([name]) => asked.wants(name));
+  const wanted = layouts.map(([name]) => options.wants(name));
   const events: ChangeEvent[] = [];
   for (let part = first; input.remaining > 0; part++) {
     let changes: Change[] | undefined;
     for (let kind = 0; kind < LAST_ITEM && input.remaining > 0; ) {
       kind = input.u8();
       const layout = input.u8();
-      const change = readChange(input, kind % LAST_ITEM, layouts[layout], asked);
+      const change = readChange(input, kind % LAST_ITEM, layouts[layout], options);
       if (wanted[layout]) changes ??= [];
       if (wanted[layout] && change !== null) changes?.push(change);
     }
@@ -62,7 +66,7 @@ function eventsOf([, index, first, had, time, more, body]: BlockRow, asked: Aske
   return events;
 }
 
-/** Reads what a block begins with. */
+/** Reads the header of a block. */
 export function readLayouts(input: ByteReader): TableLayout[] {
   return readCounted(input, () => {
     const layout = readJsonText<TableLayout>(input);
@@ -73,12 +77,12 @@ export function readLayouts(input: ByteReader): TableLayout[] {
   });
 }
 
-/** Reads an item behind its kind and layout. */
+/** Reads the payload of an item, after its kind and layout bytes. */
 export function readChange(
   input: ByteReader,
   kind: number,
   layout: TableLayout | undefined,
-  asked: Asked,
+  options: DecodeOptions,
 ): Change | null {
   if (layout === undefined) throw malformed('a change of no table');
   const [table] = layout;
@@ -90,14 +94,14 @@ export function readChange(
       return { op: 'alter', table, sql, ...(to !== table && { to }) };
     }
     case Item.renamed:
-      // Who did not follow it under its old name has not seen its rows.
-      return asked.wants(input.wholeText()) ? null : { op: 'reset', table };
+      // A listener that did not follow the old name has not seen the table's rows.
+      return options.wants(input.wholeText()) ? null : { op: 'reset', table };
     case Item.drop:
       return { op: 'drop', table };
     case Item.reset:
       return { op: 'reset', table };
     default:
-      return readRowChange(input, kind, layout, asked.integers);
+      return readRowChange(input, kind, layout, options.integers);
   }
 }
 

@@ -1,31 +1,33 @@
 /**
- * How changes are written down, in checkpoints and on their way to listeners. A block has a count, that many `TableLayout`s as texts of
- * JSON, and items up to its end. An item is a byte for its kind, one for its layout, and what `Item` says; a row is its rowid, if the table
- * has any, and its values.
+ * The encoding of changes, in checkpoints and on the wire.
+ *
+ * A block is a count, that many `TableLayout`s as JSON strings, and then items. An item is a kind
+ * byte, a layout byte, and the payload documented in `Item`. A row is its rowid, if the table has
+ * one, and its values.
  */
 
-/** Kinds of items. Append only. */
+/** Item kinds and their payloads. Append only. */
 export const Item = {
-  /** The row after. */
+  /** The new row. */
   insert: 0,
-  /** The row before, the row after. */
+  /** The old row, then the new row. */
   update: 1,
-  /** The row before. */
+  /** The old row. */
   delete: 2,
   /** The statement. */
   create: 3,
-  /** The statement, the table's name after it. */
+  /** The statement, then the table's resulting name. */
   alter: 4,
   drop: 5,
   reset: 6,
-  /** The name that the table had until now. */
+  /** The table's previous name. */
   renamed: 7,
 } as const;
 
 /** Added to the kind of the last item of a transaction. */
 export const LAST_ITEM = 128;
 
-/** `key` has positions in `columns`. Items without rows need the name only. */
+/** `key` has indexes into `columns`. Items without rows need only the name. */
 export type TableLayout = readonly [
   name: string,
   columns?: readonly string[],
@@ -33,7 +35,7 @@ export type TableLayout = readonly [
   hasRowid?: boolean,
 ];
 
-/** A table's name as SQLite compares it: only letters of ASCII have a case. */
+/** Folds case as SQLite does: ASCII letters only. */
 export function foldedName(name: string): string {
   return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }

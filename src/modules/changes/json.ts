@@ -1,8 +1,11 @@
-/** Events of the change feed as JSON, for Server-Sent Events, webhooks and the shell: values are tagged as in the rest of the API. */
+/**
+ * Encodes change events as JSON for Server-Sent Events, webhooks and the shell. Values are tagged
+ * as in the HTTP API.
+ */
 import { jsonOf } from '../../api/json/values.ts';
 import type { SqlValue } from '../../wire/value.ts';
 
-/** An event, or any part or list of events, in one line. */
+/** Encodes an event, a part of one, or a list, on one line. */
 export function changeJson(part: unknown): string {
   if (Array.isArray(part)) return `[${part.map(changeJson).join()}]`;
   if (typeof part === 'boolean') return String(part);

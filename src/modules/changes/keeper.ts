@@ -1,4 +1,7 @@
-/** When the change feed begins and ends, how what an entry has changed gets into it, and when a segment is full. */
+/**
+ * Appends each entry's changes to the change feed, rolls over segments, and turns the feed on and
+ * off.
+ */
 import { Capture } from '../../state-machine/capture/capture.ts';
 import type { Block } from '../../state-machine/capture/items.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
@@ -8,30 +11,33 @@ import { crc32c } from '../../wire/crc32c.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { emptySegment, HEAD, type Segment, segmentKey, writeBlock } from './segments.ts';
 
-/** Segments go as a whole, so each holds this share of the retention at most, and not many more bytes than these. */
+/**
+ * Segments are dropped whole, so each holds at most this share of the retention, and about
+ * `SEGMENT_BYTES`.
+ */
 const SHARE = 1 / 16;
 const SEGMENT_BYTES = 32 * 1024;
-/** Room for what stands before the items of a block; mostly enough. */
+/** Allowance for a block's header. The buffer grows if it needs more. */
 const HEAD_BYTES = 512;
-/** A full segment stays in the buffer in which it grew if it fills this share of it. */
+/** A finished segment keeps its buffer if it fills this share of it. Otherwise it is copied. */
 const FILLED = 7 / 8;
 
-/** Keeps the feed under one set of settings. */
+/** An instance is valid for one set of settings. */
 export class FeedKeeper {
   /** Absent while the feed is off. */
   readonly capture: Capture | undefined;
   readonly #records: ModuleRecords<Segment>;
-  readonly #keptMs: number;
+  readonly #retentionMs: number;
   readonly #segmentBytes: number;
   /** The bytes of the newest segment. */
   #out = new ByteWriter();
 
-  /** `settings` are in force behind the entry `index`, which has taken effect. */
+  /** `settings` are those in effect after the applied entry `index`. */
   constructor(records: ModuleRecords<Segment>, settings: ClusterSettings, index: LogIndex) {
     const { changeMs, changeBytes } = settings;
     const isOn = changeMs > 0;
     this.#records = records;
-    this.#keptMs = changeMs;
+    this.#retentionMs = changeMs;
     this.#segmentBytes = Math.min(SEGMENT_BYTES, changeBytes * SHARE);
     this.capture = isOn ? new Capture(changeBytes) : undefined;
     const head = records.get(HEAD);
@@ -44,16 +50,19 @@ export class FeedKeeper {
     records.commit(settings);
   }
 
-  /** Keeps the changes of the entry `index`, which has taken effect. */
+  /** Appends the captured changes of the applied entry `index`. */
   keep(index: LogIndex, time: number, elapsed: number): void {
     this.capture?.give((block) => {
-      const head = this.#withRoom(block.items.length, elapsed + this.#keptMs);
+      const head = this.#segmentFor(block.items.length, elapsed + this.#retentionMs);
       this.#records.put(HEAD, this.#append(head, block, index, time));
     });
   }
 
-  /** The newest segment, or a new one if that has no room for so many bytes or ends before `until`. */
-  #withRoom(more: number, until: number): Segment {
+  /**
+   * Returns the newest segment, or a new one if `more` bytes do not fit or it expires before
+   * `until`.
+   */
+  #segmentFor(more: number, until: number): Segment {
     const head = this.#records.get(HEAD)!;
     const { number, length, bytes } = head;
     if (length > 0 && length + more <= this.#segmentBytes && until <= head.endsAt) return head;
@@ -62,8 +71,8 @@ export class FeedKeeper {
       const full = isFilled ? head : { ...head, bytes: bytes.slice(0, length) };
       this.#records.put(segmentKey(number), full);
     }
-    // Segments end in their order, also after `changeMs` was made shorter.
-    const endsAt = Math.max(until + this.#keptMs * SHARE, head.endsAt);
+    // Segments must expire in order, even after `changeMs` was reduced.
+    const endsAt = Math.max(until + this.#retentionMs * SHARE, head.endsAt);
     return emptySegment({ ...head, number: length > 0 ? number + 1 : number, endsAt });
   }
 

@@ -1,9 +1,10 @@
-/** The one operation of the change feed, which reads it: what is in the feed comes of SQL. */
+/** The change feed's only operation, a read. SQL writes fill the feed. */
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 
 /**
- * After (a position; null: the end of the log), tables (JSON; null: all), waitMs. Answers a `BlockRow` for each block behind the position
- * that has one of the tables, and then a row with the position that was reached.
+ * After (a position, or null for the end of the log), tables (JSON, or null for all), waitMs.
+ * Returns a `BlockRow` for each later block that has one of the tables, then a row with the
+ * position reached.
  */
 export const CHANGES: ModuleOperation = {
   code: 72,
@@ -13,7 +14,10 @@ export const CHANGES: ModuleOperation = {
   listens: true,
 };
 
-/** `body` begins with event `first` of the entry `index`, of whose events the reader has had `had`. `more` is 1 or 0. */
+/**
+ * `body` starts at event `first` of entry `index`. The reader has already received `had` events of
+ * that entry. `more` is 1 or 0.
+ */
 export type BlockRow = readonly [
   reached: null,
   index: number,

@@ -1,26 +1,27 @@
-/** How much of the change feed a listener gets at a time, when one that waits is woken, and when it is told that it missed changes. */
+/** Reads the change feed in result pages, wakes waiting listeners, and detects gaps. */
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { firstOf, isBehind, type Position } from '../topics/pages.ts';
 import type { BlockRow } from './operations.ts';
 import { blocksOf, HEAD, type KeptBlock, type Segment, segmentKey } from './segments.ts';
 
-/** A page ends with the block that reaches so many bytes, or when so many blocks were looked at. */
+/**
+ * A page closes with the block that reaches `PAGE_BYTES`, or after `PAGE_BLOCKS` scanned blocks.
+ */
 const PAGE_BYTES = 32 * 1024;
 const PAGE_BLOCKS = 2000;
-/** What a block takes beside its body, about. */
+/** Approximate overhead of a block. */
 const BLOCK_HEAD_BYTES = 32;
 
-/** Blocks for a listener. */
 export interface Page {
   readonly rows: readonly BlockRow[];
-  /** Bytes of all blocks that were looked at. */
+  /** Size of all scanned blocks. */
   readonly passed: number;
   /** Absent at the end of the feed. */
   readonly reached?: string;
 }
 
-/** The feed as a listener of some tables sees it; null stands for all. */
+/** The feed as seen by a listener of some tables, or of all if `tables` is null. */
 export class FeedView {
   readonly #records: Pick<ModuleRecords<Segment>, 'get'>;
   readonly #tables: ReadonlySet<string> | null;
@@ -30,19 +31,27 @@ export class FeedView {
     this.#tables = tables;
   }
 
-  /** Throws `INDEX_GONE` when some of what stands behind `from` is not kept. */
+  /** Throws `INDEX_GONE` if changes after `from` are no longer retained. */
   pageBehind(from: Position): Page {
-    const oldest = this.#firstBehind(from).before;
-    // Nobody has seen anything at 0: there it begins with what is kept.
+    const oldest = this.#firstAfter(from).before;
+    // Position 0 means the oldest retained change.
     if (from.index > 0 && isBehind(oldest, from)) throw missed(from, oldest);
     const rows: BlockRow[] = [];
     let [passed, bytes, blocks] = [0, 0, 0];
-    for (const block of this.#blocksBehind(from)) {
+    for (const block of this.#blocksAfter(from)) {
       const { index, part, events, time, body } = block;
       passed += body.length + BLOCK_HEAD_BYTES;
       if (this.#wants(block)) {
         const had = index === from.index ? from.part : 0;
-        rows.push([null, index, part - events + 1, had, time, Number(this.#goesOn(block)), body]);
+        rows.push([
+          null,
+          index,
+          part - events + 1,
+          had,
+          time,
+          Number(this.#continues(block)),
+          body,
+        ]);
         bytes += body.length;
       }
       if (bytes >= PAGE_BYTES || ++blocks === PAGE_BLOCKS)
@@ -51,16 +60,19 @@ export class FeedView {
     return { rows, passed };
   }
 
-  /** Tells whether there is something for the listener since now, or `mostBytes` for others. It looks at each block once. */
-  watch(mostBytes: number): () => boolean {
+  /**
+   * Returns a predicate that becomes true when there are new changes for the listener, or
+   * `maxBytes` of others. It scans each block once.
+   */
+  watch(maxBytes: number): () => boolean {
     let seen = this.#head;
     let bytes = 0;
     return () => {
       if (this.#tables === null || this.#head.index === 0) return true;
-      if (isBehind(this.#firstBehind(seen).before, seen)) return true;
-      for (const block of this.#blocksBehind(seen)) {
+      if (isBehind(this.#firstAfter(seen).before, seen)) return true;
+      for (const block of this.#blocksAfter(seen)) {
         bytes += block.body.length + BLOCK_HEAD_BYTES;
-        if (bytes > mostBytes || this.#wants(block)) return true;
+        if (bytes > maxBytes || this.#wants(block)) return true;
       }
       seen = this.#head;
       return false;
@@ -79,8 +91,8 @@ export class FeedView {
       : this.#records.get(segmentKey(number));
   }
 
-  /** The first segment that is kept and has events behind `from`, else the newest. */
-  #firstBehind(from: Position): Segment {
+  /** The first retained segment with events after `from`, or else the newest. */
+  #firstAfter(from: Position): Segment {
     const head = this.#head;
     if (!isBehind(head.before, from)) return head;
     const first = firstOf(head.number - 1, (number) =>
@@ -89,8 +101,8 @@ export class FeedView {
     return this.#segment(first)!;
   }
 
-  *#blocksBehind(from: Position): Generator<KeptBlock> {
-    let segment: Segment | undefined = this.#firstBehind(from);
+  *#blocksAfter(from: Position): Generator<KeptBlock> {
+    let segment: Segment | undefined = this.#firstAfter(from);
     for (; segment && isBehind(segment, from); segment = this.#segment(segment.number + 1)) {
       yield* blocksOf(segment, from);
     }
@@ -100,9 +112,9 @@ export class FeedView {
     return tables.some((name) => this.#tables?.has(name) !== false);
   }
 
-  /** Whether the listener gets another piece of the transaction of this block. */
-  #goesOn(block: KeptBlock): boolean {
-    for (const next of block.more ? this.#blocksBehind(block) : []) {
+  /** Whether the listener will receive another piece of this block's transaction. */
+  #continues(block: KeptBlock): boolean {
+    for (const next of block.more ? this.#blocksAfter(block) : []) {
       if (this.#wants(next)) return true;
       if (!next.more) break;
     }

@@ -1,4 +1,7 @@
-/** `GET /v1/changes`: the change feed as Server-Sent Events. Who falls behind the retention is told `gap`, and goes on with what is kept. */
+/**
+ * `GET /v1/changes`: the change feed as Server-Sent Events. A listener that lags beyond the
+ * retention gets a `gap` event, and resumes at the oldest retained change.
+ */
 import type { Call } from '../../api/context.ts';
 import { readOnce } from '../../api/read.ts';
 import { type AnyRoute, route } from '../../api/route.ts';
@@ -23,7 +26,7 @@ function streamChanges(call: Call): Promise<Response> {
   let after = last ?? call.query?.get('after') ?? null;
   return serveEvents(call, async (listening, isFirst): Promise<ServerEvent[]> => {
     const page = pagesOf(listening, tables);
-    // Who catches up gets page after page without a wait: others have their turn between two.
+    // A listener that is catching up never waits, so yield between its pages.
     if (after?.includes('.')) await nextTurn();
     try {
       const rows = await confirmed(page(after, isFirst ? 0 : QUIET_MS), page, after);
@@ -47,7 +50,6 @@ function pagesOf(call: Call, tables: readonly string[] | null): ReadPage {
   };
 }
 
-/** See the file's comment. */
 export const changeRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

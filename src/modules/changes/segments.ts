@@ -1,47 +1,54 @@
 /**
- * How the change feed is kept, in memory and in checkpoints: blocks one behind the other in segments, each of which is one record. A record
- * for each block would cost small writes more than their SQL does.
+ * Storage of the change feed, in memory and in checkpoints. Blocks are appended to segments, and
+ * each segment is one record. A record per block would cost small writes more than their SQL.
  */
 import type { Block } from '../../state-machine/capture/items.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { isBehind, type Position } from '../topics/pages.ts';
 
-/** Version of the encoding. */
 const FEED_VERSION = 1;
-/** Key of the newest segment, which is always there, be it empty. */
+/** Key of the newest segment, which always exists, even if empty. */
 export const HEAD = '';
 
-/** A segment, at the position of its last event. Never changed in place, but `bytes` may go on behind `length`. */
+/**
+ * A segment's position is that of its last event. It is immutable, but `bytes` may be appended to
+ * beyond `length`.
+ */
 export interface Segment extends Position {
-  /** From 1 on. Those below `floor` are from before the feed was last turned on or off. */
+  /**
+   * Starts at 1. Segments below `floor` predate the last time that the feed was turned on or off.
+   */
   readonly number: number;
   readonly floor: number;
-  /** Where the event before it stands, or where the feed began; index 0 while the feed is off. */
+  /**
+   * Position of the preceding event, or of the start of the feed. The index is 0 while the feed is
+   * off.
+   */
   readonly before: Position;
-  /** Replicated milliseconds; of an empty one, when the one before it ends. */
+  /** Expiry time on the replicated clock. An empty segment has that of its predecessor. */
   readonly endsAt: number;
   readonly bytes: Uint8Array;
   readonly length: number;
   readonly checksum: number;
 }
 
-/** A block, at the position of its last event. */
+/** A stored block. Its position is that of its last event. */
 export interface KeptBlock extends Pick<Block, 'events' | 'more'>, Position {
   /** Folded names. */
   readonly tables: readonly string[];
-  /** As `format.ts` describes it. */
+  /** See `format.ts`. */
   readonly body: Uint8Array;
   /** The leader's wall clock. */
   readonly time: number;
 }
 
-/** Key of a segment that is full; keys are in the order of numbers. */
+/** Key of a finished segment. Keys sort by number. */
 export function segmentKey(number: number): string {
   return String(number).padStart(16, '0');
 }
 
-/** A segment without blocks, which stands behind a position. */
+/** Creates an empty segment that follows the given position. */
 export function emptySegment({
   index,
   part,
@@ -63,7 +70,6 @@ export function emptySegment({
   };
 }
 
-/** Appends a block to the bytes of a segment. */
 export function writeBlock(
   out: ByteWriter,
   { events, more, tables, items }: Block,
@@ -86,7 +92,7 @@ export function writeBlock(
   out.u32At(start, out.length);
 }
 
-/** The blocks of a segment that have events behind a position. */
+/** The blocks of a segment that have events after `from`. */
 export function* blocksOf({ bytes, length }: Segment, from: Position): Generator<KeptBlock> {
   const input = new ByteReader(bytes);
   for (let end = 0; end < length; input.at = end) {
@@ -101,7 +107,7 @@ export function* blocksOf({ bytes, length }: Segment, from: Position): Generator
   }
 }
 
-/** A segment as it stands in a checkpoint. */
+/** The checkpoint encoding of a segment. */
 export function writeSegment(out: ByteWriter, segment: Segment): void {
   const { index, part, number, floor, before, endsAt, bytes, length, checksum } = segment;
   out.u8(FEED_VERSION);
@@ -111,7 +117,6 @@ export function writeSegment(out: ByteWriter, segment: Segment): void {
   out.blob(bytes.subarray(0, length));
 }
 
-/** The opposite of `writeSegment`. */
 export function readSegment(input: ByteReader): Segment {
   const version = input.u8();
   if (version !== FEED_VERSION) {

@@ -1,12 +1,10 @@
-/** Whether there is a change feed, how long it keeps changes, and how many bytes of them. */
+/** Cluster settings for the change feed and its retention. */
 import type { SettingSpec } from '../../state-machine/setting.ts';
 
 const MIB = 1024 * 1024;
 
-/** Their names. */
 export type ChangeSetting = 'changeMs' | 'changeBytes';
 
-/** See the file's comment. */
 export const CHANGE_SETTINGS: { readonly [N in ChangeSetting]: SettingSpec } = {
   changeMs: {
     default: 0,

@@ -1,4 +1,4 @@
-/** `.counter` and `.counters` of the shell. */
+/** The shell commands `.counter` and `.counters`. */
 import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { formatRows } from '../../cli/shell/format.ts';
 import type { Shell } from '../../cli/shell/runner.ts';
@@ -9,7 +9,6 @@ import { COUNTER_USAGE, readCounterWords } from './words.ts';
 
 const COUNTERS_USAGE = '.counters [PREFIX] [after=NAME]';
 
-/** `.counter`. */
 export const counterCommand: DotCommand = {
   usage: COUNTER_USAGE,
   help: 'Read or change a counter',
@@ -29,7 +28,6 @@ export const counterCommand: DotCommand = {
   },
 };
 
-/** `.counters`. */
 export const countersCommand: DotCommand = {
   usage: COUNTERS_USAGE,
   help: 'List up to 1,000 counters by name',

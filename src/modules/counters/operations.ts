@@ -1,7 +1,4 @@
-/**
- * Which operations counters have, with their codes, roles and arguments; what a change may look like. Arguments stand
- * in the order given; those left out are null.
- */
+/** Counter operations: codes, roles and positional arguments. Omitted arguments are null. */
 import { badRequest } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 
@@ -18,10 +15,9 @@ export const DELETE: ModuleOperation = {
 };
 /** Name. */
 export const GET: ModuleOperation = { code: 35, name: 'counters.get', since: 2, role: 'read' };
-/** Prefix, after, limit: a row of name and value for each. */
+/** Prefix, after, limit. Returns rows of name and value. */
 export const LIST: ModuleOperation = { code: 36, name: 'counters.list', since: 2, role: 'read' };
 
-/** All of them. */
 export const COUNTER_OPERATIONS: readonly ModuleOperation[] = [ADD, SET, DELETE, GET, LIST];
 
 /** A 64-bit integer: a `number`, or a `bigint` beyond ±(2^53 − 1). */
@@ -53,7 +49,7 @@ export interface CounterChange {
 
 const FIELDS: readonly string[] = ['counter', 'add', 'set', 'delete', 'ttlMs', 'min', 'max'];
 
-/** The operation that a change stands for which somebody wrote down. Throws `BAD_REQUEST`, also for a misspelt field. */
+/** Like `counterCall`, but also rejects unknown fields. */
 export function writtenCall(change: CounterChange): ModuleCall {
   for (const name in change) {
     if (!FIELDS.includes(name)) throw badRequest(`a counter operation has no field ${name}`);
@@ -61,7 +57,7 @@ export function writtenCall(change: CounterChange): ModuleCall {
   return counterCall(change);
 }
 
-/** The operation that a change stands for. Throws `BAD_REQUEST`. */
+/** Converts a change to an operation. Throws `BAD_REQUEST`. */
 export function counterCall(change: CounterChange): ModuleCall {
   const { counter, add, set, delete: remove, ttlMs = null, min = null, max = null } = change;
   if (Number(add !== undefined) + Number(set !== undefined) + Number(remove === true) !== 1) {

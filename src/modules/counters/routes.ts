@@ -1,4 +1,4 @@
-/** `/v1/counters/{name}`, and counters among the statements of `POST /v1/txn`. */
+/** The `/v1/counters` routes, and counter operations in `POST /v1/txn`. */
 import {
   answerAt,
   POSITION_SCHEMA,
@@ -25,7 +25,7 @@ const CHANGE = {
   max: int64Shape('Add nothing if the result would be greater than this'),
 };
 
-/** A counter among the statements of a transaction. */
+/** A counter operation in a transaction. */
 export const counterPart: Shape<CounterChange> = object<CounterChange>(
   { counter: text('Counter name', 1, 512), delete: flag('Delete the counter'), ...CHANGE },
   ['counter'],
@@ -87,13 +87,12 @@ async function change(
   }: Omit<CounterChange, 'counter'> & { readonly timeoutMs?: number | undefined },
 ): Promise<Answer> {
   const { operation, params } = counterCall({ ...how, counter: call.path['name']! });
-  const asked = { op: 'call', code: operation.code, params } as const;
-  const { index, result } = await write(call, asked, timeoutOf(call, timeoutMs), 'statement');
+  const request = { op: 'call', code: operation.code, params } as const;
+  const { index, result } = await write(call, request, timeoutOf(call, timeoutMs), 'statement');
   const { rows = [], rowsAffected } = result.result;
   return answerAt(call, `"value":${jsonOf(rows[0]![0]!)},"changed":${rowsAffected > 0}`, index);
 }
 
-/** See the file's comment. */
 export const counterRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

@@ -1,10 +1,8 @@
-/** How many counters a cluster may have. */
+/** The cluster setting for the number of counters. */
 import type { SettingSpec } from '../../state-machine/setting.ts';
 
-/** Their names. */
 export type CounterSetting = 'counters';
 
-/** See the file's comment. */
 export const COUNTER_SETTINGS: { readonly [N in CounterSetting]: SettingSpec } = {
   counters: {
     default: 1_000_000,

@@ -1,4 +1,4 @@
-/** What each counter operation does: bounds, overflow beyond 64 bits, time to live, longest name. */
+/** Counters in the state machine: bounds, 64-bit overflow and TTLs. */
 import type { ActingModule, Moment, Operate } from '../../state-machine/module.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
@@ -7,24 +7,23 @@ import { type BoundValue, readValue, writeValue } from '../../wire/value.ts';
 import { listIn, textIn, ttlIn } from '../arguments.ts';
 import { ADD, DELETE, GET, type Integer, LIST, SET } from './operations.ts';
 
-/** Version of the encoding. */
 const COUNTER_VERSION = 1;
-/** Longest name, UTF-16 units. */
+/** In UTF-16 code units. */
 const MAX_NAME_LENGTH = 512;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
-/** A counter. Never changed in place. */
+/** Immutable. */
 interface Counter {
   readonly value: Integer;
-  /** Replicated milliseconds; `Infinity` for never. */
+  /** Expiry time on the replicated clock, or `Infinity`. */
   readonly endsAt: number;
 }
 
 const COLUMNS = [{ name: 'value', decltype: 'INTEGER' }] as const;
 const LIST_COLUMNS = [{ name: 'name', decltype: 'TEXT' }, ...COLUMNS] as const;
 
-function answer(value: Integer, changed: boolean): StatementResult {
+function result(value: Integer, changed: boolean): StatementResult {
   return {
     rowsAffected: changed ? 1 : 0,
     lastInsertRowid: 0,
@@ -48,12 +47,12 @@ const add: Operate<Counter> = (args) => {
       const bound = sum < min ? min : max;
       if (bound === INT64_MIN || bound === INT64_MAX) throw overflow(name, value, by);
       if (at.strict) throw outside(name, sum, min, max);
-      return answer(value, false);
+      return result(value, false);
     }
     const next = narrow(sum);
     if (counter === undefined) refuseFull(counters.size, at);
     counters.set(name, { value: next, endsAt: counter?.endsAt ?? at.elapsed + ttlMs });
-    return answer(next, true);
+    return result(next, true);
   };
 };
 
@@ -65,7 +64,7 @@ const set: Operate<Counter> = (args) => {
   return (counters, at) => {
     if (counters.get(name) === undefined) refuseFull(counters.size, at);
     counters.set(name, { value, endsAt: at.elapsed + ttlMs });
-    return answer(value, true);
+    return result(value, true);
   };
 };
 
@@ -74,13 +73,13 @@ const remove: Operate<Counter> = (args) => {
   return (counters) => {
     const known = counters.get(name) !== undefined;
     if (known) counters.set(name, null);
-    return answer(0, known);
+    return result(0, known);
   };
 };
 
 const get: Operate<Counter> = (args) => {
   const name = nameIn(args);
-  return (counters) => answer(counters.get(name)?.value ?? 0, false);
+  return (counters) => result(counters.get(name)?.value ?? 0, false);
 };
 
 const list: Operate<Counter> = (args) => {
@@ -130,7 +129,6 @@ function outside(name: string, sum: bigint, min: Integer, max: Integer): Quorlit
   return new QuorliteError('EXPECTATION_FAILED', what);
 }
 
-/** See the file's comment. */
 export const counters: ActingModule<Counter> = {
   section: 'counters',
   write(out, { value, endsAt }) {

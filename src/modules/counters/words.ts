@@ -1,13 +1,12 @@
-/** How a change of a counter is typed in the shell: `hits add 5 max=100`. */
+/** Parses the arguments of `.counter`, such as `hits add 5 max=100`. */
 import { UsageError } from '../../cli/usage.ts';
 import type { CounterChange, Integer } from './operations.ts';
 
-/** How it is typed. */
 export const COUNTER_USAGE =
   '.counter NAME [add [N]|set N|delete] [min=N] [max=N] [ttlMs=N]' as const;
 const WORDS = ['min', 'max', 'ttlMs'] as const;
 
-/** The name and the change; a name alone asks for the value. Throws `UsageError`. */
+/** A name without a verb reads the value. Throws `UsageError`. */
 export function readCounterWords([counter, verb, ...words]: readonly string[]): CounterChange {
   if (counter === undefined) throw usage();
   const options = Object.fromEntries(words.filter(isOption).map(readOption));

@@ -1,4 +1,4 @@
-/** `.lock`, `.unlock` and `.locks` of the shell. */
+/** The shell commands `.lock`, `.unlock` and `.locks`. */
 import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { formatRows } from '../../cli/shell/format.ts';
 import type { Shell } from '../../cli/shell/runner.ts';
@@ -11,7 +11,6 @@ const UNLOCK_USAGE = '.unlock KEY TOKEN';
 const LOCKS_USAGE = '.locks [PREFIX] [after=KEY]';
 const OPTION = /^(waitMs|ttlMs|permits|owner)=(.*)$/s;
 
-/** `.lock`. */
 export const lockCommand: DotCommand = {
   usage: LOCK_USAGE,
   help: 'Acquire a lock and hold it until .unlock or until the shell exits',
@@ -41,7 +40,6 @@ export const lockCommand: DotCommand = {
   },
 };
 
-/** `.unlock`. */
 export const unlockCommand: DotCommand = {
   usage: UNLOCK_USAGE,
   help: 'Release a lock by its fencing token, even if another client holds it',
@@ -56,7 +54,6 @@ export const unlockCommand: DotCommand = {
   },
 };
 
-/** `.locks`. */
 export const locksCommand: DotCommand = {
   usage: LOCKS_USAGE,
   help: 'List held locks with their holders and waiters',

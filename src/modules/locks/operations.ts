@@ -1,14 +1,17 @@
-/** Which operations locks have, with their codes, roles and arguments. Those left out are null. */
+/** Lock operations: codes, roles and positional arguments. Omitted arguments are null. */
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 
-/** Key, ttlMs, wait (whether to queue up), owner, permits: a row of the token, whether it holds the lock, and ttlMs. */
+/**
+ * Key, ttlMs, wait (whether to queue), owner, permits. Returns a row of fencing token, whether it
+ * holds the lock, and ttlMs.
+ */
 export const ACQUIRE: ModuleOperation = {
   code: 48,
   name: 'locks.acquire',
   since: 2,
   role: 'write',
 };
-/** Key, token, ttlMs: the same row. */
+/** Key, token, ttlMs. Returns the same row as `ACQUIRE`. */
 export const RENEW: ModuleOperation = { code: 49, name: 'locks.renew', since: 2, role: 'write' };
 /** Key, token. */
 export const RELEASE: ModuleOperation = {
@@ -17,10 +20,16 @@ export const RELEASE: ModuleOperation = {
   since: 2,
   role: 'write',
 };
-/** Key, token, waitMs: the same row as soon as the token holds the lock, or after `waitMs`; when that is 0, `LOCK_HELD` instead. */
+/**
+ * Key, token, waitMs. Returns the same row once the token holds the lock, or after `waitMs`. If
+ * `waitMs` is 0, a waiter gets `LOCK_HELD`.
+ */
 export const TURN: ModuleOperation = { code: 51, name: 'locks.turn', since: 2, role: 'read' };
-/** Prefix, after, limit: a row of key, token, owner, heldMs, leftMs, waiting, waiters (owners, as JSON) and since for each holder. */
+/**
+ * Prefix, after, limit. Returns a row per holder: key, token, owner, heldMs, leftMs, waiting,
+ * waiters (owners, as JSON) and since.
+ */
 export const LIST: ModuleOperation = { code: 52, name: 'locks.list', since: 2, role: 'read' };
 
-/** All but the one of transactions, `HOLD`. */
+/** Excludes `HOLD`, which only transactions use. */
 export const LOCK_OPERATIONS: readonly ModuleOperation[] = [ACQUIRE, RENEW, RELEASE, TURN, LIST];

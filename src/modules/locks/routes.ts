@@ -1,4 +1,4 @@
-/** `/v1/locks` and `/v1/locks/{key}`: how long a request may wait for a lock, and what it is answered. */
+/** The `/v1/locks` routes, and the `lock` condition of `POST /v1/txn`. */
 import {
   answerAt,
   digits,
@@ -31,7 +31,6 @@ const heldShape: Shape<HeldLock> = object<HeldLock>({ key: text('Lock key', 1, 4
   'token',
 ]);
 
-/** A lock that a transaction needs. */
 export const lockCondition: Shape<CallStatement> = {
   schema: heldShape.schema,
   read: (value, path) => holding(heldShape.read(value, path)),
@@ -96,33 +95,33 @@ const ENTRY = {
 
 async function acquire(call: Call<AcquireBody>): Promise<Answer> {
   const { ttlMs = DEFAULT_TTL_MS, owner = null, permits = null } = call.body;
-  // A wait is no longer than any other request.
+  // The wait is limited like a request timeout.
   const waitMs = timeoutOf(call, call.body.waitMs);
   const key = call.path['key']!;
   const askedAt = call.api.monotonicMs();
-  const asked = { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner, permits] };
-  const { rows, index } = await change(call, asked);
+  const request = { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner, permits] };
+  const { rows, index } = await change(call, request);
   const token = rows[0]![0] as number;
   const place = { key, token, ttlMs, holds: isHeld(rows), index, askedAt, needsFullLease: true };
   await takeTurn(turnCalls(call), place, waitMs);
-  return answerLock(call, rows, index);
+  return lockResponse(call, rows, index);
 }
 
 async function renew(call: Call<RenewBody>): Promise<Answer> {
   const { token, ttlMs = null, timeoutMs } = call.body;
-  const asked = { operation: RENEW, params: [call.path['key']!, token, ttlMs] };
-  const { rows, index } = await change(call, asked, timeoutMs);
-  return answerLock(call, rows, index);
+  const request = { operation: RENEW, params: [call.path['key']!, token, ttlMs] };
+  const { rows, index } = await change(call, request, timeoutMs);
+  return lockResponse(call, rows, index);
 }
 
 async function release(call: Call): Promise<Answer> {
   const named = call.query?.get('token') ?? undefined;
-  const asked = {
+  const request = {
     operation: RELEASE,
     params: [call.path['key']!, token.read(digits(named), ['token'])],
   };
-  const { rows, index } = await change(call, asked, timeoutQuery(call));
-  return answerLock(call, rows, index);
+  const { rows, index } = await change(call, request, timeoutQuery(call));
+  return lockResponse(call, rows, index);
 }
 
 async function list(call: Call): Promise<Answer> {
@@ -137,12 +136,15 @@ async function list(call: Call): Promise<Answer> {
 type StatementOutcome = OperationResult & { readonly type: 'statement' };
 type Rows = Awaited<ReturnType<TurnCalls['read']>>;
 
-function answerLock(call: Call<unknown>, rows: Rows, index: number): Answer {
+function lockResponse(call: Call<unknown>, rows: Rows, index: number): Answer {
   const [token, , ttlMs] = rows[0]!;
   return answerAt(call, `"token":${token},"fence":${token},"ttlMs":${ttlMs}`, index);
 }
 
-/** What a wait asks for until the caller hangs up, and the return of the place afterwards. */
+/**
+ * The calls for a lock wait. Writes ignore a disconnect, so that the queue position is still
+ * released afterwards.
+ */
 function turnCalls(call: Call<unknown>): TurnCalls {
   const timeoutMs = timeoutOf(call, undefined);
   return {
@@ -165,7 +167,6 @@ function turnCalls(call: Call<unknown>): TurnCalls {
 
 const TIMEOUT_QUERY = { timeoutMs: 'Request timeout in milliseconds' } as const;
 
-/** See the file's comment. */
 export const lockRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

@@ -1,10 +1,8 @@
-/** How many locks may be held at once. */
+/** The cluster setting for the number of locks. */
 import type { SettingSpec } from '../../state-machine/setting.ts';
 
-/** Their names. */
 export type LockSetting = 'locks';
 
-/** See the file's comment. */
 export const LOCK_SETTINGS: { readonly [N in LockSetting]: SettingSpec } = {
   locks: {
     default: 100_000,

@@ -1,8 +1,7 @@
 /**
- * Who gets a lock and when: the order of those who wait, how long a lease may be, how many may wait. Whoever wants a lock gets a
- * place in its queue, with a token; the first place holds the lock, and as many behind it as all of them permit.
- * A place lasts as long as its lease, which its owner renews,
- * holding or waiting: so a dead one makes way, wherever it stands.
+ * Distributed locks in the state machine. Each acquisition joins the lock's FIFO queue with a
+ * fencing token. The first entries hold the lock, as many as all their `permits` allow. Holders and
+ * waiters both renew a lease, so a dead client is removed from any position.
  */
 import type { ActingModule, ModuleAnswer, Moment, Operate } from '../../state-machine/module.ts';
 import { type ByteReader, repeated } from '../../wire/bytes.ts';
@@ -12,37 +11,34 @@ import { listIn, MAX_LEASE_MS, textIn, waitIn, wholeIn } from '../arguments.ts';
 import { HOLD } from './held.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW, TURN } from './operations.ts';
 
-/** Version of the encoding. */
 const LOCK_VERSION = 1;
-/** Longest key, UTF-16 units: it has room for the name of a cache and a key in it. */
+/** In UTF-16 code units. It fits a cache name plus a cache key. */
 const MAX_KEY_LENGTH = 4096;
-/** Longest name of an owner, UTF-16 units. */
 const MAX_OWNER_LENGTH = 128;
-/** Most who hold one lock. */
 const MAX_PERMITS = 1000;
-/** Most who wait for one lock. */
+/** Per lock. */
 const MAX_WAITING = 1000;
-/** Owners of waiting places that a list names. */
+/** Number of waiters named in a listing. */
 const SHOWN_WAITERS = 10;
-/** Below this key stands the last token that was given out. */
+/** Key of the record with the last issued fencing token. */
 const LAST_TOKEN = '';
 
-/** A place in a queue. Never changed in place. */
-interface Place {
-  /** Grows from one to the next, over all locks. */
+/** A holder or waiter. Immutable. */
+interface QueueEntry {
+  /** Increases across all locks. */
   readonly token: number;
   readonly ttlMs: number;
-  /** Replicated milliseconds. */
+  /** Lease expiry on the replicated clock. */
   readonly endsAt: number;
-  /** Since when it holds the lock, or waits for it; replicated milliseconds. */
+  /** Replicated time at which it acquired the lock, or began to wait. */
   readonly since: number;
   readonly owner: string;
-  /** How many may hold the lock while this one does, itself among them. */
+  /** Maximum number of concurrent holders while this one holds the lock, including itself. */
   readonly permits: number;
 }
 
-/** The places of a lock, its holders' first; or the last token. */
-type LockRecord = readonly Place[] | number;
+/** A lock's queue, holders first, or the last fencing token. */
+type LockRecord = readonly QueueEntry[] | number;
 
 type Records = Parameters<ReturnType<Operate<LockRecord>>>[0];
 
@@ -63,7 +59,11 @@ const LIST_COLUMNS: ModuleAnswer['columns'] = [
   { name: 'since', decltype: 'INTEGER' },
 ];
 
-function answer({ token, ttlMs }: Place, holds: boolean, changed: boolean = true): ModuleAnswer {
+function result(
+  { token, ttlMs }: QueueEntry,
+  holds: boolean,
+  changed: boolean = true,
+): ModuleAnswer {
   return {
     rowsAffected: changed ? 1 : 0,
     lastInsertRowid: 0,
@@ -79,18 +79,18 @@ const acquire: Operate<LockRecord> = (args) => {
   const owner = ownerIn(args[3]);
   const permits = wholeIn(args[4] ?? 1, 'permits', 1, MAX_PERMITS);
   return (locks, at) => {
-    const places = placesOf(locks, key);
-    if (places.length === 0) refuseFull(locks.size, at);
+    const entries = queueOf(locks, key);
+    if (entries.length === 0) refuseFull(locks.size, at);
     const { elapsed } = at;
     const token = ((locks.get(LAST_TOKEN) as number | undefined) ?? 0) + 1;
-    const place = { token, ttlMs, endsAt: elapsed + ttlMs, since: elapsed, owner, permits };
-    const queue = handOver([...places, place], elapsed, elapsed);
+    const entry = { token, ttlMs, endsAt: elapsed + ttlMs, since: elapsed, owner, permits };
+    const queue = advanceQueue([...entries, entry], elapsed, elapsed);
     const waiting = queue.length - holdersIn(queue);
-    if (waiting > 0 && !waits) throw held(key, places[0]!, at);
+    if (waiting > 0 && !waits) throw held(key, entries[0]!, at);
     if (waiting > MAX_WAITING) throw tooMany(key);
     locks.set(LAST_TOKEN, token);
     locks.set(key, queue);
-    return answer(place, waiting === 0);
+    return result(entry, waiting === 0);
   };
 };
 
@@ -99,14 +99,14 @@ const renew: Operate<LockRecord> = (args) => {
   const token = tokenIn(args);
   const given = args[2] == null ? null : ttlIn(args[2]);
   return (locks, { elapsed }) => {
-    const [places, at] = find(locks, key, token);
-    const ttlMs = given ?? places[at]!.ttlMs;
-    const renewed = { ...places[at]!, ttlMs, endsAt: elapsed + ttlMs };
-    const next = places.with(at, renewed);
-    // One that died while it waited to be alone must not keep those from sharing who stand behind it.
-    const left = renewed.permits > 1 ? handOver(next, elapsed, elapsed) : next;
+    const [entries, at] = find(locks, key, token);
+    const ttlMs = given ?? entries[at]!.ttlMs;
+    const renewed = { ...entries[at]!, ttlMs, endsAt: elapsed + ttlMs };
+    const next = entries.with(at, renewed);
+    // An expired exclusive waiter must not block the shared waiters after it.
+    const left = renewed.permits > 1 ? advanceQueue(next, elapsed, elapsed) : next;
     locks.set(key, left);
-    return answer(renewed, isHolder(left, token));
+    return result(renewed, isHolder(left, token));
   };
 };
 
@@ -114,10 +114,10 @@ const release: Operate<LockRecord> = (args) => {
   const key = keyIn(args);
   const token = tokenIn(args);
   return (locks, { elapsed }) => {
-    const [places, at] = find(locks, key, token);
-    const left = handOver(places, elapsed, elapsed, token);
+    const [entries, at] = find(locks, key, token);
+    const left = advanceQueue(entries, elapsed, elapsed, token);
     locks.set(key, left.length > 0 ? left : null);
-    return answer(places[at]!, false);
+    return result(entries[at]!, false);
   };
 };
 
@@ -125,9 +125,9 @@ const hold: Operate<LockRecord> = (args) => {
   const key = keyIn(args);
   const token = tokenIn(args);
   return (locks) => {
-    const [places, at] = find(locks, key, token);
-    if (!isHolder(places, token)) throw lost(key, token);
-    return answer(places[at]!, true, false);
+    const [entries, at] = find(locks, key, token);
+    if (!isHolder(entries, token)) throw lost(key, token);
+    return result(entries[at]!, true, false);
   };
 };
 
@@ -136,15 +136,15 @@ const turn: Operate<LockRecord> = (args) => {
   const token = tokenIn(args);
   const waitMs = waitIn(args[2]);
   return (locks, now) => {
-    const [places, at] = find(locks, key, token);
-    if (isHolder(places, token)) return answer(places[at]!, true, false);
-    if (waitMs === 0) throw held(key, places[0]!, now);
+    const [entries, at] = find(locks, key, token);
+    if (isHolder(entries, token)) return result(entries[at]!, true, false);
+    if (waitMs === 0) throw held(key, entries[0]!, now);
     const isOver = (): boolean => {
-      const now = placesOf(locks, key);
+      const now = queueOf(locks, key);
       return now.length === 0 || isHolder(now, token);
     };
     const wait = { waitMs, waitsFor: key, isOver };
-    return { ...answer(places[at]!, false, false), ...wait };
+    return { ...result(entries[at]!, false, false), ...wait };
   };
 };
 
@@ -153,13 +153,13 @@ const list: Operate<LockRecord> = (args) => {
   return (locks, { elapsed, wall = 0 }) => {
     const rows: SqlValue[][] = [];
     for (const [key, record] of locks.list(prefix, after, limit, elapsed)) {
-      // The holders of one lock stay together.
+      // A page never splits the holders of one lock.
       if (rows.length >= limit) break;
-      const places = record as readonly Place[];
-      const holders = holdersIn(places);
-      const waiting = places.slice(holders).filter((place) => place.endsAt > elapsed);
+      const entries = record as readonly QueueEntry[];
+      const holders = holdersIn(entries);
+      const waiting = entries.slice(holders).filter((entry) => entry.endsAt > elapsed);
       const waiters = JSON.stringify(waiting.slice(0, SHOWN_WAITERS).map(({ owner }) => owner));
-      for (const { token, owner, since, endsAt } of places.slice(0, holders)) {
+      for (const { token, owner, since, endsAt } of entries.slice(0, holders)) {
         const [heldMs, leftMs] = [elapsed - since, endsAt - elapsed];
         rows.push([key, token, owner, heldMs, leftMs, waiting.length, waiters, wall - heldMs]);
       }
@@ -168,59 +168,61 @@ const list: Operate<LockRecord> = (args) => {
   };
 };
 
-/** How many of the first places hold the lock. Whoever leaves the queue, none of the others stops holding it. */
-function holdersIn(places: readonly Place[]): number {
-  let [holders, most] = [0, MAX_PERMITS];
-  for (const { permits } of places) {
-    most = Math.min(most, permits);
-    if (holders >= most) break;
+/**
+ * The number of leading entries that hold the lock. Removing an entry never revokes another holder.
+ */
+function holdersIn(entries: readonly QueueEntry[]): number {
+  let [holders, max] = [0, MAX_PERMITS];
+  for (const { permits } of entries) {
+    max = Math.min(max, permits);
+    if (holders >= max) break;
     holders++;
   }
   return holders;
 }
 
-/** Whether the turn of a token has come: tokens grow along the queue. */
-function isHolder(places: readonly Place[], token: number): boolean {
-  return token <= places[holdersIn(places) - 1]!.token;
+/** Relies on tokens increasing along the queue. */
+function isHolder(entries: readonly QueueEntry[], token: number): boolean {
+  return token <= entries[holdersIn(entries) - 1]!.token;
 }
 
-/** When the first lease of a holder ends. */
-function firstEnd(places: readonly Place[]): number {
-  return Math.min(...places.slice(0, holdersIn(places)).map(({ endsAt }) => endsAt));
+/** The earliest lease expiry among the holders. */
+function firstEnd(entries: readonly QueueEntry[]): number {
+  return Math.min(...entries.slice(0, holdersIn(entries)).map(({ endsAt }) => endsAt));
 }
 
 /**
- * The queue after a lease has ended at `end`, or was `released` then, as is found `now`: those move up who waited then. If time has
- * jumped, they could not renew their places meanwhile, and begin anew.
+ * Returns the queue at `now`, after a lease expired or was `released` at `end`. Waiters that were
+ * live at `end` move up. If the clock jumped, they had no chance to renew, so their leases restart.
  */
-function handOver(
-  places: readonly Place[],
+function advanceQueue(
+  entries: readonly QueueEntry[],
   end: number,
   now: number,
   released?: number,
-): readonly Place[] {
-  const { token: lastHolder } = places[holdersIn(places) - 1]!;
-  const alive = places.filter(
+): readonly QueueEntry[] {
+  const { token: lastHolder } = entries[holdersIn(entries) - 1]!;
+  const alive = entries.filter(
     ({ token, endsAt }) => token !== released && endsAt > (token <= lastHolder ? now : end),
   );
   const holders = holdersIn(alive);
-  return alive.map((place, i) => {
-    const since = i < holders && place.token > lastHolder ? now : place.since;
-    const endsAt = place.endsAt > now ? place.endsAt : now + place.ttlMs;
-    return since === place.since && endsAt === place.endsAt ? place : { ...place, since, endsAt };
+  return alive.map((entry, i) => {
+    const since = i < holders && entry.token > lastHolder ? now : entry.since;
+    const endsAt = entry.endsAt > now ? entry.endsAt : now + entry.ttlMs;
+    return since === entry.since && endsAt === entry.endsAt ? entry : { ...entry, since, endsAt };
   });
 }
 
-function placesOf(locks: Records, key: string): readonly Place[] {
-  return (locks.get(key) as readonly Place[] | undefined) ?? [];
+function queueOf(locks: Records, key: string): readonly QueueEntry[] {
+  return (locks.get(key) as readonly QueueEntry[] | undefined) ?? [];
 }
 
-/** The places of a lock, and which one has the token. Throws `LOCK_LOST` when none has. */
-function find(locks: Records, key: string, token: number): [readonly Place[], number] {
-  const places = placesOf(locks, key);
-  const at = places.findIndex((place) => place.token === token);
+/** Returns a lock's queue and the index of `token` in it. Throws `LOCK_LOST`. */
+function find(locks: Records, key: string, token: number): [readonly QueueEntry[], number] {
+  const entries = queueOf(locks, key);
+  const at = entries.findIndex((entry) => entry.token === token);
   if (at < 0) throw lost(key, token);
-  return [places, at];
+  return [entries, at];
 }
 
 function keyIn([key]: readonly BoundValue[]): string {
@@ -246,7 +248,7 @@ function ownerIn(given: BoundValue | undefined): string {
 }
 
 function refuseFull(size: number, { settings }: Moment): void {
-  // One record has the last token.
+  // `size` includes the `LAST_TOKEN` record.
   if (size <= settings.locks) return;
   throw new QuorliteError('OVERLOADED', `all ${settings.locks} locks are in use`, {
     retryable: false,
@@ -259,7 +261,7 @@ function tooMany(key: string): QuorliteError {
   return new QuorliteError('OVERLOADED', `${what}: it takes no more`);
 }
 
-function held(key: string, { owner, since }: Place, { elapsed }: Moment): QuorliteError {
+function held(key: string, { owner, since }: QueueEntry, { elapsed }: Moment): QuorliteError {
   const by = owner === '' ? '' : ` by ${JSON.stringify(owner)}`;
   const what = `lock ${JSON.stringify(key)} has been held${by} for ${elapsed - since} ms`;
   return new QuorliteError('LOCK_HELD', what);
@@ -269,7 +271,6 @@ function lost(key: string, token: number): QuorliteError {
   return new QuorliteError('LOCK_LOST', `token ${token} does not hold lock ${JSON.stringify(key)}`);
 }
 
-/** See the file's comment. */
 export const locks: ActingModule<LockRecord> = {
   section: 'locks',
   write(out, record) {
@@ -292,7 +293,7 @@ export const locks: ActingModule<LockRecord> = {
   read: readRecord,
   endsAt: (record) => (typeof record === 'number' ? Number.POSITIVE_INFINITY : firstEnd(record)),
   successor: (record, now) => {
-    const left = handOver(record as Place[], firstEnd(record as Place[]), now);
+    const left = advanceQueue(record as QueueEntry[], firstEnd(record as QueueEntry[]), now);
     return left.length > 0 ? left : undefined;
   },
   stats: (records) => ({ locks: Math.max(0, records - 1) }),

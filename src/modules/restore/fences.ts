@@ -1,4 +1,7 @@
-/** What a restore does to the numbers that must never go back (tokens of locks, versions of volatile caches) and to the change feed. */
+/**
+ * After a restore, preserves the numbers that must never decrease (fencing tokens, versions of
+ * volatile caches), and restarts the change feed.
+ */
 import type { ActingModule } from '../../state-machine/module.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -7,10 +10,9 @@ import { changes } from '../changes/state.ts';
 import { locks } from '../locks/state.ts';
 import { epochs, NO_EPOCH } from '../volatile/state.ts';
 
-/** Gives the records of a module. */
 export type RecordsOf = <V>(module: ActingModule<V>) => Pick<ModuleRecords<V>, 'get' | 'set'>;
 
-/** Tokens, and versions of later epochs of volatile caches, go on above `floor`. */
+/** Makes fencing tokens, and versions in later volatile epochs, continue above `floor`. */
 export function raiseFences(recordsOf: RecordsOf, floor: number): void {
   const tokens = recordsOf(locks);
   tokens.set('', Math.max(floor, (tokens.get('') as number | undefined) ?? 0));
@@ -18,7 +20,10 @@ export function raiseFences(recordsOf: RecordsOf, floor: number): void {
   recordsOf(epochs).set('', [number, first, Math.max(floor, ceiling), ...founders]);
 }
 
-/** The feed begins anew behind `index`: whoever listens from before is told `INDEX_GONE`, and reads the tables again. */
+/**
+ * Restarts the feed after `index`. Earlier listeners get `INDEX_GONE`, and must read the tables
+ * again.
+ */
 export function restartFeed(recordsOf: RecordsOf, index: LogIndex): void {
   const head = recordsOf(changes).get(HEAD);
   if (!head?.index) return;

@@ -1,6 +1,6 @@
 /**
- * Which operations restore a running cluster. The node that was asked for the restore sends them. Each but the first names its
- * restore by the index of that first one.
+ * Operations that restore a backup into a running cluster, sent by the restoring node. All but
+ * `PAUSE` identify the restore by the index of its `PAUSE`.
  */
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 
@@ -10,12 +10,14 @@ function operation(code: number, name: string): ModuleOperation {
 
 /** No arguments. Writes are refused from the next entry on. */
 export const PAUSE: ModuleOperation = operation(120, 'pause');
-/** The restore, the number of a page behind the database's end, whole pages from there on. With none it only renews the pause. */
+/**
+ * Restore, first page number (past the end of the database), whole pages. Without pages it only
+ * renews the pause.
+ */
 export const STAGE: ModuleOperation = operation(121, 'stage');
-/** The restore, count and hash of the restored pages, the least that fences and versions go on from. */
+/** Restore, page count, hash of the restored pages, floor for fencing tokens and versions. */
 export const SWITCH: ModuleOperation = operation(122, 'switch');
-/** The restore. */
+/** Restore. */
 export const CANCEL: ModuleOperation = operation(123, 'cancel');
 
-/** All of them. */
 export const RESTORE_OPERATIONS: readonly ModuleOperation[] = [PAUSE, STAGE, SWITCH, CANCEL];

@@ -1,9 +1,11 @@
 /**
- * How a restore replaces the data of a running cluster in one entry. What it brings is staged in the page store behind the end of the
- * database, where SQLite does not look, so checkpoints, snapshots and observers carry it like any page (decision 0033).
+ * Replaces the data of a running cluster in one log entry. The new data is first staged in the page
+ * store past the end of the database, which SQLite ignores. Checkpoints, snapshots and observers
+ * therefore carry it like any other page (decision 0033).
  *
- * Pages by which the database grows are staged in their places. Behind them stand frames, each from the start of a page: a u32 for its
- * length, a section's name, and pairs of key and record. The section '' has page numbers instead, and those pages follow its frame.
+ * Pages by which the database grows are staged in their final positions. Frames follow, each
+ * starting on a page boundary: a u32 length, a section name, and pairs of key and record. The
+ * section '' lists page numbers instead, and those pages follow its frame.
  */
 import type { Engine } from '../../../wasm/engine.ts';
 import { hashText } from '../../../wasm/page-store/pin.ts';
@@ -24,15 +26,18 @@ import { raiseFences, restartFeed } from './fences.ts';
 import { STAGE, SWITCH } from './operations.ts';
 import { OVER, type Pause, restore } from './state.ts';
 
-/** Whether a restore replaces what a module holds. Locks, webhooks and settings of a running cluster stay. */
+/**
+ * Whether a restore replaces a module's records. The running cluster keeps its locks, webhooks and
+ * settings.
+ */
 export function isRestored(section: string | undefined): boolean {
   return [counters, cache, topics].some((module) => module.section === section);
 }
 
-/** Pages that are looked at or cut off between two looks at the clock. */
+/** Pages hashed or truncated between clock checks. */
 const STEP_PAGES = 4096;
 
-/** What a restore needs of its state machine. */
+/** The parts of the state machine that a restore uses. */
 export interface StagingHost {
   readonly store: PageStore;
   readonly pace: Pace;
@@ -42,7 +47,7 @@ export interface StagingHost {
   readonly checkpoints: { forgetCuts(): void };
 }
 
-/** What one entry does during a restore, after its commands have run. */
+/** Applies one entry's restore operations to the page store, after its commands have run. */
 export class Staging {
   readonly #host: StagingHost;
   readonly #recordsOf: <V>(module: ActingModule<V>) => ModuleRecords<V>;
@@ -73,13 +78,13 @@ export class Staging {
     }
     for (let ordinal = 0; ordinal < entry.count; ordinal++) yield* this.#perform(entry, ordinal);
     if (pause.endsAt !== OVER) return;
-    if (!this.#isSwitched) yield* this.#endAt(pause.pages);
+    if (!this.#isSwitched) yield* this.#truncate(pause.pages);
     this.#recordsOf(restore).set('', null);
-    this.#forgetOutdated();
+    this.#invalidateCaches();
   }
 
-  /** Whatever was known of pages, schema and records. */
-  #forgetOutdated(): void {
+  /** Invalidates cached pages, schema and records. */
+  #invalidateCaches(): void {
     const { database, reads, checkpoints } = this.#host;
     database.reopen();
     reads.pool.retire();
@@ -99,7 +104,7 @@ export class Staging {
       if (code === STAGE.code) this.#stage(...(args as [number, Uint8Array]));
       else yield* this.#switch(...(args as [number, string, number]));
     } catch (error) {
-      // What is wrong with this node is no result.
+      // A local failure must not become a replicated result.
       if (!(error instanceof QuorliteError) || store.failure) throw error;
       store.abort();
       outcomes[ordinal] = { ok: false, index: this.#index, error };
@@ -109,7 +114,7 @@ export class Staging {
   #stage(first: number, bytes: Uint8Array): void {
     const { store } = this.#host;
     if (bytes.length === 0) return;
-    // A database without pages has no header that says where it ends.
+    // An empty database has no header that marks its end.
     if (first !== store.pageCount + 1 || first === 1) throw malformed(`staged page ${first}`);
     for (let at = 0; at < bytes.length; at += PAGE_SIZE) {
       this.#write(first + at / PAGE_SIZE, bytes.subarray(at, at + PAGE_SIZE));
@@ -143,8 +148,8 @@ export class Staging {
     } finally {
       pin.release();
     }
-    yield* this.#endAt(pages);
-    // No pause from the commit on: readers see all of it, or nothing.
+    yield* this.#truncate(pages);
+    // Do not yield after the commit, so that readers see all of the restore or none of it.
     this.#isSwitched = true;
     this.#recordsOf(counters).takeOver(restored.counters);
     this.#recordsOf(topics).takeOver(restored.topics);
@@ -153,7 +158,7 @@ export class Staging {
     restartFeed(this.#recordsOf, this.#index);
   }
 
-  /** Copies the pages behind a frame to the places that it names. */
+  /** Copies the pages after a frame to the page numbers that it lists. */
   #move(frame: ByteReader, staged: StagedPages, sum: PageSum): void {
     const bytes = new Uint8Array(PAGE_SIZE);
     while (frame.remaining > 0) {
@@ -165,8 +170,8 @@ export class Staging {
     }
   }
 
-  /** Cuts off what is behind so many pages, and commits. */
-  *#endAt(pages: number): Sliced<void> {
+  /** Truncates the store to `pages`, and commits. */
+  *#truncate(pages: number): Sliced<void> {
     const { store, pace } = this.#host;
     while (store.pendingPageCount > pages) {
       if (pace.due()) yield;
@@ -176,12 +181,12 @@ export class Staging {
   }
 }
 
-/** The hash of a set of pages. */
+/** The XOR of a set of page hashes. */
 class PageSum {
   #lo = 0;
   #hi = 0;
 
-  /** Takes a page in, or out again. */
+  /** Adds or removes a page. */
   toggle({ lo, hi }: HashHalves): void {
     this.#lo ^= lo;
     this.#hi ^= hi;
@@ -192,7 +197,6 @@ class PageSum {
   }
 }
 
-/** The hash of the first so many pages. */
 function* sumOfPages(pin: Pin, pages: number, pace: Pace): Sliced<PageSum> {
   const sum = new PageSum();
   for (let page = 1; page <= pages; page++) {
@@ -202,17 +206,17 @@ function* sumOfPages(pin: Pin, pages: number, pace: Pace): Sliced<PageSum> {
   return sum;
 }
 
-/** Reads pages and frames, one after the other. */
+/** A sequential reader of staged pages and frames. */
 class StagedPages {
   readonly pin: Pin;
   #page: number;
 
-  constructor(pin: Pin, behind: number) {
+  constructor(pin: Pin, after: number) {
     this.pin = pin;
-    this.#page = behind;
+    this.#page = after;
   }
 
-  /** Not a copy. */
+  /** Returns a view, not a copy. */
   next(): Uint8Array {
     if (this.#page >= this.pin.pageCount) throw malformed('a restore that is cut off');
     return this.pin.page(++this.#page) ?? new Uint8Array(PAGE_SIZE);
@@ -232,13 +236,13 @@ class StagedPages {
   }
 }
 
-/** What modules are going to hold. */
+/** The restored module records, before they replace the current ones. */
 class RestoredModules {
   readonly counters = new ModuleRecords(counters);
   readonly topics = new ModuleRecords(topics);
   readonly caches = cache.open();
 
-  /** Entries of caches are written anew: whoever knows a later version of one sees a still later one. */
+  /** Restored cache entries get new versions, so that versions never decrease. */
   constructor({ store: { seed, version } }: DurableCaches, floor: number) {
     Object.assign(this.caches.store, { seed, version: Math.max(version, floor) });
   }

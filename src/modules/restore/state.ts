@@ -1,6 +1,6 @@
 /**
- * Who may restore a running cluster, one at a time; which writes are refused meanwhile, and how long when the restoring node dies.
- * What the operations do to pages and to other modules stands in `staging.ts`.
+ * The state of a restore into a running cluster. One restore runs at a time and pauses writes; the
+ * pause expires if the restoring node dies. `staging.ts` changes the pages and the other modules.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
@@ -10,23 +10,22 @@ import type { BoundValue } from '../../wire/value.ts';
 import { textIn, wholeIn } from '../arguments.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from './operations.ts';
 
-/** Version of the encoding. */
 const PAUSE_VERSION = 1;
-/** A pause that is not renewed ends after so many milliseconds. */
+/** A pause expires unless it is renewed within this time. */
 export const PAUSE_MS = 30_000;
-/** The `endsAt` of a pause that ends with the entry that is being applied. */
+/** The `endsAt` of a pause that finishes with the entry being applied. */
 export const OVER: number = Number.POSITIVE_INFINITY;
-/** The highest that fences and versions may be told to go on from. */
+/** Maximum floor for fencing tokens and versions. */
 const MAX_FLOOR = 2 ** 52;
 const MAX_PAGE = 2 ** 30;
 const DONE: ModuleAnswer = { rowsAffected: 0, lastInsertRowid: 0 };
 
-/** The one record, while a restore is under way. */
+/** The module's only record, present during a restore. */
 export interface Pause {
   readonly since: LogIndex;
-  /** Pages of the database; what stands behind them is staged. */
+  /** Page count of the database. Later pages are staged. */
   readonly pages: number;
-  /** Replicated milliseconds. */
+  /** Expiry time on the replicated clock. */
   readonly endsAt: number;
 }
 
@@ -44,18 +43,18 @@ const stage: Operate<Pause> = ([since, first, bytes]) => {
   if (!(bytes instanceof Uint8Array) || bytes.length % PAGE_SIZE !== 0) {
     throw badRequest(`pages have ${PAGE_SIZE} bytes each`);
   }
-  return lasting(since, PAUSE_MS);
+  return extendPause(since, PAUSE_MS);
 };
 
 const switchOver: Operate<Pause> = ([since, pages, hash, floor]) => {
   wholeIn(pages, 'a count of pages', 0, MAX_PAGE);
   textIn(hash, 'a hash', 16);
   wholeIn(floor, 'a floor', 0, MAX_FLOOR);
-  return lasting(since, OVER);
+  return extendPause(since, OVER);
 };
 
-/** Lets the pause that began at `since` last so much longer. */
-function lasting(since: BoundValue | undefined, ms: number): ReturnType<Operate<Pause>> {
+/** Extends the pause that began at `since` to `ms` from now. */
+function extendPause(since: BoundValue | undefined, ms: number): ReturnType<Operate<Pause>> {
   return (records, { index, elapsed }) => {
     const held = records.get('');
     if (held === undefined || held.since !== since || since === index || held.endsAt === OVER) {
@@ -67,21 +66,19 @@ function lasting(since: BoundValue | undefined, ms: number): ReturnType<Operate<
   };
 }
 
-/** What the second of two restores is told. */
 export function anotherRestore(): QuorliteError {
   return new QuorliteError('CONFLICT', 'another restore is under way', {
     hint: 'this one has changed nothing: wait for the other one, and look at the data before you restore again',
   });
 }
 
-/** What a write is told during the pause. */
+/** The error for a write during the pause. */
 export function writesPause(): QuorliteError {
   return new QuorliteError('OVERLOADED', 'writes pause while a backup is being restored', {
     hint: 'try again in a moment',
   });
 }
 
-/** See the file's comment. */
 export const restore: ActingModule<Pause> = {
   section: 'restore',
   write(out, { since, pages, endsAt }) {
@@ -102,6 +99,6 @@ export const restore: ActingModule<Pause> = {
     [PAUSE.name]: pause,
     [STAGE.name]: stage,
     [SWITCH.name]: switchOver,
-    [CANCEL.name]: ([since]) => lasting(since, OVER),
+    [CANCEL.name]: ([since]) => extendPause(since, OVER),
   },
 };

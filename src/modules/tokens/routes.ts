@@ -1,4 +1,4 @@
-/** `/v1/tokens` for admins; `/v1/whoami` and `/v1/tokens/sse` for everybody who has a token. */
+/** `/v1/tokens` for admins, and `/v1/whoami` and `/v1/tokens/sse` for any token. */
 import { whoAmI } from '../../api/access/who-am-i.ts';
 import {
   answerAt,
@@ -27,7 +27,6 @@ import { listAnswer } from '../list-query.ts';
 import type { TokenOptions, Tokens } from './client.ts';
 import { tokenCalls } from './late.ts';
 
-/** What each limit means. */
 const LIMIT_TEXTS: Readonly<Record<keyof TokenLimits, string>> = {
   readsPerSecond: 'Maximum queries per second',
   writesPerSecond: 'Maximum SQL writes per second',
@@ -78,12 +77,12 @@ function shapesOf<K extends string, T>(
   return Object.fromEntries(entries);
 }
 
-function answerWith(title: string, properties: JsonSchema): Shape<unknown> {
+function responseShape(title: string, properties: JsonSchema): Shape<unknown> {
   return described(title, { type: 'object', required: Object.keys(properties), properties });
 }
 
-/** Answers with the fields that `ask` gives. */
-async function run(call: Call<unknown>, ask: (tokens: Tokens) => Promise<object>): Promise<Answer> {
+/** Responds with the fields that `use` returns. */
+async function run(call: Call<unknown>, use: (tokens: Tokens) => Promise<object>): Promise<Answer> {
   const timeoutMs = timeoutOf(call, timeoutQuery(call));
   let index = 0;
   const tokens = tokenCalls(async ({ operation: { code }, params }) => {
@@ -91,7 +90,7 @@ async function run(call: Call<unknown>, ask: (tokens: Tokens) => Promise<object>
     index = done.index;
     return done.result.result;
   });
-  const fields = JSON.stringify(await ask(tokens)).slice(1, -1);
+  const fields = JSON.stringify(await use(tokens)).slice(1, -1);
   return answerAt(call, fields, index);
 }
 
@@ -101,14 +100,17 @@ function listTokens(call: Call): Promise<Answer> {
   return run(call, async (tokens) => ({ tokens: await tokens.list(page) }));
 }
 
-/** See the file's comment. */
 export const tokenRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',
     path: '/v1/whoami',
     summary: 'Get the name and rights of the calling token',
     access: 'read',
-    answer: answerWith('WhoAmIAnswer', { ...HOLDER, kind: STRING, narrowed: { type: 'boolean' } }),
+    answer: responseShape('WhoAmIAnswer', {
+      ...HOLDER,
+      kind: STRING,
+      narrowed: { type: 'boolean' },
+    }),
     handle: ({ api, caller }) => jsonResponse(api, JSON.stringify(whoAmI(api.gate, caller))),
   }),
   route({
@@ -132,7 +134,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
     access: 'admin',
     query,
     body: wanted,
-    answer: answerWith('NewTokenAnswer', { ...ENTRY, token: STRING, ...POSITION_SCHEMA }),
+    answer: responseShape('NewTokenAnswer', { ...ENTRY, token: STRING, ...POSITION_SCHEMA }),
     handle(call) {
       const { name, ...what } = call.body;
       return run(call, (tokens) => tokens.create(name, what));
@@ -143,7 +145,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
     path: '/v1/tokens/sse',
     summary: 'Create a one-minute token that opens event streams through `?access_token=`',
     access: 'read',
-    answer: answerWith('EventTokenAnswer', { token: STRING, expiresAt }),
+    answer: responseShape('EventTokenAnswer', { token: STRING, expiresAt }),
     handle: ({ api, caller }) => jsonResponse(api, JSON.stringify(api.gate.ticketFor(caller))),
   }),
   route({
@@ -153,7 +155,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
     access: 'admin',
     query,
     keyed: true,
-    answer: answerWith('RevokedAnswer', { revoked: { type: 'boolean' }, ...POSITION_SCHEMA }),
+    answer: responseShape('RevokedAnswer', { revoked: { type: 'boolean' }, ...POSITION_SCHEMA }),
     handle: (call) =>
       run(call, async (tokens) => ({ revoked: await tokens.revoke(call.path['name']!) })),
   }),

@@ -1,4 +1,6 @@
-/** How many tokens there may be, what their names look like, and what is kept of each: nothing that opens a node. */
+/**
+ * Tokens in the state machine. Only a verifier is stored, which does not suffice to authenticate.
+ */
 
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
 import type { ModuleRecords } from '../../state-machine/module-records.ts';
@@ -10,24 +12,23 @@ import type { BoundValue } from '../../wire/value.ts';
 import { listIn, wholeIn } from '../arguments.ts';
 import { CREATE, LIST, REVOKE } from './operations.ts';
 
-/** Version of the encoding. */
 const TOKEN_VERSION = 1;
 const MAX_TOKENS = 10_000;
 /** A hundred years. */
 const MAX_TTL_MS = 36_500 * 86_400_000;
 const VERIFIER_BYTES = 64;
-/** Each token stands below its id, and below its name behind this. */
+/** Each token is stored twice: under its id, and under its name with this prefix. */
 const BY_NAME = '=';
 
-/** A token as the cluster keeps it. Never changed in place. */
+/** Immutable. */
 export interface StoredToken {
   readonly name: string;
   readonly id: string;
   readonly grant: Grant;
-  /** By the leader's calendar, milliseconds since 1970. */
+  /** Unix milliseconds, by the leader's wall clock. */
   readonly createdAt: number;
   readonly expiresAt: number | null;
-  /** The same end by the log's clock, which no calendar moves. */
+  /** The expiry time on the replicated clock, which wall-clock changes do not affect. */
   readonly endsAt: number;
   readonly verifier: Uint8Array;
 }
@@ -56,7 +57,7 @@ const create: Operate<StoredToken> = ([named, id, keys, json, ttl = null]) => {
     const token = { name, id, grant, createdAt, expiresAt, endsAt: elapsed + ttlMs, verifier };
     records.set(id, token);
     records.set(BY_NAME + name, token);
-    return answer(entryOf(token));
+    return result(entryOf(token));
   };
 };
 
@@ -65,19 +66,19 @@ const revoke: Operate<StoredToken> = ([name]) => {
   return (records) => {
     const token = records.get(key);
     if (token !== undefined) for (const each of [key, token.id]) records.set(each, null);
-    return answer(token !== undefined);
+    return result(token !== undefined);
   };
 };
 
 const list: Operate<StoredToken> = (args) => {
-  const [prefix, after, most] = listIn(args);
+  const [prefix, after, limit] = listIn(args);
   return (records, { elapsed }) => {
-    const found = records.list(BY_NAME + prefix, BY_NAME + after, most, elapsed);
-    return answer(found.map(([, token]) => entryOf(token)));
+    const found = records.list(BY_NAME + prefix, BY_NAME + after, limit, elapsed);
+    return result(found.map(([, token]) => entryOf(token)));
   };
 };
 
-/** It is not repeated: somebody may have given the token itself. */
+/** The error omits the name, which may be a plaintext token passed by mistake. */
 function nameIn(name: BoundValue | undefined): string {
   if (typeof name === 'string' && /^(?!qlt_)\w[\w.@-]{0,63}$/.test(name)) return name;
   throw badRequest(
@@ -97,17 +98,19 @@ function entryOf({ name, id, grant, createdAt, expiresAt }: StoredToken): object
   return { name, id, ...grant, createdAt, expiresAt };
 }
 
-function answer(value: unknown): ModuleAnswer {
+function result(value: unknown): ModuleAnswer {
   const columns = [{ name: 'json', decltype: 'TEXT' }];
   return { rowsAffected: 0, lastInsertRowid: 0, columns, rows: [[JSON.stringify(value)]] };
 }
 
-/** What the holder of a token is told that is in force no longer. */
 export function tokenEnded(): QuorliteError {
   return new QuorliteError('UNAUTHENTICATED', 'the token was revoked or has expired');
 }
 
-/** The tables of a command's scope. Throws `UNAUTHENTICATED` when its token has ended before its entry. */
+/**
+ * Returns the table part of a command's scope. Throws `UNAUTHENTICATED` if its token became invalid
+ * before the entry.
+ */
 export function admitScope(
   records: ModuleRecords<StoredToken> | undefined,
   scope: string,
@@ -119,7 +122,6 @@ export function admitScope(
   return tables;
 }
 
-/** See the file's comment. */
 export const tokens: ActingModule<StoredToken> = {
   section: 'tokens',
   isSecret: true,

@@ -1,4 +1,4 @@
-/** `.notify`, `.listen`, `.topics`, `.groups` and `.ungroup` of the shell. */
+/** The shell commands `.notify`, `.listen`, `.topics`, `.groups` and `.ungroup`. */
 import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { displayValue, formatRows } from '../../cli/shell/format.ts';
 import { UsageError } from '../../cli/usage.ts';
@@ -14,7 +14,6 @@ const UNGROUP_USAGE = '.ungroup TOPIC GROUP';
 const TOPICS_USAGE = '.topics [PREFIX] [after=TOPIC]';
 const OPTION = /^(?:after=(\d[\d.]{0,24})|count=(\d{1,15})|group=(.+))$/s;
 
-/** `.notify`. */
 export const notifyCommand: DotCommand = {
   usage: NOTIFY_USAGE,
   help: 'Publish a value to a topic',
@@ -31,7 +30,6 @@ export const notifyCommand: DotCommand = {
   },
 };
 
-/** `.listen`. */
 export const listenCommand: DotCommand = {
   usage: LISTEN_USAGE,
   help: 'Subscribe to a topic; each line is an event id and its value',
@@ -61,7 +59,6 @@ export const listenCommand: DotCommand = {
   },
 };
 
-/** `.topics`. */
 export const topicsCommand: DotCommand = {
   usage: TOPICS_USAGE,
   help: 'List topics with retained events',
@@ -77,7 +74,6 @@ export const topicsCommand: DotCommand = {
   },
 };
 
-/** `.groups`. */
 export const groupsCommand: DotCommand = {
   usage: GROUPS_USAGE,
   help: 'List consumer groups and their backlogs',
@@ -91,7 +87,6 @@ export const groupsCommand: DotCommand = {
   },
 };
 
-/** `.ungroup`. */
 export const deleteGroupCommand: DotCommand = {
   usage: UNGROUP_USAGE,
   help: 'Delete a consumer group and its position',

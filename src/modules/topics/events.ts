@@ -1,4 +1,7 @@
-/** Events of a topic as Server-Sent Events. A listener whose next events are gone is told `gap`, and goes on with those that are kept. */
+/**
+ * Streams a topic as Server-Sent Events. A listener whose next events have expired gets a `gap`
+ * event, and resumes at the oldest retained one.
+ */
 import type { Call } from '../../api/context.ts';
 import { readOnce } from '../../api/read.ts';
 import {
@@ -12,12 +15,15 @@ import { encodeBase64 } from '../../wire/base64.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { EVENTS } from './operations.ts';
 
-/** How much longer than its wait a read may take. */
-const PATIENCE_MS = 10_000;
-/** Events come from a node that is at most so far behind the leader, milliseconds. */
+/** Added to a read's wait to give its timeout. */
+const GRACE_MS = 10_000;
+/** Maximum replication lag of the node that serves events. */
 const LAG_MS = 5000;
 
-/** Answers `GET /v1/topics/{topic}/events`. Throws `INDEX_GONE` for a position that the caller names, whose events are gone. */
+/**
+ * `GET /v1/topics/{topic}/events`. Throws `INDEX_GONE` if events after the requested position have
+ * expired.
+ */
 export function streamEvents(call: Call): Promise<Response> {
   const last = lastEventId(call);
   let after = last ?? call.query?.get('after') ?? null;
@@ -29,17 +35,16 @@ export function streamEvents(call: Call): Promise<Response> {
   });
 }
 
-/** The events behind a position; null stands for the end of the log. */
+/** Reads the events after a position. Null means the end of the log. */
 async function readPage(call: Call, after: string | null, waitMs: number): Promise<ServerEvent[]> {
   const params = [call.path['topic']!, after, waitMs];
   const read = { sql: EVENTS.name, call: true, params, consistency: { maxLagMs: LAG_MS } };
-  const { rows } = await readOnce(call, { ...read, timeoutMs: waitMs + PATIENCE_MS });
+  const { rows } = await readOnce(call, { ...read, timeoutMs: waitMs + GRACE_MS });
   return rows.map(([id, value = null]) =>
     value === null ? { id: String(id) } : { id: String(id), data: eventJson(value) },
   );
 }
 
-/** An event as JSON. */
 export function eventJson(value: SqlValue): string {
   return value instanceof Uint8Array ? `{"$blob":"${encodeBase64(value)}"}` : String(value);
 }

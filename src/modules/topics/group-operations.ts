@@ -1,14 +1,21 @@
-/** Which operations groups of topics have, with their codes, roles and arguments. `ACK` stands in `operations.ts`, for transactions. */
+/**
+ * Consumer group operations: codes, roles and positional arguments. `ACK` is in `operations.ts`,
+ * because transactions use it.
+ */
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 
 /**
- * Topic, group, ttlMs, limit, after (where a new group begins): a row of id, value, attempt and receipt for each event that is handed
- * out. When events went unhandled, one row has no id and says so in its value: an error would leave the group before the gap.
+ * Topic, group, ttlMs, limit, after (the start of a new group). Returns a row of id, value, attempt
+ * and receipt per delivered event. A gap is reported as one row without an id, because an error
+ * would not advance the group past it.
  */
 export const TAKE: ModuleOperation = { code: 60, name: 'topics.take', since: 2, role: 'write' };
-/** Topic, group, receipt, ms, whether it is given back: nobody else gets the event for so long. `LOCK_LOST` for a void receipt. */
+/**
+ * Topic, group, receipt, ms, whether the event is released. No other consumer gets the event for
+ * `ms`. An invalid receipt yields `LOCK_LOST`.
+ */
 export const DEFER: ModuleOperation = { code: 61, name: 'topics.defer', since: 2, role: 'write' };
-/** Topic, group, waitMs: answers as soon as there is something to take, or after `waitMs`. */
+/** Topic, group, waitMs. Returns when an event is available, or after `waitMs`. */
 export const WORK: ModuleOperation = {
   code: 62,
   name: 'topics.work',
@@ -16,7 +23,10 @@ export const WORK: ModuleOperation = {
   role: 'read',
   listens: true,
 };
-/** Prefix, after, limit, all of `topic/group`: a row of topic, group, waiting, taken and gaps for each. */
+/**
+ * Prefix, after, limit, over names of the form `topic/group`. Returns rows of topic, group,
+ * waiting, taken and gaps.
+ */
 export const GROUPS: ModuleOperation = { code: 63, name: 'topics.groups', since: 2, role: 'read' };
 /** Topic, group. */
 export const UNGROUP: ModuleOperation = {
@@ -26,7 +36,6 @@ export const UNGROUP: ModuleOperation = {
   role: 'write',
 };
 
-/** All of them. */
 export const GROUP_OPERATIONS: readonly ModuleOperation[] = [TAKE, DEFER, WORK, GROUPS, UNGROUP];
 
 /** The message for the gap row of `TAKE`. The row's own text is part of a replicated result, so it cannot be reworded. */

@@ -1,4 +1,4 @@
-/** `/v1/groups` and `/v1/topics/{topic}/groups/{group}`, and receipts among the statements of `POST /v1/txn`. */
+/** The consumer group routes, and acknowledgements in `POST /v1/txn`. */
 import { answerAt, POSITION_SCHEMA, timeoutOf } from '../../api/answer.ts';
 import type { Call } from '../../api/context.ts';
 import { FRESHNESS_QUERY } from '../../api/freshness.ts';
@@ -25,7 +25,7 @@ const ttlMs = integer(
 );
 const delayMs = integer('Delay before redelivery in milliseconds. Default: 0', 0);
 
-/** A receipt among the statements of a transaction. */
+/** An acknowledgement in a transaction. */
 export const receiptPart: Shape<TopicReceipt> = object<TopicReceipt>(
   { topic: text('Topic name'), group: text('Consumer group name'), receipt },
   ['topic', 'group', 'receipt'],
@@ -56,7 +56,7 @@ const changedAnswer = described('GroupAnswer', {
   properties: { changed: { type: 'boolean' }, ...POSITION_SCHEMA },
 });
 
-/** What the routes that change a group have in common. */
+/** Properties common to the routes that change a group. */
 const CHANGE = { method: 'POST', access: 'write', keyed: true, answer: changedAnswer } as const;
 
 async function take(call: Call<TakeBody>): Promise<Answer> {
@@ -66,12 +66,12 @@ async function take(call: Call<TakeBody>): Promise<Answer> {
       'a take request with an Idempotency-Key cannot wait: set waitMs to 0 or omit the key',
     );
   }
-  // A wait is no longer than any other request.
+  // The wait is limited like a request timeout.
   const until = call.api.monotonicMs() + timeoutOf(call, waitMs);
   for (;;) {
     const taken = await changeGroup(call, TAKE, [ttlMs, limit, after]);
     const leftMs = Math.ceil(until - call.api.monotonicMs());
-    if (taken.rows.length > 0 || leftMs <= 0) return answerEvents(call, taken);
+    if (taken.rows.length > 0 || leftMs <= 0) return eventsResponse(call, taken);
     const fresh = {
       consistency: 'session',
       minIndex: taken.index,
@@ -87,7 +87,7 @@ async function take(call: Call<TakeBody>): Promise<Answer> {
 }
 
 /** Throws `INDEX_GONE`. */
-function answerEvents(call: Call<unknown>, { rows, index }: Changed): Answer {
+function eventsResponse(call: Call<unknown>, { rows, index }: Changed): Answer {
   const events = rows.map(([id, value = null, attempt, receipt]) => {
     if (id === null)
       throw new QuorliteError('INDEX_GONE', gapMessage(call.path['topic']!, call.path['group']!));
@@ -129,7 +129,6 @@ function namesOf({ path }: Call<unknown>): string[] {
   return [path['topic']!, path['group']!];
 }
 
-/** See the file's comment. */
 export const groupRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

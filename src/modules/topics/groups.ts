@@ -1,6 +1,6 @@
 /**
- * Which member of a group gets an event, when another one gets it again, how many groups there may be and how many events each may have
- * under way. The cluster knows no members, only claims on a lease: whoever asks gets the oldest event that nobody has.
+ * Consumer groups in the state machine. The cluster tracks leased claims, not consumers: each
+ * `TAKE` gets the oldest unclaimed events, and an event is redelivered when its lease expires.
  */
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
 import { type ByteReader, type ByteWriter, readCounted } from '../../wire/bytes.ts';
@@ -24,16 +24,18 @@ import {
   topicIn,
 } from './pages.ts';
 
-/** Most groups of all topics. */
+/** Across all topics. */
 const MAX_GROUPS = 10_000;
-/** Most events of a group that were handed out and are not acknowledged; newer ones wait. */
+/** Unacknowledged events per group. Newer events wait. */
 const MAX_CLAIMS = 1000;
-/** Longest name, UTF-16 units. */
+/** In UTF-16 code units. */
 const MAX_GROUP_LENGTH = 128;
-/** Groups stand below this and `topic/group`; their number below `COUNT`. */
+/**
+ * A group's key is this prefix plus `topic/group`. The number of groups is stored under `COUNT`.
+ */
 const GROUP = 'g';
 const COUNT = 'n';
-/** The `endsAt` of a claim that the next member gets. */
+/** The `endsAt` of a claim that is due for redelivery. */
 const DUE = Number.POSITIVE_INFINITY;
 
 const TAKE_COLUMNS = ['id', 'value', 'attempt', 'receipt'];
@@ -46,32 +48,32 @@ const take: Operate<TopicRecord> = (args) => {
   const after = args[4] ?? '0';
   positionIn(after);
   return (records, { index, elapsed }) => {
-    const group = groupOf(records, key) ?? found(records, after as string);
-    const behindGap = skipGap(records, topic, group);
-    if (behindGap !== null) {
-      records.set(key, behindGap);
+    const group = groupOf(records, key) ?? createGroup(records, after as string);
+    const afterGap = skipGap(records, topic, group);
+    if (afterGap !== null) {
+      records.set(key, afterGap);
       const what = `events went before group ${quoted(key)} had handled them: it goes on with those that are kept`;
-      return answer(0, TAKE_COLUMNS, [[null, what, null, null]]);
+      return result(0, TAKE_COLUMNS, [[null, what, null, null]]);
     }
-    const [next, rows] = handOut(records, topic, group, limit, index, elapsed + ttlMs);
+    const [next, rows] = claimEvents(records, topic, group, limit, index, elapsed + ttlMs);
     records.set(key, next);
-    return answer(rows.length, TAKE_COLUMNS, rows);
+    return result(rows.length, TAKE_COLUMNS, rows);
   };
 };
 
 const ack: Operate<TopicRecord> = (args) => {
   const [, key] = namesIn(args);
-  const isMeant = receiptIn(args[2]);
+  const matches = receiptIn(args[2]);
   return (records, { strict }) => {
-    const was = replaceClaim(records, key, isMeant, () => []);
+    const was = replaceClaim(records, key, matches, () => []);
     if (!was && strict) throw lost(key);
-    return answer(Number(was));
+    return result(Number(was));
   };
 };
 
 const defer: Operate<TopicRecord> = (args) => {
   const [, key] = namesIn(args);
-  const isMeant = receiptIn(args[2]);
+  const matches = receiptIn(args[2]);
   const givesBack = args[4] === 1;
   const ms = wholeIn(args[3], givesBack ? 'delayMs' : 'ttlMs', 0, MAX_LEASE_MS);
   return (records, { elapsed }) => {
@@ -79,8 +81,8 @@ const defer: Operate<TopicRecord> = (args) => {
     const deferred = (claim: Claim): Claim[] => [
       { ...claim, endsAt, takenAt: givesBack ? 0 : claim.takenAt },
     ];
-    if (!replaceClaim(records, key, isMeant, deferred)) throw lost(key);
-    return answer(1);
+    if (!replaceClaim(records, key, matches, deferred)) throw lost(key);
+    return result(1);
   };
 };
 
@@ -89,7 +91,7 @@ const work: Operate<TopicRecord> = (args) => {
   const waitMs = waitIn(args[2]);
   return (records) => {
     const isOver = (): boolean => hasWork(records, topic, groupOf(records, key));
-    return isOver() ? answer(0) : { ...answer(0), waitMs, isOver };
+    return isOver() ? result(0) : { ...result(0), waitMs, isOver };
   };
 };
 
@@ -97,7 +99,7 @@ const list: Operate<TopicRecord> = (args) => {
   const [prefix, after, limit] = listIn(args);
   return (records, { elapsed }) => {
     const groups = records.list(GROUP + prefix, GROUP + after, limit, elapsed);
-    return answer(
+    return result(
       0,
       LIST_COLUMNS,
       groups.map(([key, group]) => entryOf(records, key, group as TopicGroup)),
@@ -108,14 +110,13 @@ const list: Operate<TopicRecord> = (args) => {
 const ungroup: Operate<TopicRecord> = (args) => {
   const [, key] = namesIn(args);
   return (records) => {
-    if (groupOf(records, key) === undefined) return answer(0);
+    if (groupOf(records, key) === undefined) return result(0);
     records.set(key, null);
     records.set(COUNT, (records.get(COUNT) as number) - 1 || null);
-    return answer(1);
+    return result(1);
   };
 };
 
-/** The operations by their names. */
 export const GROUP_OPERATE: ActingModule<TopicRecord>['operations'] = {
   [TAKE.name]: take,
   [ACK.name]: ack,
@@ -125,8 +126,8 @@ export const GROUP_OPERATE: ActingModule<TopicRecord>['operations'] = {
   [UNGROUP.name]: ungroup,
 };
 
-/** A new group. Throws `OVERLOADED`. */
-function found(records: Records, after: string): TopicGroup {
+/** Throws `OVERLOADED`. */
+function createGroup(records: Records, after: string): TopicGroup {
   const count = (records.get(COUNT) as number | undefined) ?? 0;
   if (count >= MAX_GROUPS) {
     const hint = 'delete those that nobody uses';
@@ -139,7 +140,7 @@ function found(records: Records, after: string): TopicGroup {
   return { after, gaps: 0, claims: [] };
 }
 
-/** The group without the events that went before it had handled them; null when none did. */
+/** Advances the group past events that expired unhandled. Returns null if there is no gap. */
 function skipGap(records: Records, topic: string, group: TopicGroup): TopicGroup | null {
   const from = positionIn(group.after)!;
   const missed = hasMissed(
@@ -156,8 +157,10 @@ function skipGap(records: Records, topic: string, group: TopicGroup): TopicGroup
   return { after: missed ? '0' : group.after, gaps: group.gaps + 1, claims };
 }
 
-/** Claims events for a member, those that are due again before new ones: what becomes of the group, and their rows. */
-function handOut(
+/**
+ * Claims events for a consumer, redeliveries first. Returns the updated group and the result rows.
+ */
+function claimEvents(
   records: Records,
   topic: string,
   group: TopicGroup,
@@ -167,7 +170,7 @@ function handOut(
 ): [TopicGroup, SqlValue[][]] {
   const rows: SqlValue[][] = [];
   let length = 0;
-  const hasRoom = (): boolean => rows.length < limit && length < PAGE_LENGTH;
+  const hasCapacity = (): boolean => rows.length < limit && length < PAGE_LENGTH;
   function claim(number: number, attempt: number): Claim {
     const event = eventOf(records, topic, number)!;
     length += event.value.length;
@@ -179,16 +182,16 @@ function handOut(
     return { number, index: event.index, attempt, takenAt, endsAt };
   }
   const claims = group.claims.map((old) =>
-    old.endsAt === DUE && hasRoom() ? claim(old.number, old.attempt + 1) : old,
+    old.endsAt === DUE && hasCapacity() ? claim(old.number, old.attempt + 1) : old,
   );
   let { after } = group;
   const from = positionIn(after)!;
   for (
     let number = firstBehind(records, topic, from);
-    hasRoom() && claims.length < MAX_CLAIMS;
+    hasCapacity() && claims.length < MAX_CLAIMS;
     number++
   ) {
-    // Events of this very entry have no ids yet: more may follow.
+    // Events of the current entry have no ids yet, because more may follow.
     if ((eventOf(records, topic, number)?.index ?? takenAt) === takenAt) {
       if (from.index < takenAt) after = String(takenAt - 1);
       break;
@@ -199,15 +202,15 @@ function handOut(
   return [{ ...group, after, claims }, rows];
 }
 
-/** False when the group has no such claim. */
+/** Returns false if the group has no such claim. */
 function replaceClaim(
   records: Records,
   key: string,
-  isMeant: (claim: Claim) => boolean,
+  matches: (claim: Claim) => boolean,
   by: (claim: Claim) => Claim[],
 ): boolean {
   const group = groupOf(records, key);
-  const at = group?.claims.findIndex(isMeant) ?? -1;
+  const at = group?.claims.findIndex(matches) ?? -1;
   if (group === undefined || at < 0) return false;
   records.set(key, { ...group, claims: group.claims.toSpliced(at, 1, ...by(group.claims[at]!)) });
   return true;
@@ -223,7 +226,6 @@ function hasWork(records: Records, topic: string, group: TopicGroup | undefined)
   );
 }
 
-/** The topic in the key of a group. */
 export function topicOfGroup(key: string): string {
   return key.slice(GROUP.length, key.lastIndexOf('/'));
 }
@@ -241,12 +243,12 @@ function groupOf(records: Records, key: string): TopicGroup | undefined {
   return records.get(key) as TopicGroup | undefined;
 }
 
-function answer(rowsAffected: number, names: string[] = [], rows: SqlValue[][] = []): ModuleAnswer {
+function result(rowsAffected: number, names: string[] = [], rows: SqlValue[][] = []): ModuleAnswer {
   const columns = names.map((name) => ({ name, decltype: null }));
   return { rowsAffected, lastInsertRowid: 0, columns, rows };
 }
 
-/** The topic, and the key of the group. Throws `BAD_REQUEST`. */
+/** Returns the topic and the group's key. Throws `BAD_REQUEST`. */
 function namesIn(args: readonly BoundValue[]): [string, string] {
   const topic = topicIn(args[0]);
   const group = textIn(args[1], 'the name of a group', MAX_GROUP_LENGTH);
@@ -254,7 +256,7 @@ function namesIn(args: readonly BoundValue[]): [string, string] {
   return [topic, `${GROUP}${topic}/${group}`];
 }
 
-/** Tells the claim that a receipt is for. Throws `BAD_REQUEST`. */
+/** Returns a predicate that matches the receipt's claim. Throws `BAD_REQUEST`. */
 function receiptIn(given: BoundValue | undefined): (claim: Claim) => boolean {
   const match = typeof given === 'string' && /^(\d{1,15})-([1-9]\d{0,14})$/.exec(given);
   if (!match) throw badRequest('a receipt is the text that came with an event of a group');
@@ -274,12 +276,14 @@ function lost(key: string): QuorliteError {
   );
 }
 
-/** When the next of its events is due again. */
+/** The earliest lease expiry among the group's claims. */
 export function groupEndsAt({ claims }: TopicGroup): number {
   return claims.reduce((first, { endsAt }) => Math.min(first, endsAt), DUE);
 }
 
-/** The group when leases have ended by `now`. Their receipts are good until somebody else takes the events. */
+/**
+ * Marks expired leases as due. Their receipts stay valid until another consumer takes the events.
+ */
 export function groupAt(group: TopicGroup, now: number): TopicGroup {
   return {
     ...group,
@@ -287,7 +291,6 @@ export function groupAt(group: TopicGroup, now: number): TopicGroup {
   };
 }
 
-/** Appends a group. */
 export function writeGroup(out: ByteWriter, { after, gaps, claims }: TopicGroup): void {
   out.text(after);
   out.uint(gaps);
@@ -298,7 +301,6 @@ export function writeGroup(out: ByteWriter, { after, gaps, claims }: TopicGroup)
   }
 }
 
-/** The opposite of `writeGroup`. */
 export function readGroup(input: ByteReader): TopicGroup {
   return {
     after: input.text(),

@@ -1,7 +1,4 @@
-/**
- * Which operations topics have, with their codes, roles and arguments; what an event among statements may look like. An event is a
- * text of JSON, or bytes.
- */
+/** Topic operations: codes, roles and positional arguments. An event is a JSON string or bytes. */
 import { badRequest } from '../../wire/error.ts';
 import type { ModuleCall, ModuleOperation } from '../../wire/module-operation.ts';
 import { type EncodingOptions, writeContent } from '../content.ts';
@@ -14,8 +11,9 @@ export const PUBLISH: ModuleOperation = {
   role: 'write',
 };
 /**
- * Topic, after (a position; null: the end of the log), waitMs: a row of position and event for each that stands behind it. When there is none
- * within `waitMs`, one row has the position that was reached, and null.
+ * Topic, after (a position, or null for the end of the log), waitMs. Returns a row of position and
+ * event for each later event. If none arrives within `waitMs`, returns one row with the position
+ * reached and null.
  */
 export const EVENTS: ModuleOperation = {
   code: 57,
@@ -24,13 +22,16 @@ export const EVENTS: ModuleOperation = {
   role: 'read',
   listens: true,
 };
-/** Prefix, after, limit: a row of topic, events, oldest and newest (indexes) for each. */
+/** Prefix, after, limit. Returns rows of topic, event count, and oldest and newest log index. */
 export const LIST: ModuleOperation = { code: 58, name: 'topics.list', since: 2, role: 'read' };
 
-/** Topic, group, receipt: the event is handled. One row is affected unless the receipt is void, which in a transaction is `LOCK_LOST`. */
+/**
+ * Topic, group, receipt. Acknowledges an event. An invalid receipt affects no row, and fails a
+ * transaction with `LOCK_LOST`.
+ */
 export const ACK: ModuleOperation = { code: 59, name: 'topics.ack', since: 2, role: 'write' };
 
-/** All but those of `group-operations.ts`. */
+/** Excludes those in `group-operations.ts`. */
 export const TOPIC_OPERATIONS: readonly ModuleOperation[] = [PUBLISH, EVENTS, LIST, ACK];
 
 /**
@@ -46,7 +47,7 @@ export interface TopicNotice extends EncodingOptions {
   readonly notify: unknown;
 }
 
-/** The operation that an event stands for. Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST`. */
 export function publishCall({ topic, notify, encoding, ...rest }: TopicNotice): ModuleCall {
   for (const name in rest) throw badRequest(`an event has no field ${name}`);
   const event = writeContent(notify, 'an event', encoding);
@@ -66,7 +67,7 @@ export interface TopicReceipt {
   readonly receipt: string;
 }
 
-/** The operation that an event or a receipt stands for. Throws `BAD_REQUEST`. */
+/** Converts an event or a receipt to an operation. Throws `BAD_REQUEST`. */
 export function topicCall(part: TopicNotice | TopicReceipt): ModuleCall {
   if ('notify' in part || !('receipt' in part)) return publishCall(part as TopicNotice);
   return { operation: ACK, params: [part.topic, part.group, part.receipt] };

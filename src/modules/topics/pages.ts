@@ -1,4 +1,4 @@
-/** Where a listener of a topic is, how many events it gets at a time, and when it is told that it missed some. */
+/** Reads topics in result pages: listener positions, event lookup and gap detection. */
 import type { Operate } from '../../state-machine/module.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
@@ -6,23 +6,25 @@ import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { textIn } from '../arguments.ts';
 import { eventKey, headKey, type TopicEvent, type TopicHead, type TopicRecord } from './order.ts';
 
-/** Longest name, UTF-16 units. */
+/** In UTF-16 code units. */
 const MAX_TOPIC_LENGTH = 512;
-/** Most events that a listener gets at once. */
 const PAGE_EVENTS = 1000;
-/** Most of their length; one is always among them. */
+/** Maximum total length of a page's events. A page always has at least one. */
 export const PAGE_LENGTH: number = 1024 * 1024;
 
-/** What operations of topics see. */
 export type Records = Parameters<ReturnType<Operate<TopicRecord>>>[0];
 
-/** Where a listener is: behind so many events of an entry, `Infinity` for all. */
+/**
+ * A listener's position: after `part` events of entry `index`, or after all of them for `Infinity`.
+ */
 export interface Position {
   readonly index: LogIndex;
   readonly part: number;
 }
 
-/** Reads `12`, or `12.3` for one who has had the first three events of entry 12; null for none. Throws `BAD_REQUEST`. */
+/**
+ * Parses `12`, or `12.3` for the position after the third event of entry 12. Throws `BAD_REQUEST`.
+ */
 export function positionIn(after: BoundValue): Position | null {
   if (after === null) return null;
   const [, index, part] = /^(\d{1,15})(?:\.(\d{1,9}))?$/.exec(String(after)) ?? [];
@@ -32,10 +34,12 @@ export function positionIn(after: BoundValue): Position | null {
   return { index: Number(index), part: part === undefined ? Infinity : Number(part) };
 }
 
-/** The events behind a position, with their ids. Throws `INDEX_GONE` when some of them are not kept any more. */
+/**
+ * The events after a position, with their ids. Throws `INDEX_GONE` if some are no longer retained.
+ */
 export function pageBehind(records: Records, topic: string, from: Position): SqlValue[][] {
   const head = headOf(records, topic);
-  // Who has had everything asks once for each delivery.
+  // Fast path: a listener that is up to date makes this call once per delivery.
   if (head !== undefined && !isBehind(head, from)) return [];
   let number = firstBehind(records, topic, from);
   let event = eventOf(records, topic, number);
@@ -51,7 +55,7 @@ export function pageBehind(records: Records, topic: string, from: Position): Sql
   return rows;
 }
 
-/** Id and value of an event. The last one of an entry stands for the whole of it. */
+/** An event's id and value. The id of an entry's last event is the entry's index alone. */
 export function rowOf(
   { index, part, value }: TopicEvent,
   next: TopicEvent | undefined,
@@ -60,7 +64,7 @@ export function rowOf(
   return [id, value instanceof Uint8Array ? value.slice() : value];
 }
 
-/** Number of the first event that is kept behind a position; where there is none, of the next one to come. */
+/** Number of the first retained event after a position, or of the next event to be published. */
 export function firstBehind(records: Records, topic: string, from: Position): number {
   return firstOf(headOf(records, topic)?.last ?? 0, (number) => {
     const event = eventOf(records, topic, number);
@@ -68,29 +72,31 @@ export function firstBehind(records: Records, topic: string, from: Position): nu
   });
 }
 
-/** Whether events are gone between a position and the `first` one that is kept behind it. */
+/** Whether events are missing between `from` and `first`, the first retained event after it. */
 export function hasMissed(
   records: Records,
   topic: string,
   from: Position,
   first: TopicEvent | undefined,
 ): boolean {
-  const before = first ? beforeThat(first) : (headOf(records, topic) ?? beforeAll(records));
-  // Nobody has seen anything at 0: there it begins with what is kept.
+  const before = first ? previousPosition(first) : (headOf(records, topic) ?? beforeAll(records));
+  // Position 0 means the oldest retained event.
   return from.index > 0 && isBehind(before, from);
 }
 
-/** Where the event before another one stood: the last one of its entry, if that is an earlier one. */
-function beforeThat({ index, part, distance }: TopicEvent): Position {
+/** The position of the preceding event. */
+function previousPosition({ index, part, distance }: TopicEvent): Position {
   return distance === 0 ? { index, part: part - 1 } : { index: index - distance, part: Infinity };
 }
 
-/** Whether one position comes later than another. */
 export function isBehind({ index, part }: Position, from: Position): boolean {
   return index > from.index || (index === from.index && part > from.part);
 }
 
-/** The first of the numbers up to `last` that `holds`, as all behind it do; `last + 1` for none. Listeners mostly wait for the last ones. */
+/**
+ * Finds the first number in 1..`last` for which the monotonic predicate `holds` is true, or `last +
+ * 1`. It gallops back from the end, where most listeners are.
+ */
 export function firstOf(last: number, holds: (number: number) => boolean): number {
   let [not, first] = [0, last + 1];
   for (let step = 1; not === 0 && first > 1; step *= 2) {
@@ -106,13 +112,13 @@ export function firstOf(last: number, holds: (number: number) => boolean): numbe
   return first;
 }
 
-/** Where the last event of a topic may have stood that nothing is kept of. */
+/** The latest possible position of the last event of a topic that has no records. */
 export function beforeAll(records: Records): TopicHead {
-  return { last: 0, index: goneOf(records), part: 0, endsAt: 0 };
+  return { last: 0, index: removedIndex(records), part: 0, endsAt: 0 };
 }
 
-/** The last index of all topics that went. */
-function goneOf(records: Records): LogIndex {
+/** The highest index of any removed topic. */
+function removedIndex(records: Records): LogIndex {
   return (records.get('') as LogIndex | undefined) ?? 0;
 }
 
@@ -121,7 +127,7 @@ export function headOf(records: Records, topic: string): TopicHead | undefined {
   return records.get(headKey(topic)) as TopicHead | undefined;
 }
 
-/** Undefined for an event that is not kept. */
+/** Undefined for an event that is not retained. */
 export function eventOf(records: Records, topic: string, number: number): TopicEvent | undefined {
   return records.get(eventKey(topic, number)) as TopicEvent | undefined;
 }

@@ -1,4 +1,4 @@
-/** `/v1/topics` and `/v1/topics/{topic}`, and events among the statements of `POST /v1/txn`; `events.ts` streams them. */
+/** The `/v1/topics` routes, and events in `POST /v1/txn`. */
 import {
   answerAt,
   jsonResponse,
@@ -21,7 +21,7 @@ import { LIST, PUBLISH, type TopicNotice } from './operations.ts';
 
 const TIMEOUT = { timeoutMs: 'Request timeout in milliseconds' };
 
-/** An event among the statements of a transaction. */
+/** An event in a transaction. */
 export const topicPart: Shape<TopicNotice> = object<Omit<TopicNotice, 'encoding'>>(
   { topic: text('Topic name', 1, 512), notify: valueJson },
   ['topic', 'notify'],
@@ -60,7 +60,6 @@ async function list(call: Call): Promise<Answer> {
   return answerAt(call, `"topics":${JSON.stringify(topics)}`, index);
 }
 
-/** See the file's comment. */
 export const topicRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

@@ -1,12 +1,10 @@
-/** How many events topics keep, how many bytes of them, and for how long. */
+/** Cluster settings for the retention of topic events. */
 import type { SettingSpec } from '../../state-machine/setting.ts';
 
 const MIB = 1024 * 1024;
 
-/** Their names. */
 export type TopicSetting = 'topicEvents' | 'topicBytes' | 'topicMs';
 
-/** See the file's comment. */
 export const TOPIC_SETTINGS: { readonly [N in TopicSetting]: SettingSpec } = {
   topicEvents: {
     default: 100_000,

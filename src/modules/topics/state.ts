@@ -1,4 +1,7 @@
-/** What each operation of topics does: where an event stands, and how long it is kept. `pages.ts` finds events, `groups.ts` hands them out. */
+/**
+ * Topics in the state machine: publishing, reading and retention. `pages.ts` finds events, and
+ * `groups.ts` has the consumer groups.
+ */
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
@@ -16,9 +19,8 @@ import {
 } from './order.ts';
 import { beforeAll, eventOf, firstOf, headOf, pageBehind, positionIn, topicIn } from './pages.ts';
 
-/** Version of the encoding. */
 const TOPIC_VERSION = 1;
-/** What a record is. */
+/** Record tags in checkpoints. */
 const Kind = { event: 0, head: 1, number: 2, group: 3 } as const;
 
 const EVENT_COLUMNS: ModuleAnswer['columns'] = [
@@ -43,7 +45,7 @@ const publish: Operate<TopicRecord> = ([name, value]) => {
     const before = headOf(records, topic) ?? beforeAll(records);
     const distance = index - before.index;
     const part = distance === 0 ? before.part + 1 : 1;
-    // Events end in their order, also after `topicMs` was made shorter.
+    // Events must expire in order, even after `topicMs` was reduced.
     const endsAt = Math.max(elapsed + topicMs, before.endsAt);
     const last = before.last + 1;
     records.set(headKey(topic), { last, index, part, endsAt });
@@ -59,7 +61,7 @@ const events: Operate<TopicRecord> = ([name, after, given]) => {
   return (records, { index }) => {
     const rows = from === null ? [] : pageBehind(records, topic, from);
     const waits = rows.length === 0 && from !== null && waitMs > 0;
-    // A replica that is behind must not take a listener back.
+    // A lagging replica must not move a listener backwards.
     if (rows.length === 0)
       rows.push([from === null || from.index < index ? String(index) : (after as string), null]);
     return {
@@ -88,7 +90,6 @@ const list: Operate<TopicRecord> = (args) => {
   };
 };
 
-/** See the file's comment. */
 export const topics: ActingModule<TopicRecord> = {
   section: 'topics',
   order: () => new TopicOrder(),
@@ -136,7 +137,7 @@ function readRecord(input: ByteReader): TopicRecord {
   const kind = input.u8();
   if (kind === Kind.number) return input.uint();
   if (kind === Kind.group) return readGroup(input);
-  const stands = { index: input.uint(), part: input.uint(), endsAt: input.f64() };
-  if (kind === Kind.head) return { ...stands, last: input.uint() };
-  return { ...stands, distance: input.uint(), value: readValue(input) as string | Uint8Array };
+  const common = { index: input.uint(), part: input.uint(), endsAt: input.f64() };
+  if (kind === Kind.head) return { ...common, last: input.uint() };
+  return { ...common, distance: input.uint(), value: readValue(input) as string | Uint8Array };
 }

@@ -1,12 +1,16 @@
 /**
- * What the main log is told about volatile caches: which epoch they are in, and which versions it may give. Nodes ask for it
- * themselves. All answer a row of the epoch's number, floor and ceiling, then its founders.
+ * Operations in the main log that track the epoch of volatile caches and reserve their versions.
+ * Nodes send them. All return a row of the epoch's number, floor and ceiling, followed by its
+ * initial members.
  */
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 
-/** The number of the epoch that is given up, then node and replica of each founder. */
+/**
+ * Starts an epoch: the number of the abandoned epoch, then node and replica id of each initial
+ * member.
+ */
 export const FOUND: ModuleOperation = { code: 45, name: 'volatile.found', since: 2, role: 'admin' };
-/** The ceiling that is to be raised. */
+/** The current ceiling, which is to be raised. */
 export const RESERVE: ModuleOperation = {
   code: 46,
   name: 'volatile.reserve',
@@ -16,8 +20,10 @@ export const RESERVE: ModuleOperation = {
 /** No arguments. */
 export const EPOCH: ModuleOperation = { code: 47, name: 'volatile.epoch', since: 2, role: 'read' };
 
-/** All of them. */
 export const EPOCH_OPERATIONS: readonly ModuleOperation[] = [FOUND, RESERVE, EPOCH];
 
-/** Versions that are reserved at a time. The main log hears of an epoch once in so many writes; 2^25 epochs have room. */
+/**
+ * Versions per reservation, and so volatile writes per write to the main log. It allows 2^25
+ * reservations.
+ */
 export const RESERVED_VERSIONS: number = 2 ** 28;

@@ -1,6 +1,6 @@
 /**
- * Which epoch of volatile caches is in force, and why their versions grow although they begin empty. Each epoch gives those above
- * its floor, up to a ceiling that is the floor of the next one.
+ * The current epoch of volatile caches. Each epoch starts empty but issues versions between its
+ * floor and its ceiling, which becomes the next floor. Versions therefore never decrease.
  */
 import type { ActingModule, Operate } from '../../state-machine/module.ts';
 import { readCounted } from '../../wire/bytes.ts';
@@ -9,10 +9,11 @@ import type { StatementResult } from '../../wire/result.ts';
 import { VOLATILE_TWINS } from '../cache/operations.ts';
 import { EPOCH, FOUND, RESERVE, RESERVED_VERSIONS } from './operations.ts';
 
-/** Version of the encoding. */
 const EPOCH_VERSION = 1;
 
-/** The one record. Founders stand in pairs of node and replica. */
+/**
+ * The module's only record. `founders` are the initial members, as pairs of node and replica id.
+ */
 export type EpochRow = readonly [
   number: number,
   floor: number,
@@ -20,15 +21,15 @@ export type EpochRow = readonly [
   ...founders: number[],
 ];
 
-/** What is in force before the first epoch. */
+/** The state before the first epoch. */
 export const NO_EPOCH: EpochRow = [0, 0, 0];
 
-function answer(epoch: EpochRow = NO_EPOCH): StatementResult {
+function result(epoch: EpochRow = NO_EPOCH): StatementResult {
   const columns = epoch.map((_, at) => ({ name: `${at}`, decltype: null }));
   return { rowsAffected: 0, lastInsertRowid: 0, columns, rows: [epoch] };
 }
 
-const found: Operate<EpochRow> = ([previous, ...given]) => {
+const startEpoch: Operate<EpochRow> = ([previous, ...given]) => {
   const founders = given as number[];
   const replicas = new Set(founders.filter((_, at) => at % 2));
   const areIds = founders.every((id) => Number.isSafeInteger(id) && id > 0);
@@ -40,7 +41,7 @@ const found: Operate<EpochRow> = ([previous, ...given]) => {
     if (number === previous) {
       records.set('', [number + 1, ceiling, ceiling + RESERVED_VERSIONS, ...founders]);
     }
-    return answer(records.get(''));
+    return result(records.get(''));
   };
 };
 
@@ -50,17 +51,16 @@ const reserve: Operate<EpochRow> =
     const [number, floor, ceiling, ...founders] = records.get('') ?? NO_EPOCH;
     if (ceiling === reached)
       records.set('', [number, floor, ceiling + RESERVED_VERSIONS, ...founders]);
-    return answer(records.get(''));
+    return result(records.get(''));
   };
 
-/** On their own these operations never come to the main log. */
+/** These operations reach the main log only inside a transaction. */
 function refuseInTransaction(): never {
   throw new QuorliteError('BAD_REQUEST', 'a volatile cache cannot be part of a transaction', {
     hint: 'change it after the transaction, or use a durable cache',
   });
 }
 
-/** See the file's comment. */
 export const epochs: ActingModule<EpochRow> = {
   section: 'volatile',
   write(out, epoch) {
@@ -75,8 +75,8 @@ export const epochs: ActingModule<EpochRow> = {
   stats: () => ({}),
   operations: {
     ...Object.fromEntries(VOLATILE_TWINS.map(({ name }) => [name, refuseInTransaction])),
-    [FOUND.name]: found,
+    [FOUND.name]: startEpoch,
     [RESERVE.name]: reserve,
-    [EPOCH.name]: () => (records) => answer(records.get('')),
+    [EPOCH.name]: () => (records) => result(records.get('')),
   },
 };

@@ -1,4 +1,7 @@
-/** `.webhook` and `.webhooks` of the shell. A secret comes from a file, so that it stands in no history. */
+/**
+ * The shell commands `.webhook` and `.webhooks`. The secret is read from a file, so that it stays
+ * out of the shell history.
+ */
 
 import type { DotCommand } from '../../cli/shell/dot-command.ts';
 import { formatRows } from '../../cli/shell/format.ts';
@@ -9,7 +12,6 @@ import { tablesAndOptions } from '../changes/commands.ts';
 const USAGE = '.webhook NAME URL SECRET_FILE [TABLE…] [after=ID]';
 const FIELDS = ['name', 'origin', 'tables', 'after', 'failures', 'error'] as const;
 
-/** `.webhook`. */
 export const webhookCommand: DotCommand = {
   usage: USAGE,
   help: 'Create or update a webhook; .webhook NAME delete removes it',
@@ -24,7 +26,6 @@ export const webhookCommand: DotCommand = {
   },
 };
 
-/** `.webhooks`. */
 export const webhooksCommand: DotCommand = {
   usage: '.webhooks',
   help: 'List webhooks and their delivery status',
@@ -42,7 +43,7 @@ function secretIn(file: string): string {
   try {
     return readTextFile(file, 'BAD_REQUEST').trim();
   } catch {
-    // Its name is not repeated: it may be the secret itself.
+    // The error omits the path, which may be the secret passed by mistake.
     throw new UsageError(
       'SECRET_FILE cannot be read',
       'pass the path of a file that contains the secret',

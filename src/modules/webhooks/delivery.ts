@@ -1,6 +1,7 @@
 /**
- * When the leader posts changes to a webhook, and how long it pauses after a failure. One request is under way at a time, and the next
- * waits until the log says how that one ended: so a new leader repeats one request at most, and one that was deposed sends no second.
+ * Webhook delivery on the leader. One request is in flight at a time, and the next waits until its
+ * result is in the log. A new leader therefore repeats at most one request, and a deposed leader
+ * sends no second one.
  */
 import type { NodeParts } from '../../node/parts.ts';
 import { ModuleReads } from '../../node/reads/module-reads.ts';
@@ -18,16 +19,16 @@ import { TRIED } from './operations.ts';
 import { type Message, type Post, post } from './post.ts';
 import { type Webhook, webhooks } from './state.ts';
 
-/** The pause after a failure doubles from the first to the second, milliseconds. */
+/** Bounds of the exponential backoff after a failure. */
 const FIRST_PAUSE_MS = 500;
-const LAST_PAUSE_MS = 60_000;
-/** A webhook whose tables are quiet moves past the changes of others after so long. */
+const MAX_PAUSE_MS = 60_000;
+/** After this time, a webhook with idle tables advances past the changes of other tables. */
 const QUIET_MS = 20_000;
 
-/** A page, and what was lost before it. */
+/** A result page, and a description of the gap before it, if any. */
 type Batch = ChangePage & { readonly gap?: string };
 
-/** Sends one webhook, for as long as this node leads and nobody sets it anew. */
+/** Delivers one webhook until this node loses leadership or the webhook is changed. */
 export class Delivery {
   readonly #node: NodeParts;
   readonly #name: string;
@@ -47,7 +48,7 @@ export class Delivery {
     this.#reads = new ModuleReads({ gate: replica.reads, watchers, platform, stateMachine });
   }
 
-  /** Rejects after a failure of the cluster. */
+  /** Rejects after a cluster failure. */
   async run(): Promise<void> {
     const { watchers } = this.#node;
     const unwatch = watchers.watch(() => {
@@ -62,7 +63,7 @@ export class Delivery {
     }
   }
 
-  /** As the log has left it; undefined when this delivery is over. */
+  /** The committed webhook, or undefined if this delivery must stop. */
   get #webhook(): Webhook | undefined {
     const { stopped, raft, stateMachine } = this.#node.replica;
     if (stopped || this.#stop.signal.aborted || raft.role !== 'leader') return undefined;
@@ -88,7 +89,7 @@ export class Delivery {
     );
     await this.#report(webhook, error === null ? batch.reached : webhook.after, error);
     if (error === null) return;
-    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** webhook.failures, LAST_PAUSE_MS);
+    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** webhook.failures, MAX_PAUSE_MS);
     logger.warn('webhook failed', { webhook: this.#name, error, pauseMs });
     await this.#until<void>((resolve) => {
       const timer = platform.timers.after(pauseMs, resolve);
@@ -96,7 +97,9 @@ export class Delivery {
     });
   }
 
-  /** An idle cluster is not written to. */
+  /**
+   * Whether there are changes to advance past. Otherwise reporting would write to an idle cluster.
+   */
   #hasPassedOthers({ after }: Webhook): boolean {
     const records = this.#node.replica.stateMachine.acting!.recordsIfAny(changes)!;
     return after.includes('.') || records.committed(HEAD, 0)!.index > Number(after);
@@ -126,7 +129,7 @@ export class Delivery {
     const span = [this.#setAt, after, events[0]?.id, events.at(-1)?.id];
     const id = `msg_${crc32c(new TextEncoder().encode(this.#name))}_${span.join('_')}`;
     const body = changeJson({ webhook: this.#name, ...(gap && { gap }), events });
-    // Full stops part what is signed.
+    // Full stops separate the signed fields, so the id must have none.
     return { id: id.replaceAll('.', '-'), body };
   }
 
@@ -145,17 +148,17 @@ export class Delivery {
     });
   }
 
-  /** Waits for what `begin` begins, which returns how to give up; rejects when the delivery is over. */
+  /** Awaits the operation that `begin` starts. If the delivery stops, cancels it and rejects. */
   async #until<T>(
     begin: (resolve: (value: T) => void, reject: (error: unknown) => void) => () => void,
   ): Promise<T> {
     const { signal } = this.#stop;
     signal.throwIfAborted();
     return new Promise((resolve, reject) => {
-      const giveUp = begin(resolve, reject);
-      // It waits for one thing at a time.
+      const cancel = begin(resolve, reject);
+      // One handler suffices, because only one operation is pending at a time.
       signal.onabort = () => {
-        giveUp();
+        cancel();
         reject(signal.reason);
       };
     });

@@ -1,10 +1,13 @@
 /**
- * Which operations webhooks have. All are for admins and go through the log, the list too. They hold secrets: observers and the page of
- * the log get nothing of their arguments.
+ * Webhook operations. All require `admin` and go through the log, even `LIST`. Their arguments hold
+ * secrets, and are hidden from observers and log listings.
  */
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 
-/** Name, URL, secret, tables (JSON; null: all), after (null: where it is, for a new one now). */
+/**
+ * Name, URL, secret, tables (JSON, or null for all), after (null keeps the position; a new webhook
+ * starts now).
+ */
 export const SET: ModuleOperation = { code: 80, name: 'webhooks.set', since: 2, role: 'admin' };
 /** Name. */
 export const DELETE: ModuleOperation = {
@@ -13,10 +16,12 @@ export const DELETE: ModuleOperation = {
   since: 2,
   role: 'admin',
 };
-/** One value: all `WebhookEntry`s as JSON. */
+/** Returns one value: a JSON list of `WebhookEntry`. */
 export const LIST: ModuleOperation = { code: 82, name: 'webhooks.list', since: 2, role: 'admin' };
-/** What the leader says of a delivery: name, the webhook's turn before it, the position after it, what went wrong or null. */
+/**
+ * The leader's report of a delivery: name, the webhook's `turn` before it, the position after it,
+ * and the error or null.
+ */
 export const TRIED: ModuleOperation = { code: 83, name: 'webhooks.tried', since: 2, role: 'admin' };
 
-/** All of them. */
 export const WEBHOOK_OPERATIONS: readonly ModuleOperation[] = [SET, DELETE, LIST, TRIED];

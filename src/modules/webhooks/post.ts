@@ -1,26 +1,27 @@
-/** One request of a webhook: how it is signed (as Standard Webhooks are), how long its receiver has, and what counts as taken. */
+/** Sends one webhook request, signed according to the Standard Webhooks specification. */
 
 import type { Platform } from '../../platform/contract.ts';
 import { decodeBase64, encodeBase64 } from '../../wire/base64.ts';
 import type { Webhook } from './state.ts';
 
-/** A receiver answers within so many milliseconds. */
-const ANSWER_MS = 10_000;
-/** How a secret begins that is bytes in base64. */
+const RESPONSE_TIMEOUT_MS = 10_000;
+/** Prefix of a Base64-encoded secret. */
 const ENCODED = 'whsec_';
 
 const encoder = new TextEncoder();
 
-/** What is sent. The same `id` stands for the same events. */
+/** The same events always have the same `id`. */
 export interface Message {
   readonly id: string;
   readonly body: string;
 }
 
-/** How a request is made. */
 export type Post = typeof post;
 
-/** Null when the receiver has taken it, else what went wrong: in words of our own, since a runtime's may hold the URL. */
+/**
+ * Returns null on success, otherwise a description of the failure. The runtime's message is not
+ * used, because it may contain the URL.
+ */
 export async function post(
   { url, secret }: Pick<Webhook, 'url' | 'secret'>,
   { id, body }: Message,
@@ -29,7 +30,7 @@ export async function post(
 ): Promise<string | null> {
   const request = new AbortController();
   const end = (): void => request.abort();
-  const timer = timers.after(ANSWER_MS, end);
+  const timer = timers.after(RESPONSE_TIMEOUT_MS, end);
   stopped.addEventListener('abort', end);
   try {
     const seconds = String(Math.floor(clock.wallMs() / 1000));
@@ -40,7 +41,7 @@ export async function post(
       'webhook-signature': `v1,${await sign(secret, `${id}.${seconds}.${body}`)}`,
     };
     const { signal } = request;
-    // Rows go to the address that an admin named, and to no other.
+    // Redirects are not followed, so that rows go only to the configured address.
     const response = await fetch(url, {
       method: 'POST',
       headers,
@@ -51,7 +52,7 @@ export async function post(
     response.body?.cancel().catch(() => {});
     return response.ok ? null : `status ${response.status}`;
   } catch (error) {
-    if (request.signal.aborted) return `no response within ${ANSWER_MS} ms`;
+    if (request.signal.aborted) return `no response within ${RESPONSE_TIMEOUT_MS} ms`;
     const { code } = ((error as Error).cause ?? error) as { code?: unknown };
     return typeof code === 'string' ? `no connection: ${code.slice(0, 60)}` : 'no connection';
   } finally {

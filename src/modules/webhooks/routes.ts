@@ -1,4 +1,4 @@
-/** `/v1/webhooks` and `/v1/webhooks/{name}`, for admins. */
+/** The `/v1/webhooks` routes. */
 import { answerAt, POSITION_SCHEMA, timeoutOf, timeoutQuery } from '../../api/answer.ts';
 import type { Call } from '../../api/context.ts';
 import type { Answer } from '../../api/messages.ts';
@@ -72,7 +72,6 @@ const ONE = {
   answer: changeAnswer,
 } as const;
 
-/** See the file's comment. */
 export const webhookRoutes: readonly AnyRoute[] = [
   route({
     method: 'GET',

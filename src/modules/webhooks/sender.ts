@@ -1,12 +1,12 @@
-/** When a leader begins to send a webhook: at its next look, also after a failure of the cluster. The code for it is loaded then. */
+/** Starts webhook deliveries on the leader, and restarts them after a cluster failure. */
 import type { NodeParts } from '../../node/parts.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import { MAX_WEBHOOKS, webhooks } from './state.ts';
 
-/** Names of the webhooks that each node is sending. */
+/** Names of the webhooks that each node is delivering. */
 const sending = new WeakMap<NodeParts, Set<string>>();
 
-/** For a leader, again and again: begins to send the webhooks that it does not send yet. */
+/** Called periodically on the leader. Starts a delivery for each webhook that has none. */
 export function sendWebhooks(
   node: NodeParts,
   deliver: (name: string, setAt: number) => Promise<void> = (name, setAt) =>

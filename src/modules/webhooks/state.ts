@@ -1,4 +1,4 @@
-/** How many webhooks there may be, what their URLs and secrets look like, what admins see of them, and how far each has come. */
+/** Webhooks in the state machine: their configuration and delivery position. */
 
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
@@ -8,26 +8,28 @@ import { feedIsOff, tablesIn } from '../changes/state.ts';
 import { positionIn } from '../topics/pages.ts';
 import { DELETE, LIST, SET, TRIED } from './operations.ts';
 
-/** Version of the encoding. */
 const WEBHOOK_VERSION = 1;
-/** Each has a request under way at the leader. */
+/** Each may have a request in flight on the leader. */
 export const MAX_WEBHOOKS = 64;
-/** Runtimes parse URLs differently, so replicas must not ask theirs. */
+/** Runtimes parse URLs differently, so replicas must not use `URL`. */
 const URL_FORM = /^(https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?)(?:[/?][!-~]*)?$/i;
 const SECRET_FORM =
   /^(?:whsec_(?:[a-zA-Z\d+/]{4}){6,}(?:[a-zA-Z\d+/]{2}==|[a-zA-Z\d+/]{3}=)?|(?!whsec_).{16,})$/;
 
-/** A webhook. Never changed in place. */
+/** Immutable. */
 export interface Webhook {
   readonly url: string;
   readonly secret: string;
   readonly tables: readonly string[] | null;
-  /** Its receiver has taken everything up to here. */
+  /** The receiver has accepted all events up to this position. */
   readonly after: string;
-  /** Index of the entry that set it, and of the one that changed it last: a report counts only if it names that one. */
+  /**
+   * Indexes of the entries that set it and that last changed it. A delivery report counts only if
+   * it names the current `turn`.
+   */
   readonly setAt: number;
   readonly turn: number;
-  /** Since the last success, and why the last one failed. */
+  /** Failures since the last success, and the last error. */
   readonly failures: number;
   readonly error: string | null;
 }
@@ -52,7 +54,7 @@ const set: Operate<Webhook> = ([name, given, key, named = null, from = null]) =>
     if (old === undefined && records.size >= MAX_WEBHOOKS) {
       throw badRequest(`a cluster has up to ${MAX_WEBHOOKS} webhooks: delete one first`);
     }
-    // Writes that were sent behind this one may share its entry.
+    // Writes that were sent after this one may share its entry.
     const after = (from as string | null) ?? old?.after ?? String(index - 1);
     const fresh = { setAt: index, turn: index, failures: 0, error: null };
     records.set(id, { url, secret, tables: tables && [...tables], after, ...fresh });
@@ -72,7 +74,7 @@ const remove: Operate<Webhook> = ([name]) => {
 const list: Operate<Webhook> = () => (records) => {
   const entries = records.list('', '', MAX_WEBHOOKS, 0).map(([name, webhook]) => {
     const { url, tables, after, failures, error } = webhook;
-    // Many services keep a token in the path.
+    // Only the origin is listed, because many services put a token in the path.
     return { name, origin: URL_FORM.exec(url)![1], tables, after, failures, error };
   });
   const columns = [{ name: 'webhooks', decltype: 'TEXT' }];
@@ -100,7 +102,6 @@ function affected(any: boolean): ModuleAnswer {
   return { rowsAffected: Number(any), lastInsertRowid: 0 };
 }
 
-/** See the file's comment. */
 export const webhooks: ActingModule<Webhook> = {
   section: 'webhooks',
   isSecret: true,

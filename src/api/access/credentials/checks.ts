@@ -1,46 +1,45 @@
 /**
- * How many signatures of JWTs a node checks at once, and who waits. A forged JWT looks like any other until it is checked, so none is turned
- * away because of others: each connection has one place in the line.
+ * Limits concurrent JWT signature checks. A forged JWT cannot be recognised before its check, so
+ * each connection gets one queue slot and cannot crowd out the others.
  */
 import { QuorliteError } from '../../../wire/error.ts';
 import { Fifo } from '../../../wire/fifo.ts';
 
-/** They take threads that also write the node's files. */
-const AT_ONCE = 2;
+/** Checks use the thread pool that also writes the node's files. */
+const CONCURRENCY = 2;
 
-/** The line before the checks. */
 export class Checks {
-  readonly #most: number;
-  readonly #line = new Fifo<() => void>();
-  readonly #inLine = new Set<object>();
+  readonly #maxWaiting: number;
+  readonly #queue = new Fifo<() => void>();
+  readonly #queued = new Set<object>();
   #running = 0;
 
-  /** `most`: how many may wait, which is as many as there can be connections. */
-  constructor(most: number) {
-    this.#most = most;
+  /** `maxWaiting` should equal the connection limit. */
+  constructor(maxWaiting: number) {
+    this.#maxWaiting = maxWaiting;
   }
 
-  /** Runs `check` in its turn. Fails with `OVERLOADED` for a connection that has one waiting already. */
+  /** Queues `check`. Fails with `OVERLOADED` if the connection already has a check waiting. */
   async run<T>(connection: object, check: () => Promise<T>): Promise<T> {
-    if (this.#running < AT_ONCE) this.#running++;
+    if (this.#running < CONCURRENCY) this.#running++;
     else await this.#wait(connection);
     try {
       return await check();
     } finally {
-      const next = this.#line.shift();
+      const next = this.#queue.shift();
       if (next) next();
       else this.#running--;
     }
   }
 
   async #wait(connection: object): Promise<void> {
-    if (this.#inLine.has(connection) || this.#line.length >= this.#most) {
+    if (this.#queued.has(connection) || this.#queue.length >= this.#maxWaiting) {
       throw new QuorliteError('OVERLOADED', 'too many new JWTs are waiting for verification', {
         hint: 'send one new JWT at a time on each connection',
       });
     }
-    this.#inLine.add(connection);
-    await new Promise<void>((begin) => this.#line.push(begin));
-    this.#inLine.delete(connection);
+    this.#queued.add(connection);
+    await new Promise<void>((begin) => this.#queue.push(begin));
+    this.#queued.delete(connection);
   }
 }

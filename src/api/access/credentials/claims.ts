@@ -1,4 +1,7 @@
-/** What the claims of a JWT grant: what its claim `quorlite` says, else its scopes `quorlite:RIGHT`; never more than `jwt.rights`. */
+/**
+ * Derives a grant from a JWT's `quorlite` claim, or else from its `quorlite:RIGHT` scopes. The
+ * grant may not exceed `jwt.rights`.
+ */
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { JwtClaims, ResolvedJwt } from '../../../config/jwt-config.ts';
 import { badRequest } from '../../../wire/error.ts';
@@ -6,7 +9,7 @@ import { hasRight, RIGHTS, readGrant } from '../../../wire/grant.ts';
 import { hexOf } from '../../../wire/hex.ts';
 import type { Holder } from '../contract.ts';
 
-/** Throws `BAD_REQUEST` for claims that grant nothing, or too much. */
+/** Throws `BAD_REQUEST` if the claims grant nothing or too much. */
 export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   const { sub, exp, scope, scp, [config.claim]: given } = claims;
   if (typeof sub !== 'string' || sub.length > 255)
@@ -24,7 +27,7 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   const surplus = grant.rights.find((right) => !hasRight(config, right));
   if (surplus !== undefined)
     throw badRequest(`jwt.rights of this node does not include ${surplus}`);
-  // With the grant: a narrower JWT must not get at the results that are kept for a wider one.
+  // The id includes the grant, so that a narrower JWT cannot read results retained for a wider one.
   const hash = sha256(new TextEncoder().encode(JSON.stringify([sub, grant])));
   const id = `jwt:${hexOf(hash.subarray(0, 16))}`;
   return { kind: 'jwt', name: sub, id, grant, expiresAt: Math.floor(Number(exp) * 1000) };

@@ -1,30 +1,32 @@
-/** When connections and streams hear that their token has ended: in the turn that applies a revocation, within a second of its expiry. */
+/**
+ * Notifies connections and streams that their token is no longer valid: when a revocation is
+ * applied, or within a second of expiry.
+ */
 import { tokenEnded } from '../../../modules/tokens/state.ts';
 import type { Platform, TimerHandle } from '../../../platform/contract.ts';
 import type { QuorliteError } from '../../../wire/error.ts';
 import type { Holder, Lifetime } from '../contract.ts';
 import type { TokenTable } from './token-table.ts';
 
-/** How often the calendar is looked at while somebody listens, milliseconds. */
-const LOOK_MS = 1000;
+/** Interval between expiry checks while there are listeners. */
+const CHECK_INTERVAL_MS = 1000;
 
-interface Listening {
+interface Subscription {
   readonly lifetime: Lifetime;
   readonly listener: (error: QuorliteError) => void;
 }
 
-/** That of the API secret. */
+/** The lifetime of the API secret. */
 export const FOREVER: Lifetime = {
   hasEnded: () => false,
   whenSure: (done) => done(null),
   onEnd: () => () => {},
 };
 
-/** The lifetimes of all tokens at one node. */
 export class Lifetimes {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
   readonly #table: TokenTable | undefined;
-  readonly #listening = new Set<Listening>();
+  readonly #subscriptions = new Set<Subscription>();
   #timer: TimerHandle | undefined;
   #unwatch: (() => void) | undefined;
 
@@ -42,39 +44,39 @@ export class Lifetimes {
         (expiresAt !== null && clock.wallMs() >= expiresAt),
       whenSure: (done) =>
         table === undefined || table.isTrusted ? done(null) : table.catchUp(done),
-      onEnd: (listener) => this.#listen({ lifetime, listener }),
+      onEnd: (listener) => this.#subscribe({ lifetime, listener }),
     };
     return lifetime;
   }
 
-  #listen(listening: Listening): () => void {
-    if (this.#listening.size === 0) {
-      this.#unwatch = this.#table?.watch(() => this.#look());
-      this.#lookLater();
+  #subscribe(subscription: Subscription): () => void {
+    if (this.#subscriptions.size === 0) {
+      this.#unwatch = this.#table?.watch(() => this.#check());
+      this.#scheduleCheck();
     }
-    this.#listening.add(listening);
-    return () => this.#leave(listening);
+    this.#subscriptions.add(subscription);
+    return () => this.#unsubscribe(subscription);
   }
 
-  #leave(listening: Listening): void {
-    if (!this.#listening.delete(listening) || this.#listening.size > 0) return;
+  #unsubscribe(subscription: Subscription): void {
+    if (!this.#subscriptions.delete(subscription) || this.#subscriptions.size > 0) return;
     this.#unwatch?.();
     this.#platform.timers.cancel(this.#timer!);
   }
 
-  #lookLater(): void {
-    this.#timer = this.#platform.timers.after(LOOK_MS, () => {
-      this.#lookLater();
-      this.#look();
+  #scheduleCheck(): void {
+    this.#timer = this.#platform.timers.after(CHECK_INTERVAL_MS, () => {
+      this.#scheduleCheck();
+      this.#check();
     });
   }
 
-  #look(): void {
+  #check(): void {
     let error: QuorliteError | undefined;
-    for (const listening of this.#listening) {
-      if (!listening.lifetime.hasEnded()) continue;
-      this.#leave(listening);
-      listening.listener((error ??= tokenEnded()));
+    for (const subscription of this.#subscriptions) {
+      if (!subscription.lifetime.hasEnded()) continue;
+      this.#unsubscribe(subscription);
+      subscription.listener((error ??= tokenEnded()));
     }
   }
 }

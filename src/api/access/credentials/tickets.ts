@@ -1,6 +1,7 @@
 /**
- * One-minute tokens for `EventSource`, which can send no header. A ticket names its holder and is signed with the node's secrets, so every
- * node can check it, nothing is written for it, and no database has its key.
+ * Tickets: one-minute tokens for `EventSource`, which cannot send headers. A ticket names its
+ * holder and is signed with the node's secrets. Any node can therefore verify it without a write,
+ * and its key is not in the database.
  */
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';
@@ -10,20 +11,18 @@ import { createTokenVerifier, type Stretch } from '../../../wire/token-proof.ts'
 import type { Holder } from '../contract.ts';
 import { isSecret } from './texts.ts';
 
-/** How long a ticket opens streams, milliseconds. */
 export const TICKET_MS = 60_000;
 
 const FORM = /^(qls_(\d{1,16})\.([\w~-]{1,16000}))\.([\da-f]{64})$/;
 const encoder = new TextEncoder();
 
-/** Of a JWT all that it said; of others their id. */
+/** The whole holder for a JWT, otherwise its id. */
 export type TicketHolder = Holder | string;
 
-/** See the file's comment. */
 export class Tickets {
   readonly #key: Uint8Array;
 
-  /** The secrets are stretched: whoever has a ticket can try guesses against it. */
+  /** The key is stretched, because a ticket allows offline guessing of the secrets. */
   constructor(secrets: string, stretch: Stretch | undefined) {
     this.#key = createTokenVerifier(secrets, encoder.encode('Quorlite tickets'), stretch).serverKey;
   }
@@ -34,7 +33,10 @@ export class Tickets {
     return `${signed}.${this.#sign(signed)}`;
   }
 
-  /** Null for one that is false or old, or that a node with a wrong clock made to last. */
+  /**
+   * Returns null if the ticket is forged, has expired, or expires too far ahead (issued by a node
+   * with a wrong clock).
+   */
   read(ticket: string, now: number): TicketHolder | null {
     const [, signed = '', expiresAt, holder = '', signature = ''] = FORM.exec(ticket) ?? [];
     const leftMs = Number(expiresAt) - now;

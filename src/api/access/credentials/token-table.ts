@@ -1,29 +1,32 @@
 /**
- * What a node knows of the cluster's tokens, and for how long it trusts that without hearing from a leader. A token that it does not know
- * may be newer than its state: all such wait for one round to a majority together.
+ * A node's view of the cluster's tokens, trusted for a limited time without contact to a leader. An
+ * unknown token may be newer than the applied state, so lookups of unknown tokens share one
+ * linearizable read.
  */
 import { type StoredToken, tokens } from '../../../modules/tokens/state.ts';
 import type { MemberState, NodeService } from '../../../node/contract.ts';
 import type { Platform } from '../../../platform/contract.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 
-/** A node that is further behind, milliseconds, may have missed a revocation. */
+/** A node that lags by more than this may have missed a revocation. */
 export const TRUST_MS = 10_000;
-/** How long a round may take, and the pause behind it: wrong tokens cause no more rounds than that. */
+/**
+ * Timeout of a linearizable read, and the pause between two. The pause bounds the load that invalid
+ * tokens can cause.
+ */
 const ROUND_MS = 2000;
 const PAUSE_MS = 5;
 const MAX_WAITING = 10_000;
 
 type Done = (error: QuorliteError | null) => void;
 
-/** See the file's comment. */
 export class TokenTable {
   readonly #service: NodeService;
   readonly #node: MemberState;
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
   #trustedUntil = -Infinity;
   #waiting: Done[] = [];
-  #isAsking = false;
+  #isReading = false;
 
   constructor(
     service: NodeService,
@@ -35,25 +38,25 @@ export class TokenTable {
     this.#platform = platform;
   }
 
-  /** The token with an id, as far as is applied here. */
+  /** Looks up a token in the locally applied state. */
   get(id: string): StoredToken | undefined {
     const { acting, elapsed } = this.#node.replica.stateMachine;
     return acting?.recordsIfAny(tokens)?.committed(id, elapsed);
   }
 
-  /** Calls `run` whenever tokens have changed; returns how to stop that. */
+  /** Calls `run` whenever the tokens change. Returns an unsubscribe function. */
   watch(run: () => void): () => void {
-    const look = (): unknown =>
+    const digest = (): unknown =>
       this.#node.replica.stateMachine.acting?.recordsIfAny(tokens)?.digest;
-    let seen = look();
+    let seen = digest();
     return this.#node.watchers.watch(() => {
       const before = seen;
-      seen = look();
+      seen = digest();
       if (seen !== before) run();
     });
   }
 
-  /** Whether what is applied here is new enough to go by. */
+  /** Whether the applied state lags by less than `TRUST_MS`. */
   get isTrusted(): boolean {
     const now = this.#platform.clock.monotonicMs();
     if (now < this.#trustedUntil) return true;
@@ -61,32 +64,32 @@ export class TokenTable {
     return now < this.#trustedUntil;
   }
 
-  /** Calls back when all is applied here that was committed by now. */
+  /** Calls back when this node has applied everything that is committed now. */
   catchUp(done: Done): void {
     if (this.#waiting.length >= MAX_WAITING) {
-      done(unsure());
+      done(cannotVerify());
       return;
     }
     this.#waiting.push(done);
-    if (!this.#isAsking) this.#ask();
+    if (!this.#isReading) this.#readIndex();
   }
 
-  #ask(): void {
+  #readIndex(): void {
     const waiting = this.#waiting.splice(0);
-    this.#isAsking = waiting.length > 0;
-    if (!this.#isAsking) return;
+    this.#isReading = waiting.length > 0;
+    if (!this.#isReading) return;
     const { clock, timers } = this.#platform;
-    const begun = clock.monotonicMs();
+    const startedAt = clock.monotonicMs();
     this.#service.whenFresh({ consistency: 'linearizable', timeoutMs: ROUND_MS }, (error) => {
-      if (error === null) this.#trustedUntil = begun + TRUST_MS;
-      timers.after(PAUSE_MS, () => this.#ask());
-      const told = error && unsure(error);
-      for (const done of waiting) done(told);
+      if (error === null) this.#trustedUntil = startedAt + TRUST_MS;
+      timers.after(PAUSE_MS, () => this.#readIndex());
+      const failure = error && cannotVerify(error);
+      for (const done of waiting) done(failure);
     });
   }
 }
 
-function unsure(cause?: QuorliteError): QuorliteError {
+function cannotVerify(cause?: QuorliteError): QuorliteError {
   return new QuorliteError(
     'NOT_READY',
     'this node cannot reach a majority, so it cannot check whether the token was revoked',

@@ -1,6 +1,6 @@
 /**
- * What the audit says of who did what, and how long its lines may be. Parameters, literals and comments are left out unless
- * `auditValues` is set; secrets always are. Refusals are logged at every level, up to a rate.
+ * The audit log. Parameters, literals and comments are omitted unless `auditValues` is set; secrets
+ * are always omitted. Refusals are logged at every level, subject to a rate limit.
  */
 
 import { callName, holdsSecrets } from '../../../modules/operations.ts';
@@ -26,17 +26,16 @@ import type { Holder } from '../contract.ts';
 import { Rate } from '../rate.ts';
 import { callsIn } from './rights.ts';
 
-/** Each includes those before it. */
+/** Each level includes the earlier ones. */
 const LEVELS = ['admin', 'writes', 'all'] as const;
 const REFUSALS: readonly string[] = ['FORBIDDEN', 'UNAUTHENTICATED', 'RATE_LIMITED'];
 const REFUSALS_PER_SECOND = 20;
-/** Of a larger write no values are told. */
+/** The values of a larger write are not logged. */
 const VALUES_BYTES = 64 * 1024;
 
-/** From which level on something is audited. */
 export type AuditLevel = (typeof LEVELS)[number];
 
-/** What was done: an encoded write, a read, or words. */
+/** An encoded write, a read, or a named operation. */
 export type Deed =
   | Uint8Array
   | Pick<QueryRequest, 'sql' | 'params' | 'call'>
@@ -51,7 +50,6 @@ export interface WriteDetails {
   readonly errors?: readonly (QuorliteError | null)[] | undefined;
 }
 
-/** What an audit is made of. */
 export interface AuditOptions {
   readonly level: AuditLevel;
   readonly values: boolean;
@@ -59,11 +57,10 @@ export interface AuditOptions {
   monotonicMs(): number;
 }
 
-/** The audit of one node. */
 export class Audit {
   readonly #options: AuditOptions;
   readonly #refusals = new Rate(REFUSALS_PER_SECOND, 5 * REFUSALS_PER_SECOND);
-  /** Lines that are missing since the last one. */
+  /** Number of lines dropped since the last one that was written. */
   #missed = 0;
 
   constructor(options: AuditOptions) {
@@ -74,11 +71,14 @@ export class Audit {
     return this.#options.level;
   }
 
-  /** Never throws: a log that cannot be written fails no request. A level of null is for what counts only when it is refused. */
+  /**
+   * Never throws, so that a logging failure fails no request. With a `level` of null, only a
+   * refusal is logged.
+   */
   note(
     who: Holder,
     level: AuditLevel | null,
-    deed: Deed,
+    action: Deed,
     error: QuorliteError | null,
     { index, ran, errors }: WriteDetails = { index: 0 },
   ): void {
@@ -100,13 +100,13 @@ export class Audit {
         who: who.name,
         by: who.kind,
         id: who.id,
-        ...fieldsOf(deed, values),
+        ...fieldsOf(action, values),
         ...result,
         missed,
       });
       this.#missed = 0;
     } catch {
-      // The next line tells.
+      // The next line reports this one as missed.
     }
   }
 }
@@ -116,18 +116,20 @@ function failedStatements(errors: readonly (QuorliteError | null)[]): string {
   return shorten(errors.flatMap((error, at) => (error ? `${at}:${error.code}` : [])).join());
 }
 
-function fieldsOf(deed: Deed, values: boolean): LogFields {
+function fieldsOf(action: Deed, values: boolean): LogFields {
   try {
-    if (deed instanceof Uint8Array) return ofWrite(deed, values);
-    return 'op' in deed ? { op: deed.op, on: deed.on && shorten(deed.on) } : ofRead(deed, values);
+    if (action instanceof Uint8Array) return writeFields(action, values);
+    return 'op' in action
+      ? { op: action.op, on: action.on && shorten(action.on) }
+      : readFields(action, values);
   } catch {
     return { op: 'malformed' };
   }
 }
 
-function ofWrite(operation: Uint8Array, values: boolean): LogFields {
+function writeFields(operation: Uint8Array, values: boolean): LogFields {
   const code = operation[0]!;
-  if (isStep(code)) return ofStep(decodeStep(operation), values);
+  if (isStep(code)) return stepFields(decodeStep(operation), values);
   const { op = 'session', sql } = statementOf({ operation }, true, callName) ?? {};
   if (code === Op.settings) return { op, on: sql };
   const calls = callsIn(operation);
@@ -140,46 +142,55 @@ function ofWrite(operation: Uint8Array, values: boolean): LogFields {
   };
 }
 
-function ofStep({ action, statement }: Step, values: boolean): LogFields {
+function stepFields({ action, statement }: Step, values: boolean): LogFields {
   const read = statement && (readStatement(new ByteReader(statement)) as Pick<QueryRequest, 'sql'>);
-  return { ...(read && ofRead({ ...read, call: false }, values)), op: `transaction.${action}` };
+  return { ...(read && readFields({ ...read, call: false }, values)), op: `transaction.${action}` };
 }
 
-function ofRead(
+function readFields(
   { sql, params, call }: Pick<QueryRequest, 'sql' | 'params' | 'call'>,
   values: boolean,
 ): LogFields {
   if (call && (sql === LIVE || sql === CACHED)) {
     const [text, encoded] = params as [string, Uint8Array];
     const inner = readParams(new ByteReader(encoded)) as QueryRequest['params'];
-    return { ...ofRead({ sql: text, params: inner }, values), op: sql };
+    return { ...readFields({ sql: text, params: inner }, values), op: sql };
   }
   const text = shorten(sql);
   const what = call
     ? { op: text, on: nameIn(params) }
     : { op: 'query', ...sqlFields(text, sql.length, () => shorten(withoutValues(sql)), values) };
-  return { ...what, params: values ? shown(params) : undefined };
+  return { ...what, params: values ? paramsJson(params) : undefined };
 }
 
-/** The text of a long request may show nothing but a comment or a value, so its shape stands beside it. */
+/**
+ * Truncated SQL may show only a comment or a value, so long SQL is also logged without values
+ * (`shape`).
+ */
 function sqlFields(text: string, size: number, shape: () => string, values: boolean): LogFields {
   return values
     ? { sql: text, shape: size > MAX_SQL_LENGTH ? shape() : undefined }
     : { sql: shape() };
 }
 
-/** The SQL of a write without values. It is cut afterwards: what is left out must hide nothing. */
+/**
+ * The SQL of a write without values. It is truncated last, so that long values cannot hide
+ * statements.
+ */
 function shapeOf(operation: Uint8Array): string {
   const shapes = new Shapes(operation);
   try {
     readOperation(shapes);
   } catch {
-    // There was enough, or the bytes are no operation.
+    // The length limit was reached, or the operation is malformed.
   }
   return shorten(shapes.found.join('; '));
 }
 
-/** Takes texts one by one: a comment or a literal that is open ends with its text. */
+/**
+ * Processes each SQL string separately, so that an unterminated comment or literal cannot hide the
+ * next one.
+ */
 class Shapes extends ByteReader {
   readonly found: string[] = [];
   #length = 0;
@@ -195,7 +206,10 @@ class Shapes extends ByteReader {
   }
 }
 
-/** Of the cache, topic, counter, lock or token; somebody may have given a token in the place of its name. */
+/**
+ * The name of the cache, topic, counter, lock or token. A plaintext token passed as a name by
+ * mistake is omitted.
+ */
 function nameIn(params: unknown): string | undefined {
   const name: unknown = Array.isArray(params) ? params[0] : undefined;
   return typeof name === 'string' && !name.startsWith('qlt_') ? shorten(name) : undefined;
@@ -205,11 +219,11 @@ function valuesOf(operation: Uint8Array): string | undefined {
   if (operation.length > VALUES_BYTES) return `(${operation.length} bytes)`;
   const decoded = decodeOperation(operation);
   if (decoded.op === 'txn')
-    return shown(decoded.statements.map(({ params, many }) => many ?? params));
-  return 'params' in decoded ? shown(decoded.params) : undefined;
+    return paramsJson(decoded.statements.map(({ params, many }) => many ?? params));
+  return 'params' in decoded ? paramsJson(decoded.params) : undefined;
 }
 
-function shown(params: unknown): string | undefined {
+function paramsJson(params: unknown): string | undefined {
   const json = JSON.stringify(params, (_, value) => {
     if (value instanceof Uint8Array) return `x'${hexOf(value.subarray(0, 64))}'`;
     return typeof value === 'bigint' ? String(value) : value;
@@ -217,7 +231,10 @@ function shown(params: unknown): string | undefined {
   return json && shorten(json);
 }
 
-/** SQL with `?` for each literal, and without comments; no more than a line has room for. */
+/**
+ * Replaces literals with `?` and removes comments. Stops when the result exceeds what a line can
+ * hold.
+ */
 export function withoutValues(sql: string): string {
   let text = '';
   for (let at = skipBlank(sql, 0, false); at < sql.length && text.length < 3 * MAX_SQL_LENGTH; ) {

@@ -1,4 +1,7 @@
-/** What each call of a node needs of its caller. The type makes whoever adds a call to `NodeService` decide here who may make it. */
+/**
+ * Wraps `NodeService` with a caller's access checks. `EveryCall` makes the compiler demand an
+ * access rule for each new method.
+ */
 import type { BackupPart } from '../../../node/backup-contract.ts';
 import type { Callback, NodeService } from '../../../node/contract.ts';
 import { QuorliteError } from '../../../wire/error.ts';
@@ -13,7 +16,6 @@ import { guardedWrite } from './writes.ts';
 
 type EveryCall = { [K in keyof Required<NodeService>]: NodeService[K] };
 
-/** The caller that holds a token. */
 export function guardedCaller(
   host: GuardHost,
   holder: Holder,
@@ -37,8 +39,8 @@ export function guardedCaller(
 
 function guardedService(guard: Guard): EveryCall {
   const { service } = guard.host;
-  /** What shows all data, whoever wrote it. */
-  function ofAll<T>(op: string, run: () => T): T {
+  /** For calls that expose all data, regardless of scope. */
+  function unrestricted<T>(op: string, run: () => T): T {
     return guard.act('read', 'all', { op }, () => {
       if (guard.isNarrowed || guard.isBounded) throw notNarrowed(`the ${op}`);
       guard.share?.count('reads');
@@ -56,10 +58,10 @@ function guardedService(guard: Guard): EveryCall {
     feed:
       service.feed &&
       (() => guard.act('observe', 'admin', { op: 'observe' }, () => service.feed!())),
-    log: service.log && ((request) => ofAll('log', () => service.log!(request))),
-    databaseHash: () => ofAll('hash of the database', () => service.databaseHash()),
+    log: service.log && ((request) => unrestricted('log', () => service.log!(request))),
+    databaseHash: () => unrestricted('hash of the database', () => service.databaseHash()),
     onApplied: (listener, tables) =>
-      ofAll('news of tables', () => service.onApplied(listener, tables)),
+      unrestricted('news of tables', () => service.onApplied(listener, tables)),
     whenFresh(request, done) {
       let isWanted = true;
       const leave = service.whenFresh(request, (error) => {
@@ -82,7 +84,7 @@ function guardedService(guard: Guard): EveryCall {
       asAdmin(guard, { op: 'snapshot' }, done, (then) => service.checkpoint(then, timeoutMs)),
     backups: service.backups && guardedBackups(guard, service.backups),
 
-    // About the node and the schema, for everybody.
+    // Node and schema information, available to every caller.
     id: service.id,
     url: service.url,
     get replica() {
@@ -100,7 +102,7 @@ function guardedService(guard: Guard): EveryCall {
     metrics: () => service.metrics(),
     whenFailed: service.whenFailed?.bind(service),
 
-    // For nobody who comes through a door.
+    // Internal: never available through an endpoint.
     inside: undefined,
     peek: undefined,
     schema: undefined,
@@ -112,15 +114,15 @@ function guardedService(guard: Guard): EveryCall {
 
 function asAdmin<T>(
   guard: Guard,
-  deed: Deed,
+  action: Deed,
   done: Callback<T>,
   run: (done: Callback<T>) => void,
 ): void {
-  const answer: Callback<T> = (error, value) => {
-    guard.note('admin', deed, error);
+  const finish: Callback<T> = (error, value) => {
+    guard.note('admin', action, error);
     done(error, value);
   };
-  guard.whenAllowed('admin', (error) => (error ? answer(error, null) : run(answer)));
+  guard.whenAllowed('admin', (error) => (error ? finish(error, null) : run(finish)));
 }
 
 function guardedBackups(guard: Guard, backups: BackupPart): BackupPart {

@@ -1,23 +1,22 @@
-/** Whether a token has the node to itself, and for how long another token's request counts as company. */
+/** Detects whether a token shares the node with other recently active tokens. */
 
-const COMPANY_MS = 1000;
+const WINDOW_MS = 1000;
 
-/** Who has asked a node lately without flooding it. */
 export class Company {
   #last: object | undefined;
   #lastAt = -Infinity;
-  /** When anybody but the last one asked. */
+  /** Time of the last request by a token other than `#last`. */
   #otherAt = -Infinity;
 
-  /** `who` asks at `now`, monotonic milliseconds. */
+  /** Records a request that is not part of a flood. `now` is in monotonic milliseconds. */
   note(who: object, now: number): void {
     if (who !== this.#last) this.#otherAt = this.#lastAt;
     this.#last = who;
     this.#lastAt = now;
   }
 
-  /** Whether anybody but `who` has asked lately. */
+  /** Whether a token other than `who` was active within `WINDOW_MS`. */
   isBeside(who: object, now: number): boolean {
-    return now - (who === this.#last ? this.#otherAt : this.#lastAt) < COMPANY_MS;
+    return now - (who === this.#last ? this.#otherAt : this.#lastAt) < WINDOW_MS;
   }
 }

@@ -1,5 +1,3 @@
-/** Which exports a token gets: a narrowed one of tables that it names and may read, one with limits on its answers none. */
-
 import { isCrash } from '../../../state-machine/database/errors.ts';
 import { selectAllOf } from '../../../state-machine/database/names.ts';
 import type { DatabaseExport } from '../../../state-machine/export.ts';
@@ -8,7 +6,10 @@ import { QuorliteError } from '../../../wire/error.ts';
 import type { Guard } from './guard.ts';
 import { notNarrowed } from './rights.ts';
 
-/** Opens the pages for an export of `tables`, or of all. Throws `FORBIDDEN`, `RATE_LIMITED`. */
+/**
+ * Opens an export of `tables`, or of all. A table-scoped token must name tables that it may read,
+ * and a token with result limits cannot export. Throws `FORBIDDEN` or `RATE_LIMITED`.
+ */
 export function guardedExport(guard: Guard, tables: readonly string[] | undefined): DatabaseExport {
   const { readScope: scope } = guard;
   if (guard.isBounded) {
@@ -39,7 +40,10 @@ export function guardedExport(guard: Guard, tables: readonly string[] | undefine
   }
 }
 
-/** In the turn in which the pages were pinned: a view or a virtual table shows what it does in the export. */
+/**
+ * Runs in the tick that pinned the pages, so that views and virtual tables resolve as they will in
+ * the export.
+ */
 function checkTables(pages: DatabaseExport, tables: readonly string[], scope: string): void {
   const taken = pages.readers.take();
   const { reader } = taken;

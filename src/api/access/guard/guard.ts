@@ -1,4 +1,7 @@
-/** What all checks of one caller share: whether its token is in force, its tables, its turn, its audit. */
+/**
+ * Per-caller state shared by all access checks: token validity, table scope, limits, queues and
+ * auditing.
+ */
 import { tokenEnded } from '../../../modules/tokens/state.ts';
 import type { Callback } from '../../../node/contract.ts';
 import { rowBytes } from '../../../state-machine/kept.ts';
@@ -14,12 +17,10 @@ import type { SharedNode } from './quotas.ts';
 import { checkRight } from './rights.ts';
 import type { Share } from './share.ts';
 
-/** The node that is guarded. */
 export interface GuardHost extends SharedNode {
   readonly audit?: Audit | undefined;
 }
 
-/** See the file's comment. */
 export class Guard {
   readonly host: GuardHost;
   readonly holder: Holder;
@@ -29,9 +30,9 @@ export class Guard {
   readonly grant: Grant;
   readonly limits: TokenLimits;
   readonly isNarrowed: boolean;
-  /** Null: all. */
+  /** Null allows all tables. */
   readonly tables: TableScope | null;
-  /** What goes with its reads, and with its writes (`wire/scope.ts`). */
+  /** The encoded scopes attached to reads and writes (`wire/scope.ts`). */
   readonly readScope: string | undefined;
   readonly writeScope: string | undefined;
 
@@ -48,7 +49,7 @@ export class Guard {
     this.writeScope = holder.kind === 'token' ? holder.id + (this.readScope ?? '') : this.readScope;
   }
 
-  /** Throws `UNAUTHENTICATED`, `FORBIDDEN`. */
+  /** Throws `UNAUTHENTICATED` or `FORBIDDEN`. */
   needs(right: Right): void {
     if (this.lifetime.hasEnded()) throw tokenEnded();
     checkRight(this.grant, right);
@@ -56,32 +57,38 @@ export class Guard {
 
   note(
     level: AuditLevel | null,
-    deed: Deed,
+    action: Deed,
     error: QuorliteError | null,
     details?: WriteDetails,
   ): void {
-    this.host.audit?.note(this.holder, level, deed, error, details);
+    this.host.audit?.note(this.holder, level, action, error, details);
   }
 
-  /** Does what needs a right and answers at once. */
-  act<T>(right: Right, level: AuditLevel | null, deed: Deed, run: () => T): T {
+  /** Checks `right`, runs a synchronous operation and audits it. */
+  act<T>(right: Right, level: AuditLevel | null, action: Deed, run: () => T): T {
     try {
       this.needs(right);
       const value = run();
-      this.note(level, deed, null);
+      this.note(level, action, null);
       return value;
     } catch (error) {
-      this.note(level, deed, asQuorliteError(error, 'not-applied'));
+      this.note(level, action, asQuorliteError(error, 'not-applied'));
       throw error;
     }
   }
 
-  /** Calls back when the token is known to be in force, with the right; else with the reason. */
+  /**
+   * Calls back with null once the token is known to be valid and to have `right`, otherwise with
+   * the error.
+   */
   whenAllowed(right: Right, done: (error: QuorliteError | null) => void): void {
     this.lifetime.whenSure((error) => done(error ?? thrownBy(() => this.needs(right))));
   }
 
-  /** Counts a stream that holds a snapshot; a token gets half of a node's. Returns how to end that. Throws `RATE_LIMITED`. */
+  /**
+   * Counts a stream that pins a snapshot; a token may use half of the node's streams. Returns a
+   * release function. Throws `RATE_LIMITED`.
+   */
   holdStream(): () => void {
     let { share } = this;
     if (share && share.streams >= this.host.limits.maxOpenStreams / 2) {
@@ -100,17 +107,17 @@ export class Guard {
     };
   }
 
-  /** Whether its answers are limited. */
+  /** Whether the token has a `rows` or `bytes` limit. */
   get isBounded(): boolean {
     return (this.limits.rows ?? this.limits.bytes) !== undefined;
   }
 
-  /** The error for rows beyond its limits, else null. */
+  /** Returns an error if `rows` exceed the token's limits. */
   tooLarge(rows: Rows, outcome: Outcome): QuorliteError | null {
-    const { rows: most = Infinity, bytes = Infinity } = this.limits;
-    const tooMany = rows.length > most;
+    const { rows: maxRows = Infinity, bytes = Infinity } = this.limits;
+    const tooMany = rows.length > maxRows;
     if (!tooMany && rows.reduce((sum, row) => sum + rowBytes(row), 0) <= bytes) return null;
-    const limit = tooMany ? `${most} rows` : `${bytes} bytes`;
+    const limit = tooMany ? `${maxRows} rows` : `${bytes} bytes`;
     return new QuorliteError(
       'RESULT_TOO_LARGE',
       `the result exceeds this token's limit of ${limit}`,
@@ -121,7 +128,7 @@ export class Guard {
   }
 }
 
-/** What `run` throws, else null. */
+/** Returns the error that `run` throws, or null. */
 export function thrownBy(run: () => void): QuorliteError | null {
   try {
     run();
@@ -132,7 +139,10 @@ export function thrownBy(run: () => void): QuorliteError | null {
   }
 }
 
-/** Runs a request when it has a place in `queue`. Returns how to give up, which tells whether it was begun. */
+/**
+ * Runs a request when `queue` has a free slot. Returns a cancel function, which reports whether the
+ * request had started.
+ */
 export function inTurn<T>(
   queue: Queue | undefined,
   { client, bytes, timeoutMs }: Pick<Job, 'client' | 'bytes' | 'timeoutMs'>,
@@ -145,7 +155,7 @@ export function inTurn<T>(
     if (state === 'runs') queue?.leave();
     state = 'over';
   }
-  function answer(error: QuorliteError | null, value: T | null): void {
+  function finish(error: QuorliteError | null, value: T | null): void {
     leave();
     done(error, value);
   }
@@ -153,16 +163,16 @@ export function inTurn<T>(
     if (state === 'over') queue?.leave();
     else {
       state = 'runs';
-      stop = run(leftMs, answer);
+      stop = run(leftMs, finish);
     }
   }
-  const refuse = (error: QuorliteError): unknown => state === 'waits' && answer(error, null);
+  const refuse = (error: QuorliteError): unknown => state === 'waits' && finish(error, null);
   if (queue) queue.enter({ client, bytes, timeoutMs, start, refuse });
   else start(timeoutMs);
   return () => {
-    const wasBegun = state !== 'waits';
+    const hadStarted = state !== 'waits';
     stop?.();
     leave();
-    return wasBegun;
+    return hadStarted;
   };
 }

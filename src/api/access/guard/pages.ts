@@ -1,6 +1,7 @@
 /**
- * Where a page of a topic or of the change feed ends for a token with `rows` or `bytes`: behind the last event that fits. A listener cannot
- * ask for less, so only an event that is too large by itself is an error.
+ * Truncates result pages of topics and the change feed to a token's `rows` and `bytes` limits. A
+ * listener cannot ask for a smaller page, so only a single event that exceeds the limits is an
+ * error.
  */
 import { readChange, readLayouts } from '../../../modules/changes/decode.ts';
 import { LAST_ITEM } from '../../../modules/changes/format.ts';
@@ -13,17 +14,17 @@ import type { Rows } from '../../../wire/live.ts';
 
 const EVERY_TABLE = { wants: () => true, integers: 'auto' } as const;
 
-/** The first events of a topic's page. Throws `RESULT_TOO_LARGE`. */
+/** Throws `RESULT_TOO_LARGE`. */
 export function boundedEvents(page: Rows, limits: TokenLimits): Rows {
-  const room = new Room(limits);
-  const end = page.findIndex((row) => row[1] !== null && !room.takes(row[0]!, 1, rowBytes(row)));
+  const budget = new Budget(limits);
+  const end = page.findIndex((row) => row[1] !== null && !budget.takes(row[0]!, 1, rowBytes(row)));
   return end < 0 ? page : page.slice(0, end);
 }
 
-/** The first events of what `CHANGES` has answered; each change counts as a row. Throws `RESULT_TOO_LARGE`. */
+/** Truncates a result of `CHANGES`. Each change counts as a row. Throws `RESULT_TOO_LARGE`. */
 export function boundedChanges(page: Rows, limits: TokenLimits): Rows {
-  const room = new Room(limits);
-  const kept: BlockRow[] = [];
+  const budget = new Budget(limits);
+  const blocks: BlockRow[] = [];
   for (const block of page.slice(0, -1) as unknown as BlockRow[]) {
     const [, index, first, had, time, more, body] = block;
     const input = new ByteReader(body);
@@ -40,20 +41,20 @@ export function boundedChanges(page: Rows, limits: TokenLimits): Rows {
         readChange(input, kind % LAST_ITEM, layouts[input.u8()], EVERY_TABLE);
       }
       if (part <= had) continue;
-      fits = room.takes(`${index}.${part}`, changes, input.at - start);
+      fits = budget.takes(`${index}.${part}`, changes, input.at - start);
       if (fits) out.raw(body.subarray(start, input.at));
     }
     if (out.length > headBytes) {
-      kept.push([null, index, Math.max(first, had + 1), had, time, more, out.take()]);
+      blocks.push([null, index, Math.max(first, had + 1), had, time, more, out.take()]);
     }
-    if (!fits) return [...kept, page.at(-1)!.with(0, room.reached)];
+    if (!fits) return [...blocks, page.at(-1)!.with(0, budget.reached)];
   }
-  return [...kept, page.at(-1)!];
+  return [...blocks, page.at(-1)!];
 }
 
-/** What is left of one answer. */
-class Room {
-  /** Id of the last event that was taken. */
+/** The remaining capacity of one response. */
+class Budget {
+  /** Id of the last event that fitted. */
   reached = '';
   readonly #limits: TokenLimits;
   #rows = 0;
@@ -64,13 +65,13 @@ class Room {
   }
 
   takes(id: unknown, rows: number, bytes: number): boolean {
-    const { rows: mostRows = Infinity, bytes: mostBytes = Infinity } = this.#limits;
+    const { rows: maxRows = Infinity, bytes: maxBytes = Infinity } = this.#limits;
     this.#rows += rows;
     this.#bytes += bytes;
-    const fits = this.#rows <= mostRows && this.#bytes <= mostBytes;
+    const fits = this.#rows <= maxRows && this.#bytes <= maxBytes;
     if (fits) this.reached = String(id);
     if (this.reached !== '') return fits;
-    const limit = rows > mostRows ? `${mostRows} rows` : `${mostBytes} bytes`;
+    const limit = rows > maxRows ? `${maxRows} rows` : `${maxBytes} bytes`;
     throw new QuorliteError(
       'RESULT_TOO_LARGE',
       `event ${id} exceeds this token's limit of ${limit}`,

@@ -1,6 +1,6 @@
 /**
- * How many requests of one token may wait for their turn, and how large they may be together; from how many on they are a flood, which is
- * paced while other tokens use the node. Its connections take turns.
+ * The request queue of one token. It limits concurrency and serves connections round-robin. A flood
+ * is paced while other tokens use the node.
  */
 import { ClientQueues } from '../../../node/reads/client-queues.ts';
 import type { Platform, TimerHandle } from '../../../platform/contract.ts';
@@ -9,57 +9,58 @@ import type { Company } from './company.ts';
 
 const MAX_WAITING = 4096;
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
-/** How often deadlines are looked at while something waits, milliseconds. */
-const LOOK_MS = 50;
-/** More than so many that wait, and more than so many for each place, are a flood. */
+/** Interval between deadline checks while requests wait. */
+const CHECK_INTERVAL_MS = 50;
+/** A backlog above both thresholds is a flood. */
 const FLOOD = { waiting: 256, perPlace: 4 } as const;
-/** In company a flood fills this part of its places, then pauses. Else the loop would never be free when another's request comes. */
+/**
+ * Under contention, a flood starts this fraction of its slots and then pauses, which leaves the
+ * event loop free for other tokens.
+ */
 const PACE = { part: 1 / 8, pauseMs: 1 } as const;
 
-/** A request that wants its turn. */
 export interface Job {
-  /** Jobs of one client keep their order. */
+  /** Jobs of one client start in order. */
   readonly client: object;
   readonly bytes: number;
   readonly timeoutMs: number;
-  /** Its turn has come, with so much time left; it calls `leave` when it is over. */
+  /** Called with the remaining timeout. The job must call `Queue.leave` when it finishes. */
   start(timeoutMs: number): void;
   refuse(error: QuorliteError): void;
 }
 
-/** Lets some jobs run at once. */
 export class Queue {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
   readonly #waiting = new ClientQueues<object, { readonly job: Job; readonly deadline: number }>();
-  readonly #places: number;
-  readonly #company: Company;
+  readonly #slots: number;
+  readonly #contention: Company;
   readonly #owner: object;
   #free: number;
   #bytes = 0;
   #isFilling = false;
   #isEntering = false;
-  /** Places of jobs that were over as soon as they came. */
+  /** Slots of jobs that finished synchronously in this tick. */
   #spent = 0;
   #timer: TimerHandle | null = null;
   #full: QuorliteError | undefined;
 
   constructor(
-    places: number,
+    slots: number,
     platform: Pick<Platform, 'clock' | 'timers'>,
-    company: Company,
+    contention: Company,
     owner: object,
   ) {
-    this.#places = places;
-    this.#free = places;
+    this.#slots = slots;
+    this.#free = slots;
     this.#platform = platform;
-    this.#company = company;
+    this.#contention = contention;
     this.#owner = owner;
   }
 
   enter(job: Job): void {
     const { length } = this.#waiting;
     const now = this.#platform.clock.monotonicMs();
-    if (!this.#isFlood) this.#company.note(this.#owner, now);
+    if (!this.#isFlood) this.#contention.note(this.#owner, now);
     if (this.#free > 0 && length === 0) {
       this.#free--;
       this.#isEntering = true;
@@ -77,42 +78,46 @@ export class Queue {
     } else {
       this.#bytes += job.bytes;
       this.#waiting.add(job.client, { job, deadline: now + job.timeoutMs });
-      this.#lookLater();
+      this.#scheduleExpiry();
     }
   }
 
-  /** Takes a place beside the line, until `leave`. */
+  /** Takes a slot without queueing, until `leave`. */
   occupy(): void {
     this.#free--;
   }
 
-  /** A job that was started is over. The next ones start in a turn of their own: the node may be amid its answers. */
+  /**
+   * Releases a slot. Waiting jobs start in a later tick, because the node may be delivering
+   * results.
+   */
   leave(): void {
-    if (!this.#isEntering) this.#giveBack(1);
-    // It keeps its place for this turn: reads that never wait could else take the loop for as long as they come.
-    else if (this.#spent++ === 0) this.#platform.timers.soon(this.#endTurn);
+    if (!this.#isEntering) this.#release(1);
+    // Hold the slot until the next tick. Otherwise synchronous reads could monopolise the event
+    // loop.
+    else if (this.#spent++ === 0) this.#platform.timers.soon(this.#releaseSpent);
   }
 
-  readonly #endTurn = (): void => {
-    this.#giveBack(this.#spent);
+  readonly #releaseSpent = (): void => {
+    this.#release(this.#spent);
     this.#spent = 0;
   };
 
-  #giveBack(places: number): void {
-    this.#free += places;
+  #release(slots: number): void {
+    this.#free += slots;
     this.#fillLater();
   }
 
   get #isFlood(): boolean {
-    return this.#waiting.length > Math.max(FLOOD.waiting, FLOOD.perPlace * this.#places);
+    return this.#waiting.length > Math.max(FLOOD.waiting, FLOOD.perPlace * this.#slots);
   }
 
   #fillLater(): void {
     if (this.#isFilling || this.#free <= 0 || this.#waiting.length === 0) return;
     const { clock, timers } = this.#platform;
     this.#isFilling = true;
-    if (this.#isFlood && this.#company.isBeside(this.#owner, clock.monotonicMs())) {
-      timers.after(PACE.pauseMs, () => this.#fill(Math.ceil(PACE.part * this.#places)));
+    if (this.#isFlood && this.#contention.isBeside(this.#owner, clock.monotonicMs())) {
+      timers.after(PACE.pauseMs, () => this.#fill(Math.ceil(PACE.part * this.#slots)));
     } else timers.soon(() => this.#fill(this.#free));
   }
 
@@ -129,15 +134,15 @@ export class Queue {
     this.#fillLater();
   }
 
-  #lookLater(): void {
-    this.#timer ??= this.#platform.timers.after(LOOK_MS, () => {
+  #scheduleExpiry(): void {
+    this.#timer ??= this.#platform.timers.after(CHECK_INTERVAL_MS, () => {
       this.#timer = null;
       const now = this.#platform.clock.monotonicMs();
       for (const { job } of this.#waiting.takeAll(({ deadline }) => deadline <= now)) {
         this.#bytes -= job.bytes;
         job.refuse(new QuorliteError('TIMEOUT', "the request timed out in this token's queue"));
       }
-      if (this.#waiting.length > 0) this.#lookLater();
+      if (this.#waiting.length > 0) this.#scheduleExpiry();
     });
   }
 }

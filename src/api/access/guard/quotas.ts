@@ -1,6 +1,7 @@
 /**
- * How many connections, sessions, live queries and transactions one token may keep open at a node. Unless its limits say, that is a part of
- * what there is, so that a program that leaks them locks nobody else out.
+ * Per-token quotas for connections, sessions, live queries and transactions on one node. Each
+ * defaults to a fraction of the node's capacity, so that a leak in one program cannot lock out the
+ * others.
  */
 import type { NodeLimits } from '../../../config/limits.ts';
 import type { NodeService } from '../../../node/contract.ts';
@@ -17,7 +18,6 @@ import {
   stepAnswer,
 } from '../../../wire/transaction-steps.ts';
 
-/** The node that tokens share. */
 export interface SharedNode {
   readonly service: NodeService;
   readonly platform: Pick<Platform, 'clock' | 'timers'>;
@@ -27,33 +27,33 @@ export interface SharedNode {
 type Kind = 'connections' | 'sessions' | 'liveQueries' | 'transactions';
 
 /** A transaction that began at this node. */
-interface Begun {
-  /** 0 until the leader has told it. */
+interface OpenTransaction {
+  /** 0 until the leader has responded. */
   ticket: number;
-  /** Steps without an answer. */
+  /** Number of steps in flight. */
   running: number;
   answeredAt: number;
 }
 
-/** What one token has open. Whatever takes a place throws `RATE_LIMITED` when there is none. */
+/** Methods that acquire a slot throw `RATE_LIMITED` if the quota is exhausted. */
 export class Quotas {
   readonly #host: SharedNode;
   readonly #limits: TokenLimits;
   readonly #held = { connections: 0, liveQueries: 0 };
-  /** Ids of the sessions that were opened here, with how often each is on its way into the log. */
+  /** Sessions opened through this node, each with its number of open operations in flight. */
   readonly #sessions = new Map<number, number>();
-  readonly #transactions = new Map<string, Begun>();
+  readonly #transactions = new Map<string, OpenTransaction>();
 
   constructor(host: SharedNode, limits: TokenLimits) {
     this.#host = host;
     this.#limits = limits;
   }
 
-  /** Takes a place; returns how to give it back, which may be done twice. */
+  /** Acquires a slot. Returns an idempotent release function. */
   hold(kind: 'connections' | 'liveQueries'): () => void {
     const all = kind === 'connections' ? this.#host.limits.maxConnections : NODE_QUERIES;
-    const most = this.#limits[kind] ?? Math.ceil(all / 2);
-    if (this.#held[kind] >= most) throw full(kind, most);
+    const max = this.#limits[kind] ?? Math.ceil(all / 2);
+    if (this.#held[kind] >= max) throw quotaExceeded(kind, max);
     this.#held[kind]++;
     let isHeld = true;
     return () => {
@@ -62,47 +62,56 @@ export class Quotas {
     };
   }
 
-  /** Takes a place for as long as the cluster has the session, wherever it is closed. Returns what to call with the answer. */
+  /**
+   * Acquires a slot until the session is closed through any node. Call the returned function when
+   * the write completes.
+   */
   openSession(id: number): (() => void) | undefined {
     const { service } = this.#host;
     const machine = service.inside?.replica.stateMachine;
     if (machine === undefined) return undefined;
     const sessions = this.#sessions;
-    const most = this.#limits.sessions ?? Math.ceil(service.settings()['sessions']! / 2);
-    const isOver = (one: number, opening: number) => opening === 0 && !machine.hasSession(one);
-    if (!sessions.has(id) && !makeRoom(sessions, most, isOver)) throw full('sessions', most);
+    const max = this.#limits.sessions ?? Math.ceil(service.settings()['sessions']! / 2);
+    const isFinished = (one: number, opening: number) => opening === 0 && !machine.hasSession(one);
+    if (!sessions.has(id) && !hasCapacity(sessions, max, isFinished))
+      throw quotaExceeded('sessions', max);
     sessions.set(id, (sessions.get(id) ?? 0) + 1);
     return () => void sessions.set(id, sessions.get(id)! - 1);
   }
 
-  /** Takes a place for a step that begins a transaction, and follows the later ones. Returns what to call with the answer. */
+  /**
+   * Acquires a slot for a step that begins a transaction, and tracks later steps. Call the returned
+   * function with the outcome.
+   */
   step({ action, id, ticket }: Step): ((outcome: CommandOutcome) => void) | undefined {
     const { clock } = this.#host.platform;
     const isBegin = MODES.some((mode) => mode === action);
-    const begun = this.#transactions.get(id) ?? (isBegin ? this.#begin(id) : undefined);
-    // With another ticket a step does not reach the transaction.
-    if (!begun || !(isBegin || action === 'rollback' || ticket === begun.ticket)) return undefined;
-    begun.running++;
+    const transaction = this.#transactions.get(id) ?? (isBegin ? this.#begin(id) : undefined);
+    // A step with another ticket does not reach the transaction.
+    if (!transaction || !(isBegin || action === 'rollback' || ticket === transaction.ticket))
+      return undefined;
+    transaction.running++;
     return (outcome) => {
-      begun.running--;
-      begun.answeredAt = clock.monotonicMs();
-      if (isBegin) begun.ticket ||= answerIn(outcome)?.ticket ?? 0;
-      const isOver = ends(action, outcome, begun) && this.#transactions.get(id) === begun;
-      if (isOver) this.#transactions.delete(id);
+      transaction.running--;
+      transaction.answeredAt = clock.monotonicMs();
+      if (isBegin) transaction.ticket ||= answerIn(outcome)?.ticket ?? 0;
+      const isFinished =
+        isFinalStep(action, outcome, transaction) && this.#transactions.get(id) === transaction;
+      if (isFinished) this.#transactions.delete(id);
     };
   }
 
-  #begin(id: string): Begun {
+  #begin(id: string): OpenTransaction {
     const { limits, platform } = this.#host;
     const now = platform.clock.monotonicMs();
-    // Half of a node's are for those that only read: one token must not take them all.
-    const most = this.#limits.transactions ?? Math.max(1, Math.ceil(limits.maxTransactions / 4));
-    const isIdle = (_: string, { running, answeredAt }: Begun) =>
+    // Half of a node's transactions are for readers, and one token must not take all of those.
+    const max = this.#limits.transactions ?? Math.max(1, Math.ceil(limits.maxTransactions / 4));
+    const isIdle = (_: string, { running, answeredAt }: OpenTransaction) =>
       running === 0 && now - answeredAt > limits.transactionIdleMs;
-    if (!makeRoom(this.#transactions, most, isIdle)) throw full('transactions', most);
-    const begun = { ticket: 0, running: 0, answeredAt: now };
-    this.#transactions.set(id, begun);
-    return begun;
+    if (!hasCapacity(this.#transactions, max, isIdle)) throw quotaExceeded('transactions', max);
+    const transaction = { ticket: 0, running: 0, answeredAt: now };
+    this.#transactions.set(id, transaction);
+    return transaction;
   }
 }
 
@@ -111,26 +120,33 @@ function answerIn(outcome: CommandOutcome): StepAnswer | undefined {
   return stepAnswer(outcome.result.results);
 }
 
-/** Whether a transaction is over with this step, or has never begun. Where nobody waited for the answer, it lasts until it is idle. */
-function ends(action: Step['action'], outcome: CommandOutcome, { ticket }: Begun): boolean {
+/**
+ * Whether the transaction has finished or never began. After a timeout or cancellation it counts
+ * until it is idle.
+ */
+function isFinalStep(
+  action: Step['action'],
+  outcome: CommandOutcome,
+  { ticket }: OpenTransaction,
+): boolean {
   if (outcome.ok) return action === 'commit' || answerIn(outcome)?.state === State.ended;
   const { code } = outcome.error;
   return code !== 'TIMEOUT' && code !== 'ABORTED' && (action === 'commit' || ticket === 0);
 }
 
-/** Whether one more fits, if need be without those that are over. */
-function makeRoom<K, V>(
+/** Whether another entry fits, after removing finished ones if necessary. */
+function hasCapacity<K, V>(
   open: Map<K, V>,
-  most: number,
-  isOver: (key: K, value: V) => boolean,
+  max: number,
+  isFinished: (key: K, value: V) => boolean,
 ): boolean {
-  if (open.size < most) return true;
-  for (const [key, value] of open) if (isOver(key, value)) open.delete(key);
-  return open.size < most;
+  if (open.size < max) return true;
+  for (const [key, value] of open) if (isFinished(key, value)) open.delete(key);
+  return open.size < max;
 }
 
-function full(kind: Kind, most: number): QuorliteError {
-  return new QuorliteError('RATE_LIMITED', `this token has reached its ${kind} limit of ${most}`, {
+function quotaExceeded(kind: Kind, max: number): QuorliteError {
+  return new QuorliteError('RATE_LIMITED', `this token has reached its ${kind} limit of ${max}`, {
     hint: `close unused ones, or use a token with a higher limits.${kind}`,
   });
 }

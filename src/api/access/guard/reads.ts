@@ -1,6 +1,6 @@
 /**
- * The way of a token's read: rate, names, its turn; then it runs with the token's tables and limits. Rows are handed out only while the
- * token is in force, so a read that has seen a revocation tells nothing.
+ * Access checks for reads: rate limit, scopes and queueing. Validity is checked again before rows
+ * are returned, so a read that ran after a revocation reveals nothing.
  */
 
 import { foldedName } from '../../../modules/changes/format.ts';
@@ -26,31 +26,30 @@ import { checkCall, notNarrowed } from './rights.ts';
 
 type Run<T> = (request: QueryRequest, done: Callback<T>) => () => void;
 
-/** `NodeService.query` for one caller. */
 export function guardedQuery(guard: Guard): NodeService['query'] {
   const { service, limits } = guard.host;
   const run: Run<QueryResult> = (request, done) =>
     service.query(request, (error, result) => {
-      let shown: QueryResult | null = null;
+      let visible: QueryResult | null = null;
       const refusal =
-        error ?? ended(guard) ?? thrownBy(() => void (shown = shownOf(guard, request, result!)));
-      done(refusal, shown);
+        error ??
+        validityError(guard) ??
+        thrownBy(() => void (visible = visibleResult(guard, request, result!)));
+      done(refusal, visible);
     });
   return (request, done) => read(guard, request, limits, run, done);
 }
 
-/** `NodeService.stream` for one caller. */
 export function guardedStream(guard: Guard): NodeService['stream'] {
-  const endless = { maxReadRows: Infinity, maxReadBytes: Infinity };
+  const unlimited = { maxReadRows: Infinity, maxReadBytes: Infinity };
   const run: Run<QueryStream> = (request, done) =>
     guard.host.service.stream(request, (error, stream) => {
       let guarded: QueryStream | null = null;
-      const refusal =
-        error ?? thrownBy(() => void (guarded = whileInForce(guard, request, stream!)));
+      const refusal = error ?? thrownBy(() => void (guarded = whileValid(guard, request, stream!)));
       if (refusal) stream?.close();
       done(refusal, guarded);
     });
-  return (request, done) => read(guard, { ...request, call: false }, endless, run, done);
+  return (request, done) => read(guard, { ...request, call: false }, unlimited, run, done);
 }
 
 function read<T>(
@@ -61,7 +60,8 @@ function read<T>(
   done: Callback<T>,
 ): () => void {
   const { share, limits, lifetime } = guard;
-  // What may wait for news takes no place, and ends with the token.
+  // A read that may wait for a change takes no queue slot, and is cancelled when the token becomes
+  // invalid.
   const mayWait = given.call && given.sql !== CACHED;
   let { params } = given;
   let isOver = false;
@@ -75,7 +75,7 @@ function read<T>(
     release?.();
     share?.reading.delete(given);
   }
-  function answer(error: QuorliteError | null, value: T | null): void {
+  function finish(error: QuorliteError | null, value: T | null): void {
     if (isOver) return;
     leave();
     guard.note('all', given, error);
@@ -105,18 +105,18 @@ function read<T>(
 
   guard.whenAllowed('read', (error) => {
     const refusal = error ?? thrownBy(admit);
-    if (refusal) answer(refusal, null);
+    if (refusal) finish(refusal, null);
     if (isOver) return;
     const job = {
       client: given.client ?? guard,
       bytes: bytesOf(given),
       timeoutMs: given.timeoutMs,
     };
-    stop = inTurn(mayWait ? undefined : share?.reads, job, start, answer);
+    stop = inTurn(mayWait ? undefined : share?.reads, job, start, finish);
     if (isOver || !mayWait) return;
     stopListening = lifetime.onEnd((why) => {
       stop?.();
-      answer(why, null);
+      finish(why, null);
     });
   });
   return () => {
@@ -125,7 +125,7 @@ function read<T>(
   };
 }
 
-/** About what a read holds while it waits. */
+/** Approximate memory held by a queued read. */
 function bytesOf({ sql, params = [] }: QueryRequest): number {
   let bytes = sql.length;
   for (const value of Array.isArray(params) ? params : Object.values(params))
@@ -133,7 +133,7 @@ function bytesOf({ sql, params = [] }: QueryRequest): number {
   return bytes;
 }
 
-/** Returns the parameters that it runs with. Throws `RATE_LIMITED`, `FORBIDDEN`. */
+/** Returns the parameters to run the read with. Throws `RATE_LIMITED` or `FORBIDDEN`. */
 function admitRead(guard: Guard, request: QueryRequest): QueryRequest['params'] {
   const { sql, params } = request;
   guard.share?.count(isSql(request) ? 'reads' : 'calls');
@@ -147,7 +147,7 @@ function isSql({ call, sql }: QueryRequest): boolean {
   return !call || sql === LIVE || sql === CACHED;
 }
 
-/** Who names no tables follows all of its own. */
+/** A request that names no tables follows all tables in the token's scope. */
 function feedParams(scope: TableScope, params: unknown): BoundValue[] {
   const [after = null, named = null, waitMs = null]: BoundValue[] = Array.isArray(params)
     ? params
@@ -161,8 +161,11 @@ function feedParams(scope: TableScope, params: unknown): BoundValue[] {
   throw new QuorliteError('FORBIDDEN', `this token may not read the table ${other}`);
 }
 
-/** What a caller gets of a result; the node has bounded SQL while it ran. Throws `RESULT_TOO_LARGE`. */
-function shownOf(guard: Guard, request: QueryRequest, result: QueryResult): QueryResult {
+/**
+ * Applies the token's scope and limits to a module's result. The node limits SQL results itself.
+ * Throws `RESULT_TOO_LARGE`.
+ */
+function visibleResult(guard: Guard, request: QueryRequest, result: QueryResult): QueryResult {
   if (isSql(request)) return result;
   const { rows } = result;
   if (request.sql === CHANGES.name) return { ...result, rows: changesFor(guard, request, rows) };
@@ -173,7 +176,7 @@ function shownOf(guard: Guard, request: QueryRequest, result: QueryResult): Quer
   return result;
 }
 
-/** Tables that it does not follow must not count towards its limits. */
+/** Tables that the caller does not follow must not count towards its limits. */
 function changesFor({ tables, isBounded, limits }: Guard, request: QueryRequest, page: Rows): Rows {
   const open = tables ? narrowPage(page, (table) => mayTouch(tables, table, false)) : page;
   if (!isBounded) return open;
@@ -182,11 +185,11 @@ function changesFor({ tables, isBounded, limits }: Guard, request: QueryRequest,
   return boundedChanges(followed, limits);
 }
 
-function ended({ lifetime }: Guard): QuorliteError | null {
+function validityError({ lifetime }: Guard): QuorliteError | null {
   return lifetime.hasEnded() ? tokenEnded() : null;
 }
 
-function whileInForce(guard: Guard, request: QueryRequest, stream: QueryStream): QueryStream {
+function whileValid(guard: Guard, request: QueryRequest, stream: QueryStream): QueryStream {
   const release = guard.holdStream();
   function close(): void {
     release();
@@ -197,9 +200,9 @@ function whileInForce(guard: Guard, request: QueryRequest, stream: QueryStream):
     index: stream.index,
     next(maxRows, callback) {
       stream.next(maxRows, (error, rows, done) => {
-        const refusal = error ? null : ended(guard);
+        const refusal = error ? null : validityError(guard);
         if (error || done) release();
-        // The audit entry for opening the stream said OK.
+        // The stream was audited as OK when it opened.
         if (error) guard.note('all', request, error);
         if (refusal === null) return callback(error, rows, done);
         close();

@@ -1,4 +1,7 @@
-/** Which right a write needs, and which caches, topics, counters and locks a narrowed token reaches. What has no rule here is refused. */
+/**
+ * The rights that writes require, and the scope checks for caches, topics, counters and locks. An
+ * operation without a rule is refused.
+ */
 import { moduleOperation } from '../../../modules/operations.ts';
 import { callsOf } from '../../../state-machine/well-formed.ts';
 import { QuorliteError } from '../../../wire/error.ts';
@@ -20,16 +23,16 @@ import {
 } from '../../../wire/operation.ts';
 import { tableScopeOf } from '../../../wire/scope.ts';
 
-/** The list that has the first argument of a module's operations. */
+/** The scope list that must cover the first argument of each module's operations. */
 const LISTS: readonly (readonly [RegExp, ScopeName])[] = [
   [/^(volatile\.)?cache\./, 'caches'],
   [/^topics\./, 'topics'],
   [/^counters\./, 'counters'],
   [/^locks\./, 'locks'],
 ];
-/** Operations whose first argument is how names begin. */
+/** Operations whose first argument is a name prefix. */
 const BY_PREFIX = /\.(list|groups)$/;
-const OF_WRITERS: readonly number[] = [
+const WRITE_OPS: readonly number[] = [
   Op.execute,
   Op.txn,
   Op.batch,
@@ -47,19 +50,19 @@ export function checkRight(grant: Grant, right: Right): void {
   );
 }
 
-/** The refusal of what cannot be narrowed. */
+/** The error for an operation that cannot be restricted to a scope. */
 export function notNarrowed(what: string, hint?: string): QuorliteError {
   return new QuorliteError('FORBIDDEN', `${what} is not available to a restricted token`, { hint });
 }
 
-/** The right that an encoded operation needs, whatever its parts may need. */
+/** The right that an encoded operation requires. Module calls inside it may require more. */
 export function rightFor(operation: Uint8Array): Right {
   const [code = 0, flags = 0] = operation;
   if (code >= FIRST_MODULE_CODE) return rightForCall(code);
-  return OF_WRITERS.includes(code) && !(code === Op.txn && isImport(flags)) ? 'write' : 'admin';
+  return WRITE_OPS.includes(code) && !(code === Op.txn && isImport(flags)) ? 'write' : 'admin';
 }
 
-/** Throws `FORBIDDEN` for an encoded operation; its tables are checked when it is applied. */
+/** Throws `FORBIDDEN`. Table scopes are checked later, when the operation is applied. */
 export function checkWrite(grant: Grant, operation: Uint8Array): void {
   if (hasRight(grant, 'admin')) return;
   checkRight(grant, rightFor(operation));
@@ -71,7 +74,7 @@ export function checkWrite(grant: Grant, operation: Uint8Array): void {
   }
 }
 
-/** Names and arguments of the operations of modules in an encoded one. Throws `BAD_REQUEST`. */
+/** Names and arguments of the module calls in an encoded operation. Throws `BAD_REQUEST`. */
 export function callsIn(operation: Uint8Array): (readonly [string, unknown])[] {
   if (!hasCalls(operation, 0)) return [];
   if (operation[0] === Op.txn) {
@@ -81,7 +84,7 @@ export function callsIn(operation: Uint8Array): (readonly [string, unknown])[] {
   return decoded.op === 'call' ? [[moduleOperation(decoded.code)?.name ?? '', decoded.params]] : [];
 }
 
-/** Throws `FORBIDDEN` unless a narrowed grant has what an operation of a module is about. */
+/** Throws `FORBIDDEN` unless a restricted grant covers the target of a module call. */
 export function checkCall(grant: Grant, operation: string, params: unknown): void {
   const list = LISTS.find(([names]) => names.test(operation))?.[1];
   if (list === undefined) throw notNarrowed(moduleOperation(operation)?.name ?? 'this operation');
@@ -96,7 +99,7 @@ export function checkCall(grant: Grant, operation: string, params: unknown): voi
   throw new QuorliteError('FORBIDDEN', `${shown} is not among the ${list} of this token`);
 }
 
-/** Whatever goes into the log is a write. */
+/** Any call that goes through the log requires at least `write`. */
 function rightForCall(called: number | string): Right {
   return (moduleOperation(called)?.role ?? 'admin') === 'admin' ? 'admin' : 'write';
 }

@@ -1,6 +1,6 @@
 /**
- * The share of a node that one token gets, over however many connections: its rates, and how many of its reads and writes are in the
- * node at once unless its limits say. The rest wait in its own queues, so that who sends much holds up itself.
+ * One token's share of a node, across all its connections: rate limits, concurrency and quotas.
+ * Excess requests wait in the token's own queues, so a heavy client delays only itself.
  */
 import type { ReadClient } from '../../../node/contract.ts';
 import type { Platform } from '../../../platform/contract.ts';
@@ -13,26 +13,26 @@ import { Quotas, type SharedNode } from './quotas.ts';
 
 const CONCURRENCY = 64;
 
-/** Kinds of work. Opening and closing a session is a write that no user has asked for: it is counted apart. */
+/** Sessions have their own rate, because clients open and close them implicitly. */
 export type Work = 'reads' | 'writes' | 'calls' | 'sessions';
 
-/** See the file's comment. To the node's queues of reads it is one client. */
+/** The node's read scheduler treats a share as one client. */
 export class Share implements ReadClient {
   readonly reads: Queue;
   readonly writes: Queue;
   readonly quotas: Quotas;
-  /** Its reads that are in the node. */
+  /** Reads in flight. */
   readonly reading: Set<{ readonly client?: ReadClient | undefined }> = new Set();
-  /** Its streams of rows and exports that are open. */
+  /** Number of open row streams and exports. */
   streams = 0;
   readonly #clock: Platform['clock'];
   readonly #rates = new Map<Work, { readonly rate: Rate; readonly error: QuorliteError }>();
 
-  constructor(limits: TokenLimits, host: SharedNode, company: Company) {
+  constructor(limits: TokenLimits, host: SharedNode, contention: Company) {
     const { platform } = host;
     const { concurrency = CONCURRENCY, readsPerSecond, writesPerSecond, callsPerSecond } = limits;
-    this.reads = new Queue(concurrency, platform, company, this);
-    this.writes = new Queue(concurrency, platform, company, this);
+    this.reads = new Queue(concurrency, platform, contention, this);
+    this.writes = new Queue(concurrency, platform, contention, this);
     this.quotas = new Quotas(host, limits);
     this.#clock = platform.clock;
     this.#limit('reads', readsPerSecond);
@@ -41,7 +41,10 @@ export class Share implements ReadClient {
     this.#limit('sessions', 2 * ((writesPerSecond ?? 0) + (callsPerSecond ?? 0)));
   }
 
-  /** That of its quickest connection: one that takes no answers must not stop the others. */
+  /**
+   * The minimum over the token's connections, so that one stalled connection does not block the
+   * others.
+   */
   get bufferedBytes(): number {
     let least = this.reading.size === 0 ? 0 : Infinity;
     for (const { client } of this.reading) least = Math.min(least, client?.bufferedBytes ?? 0);

@@ -1,4 +1,7 @@
-/** The way of a token's write: rights, limits, its turn; then it goes into the log with its scope, under sessions and keys of its own. */
+/**
+ * Access checks for writes: rights, limits and queueing. A write enters the log with the token's
+ * scope, and with sessions and idempotency keys private to the token.
+ */
 
 import type { NodeService, WriteRequest } from '../../../node/contract.ts';
 import { operationBytes } from '../../../node/writes/encode-command.ts';
@@ -22,13 +25,15 @@ import type { Quotas } from './quotas.ts';
 import { checkWrite, rightFor } from './rights.ts';
 import { isAboutSession, OwnSessions, sessionOpenedBy } from './sessions.ts';
 
-/** What was encoded here needs no second look, which takes long from so many bytes on. */
+/**
+ * Above this size, an operation that was encoded here is passed as a function, which skips a slow
+ * second validation.
+ */
 const LONG_BYTES = 64 * 1024;
-/** Longest time for which a write that was given up keeps its place. */
-const KEPT_PLACE_MS = 10_000;
+/** Maximum time for which a write with an unknown outcome holds its slot. */
+const HELD_SLOT_MS = 10_000;
 const NOTHING = new Uint8Array(0);
 
-/** `NodeService.write` for one caller. */
 export function guardedWrite(guard: Guard): NodeService['write'] {
   const { host, share, holder, writeScope: scope } = guard;
   const sessions = share && new OwnSessions(holder.id);
@@ -36,7 +41,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
   function requestOf(given: WriteRequest, bytes: Uint8Array, timeoutMs: number): WriteRequest {
     const { session, key } = given;
     const isLong = typeof given.operation === 'function' && bytes.length > LONG_BYTES;
-    // Every field by its name: a spread costs more than all checks together.
+    // Fields are listed explicitly, because a spread costs more than all the checks.
     return {
       operation: isLong ? (out) => out.raw(bytes) : bytes,
       code: bytes[0],
@@ -51,49 +56,52 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
   return (request, done) => {
     const { operation, timeoutMs } = request;
     let bytes: Uint8Array = NOTHING;
-    let tellQuotas: ((outcome: CommandOutcome) => void) | undefined;
-    function answer(error: QuorliteError | null, given: CommandOutcome | null): void {
+    let updateQuotas: ((outcome: CommandOutcome) => void) | undefined;
+    function finish(error: QuorliteError | null, given: CommandOutcome | null): void {
       const outcome: CommandOutcome = given
         ? bounded(guard, given)
         : { ok: false, index: 0, error: error! };
-      tellQuotas?.(given ?? outcome);
-      noteWrite(guard, bytes, outcome);
+      updateQuotas?.(given ?? outcome);
+      auditWrite(guard, bytes, outcome);
       done(outcome);
     }
     const refusal = thrownBy(() => {
       bytes = operationBytes(operation);
       if (isStep(bytes[0]!)) bytes = admitStep(guard, bytes);
       else admitWrite(guard, bytes);
-      // The bytes of a frame are used again.
+      // The frame's buffer is reused.
       if (bytes === operation) bytes = new Uint8Array(bytes);
       bytes = sessions?.renamed(bytes) ?? bytes;
-      tellQuotas = share ? takePlace(share.quotas, bytes) : undefined;
+      updateQuotas = share ? acquireQuota(share.quotas, bytes) : undefined;
     });
     if (refusal !== null) {
-      answer(refusal, null);
+      finish(refusal, null);
       return () => {};
     }
-    // A transaction must not stand in line behind writes that wait for its lock.
+    // A transaction must not queue after writes that wait for its lock.
     const queue = isStep(bytes[0]!) ? undefined : share?.writes;
-    const giveUp = inTurn<CommandOutcome>(
+    const cancel = inTurn<CommandOutcome>(
       queue,
       { client: guard, bytes: bytes.length, timeoutMs },
       (leftMs, ran) =>
         host.service.write(requestOf(request, bytes, leftMs), (outcome) => {
           if (queue && !outcome.ok && outcome.error.outcome === 'unknown')
-            keepPlace(host.service, queue);
+            holdSlot(host.service, queue);
           ran(null, outcome);
         }),
-      answer,
+      finish,
     );
     return () => {
-      if (!giveUp()) answer(new QuorliteError('ABORTED', 'the caller cancelled the request'), null);
+      if (!cancel()) finish(new QuorliteError('ABORTED', 'the caller cancelled the request'), null);
     };
   };
 }
 
-/** Counts the session or transaction that an operation opens; returns what wants its outcome. Throws `RATE_LIMITED`. */
-function takePlace(
+/**
+ * Counts the session or transaction that an operation opens. Returns a callback for its outcome.
+ * Throws `RATE_LIMITED`.
+ */
+function acquireQuota(
   quotas: Quotas,
   operation: Uint8Array,
 ): ((outcome: CommandOutcome) => void) | undefined {
@@ -102,13 +110,16 @@ function takePlace(
   return session === undefined ? undefined : quotas.openSession(session);
 }
 
-/** A write that was given up on its way is still applied: its place is free when the node has caught up with the log. */
-function keepPlace(service: NodeService, queue: Queue): void {
+/**
+ * A write with an unknown outcome may still be applied, so it holds its slot until the node has
+ * caught up with the log.
+ */
+function holdSlot(service: NodeService, queue: Queue): void {
   queue.occupy();
-  service.whenFresh({ consistency: 'linearizable', timeoutMs: KEPT_PLACE_MS }, () => queue.leave());
+  service.whenFresh({ consistency: 'linearizable', timeoutMs: HELD_SLOT_MS }, () => queue.leave());
 }
 
-/** Throws for an encoded operation that a caller may not send, or not now. */
+/** Throws if the caller may not send the operation, or exceeds a rate limit. */
 function admitWrite(guard: Guard, operation: Uint8Array): void {
   const { share } = guard;
   guard.needs('write');
@@ -119,11 +130,14 @@ function admitWrite(guard: Guard, operation: Uint8Array): void {
   checkWrite(guard.grant, operation);
 }
 
-/** The same for a step of an interactive transaction; returns it as the caller's own. A reader's cannot write. */
+/**
+ * Admits a transaction step, and returns it bound to the caller. Without the `write` right it is
+ * read-only.
+ */
 function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
   const { action, flags, statement } = decodeStep(step);
   const mayWrite = hasRight(guard.grant, 'write');
-  // Its lock is given back even when its token has ended.
+  // A rollback releases the lock even if the token is no longer valid.
   if (action !== 'rollback') guard.needs('read');
   if (action !== 'rollback' && action !== 'commit') {
     guard.share?.count(mayWrite ? 'writes' : 'reads');
@@ -144,7 +158,7 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
       'a token with a timeMs limit cannot run slow writes or migrations',
     );
   }
-  // Older nodes could not read the command.
+  // Older nodes cannot decode a command with a scope.
   if (guard.writeScope && (guard.host.service.inside?.replica.stateMachine.level ?? 1) < 2) {
     throw new QuorliteError(
       'NOT_SUPPORTED',
@@ -154,7 +168,7 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
 }
 
 /** Audits a write. Transaction steps and non-atomic batches succeed as a whole, and carry the errors of their statements. */
-function noteWrite(guard: Guard, operation: Uint8Array, outcome: CommandOutcome): void {
+function auditWrite(guard: Guard, operation: Uint8Array, outcome: CommandOutcome): void {
   if (!guard.host.audit) return;
   const [level, { index }, first] = [levelOf(operation), outcome, failureOf(outcome)];
   if (first === null || !outcome.ok || outcome.result.type !== 'statements') {
@@ -175,7 +189,7 @@ function levelOf(operation: Uint8Array): AuditLevel | null {
   return !isStep(operation[0]!) && rightFor(operation) === 'admin' ? 'admin' : 'writes';
 }
 
-/** The outcome without rows beyond the caller's limits. */
+/** Replaces the outcome with an error if its rows exceed the token's limits. */
 function bounded(guard: Guard, outcome: CommandOutcome): CommandOutcome {
   const error = outcome.ok && guard.isBounded && guard.tooLarge(rowsOf(outcome.result), 'applied');
   return error ? { ok: false, index: outcome.index, error } : outcome;

@@ -1,7 +1,9 @@
 /**
- * Which streams a node keeps between HTTP requests, and what an old baton gets. One that holds nothing is not kept: its baton
- * is good at every node and for ever. Any other baton is random, good once, and only with the token that got it; it begins with
- * the node's number, by which a proxy finds the way. `../limits.ts` says how long it is good.
+ * Hrana baton store: maps batons to the streams that stay open between HTTP requests.
+ *
+ * A stream without state is not stored, and its baton is valid on every node indefinitely. Any
+ * other baton is random, single-use, and bound to the token that received it. It starts with the
+ * node id, so that a proxy can route it, and expires after `STREAM_IDLE_MS`.
  */
 import { QuorliteError } from '../../../wire/error.ts';
 import type { ApiContext, Call, Guest } from '../../context.ts';
@@ -10,52 +12,53 @@ import { STREAM_IDLE_MS } from '../limits.ts';
 import { StoredSql } from '../stored-sql.ts';
 import { Stream } from '../stream.ts';
 
-/** Ends the baton of a stream that a new one can stand in for. */
+/** Suffix of a baton whose stream can be replaced by a new one. */
 const PLAIN = 'plain';
 /** Such a baton carries the values of `last_insert_rowid()` and `changes()`, unless both are 0. */
 const COUNTERS = /~(-?\d{1,19})~(\d{1,10})plain$/;
 
-/** A stream over HTTP. */
 export interface HttpStream {
   readonly stream: Stream;
   readonly stored: StoredSql;
-  /** Settles when its cursor has ended: the baton comes before the rows. */
+  /** Resolves when the stream's cursor has finished. The baton is sent before the rows. */
   cursor: Promise<void> | null;
 }
 
-interface Kept extends Guest {
+interface Entry extends Guest {
   readonly open: HttpStream;
   readonly owner: string;
   readonly chars: number;
   timer: ReturnType<typeof setTimeout>;
 }
 
-const ofNodes = new WeakMap<Set<Guest>, Batons>();
+const storesByNode = new WeakMap<Set<Guest>, Batons>();
 
-/** The streams that one node keeps. */
 export class Batons {
-  readonly #kept = new Map<string, Kept>();
-  readonly #guests: Set<Guest>;
-  /** Of all stored texts. */
+  readonly #entries = new Map<string, Entry>();
+  readonly #resources: Set<Guest>;
+  /** Total length of stored SQL. */
   #chars = 0;
 
-  private constructor(guests: Set<Guest>) {
-    this.#guests = guests;
+  private constructor(resources: Set<Guest>) {
+    this.#resources = resources;
   }
 
-  static of({ guests }: ApiContext): Batons {
-    let batons = ofNodes.get(guests);
-    if (batons === undefined) ofNodes.set(guests, (batons = new Batons(guests)));
+  static of({ guests: resources }: ApiContext): Batons {
+    let batons = storesByNode.get(resources);
+    if (batons === undefined) storesByNode.set(resources, (batons = new Batons(resources)));
     return batons;
   }
 
-  /** The stream of a baton, which is then used up; a new one for none. `stays`: it may have to be kept afterwards. */
-  take(call: Call<unknown>, baton: string | null, version: number, stays: boolean): HttpStream {
+  /**
+   * Consumes a baton and returns its stream, or a new stream for null. `staysOpen` means that the
+   * stream may need storing afterwards.
+   */
+  take(call: Call<unknown>, baton: string | null, version: number, staysOpen: boolean): HttpStream {
     if (baton !== null) {
-      if (this.#kept.get(baton)?.owner === call.caller.id) return this.#forget(baton);
+      if (this.#entries.get(baton)?.owner === call.caller.id) return this.#remove(baton);
       if (!baton.endsWith(PLAIN)) throw expired(baton, call.api.service.id);
     }
-    if (stays) this.#requireRoom(call.api);
+    if (staysOpen) this.#requireCapacity(call.api);
     const stream = new Stream(version);
     const [, rowid = '0', changes = '0'] = COUNTERS.exec(baton?.slice(-64) ?? '') ?? [];
     stream.state.lastInsertRowid = BigInt(rowid);
@@ -63,7 +66,7 @@ export class Batons {
     return { stream, stored: new StoredSql(), cursor: null };
   }
 
-  /** Throws `OVERLOADED` while the texts that streams have stored take all their room. */
+  /** Throws `OVERLOADED` if stored SQL has reached `maxPendingBytes`. */
   requireRoomForTexts({ limits }: ApiContext): void {
     if (this.#chars < limits.maxPendingBytes) return;
     throw full(
@@ -72,45 +75,48 @@ export class Batons {
     );
   }
 
-  /** The baton for the next request. `isPlain`: the stream will then hold nothing but texts. */
+  /**
+   * Issues the baton for the next request. `isPlain` means that the stream's only state will be
+   * stored SQL.
+   */
   give({ api, caller }: Call<unknown>, open: HttpStream, isPlain: boolean): string {
     const { stream, stored } = open;
     if (isPlain && stored.chars === 0) return plainBaton(stream);
     const baton = `${api.service.id}.${crypto.randomUUID()}${isPlain ? plainBaton(stream) : ''}`;
-    const look = (): void => {
-      if (open.cursor === null) void kept.leave();
-      else kept.timer = setTimeout(look, STREAM_IDLE_MS);
+    const expire = (): void => {
+      if (open.cursor === null) void entry.leave();
+      else entry.timer = setTimeout(expire, STREAM_IDLE_MS);
     };
-    const kept: Kept = {
+    const entry: Entry = {
       open,
       owner: caller.id,
       chars: stored.chars,
-      timer: setTimeout(look, STREAM_IDLE_MS),
+      timer: setTimeout(expire, STREAM_IDLE_MS),
       get isBusy() {
         return !stream.isPlain;
       },
-      leave: () => this.#forget(baton).stream.close(),
+      leave: () => this.#remove(baton).stream.close(),
     };
-    // A baton that is given while its node stops must not keep the process alive.
-    (kept.timer as { unref?(): void }).unref?.();
-    this.#kept.set(baton, kept);
-    this.#guests.add(kept);
-    this.#chars += kept.chars;
+    // A baton issued during shutdown must not keep the process alive.
+    (entry.timer as { unref?(): void }).unref?.();
+    this.#entries.set(baton, entry);
+    this.#resources.add(entry);
+    this.#chars += entry.chars;
     return baton;
   }
 
-  #forget(baton: string): HttpStream {
-    const kept = this.#kept.get(baton)!;
-    clearTimeout(kept.timer);
-    this.#kept.delete(baton);
-    this.#guests.delete(kept);
-    this.#chars -= kept.chars;
-    return kept.open;
+  #remove(baton: string): HttpStream {
+    const entry = this.#entries.get(baton)!;
+    clearTimeout(entry.timer);
+    this.#entries.delete(baton);
+    this.#resources.delete(entry);
+    this.#chars -= entry.chars;
+    return entry.open;
   }
 
-  #requireRoom({ limits }: ApiContext): void {
-    if (this.#kept.size >= limits.maxConnections)
-      throw full(`too many open streams (${this.#kept.size})`, 'maxConnections');
+  #requireCapacity({ limits }: ApiContext): void {
+    if (this.#entries.size >= limits.maxConnections)
+      throw full(`too many open streams (${this.#entries.size})`, 'maxConnections');
   }
 }
 
@@ -124,16 +130,16 @@ function full(what: string, limit: string): QuorliteError {
   return new QuorliteError('OVERLOADED', what, { hint });
 }
 
-function expired(baton: string, here: number): QuorliteError {
-  const node = Number(/^(\d{1,9})\./.exec(baton)?.[1] ?? here);
-  if (node === here) {
+function expired(baton: string, ownId: number): QuorliteError {
+  const node = Number(/^(\d{1,9})\./.exec(baton)?.[1] ?? ownId);
+  if (node === ownId) {
     const message =
       'the stream has expired, or its baton was already used; the request was not executed';
     return hranaError('STREAM_EXPIRED', message, 'retry on a new stream');
   }
   return hranaError(
     'STREAM_EXPIRED',
-    `the stream is open at node ${node}, not at node ${here}; the request was not executed`,
+    `the stream is open at node ${node}, not at node ${ownId}; the request was not executed`,
     "a transaction's requests must reach one node: use quorlite proxy, sticky sessions or a ws: URL",
   );
 }

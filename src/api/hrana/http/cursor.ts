@@ -13,12 +13,15 @@ import { Batons, type HttpStream } from './batons.ts';
 import { batonIn, bodyOfCall } from './body.ts';
 
 const encoder = new TextEncoder();
-const GIVEN_UP = JSON.stringify({
+const ABORTED_ENTRY = JSON.stringify({
   type: 'error',
   error: { message: 'the cursor timed out, or the node is shutting down', code: 'STREAM_EXPIRED' },
 });
 
-/** Answers one. A batch with few entries has run before the answer begins, so that its baton says all that is known. */
+/**
+ * A small batch completes before the response starts, so its baton reflects the stream's final
+ * state.
+ */
 export async function cursor(call: Call): Promise<Response> {
   const body = await bodyOfCall(call);
   const work = new Work(call);
@@ -43,7 +46,7 @@ export async function cursor(call: Call): Promise<Response> {
   }
 }
 
-/** Pulled by the socket. */
+/** The remaining entries, produced as the socket pulls them. */
 function rest(
   { api }: Call,
   open: HttpStream,
@@ -53,8 +56,8 @@ function rest(
   let timer: ReturnType<typeof setTimeout> | undefined;
   let release: (() => void) | null = null;
   let isOver = false;
-  const guest: Guest = { isBusy: true, leave: end };
-  api.guests.add(guest);
+  const resource: Guest = { isBusy: true, leave: end };
+  api.guests.add(resource);
   if (entries.needsStream) open.cursor = new Promise((resolve) => (release = resolve));
 
   function releaseStream(): void {
@@ -68,7 +71,7 @@ function rest(
     if (isOver) return;
     isOver = true;
     clearTimeout(timer);
-    api.guests.delete(guest);
+    api.guests.delete(resource);
     entries.close();
     if (entries.needsStream) open.stream.close();
     releaseStream();
@@ -85,8 +88,8 @@ function rest(
       clearTimeout(timer);
       const taken = await entries.take(Infinity);
       if (!entries.needsStream) releaseStream();
-      // A cursor that was given up must not look complete.
-      if (isOver) controller.enqueue(lines([GIVEN_UP]));
+      // An aborted cursor must not look complete.
+      if (isOver) controller.enqueue(lines([ABORTED_ENTRY]));
       else if (taken.length > 0) send(controller, lines(taken));
       if (!isOver && !entries.isDone) return;
       end();

@@ -1,4 +1,7 @@
-/** `POST /v2/pipeline`, `/v3/pipeline`: requests run in their order, also behind one that failed; none when one is malformed. */
+/**
+ * `POST /v2/pipeline` and `/v3/pipeline`. Requests run in order, even after a failure. If one is
+ * malformed, none runs.
+ */
 import type { Steps } from '../../../wire/long-result.ts';
 import { answerHeaders, inPiecesResponse } from '../../answer.ts';
 import type { Call } from '../../context.ts';
@@ -27,23 +30,22 @@ type PipelineRequest = StreamRequest<SqlSource> | StoreRequest | typeof CLOSE;
 
 const CLOSE = { type: 'close' } as const;
 
-/** Answers one. */
 export async function pipeline(call: Call, version: number): Promise<Answer> {
   const body = await bodyOfCall(call);
   const work = new Work(call);
   const requests = await workInTurns(readRequests(body), work.slice);
   const batons = Batons.of(call.api);
-  const stays = requests.at(-1) !== CLOSE;
-  const open = batons.take(call, batonIn(body), version, stays);
+  const staysOpen = requests.at(-1) !== CLOSE;
+  const open = batons.take(call, batonIn(body), version, staysOpen);
   const { stream } = open;
   if (open.cursor !== null) await open.cursor;
-  // Who hangs up gets no baton, so nobody could go on with the stream.
-  const isBrief = !stays && requests.length === 2 && requests[0]!.type === 'execute';
+  // A client that disconnects receives no baton, so the stream could never be resumed.
+  const isBrief = !staysOpen && requests.length === 2 && requests[0]!.type === 'execute';
   const stopListening = isBrief ? undefined : onHangUp(call.request, () => stream.close());
   const results: JsonText[] = [];
   for (const request of requests) {
     try {
-      if (stays && request.type === 'store_sql') batons.requireRoomForTexts(call.api);
+      if (staysOpen && request.type === 'store_sql') batons.requireRoomForTexts(call.api);
       const response = await run(work, open, request, requests[results.length + 1] === CLOSE);
       results.push(joined('{"type":"ok","response":', response, '}'));
     } catch (error) {

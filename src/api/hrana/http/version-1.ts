@@ -1,4 +1,7 @@
-/** Hrana 1 over HTTP: `POST /v1/execute` and `/v1/batch` with a body in Hrana's form. Each request has a stream of its own. */
+/**
+ * Hrana 1 over HTTP: `POST /v1/execute` and `/v1/batch` with a Hrana body. Each request has its own
+ * stream.
+ */
 import { answerHeaders, inPiecesResponse } from '../../answer.ts';
 import type { Call } from '../../context.ts';
 import { type Answer, onHangUp, WholeAnswer } from '../../messages.ts';
@@ -13,7 +16,7 @@ import { Stream } from '../stream.ts';
 import { Work } from '../work.ts';
 import { checkHeaders } from './body.ts';
 
-/** Serves one request. Never rejects. */
+/** Never rejects. */
 export async function answerVersion1(call: Call<unknown>, type: Hrana1Type): Promise<Answer> {
   const work = new Work(call);
   const stream = new Stream(1);

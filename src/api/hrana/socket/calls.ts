@@ -1,12 +1,13 @@
-/** Makes the messages of a WebSocket look like HTTP requests, so that reads and writes go the same way from both. */
-
 import type { ReadClient } from '../../../node/contract.ts';
 import type { Caller } from '../../access/contract.ts';
 import type { ApiContext, Call } from '../../context.ts';
 import type { ApiRequest } from '../../messages.ts';
 import { apiOf } from '../../serve-route.ts';
 
-/** The calls of one connection. */
+/**
+ * Presents WebSocket messages as HTTP calls, so that both transports share the read and write
+ * paths.
+ */
 export class SocketCalls {
   readonly #api: ApiContext;
   readonly #client: ReadClient;
@@ -18,7 +19,6 @@ export class SocketCalls {
     this.#client = client;
   }
 
-  /** The call for a message of so many bytes. */
   open(caller: Caller, bytes: number): Call {
     const request: ApiRequest = {
       method: 'GET',
@@ -45,7 +45,7 @@ export class SocketCalls {
     };
   }
 
-  /** Nobody waits for answers any more. */
+  /** Cancels all calls. */
   hangUp(): void {
     this.#gone.abort();
     for (const listener of this.#listeners) listener();

@@ -1,6 +1,6 @@
 /**
- * Hrana over one WebSocket: who is let in, and when the connection is closed. That happens without a greeting, with a token that has ended,
- * after a message that makes no sense, with more than `maxPendingBytes` of requests waiting, or idle (`../limits.ts`).
+ * A Hrana WebSocket connection. It is closed on a missing hello, an invalid token, a malformed
+ * message, more than `maxPendingBytes` of pending requests, or `SOCKET_IDLE_MS` of inactivity.
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { STOPS } from '../../../transport/contract.ts';
@@ -21,14 +21,13 @@ import { Work } from '../work.ts';
 import { SocketCalls } from './calls.ts';
 import { Streams, type Task } from './streams.ts';
 
-/** What a message counts beside its bytes while it waits. */
+/** Accounted overhead of each pending message. */
 const MESSAGE_BYTES = 512;
-/** How often a client that does not take its answers is looked at again, milliseconds. */
+/** Polling interval while waiting for responses to drain. */
 const DRAIN_MS = 20;
 
 const encoder = new TextEncoder();
 
-/** Takes a WebSocket. */
 export function accept(api: ApiContext, link: Link, offer: HranaOffer): LinkEvents {
   return new Connection(api, link, offer);
 }
@@ -44,11 +43,11 @@ class Connection implements LinkEvents, Guest {
   #unwatch = (): void => {};
   #disconnect = (): void => {};
   #timer: ReturnType<typeof setTimeout>;
-  /** Of messages that are not answered yet. */
+  /** Size of the messages that have no response yet. */
   #pendingBytes = 0;
-  #wasHeard = false;
+  #wasActive = false;
   #isReading = false;
-  #isLeaving = false;
+  #isDraining = false;
   #isClosed = false;
 
   constructor(api: ApiContext, link: Link, { database, protocol }: HranaOffer) {
@@ -73,9 +72,9 @@ class Connection implements LinkEvents, Guest {
 
   message(bytes: Uint8Array): void {
     if (this.#isClosed) return;
-    // Requests follow the greeting at once; a bad one closes the connection.
+    // Requests may follow the hello immediately. An invalid hello closes the connection.
     if (this.#caller === null) this.#link.limitIncoming?.(null);
-    this.#wasHeard = true;
+    this.#wasActive = true;
     if (this.#pendingBytes > this.#api.limits.maxPendingBytes) {
       this.#close('too many pending requests (limits.maxPendingBytes)');
       return;
@@ -97,14 +96,13 @@ class Connection implements LinkEvents, Guest {
   }
 
   async leave(): Promise<void> {
-    this.#isLeaving = true;
+    this.#isDraining = true;
     const { limits, monotonicMs } = this.#api;
     const until = monotonicMs() + limits.shutdownMs / 2;
     await this.#while(() => this.#pendingBytes > 0 && monotonicMs() < until);
     this.#close(STOPS);
   }
 
-  /** Reads messages in their order. */
   async #readAll(): Promise<void> {
     this.#isReading = true;
     const slice = new Slice(this.#api);
@@ -120,7 +118,7 @@ class Connection implements LinkEvents, Guest {
     this.#isReading = false;
   }
 
-  /** A later one brings a new token, for the requests behind it. */
+  /** A later hello replaces the token for subsequent requests. */
   async #hello(message: Fields, bytes: number): Promise<void> {
     try {
       const caller = await this.#api.gate.admit(
@@ -143,7 +141,7 @@ class Connection implements LinkEvents, Guest {
     }
   }
 
-  /** Returns when the request is in its line. */
+  /** Resolves when the request is queued. */
   async #request(message: Fields, bytes: number): Promise<void> {
     if (this.#caller === null)
       throw new QuorliteError('BAD_REQUEST', 'the first message must be hello');
@@ -151,7 +149,7 @@ class Connection implements LinkEvents, Guest {
     const work = new Work(this.#calls.open(this.#caller, bytes));
     let task: Task;
     try {
-      if (this.#isLeaving) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
+      if (this.#isDraining) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
       task = await workInTurns(
         this.#streams.read(work, fieldsOf(message['request'], 'request')),
         work.slice,
@@ -159,11 +157,11 @@ class Connection implements LinkEvents, Guest {
     } catch (error) {
       task = { line: null, run: () => Promise.reject(error) };
     }
-    const answered = this.#answer(work, task, id).then((text) => this.#send(text, bytes));
-    if (task.line !== null) task.line.last = answered;
+    const responded = this.#respond(work, task, id).then((text) => this.#send(text, bytes));
+    if (task.line !== null) task.line.last = responded;
   }
 
-  async #answer(work: Work, { line, run }: Task, id: number): Promise<JsonText> {
+  async #respond(work: Work, { line, run }: Task, id: number): Promise<JsonText> {
     try {
       if (line?.last) await line.last;
       if (this.#isFull()) await this.#while(() => this.#isFull());
@@ -173,10 +171,10 @@ class Connection implements LinkEvents, Guest {
     }
   }
 
-  /** Sends the answer to a message of `bytes`. */
+  /** `bytes` is the size of the request message. */
   async #send(text: JsonText, bytes: number): Promise<void> {
     const body = bodyOf(text, this.#api);
-    this.#link.send(typeof body === 'string' ? encoder.encode(body) : await gathered(body));
+    this.#link.send(typeof body === 'string' ? encoder.encode(body) : await concatenate(body));
     this.#pendingBytes -= bytes + MESSAGE_BYTES;
   }
 
@@ -191,9 +189,9 @@ class Connection implements LinkEvents, Guest {
 
   #closeWhenIdle(): void {
     clearTimeout(this.#timer);
-    this.#wasHeard = false;
+    this.#wasActive = false;
     this.#timer = setTimeout(() => {
-      if (this.#wasHeard || (this.#pendingBytes > 0 && !this.#isFull())) this.#closeWhenIdle();
+      if (this.#wasActive || (this.#pendingBytes > 0 && !this.#isFull())) this.#closeWhenIdle();
       else this.#close('the connection was idle');
     }, SOCKET_IDLE_MS);
   }
@@ -204,7 +202,7 @@ class Connection implements LinkEvents, Guest {
   }
 }
 
-async function gathered(body: ReadableStream<Uint8Array>): Promise<Uint8Array> {
+async function concatenate(body: ReadableStream<Uint8Array>): Promise<Uint8Array> {
   const out = new ByteWriter(64 * 1024);
   const reader = body.getReader();
   for (let next = await reader.read(); !next.done; next = await reader.read()) out.raw(next.value);

@@ -1,4 +1,7 @@
-/** The streams and cursors of one WebSocket, and how many (`maxClientRequests`). Each stream keeps its order; streams run side by side. */
+/**
+ * The streams and cursors of one Hrana WebSocket. Requests on one stream run in order, and streams
+ * run concurrently.
+ */
 import { QuorliteError } from '../../../wire/error.ts';
 import type { Steps } from '../../../wire/long-result.ts';
 import type { JsonText } from '../../json/pieces.ts';
@@ -10,24 +13,23 @@ import { StoredSql } from '../stored-sql.ts';
 import { Stream } from '../stream.ts';
 import type { Work } from '../work.ts';
 
-/** A stream, and the last request in its line. */
+/** A stream and the last request queued on it. */
 export interface Line {
   readonly stream: Stream;
   last: Promise<void> | null;
   cursorId: number | null;
 }
 
-/** A request that was read. Without a line it may run at once. */
+/** A parsed request. Without a queue it can run immediately. */
 export interface Task {
   readonly line: Line | null;
   run(): JsonText | Promise<JsonText>;
 }
 
-/** See the file's comment. */
 export class Streams {
   readonly #version: number;
-  readonly #lines = new Map<number, Line>();
-  /** Also those whose ids are free again, while their requests run. */
+  readonly #queues = new Map<number, Line>();
+  /** Includes streams whose id was released but whose requests still run. */
   readonly #open = new Set<Stream>();
   readonly #cursors = new Map<number, { readonly line: Line; readonly cursor: Cursor }>();
   readonly #stored = new StoredSql();
@@ -36,12 +38,15 @@ export class Streams {
     this.#version = version;
   }
 
-  /** Whether any of them holds something. */
+  /** Whether any stream has state or a cursor. */
   get areInUse(): boolean {
     return this.#cursors.size > 0 || [...this.#open].some((stream) => !stream.isPlain);
   }
 
-  /** Reads a request. Ids are taken and freed at once, since clients use them without waiting. */
+  /**
+   * Parses a request. Ids are reserved and released immediately, because clients use them without
+   * waiting for the response.
+   */
   *read(work: Work, fields: Fields): Steps<Task> {
     const type = textIn(fields, 'type');
     const after = (line: Line | null, effect?: () => void): Task => ({
@@ -56,10 +61,10 @@ export class Streams {
         this.#openStream(idIn(fields, 'stream_id'), work.call.api.limits.maxClientRequests);
         return after(null);
       case 'close_stream': {
-        const line = this.#lines.get(idIn(fields, 'stream_id'));
+        const line = this.#queues.get(idIn(fields, 'stream_id'));
         if (line === undefined) return after(null);
         const cursor = this.#dropCursor(line);
-        this.#lines.delete(idIn(fields, 'stream_id'));
+        this.#queues.delete(idIn(fields, 'stream_id'));
         return after(line, () => {
           cursor?.close();
           line.stream.close();
@@ -81,34 +86,34 @@ export class Streams {
       this.#stored.change(request);
       return after(null);
     }
-    const line = this.#freeLine(fields);
+    const line = this.#idleQueue(fields);
     const resolved = this.#stored.resolve(request);
     return { line, run: () => respond(work, line.stream, resolved, true) };
   }
 
-  /** Rolls back what is open; requests that wait will fail. */
+  /** Rolls back open transactions. Queued requests will fail. */
   close(): void {
     for (const { cursor } of this.#cursors.values()) cursor.close();
     for (const stream of this.#open) stream.close();
     this.#cursors.clear();
   }
 
-  #openStream(id: number, most: number): void {
-    if (this.#lines.has(id)) throw hranaError('STREAM_ID_IN_USE', `stream_id ${id} is in use`);
-    if (this.#open.size >= most) {
-      throw new QuorliteError('OVERLOADED', `${most} streams are open on this connection`, {
+  #openStream(id: number, max: number): void {
+    if (this.#queues.has(id)) throw hranaError('STREAM_ID_IN_USE', `stream_id ${id} is in use`);
+    if (this.#open.size >= max) {
+      throw new QuorliteError('OVERLOADED', `${max} streams are open on this connection`, {
         hint: 'close unused streams, or raise limits.maxClientRequests on the node',
       });
     }
     const stream = new Stream(this.#version);
     this.#open.add(stream);
-    this.#lines.set(id, { stream, last: null, cursorId: null });
+    this.#queues.set(id, { stream, last: null, cursorId: null });
   }
 
   *#openCursor(work: Work, fields: Fields): Steps<Line> {
     const id = idIn(fields, 'cursor_id');
     if (this.#cursors.has(id)) throw hranaError('CURSOR_ID_IN_USE', `cursor_id ${id} is in use`);
-    const line = this.#freeLine(fields);
+    const line = this.#idleQueue(fields);
     const steps = this.#stored.steps(yield* readBatch(fields));
     this.#cursors.set(id, { line, cursor: new Cursor(work, line.stream, steps) });
     line.cursorId = id;
@@ -134,9 +139,9 @@ export class Streams {
     return cursor;
   }
 
-  #freeLine(fields: Fields): Line {
+  #idleQueue(fields: Fields): Line {
     const id = idIn(fields, 'stream_id');
-    const line = this.#lines.get(id);
+    const line = this.#queues.get(id);
     if (line === undefined) throw hranaError('STREAM_NOT_OPEN', `stream ${id} is not open`);
     if (line.cursorId === null) return line;
     throw hranaError('CURSOR_OPEN', `stream ${id} has an open cursor`, 'close the cursor first');

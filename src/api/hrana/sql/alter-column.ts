@@ -1,6 +1,7 @@
 /**
- * How libSQL's `ALTER TABLE t ALTER COLUMN a TO a TEXT NOT NULL` is done, which SQLite lacks and drizzle-kit writes into
- * migrations. The table is rebuilt, with its rowids, indexes, triggers and AUTOINCREMENT counter.
+ * Emulates libSQL's `ALTER TABLE t ALTER COLUMN a TO a TEXT NOT NULL`, which SQLite lacks and
+ * drizzle-kit generates. The table is rebuilt, preserving its rowids, indexes, triggers and
+ * AUTOINCREMENT counter.
  */
 import { refuseMore } from '../../../state-machine/pragmas.ts';
 import { folded, quotedName } from '../../../wire/sql-names.ts';
@@ -12,32 +13,32 @@ import { hranaError } from '../errors.ts';
 /** Runs a statement in the open transaction. */
 export type Run = (sql: string, ...params: SqlValue[]) => Promise<readonly (readonly SqlValue[])[]>;
 
-/** A column as it is defined. */
+/** A column definition. */
 interface Definition {
   readonly name: string;
-  /** Those outside of its own parentheses. */
+  /** Tokens outside nested parentheses. */
   readonly words: readonly string[];
   readonly from: number;
   readonly to: number;
 }
 
-/** A table as it is to be. */
+/** The new definition of a table. */
 interface Rebuilt {
   readonly create: string;
-  /** What is copied, as SQL. */
+  /** The columns to copy, quoted. */
   readonly columns: readonly string[];
   readonly counts: boolean;
 }
 
 const TABLE_CONSTRAINT = /^(?:CONSTRAINT|PRIMARY|UNIQUE|CHECK|FOREIGN)$/;
-/** What a new definition may neither add nor leave out. */
+/** Keywords that a new definition may neither add nor remove. */
 const FIXED = ['PRIMARY', 'AUTOINCREMENT', 'UNIQUE', 'AS'];
 const ROWID_NAMES = ['rowid', '_rowid_', 'oid'];
-const ASIDE = '__alter_column';
+const TEMP_NAME = '__alter_column';
 const OBJECTS = `SELECT name, sql FROM sqlite_schema
   WHERE tbl_name = ? COLLATE NOCASE AND sql NOT NULL ORDER BY type <> 'table', rowid`;
 
-/** Does what `sql` says, all or nothing. */
+/** Executes an ALTER COLUMN statement atomically. */
 export async function alterColumn(sql: string, run: Run): Promise<void> {
   refuseMore(sql);
   const [, , ...tokens] = tokensOf(sql);
@@ -51,20 +52,22 @@ export async function alterColumn(sql: string, run: Run): Promise<void> {
   const rebuilt = redefine(table[1], nameOf(sql, columnToken!), sql, definitionOf(sql, rest));
   const enforced = (await run('PRAGMA foreign_keys'))[0]![0] === 1;
   await run('PRAGMA foreign_keys = OFF');
-  await run(`SAVEPOINT ${ASIDE}`);
+  await run(`SAVEPOINT ${TEMP_NAME}`);
   try {
     await rebuild(table[0], rebuilt, run);
     for (const [, create] of others) await run(create);
   } catch (error) {
-    await run(`ROLLBACK TO ${ASIDE}`);
+    await run(`ROLLBACK TO ${TEMP_NAME}`);
     throw error;
   } finally {
-    await run(`RELEASE ${ASIDE}`);
+    await run(`RELEASE ${TEMP_NAME}`);
     if (enforced) await run('PRAGMA foreign_keys = ON');
   }
 }
 
-/** The rows go aside and come back: renaming a new table would fail for the views that name the old one. */
+/**
+ * Copies the rows out and back. Renaming a new table would fail if a view refers to the old one.
+ */
 async function rebuild(
   name: string,
   { create, columns, counts }: Rebuilt,
@@ -72,20 +75,21 @@ async function rebuild(
 ): Promise<void> {
   const table = quotedName(name);
   const [counter] = counts ? await run('SELECT seq FROM sqlite_sequence WHERE name = ?', name) : [];
-  await run(`CREATE TABLE ${ASIDE} (${columns.map((_, i) => `c${i}`)})`);
-  await run(`INSERT INTO ${ASIDE} SELECT ${columns} FROM ${table}`);
+  await run(`CREATE TABLE ${TEMP_NAME} (${columns.map((_, i) => `c${i}`)})`);
+  await run(`INSERT INTO ${TEMP_NAME} SELECT ${columns} FROM ${table}`);
   await run(`DROP TABLE ${table}`);
   await run(create);
   if (counter) {
-    // Nobody may write to sqlite_sequence, but a rowid counts even when its row is ignored.
+    // sqlite_sequence is not writable, but an insert advances the counter even if its row is
+    // ignored.
     await run(`INSERT OR IGNORE INTO ${table} (${columns[0]}) VALUES (?)`, counter[0]!);
     await run(`DELETE FROM ${table}`);
   }
-  await run(`INSERT OR ABORT INTO ${table} (${columns}) SELECT * FROM ${ASIDE}`);
-  await run(`DROP TABLE ${ASIDE}`);
+  await run(`INSERT OR ABORT INTO ${table} (${columns}) SELECT * FROM ${TEMP_NAME}`);
+  await run(`DROP TABLE ${TEMP_NAME}`);
 }
 
-/** The table of `create`, with the column `name` as `next` defines it in `sql`. */
+/** Replaces the definition of column `name` in `create` with `next`, which is a range of `sql`. */
 function redefine(create: string, name: string, sql: string, next: Definition): Rebuilt {
   const tokens = [...tokensOf(create)];
   const defined = columnsOf(create, tokens);

@@ -1,6 +1,7 @@
 /**
- * Which argument goes to which parameter. Hrana binds as SQLite numbers them, whatever they are called and however they are
- * mixed; a node takes either a list for plain `?` or an object for names, so that is made of them.
+ * Binds Hrana arguments. Hrana uses SQLite's parameter numbers and allows any mix of styles. A node
+ * accepts either an array for `?` or an object for names, so the arguments are converted to one of
+ * those.
  */
 import { Tokens } from '../../../wire/sql-tokenizer.ts';
 import type { BoundValue, Params } from '../../../wire/value.ts';
@@ -8,23 +9,21 @@ import { MAX_PARAMS } from '../../json/values.ts';
 import { hranaError } from '../errors.ts';
 import type { Stmt } from '../requests.ts';
 
-/** A statement as a node takes it. */
+/** A statement in the form that a node accepts. */
 export interface Bound {
   readonly sql: string;
   readonly params: Params<BoundValue>;
 }
 
-/** The parameters of a statement. */
 export interface Parameters {
-  /** By position, as `sqlite3_bind_parameter_name` has them. */
+  /** By position, as `sqlite3_bind_parameter_name` returns them. */
   readonly names: readonly (string | null)[];
-  /** Where each plain `?` ends, and its number. */
+  /** The end offset and number of each anonymous `?`. */
   readonly plain: readonly (readonly [end: number, number: number])[];
 }
 
 const MAY_HAVE_NAMES = /[:@$#]|\?\d/;
 
-/** Finds them. */
 export function parametersOf(sql: string): Parameters {
   const names: (string | null)[] = [];
   const plain: [number, number][] = [];
@@ -44,7 +43,7 @@ export function parametersOf(sql: string): Parameters {
   return { names: Array.from(names, (name) => name ?? null), plain };
 }
 
-/** Throws `ARGS_INVALID` for an argument without a parameter, and the other way round. */
+/** Throws `ARGS_INVALID` if arguments and parameters do not match. */
 export function bind({ sql, args, named }: Stmt): Bound {
   if (named.length === 0 && (args.length === 0 || !MAY_HAVE_NAMES.test(sql))) {
     return { sql, params: args };
@@ -52,7 +51,7 @@ export function bind({ sql, args, named }: Stmt): Bound {
   const { names, plain } = parametersOf(sql);
   if (named.length === 0 && names.every((name) => name === null)) return { sql, params: args };
   const values = valuesFor(names, args, named);
-  // Beside names, a plain `?` gets its number for one.
+  // Among named parameters, each `?` becomes `?N`.
   const keys = [...names];
   let numbered = '';
   let from = 0;
@@ -70,7 +69,9 @@ export function bind({ sql, args, named }: Stmt): Bound {
   return { sql: numbered + sql.slice(from), params };
 }
 
-/** By position. A name may come without its sign, and goes before a position. */
+/**
+ * Returns values by position. A named argument may omit its prefix, and overrides a positional one.
+ */
 function valuesFor(
   names: Parameters['names'],
   args: Stmt['args'],

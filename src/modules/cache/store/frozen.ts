@@ -1,9 +1,12 @@
-/** The entries of caches as they were at one moment, whatever is written while they are read, and their bytes in snapshots and checkpoints. */
+/**
+ * Point-in-time views of a cache store, and the encoding of their entries in snapshots and
+ * checkpoints.
+ */
 import type { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import { EncodedContent } from '../encoded.ts';
 import type { Segment } from './segment.ts';
 
-/** An entry as it is read back. */
+/** A decoded entry. */
 export interface WrittenEntry {
   readonly cache: string;
   readonly key: string;
@@ -14,19 +17,19 @@ export interface WrittenEntry {
   readonly bodyBytes: number;
 }
 
-// Bits of the byte that begins an entry; 0 ends a list of them.
+// Flags in the first byte of an entry. A zero byte terminates the list.
 const ENTRY = 1;
-/** The name of its cache follows, since it is not that of the entry before. */
+/** The cache name follows, because it differs from the previous entry's. */
 const NAMED = 2;
 const ENDS = 4;
 /** The version follows the stamp. Only at feature level 3 and above. */
 const TOUCHED = 8;
 
-/** It needs no release. */
+/** Unaffected by later writes. It needs no release. */
 export class FrozenEntries {
   readonly segments: readonly Segment[];
   readonly epoch: number;
-  /** The one that was given last. */
+  /** The store's last version when it was frozen. */
   readonly version: number;
 
   constructor(segments: readonly Segment[], epoch: number, version: number) {
@@ -35,7 +38,7 @@ export class FrozenEntries {
     this.version = version;
   }
 
-  /** Where the entries of that moment begin in a segment. */
+  /** Offsets of the entries in `segment` that were live when the store was frozen. */
   within(segment: Segment): number[] {
     const found: number[] = [];
     for (let at = 0; at < segment.length; at = segment.next(at))
@@ -43,7 +46,6 @@ export class FrozenEntries {
     return found;
   }
 
-  /** Appends those of a segment. */
   write(out: ByteWriter, segment: Segment): void {
     let named = '';
     for (const at of this.within(segment)) {
@@ -65,7 +67,7 @@ export class FrozenEntries {
   }
 }
 
-/** The opposite of `write`. */
+/** The inverse of `FrozenEntries.write`. */
 export function* readEntries(input: ByteReader): Generator<WrittenEntry> {
   let cache = '';
   for (let flags = input.u8(); flags !== 0; flags = input.u8()) {

@@ -1,20 +1,23 @@
 /**
- * How the entry of a key is found: in hash tables with linear probing, of which there are many, so that none is slow to grow. Hashes
- * have a seed that no result depends on, so nobody can choose keys that collide.
+ * The key index of a cache store: hash tables with linear probing, sharded so that no resize is
+ * slow. Hashes are seeded against chosen collisions. No result depends on the seed.
  */
 import { BODY, SEGMENT_BYTES, type Segment, type Shelf } from './segment.ts';
 
-/** The lowest bits of a hash choose the table, those from `HOME_SHIFT` on the cell. */
+/**
+ * The lowest bits of a hash select the table, and the bits from `HOME_SHIFT` up select the cell.
+ */
 const TABLES = 256;
 const HOME_SHIFT = 11;
-/** In a cell the bits below those are the offset of the entry, in eights. */
+/** In a cell, the bits below `HOME_SHIFT` hold the entry's offset divided by 8. */
 const OFFSET = SEGMENT_BYTES / 8 - 1;
-/** Far enough apart to make no long runs of used cells. */
+/** Spacing of neighbouring keys, wide enough to avoid long probe runs. */
 const NEIGHBOUR_CELLS = 5;
 
 /**
- * 32 bits of `bytes[start, end)`, which is not empty. Keys that differ in their last digit get cells near each other: they are often
- * used together, and a cell that is in no cache of the processor costs more than the rest of a put.
+ * A 32-bit hash of the non-empty range `bytes[start, end)`. Keys that differ in their last digit
+ * get nearby cells: they are often used together, and a CPU cache miss costs more than the rest of
+ * a put.
  */
 export function hashOf(seed: number, bytes: Uint8Array, start: number, end: number): number {
   let hash = seed;
@@ -28,14 +31,16 @@ function mixed(hash: number, byte: number): number {
   return product ^ (product >>> 15);
 }
 
-/** See the file's comment. */
 export class KeyIndex {
-  /** Where in its segment the entry begins that was found last. */
+  /** Offset within its segment of the entry that `find` returned last. */
   foundAt = 0;
-  /** By their slots; 0 is none. */
+  /** Indexed by slot. Slot 0 marks an empty cell. */
   readonly #segments: (Segment | null)[] = [null];
   readonly #freeSlots: number[] = [];
-  /** Cells of two integers, slot and hash with offset; at most half of them are used. */
+  /**
+   * A cell is two integers: the slot, and the hash combined with the offset. The load factor is at
+   * most 1/2.
+   */
   readonly #tables: Int32Array[] = Array.from({ length: TABLES }, () => new Int32Array(16));
   readonly #counts = new Int32Array(TABLES);
 
@@ -44,13 +49,15 @@ export class KeyIndex {
     this.#segments[segment.slot] = segment;
   }
 
-  /** None of its entries is in here any more. */
+  /** Frees the slot of a segment that has no indexed entries left. */
   leave({ slot }: Segment): void {
     this.#segments[slot] = null;
     this.#freeSlots.push(slot);
   }
 
-  /** The segment of the entry whose body begins with `key[start, end)`. */
+  /**
+   * Returns the segment of the entry whose body starts with `key[start, end)`, and sets `foundAt`.
+   */
   find(shelf: Shelf, key: Uint8Array, start: number, end: number, hash: number): Segment | null {
     const length = end - start;
     const table = this.#tables[hash & (TABLES - 1)]!;
@@ -86,7 +93,7 @@ export class KeyIndex {
     const mark = markOf(hash, at);
     let hole = homeOf(hash, mask);
     while (table[hole] !== segment.slot || table[hole + 1] !== mark) hole = (hole + 2) & mask;
-    // Those that had to pass it move up.
+    // Backward-shift deletion: move up the cells that probed past the hole.
     for (let cell = (hole + 2) & mask; table[cell] !== 0; cell = (cell + 2) & mask) {
       if (((cell - homeOf(table[cell + 1]!, mask)) & mask) < ((cell - hole) & mask)) continue;
       table[hole] = table[cell]!;

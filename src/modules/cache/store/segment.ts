@@ -10,42 +10,44 @@ import { ByteReader } from '../../../wire/bytes.ts';
 import { crc32c } from '../../../wire/crc32c.ts';
 import { TAG_NULL } from '../../../wire/value.ts';
 
-/** Room of a segment; a larger entry has one to itself. What one held in a checkpoint must fit into one again. */
+/**
+ * Capacity of a segment. A larger entry gets its own. A segment from a checkpoint must fit into one
+ * again.
+ */
 export const SEGMENT_BYTES = 16_384;
 
-// Where the fields of an entry begin. Its body is a text, the key, and a value, both as `src/wire` writes them.
+// Field offsets within an entry. The body is the key and the value in their wire encoding.
 const STAMP = 0;
 const ENDS_AT = 8;
-const GONE_IN = 16;
+const REMOVED_IN = 16;
 const BODY_BYTES = 24;
 const SHELF = 28;
 const IS_TOUCHED = 30;
-/** Where the body begins. */
 export const BODY = 32;
 /** Only a touched entry stores a version, in its last bytes. Other entries keep the size that existing checkpoints rely on. */
 const VERSION_BYTES = 8;
 
-/** A cache, until it is cleared or empty. */
+/** The state of one named cache, until it is cleared or becomes empty. */
 export interface Shelf {
   readonly name: string;
-  /** What the hashes of its keys begin with, on this node. */
+  /** Seed of its key hashes, local to this node. */
   readonly seed: number;
-  /** What the checksums of its entries begin with, on all nodes. */
+  /** Seed of its entries' checksums, the same on all nodes. */
   readonly checksum: number;
   readonly segments: Set<Segment>;
   entries: number;
   bytes: number;
   digest: number;
-  /** The epoch in which it was cleared; `Infinity` while it is not. */
+  /** The epoch in which it was cleared, or `Infinity`. */
   clearedIn: number;
 }
 
-/** What an entry with a body of so many bytes takes: a multiple of 8. */
+/** The size of an entry in a segment, a multiple of 8. */
 export function roomFor(bodyBytes: number, isTouched: boolean): number {
   return ((BODY + bodyBytes + 7) & ~7) + (isTouched ? VERSION_BYTES : 0);
 }
 
-/** Copies `from[start, end)`; a view costs more than a few dozen bytes one by one. */
+/** Copies short ranges in a loop, which is faster than creating a view. */
 export function copyBytes(
   from: Uint8Array,
   start: number,
@@ -57,38 +59,40 @@ export function copyBytes(
   else for (let i = start, shift = at - start; i < end; i++) to[i + shift] = from[i]!;
 }
 
-/** Entries are named by the offset `at` which they begin. */
+/** An entry is identified by its offset `at`. */
 export class Segment {
-  /** At most the stamp of its first entry, and above those of all older segments. */
+  /** At most the stamp of its first entry, and above the stamps in all older segments. */
   readonly id: number;
   bytes: Uint8Array;
   length = 0;
-  /** Bytes of the entries that are not marked as gone. */
+  /** Size of the entries that are not marked as removed. */
   used = 0;
-  /** No entry before this one is there any more. */
+  /** No entry before this offset is live. */
   first = 0;
   readonly shelves: Shelf[] = [];
   older: Segment | null = null;
   newer: Segment | null = null;
-  /** What the index of keys calls it. */
+  /** Its slot in the key index. */
   slot = 0;
-  /** Where it waits for the first end of an entry, and whether that entry may have gone meanwhile. */
+  /**
+   * Its node in the expiry heap, and whether the entry that expires first may have been removed.
+   */
   end: Place<number> | null = null;
   isEndStale = false;
-  /** The last epochs in which an entry came, and in which one came or went. */
+  /** The last epoch in which an entry was added, and in which one was added or removed. */
   grownIn = 0;
   changedIn = 0;
   /** `Segments.appendedBytes` when the segment was opened. Replicas need not agree on it. */
   appendedBefore = 0;
   #view: DataView;
 
-  constructor(id: number, room: number) {
+  constructor(id: number, size: number) {
     this.id = id;
-    this.bytes = new Uint8Array(room);
+    this.bytes = new Uint8Array(size);
     this.#view = new DataView(this.bytes.buffer);
   }
 
-  /** Appends an entry whose body is left to the caller. */
+  /** Appends an entry. The caller writes its body. */
   add(shelf: Shelf, stamp: number, version: number, endsAt: number, bodyBytes: number): number {
     const { length: at, shelves } = this;
     if (at === 0 || shelves[shelves.length - 1] !== shelf) {
@@ -97,20 +101,20 @@ export class Segment {
     }
     const view = this.#view;
     const isTouched = stamp !== version;
-    const room = roomFor(bodyBytes, isTouched);
+    const size = roomFor(bodyBytes, isTouched);
     view.setFloat64(at + STAMP, stamp, true);
     view.setFloat64(at + ENDS_AT, endsAt, true);
-    view.setFloat64(at + GONE_IN, Infinity, true);
+    view.setFloat64(at + REMOVED_IN, Infinity, true);
     view.setInt32(at + BODY_BYTES, bodyBytes, true);
     view.setUint16(at + SHELF, shelves.length - 1, true);
     view.setUint8(at + IS_TOUCHED, Number(isTouched));
-    if (isTouched) view.setFloat64(at + room - VERSION_BYTES, version, true);
-    this.length += room;
-    this.used += room;
+    if (isTouched) view.setFloat64(at + size - VERSION_BYTES, version, true);
+    this.length += size;
+    this.used += size;
     return at;
   }
 
-  /** Nothing more is added. */
+  /** Called when the segment is complete. Shrinks a buffer that is at most half full. */
   seal(): void {
     if (2 * this.length > this.bytes.length) return;
     this.bytes = this.bytes.slice(0, this.length);
@@ -118,17 +122,17 @@ export class Segment {
   }
 
   markGone(at: number, epoch: number): void {
-    this.#view.setFloat64(at + GONE_IN, epoch, true);
+    this.#view.setFloat64(at + REMOVED_IN, epoch, true);
     this.used -= this.next(at) - at;
   }
 
   isMarked(at: number): boolean {
-    return this.#view.getFloat64(at + GONE_IN, true) !== Infinity;
+    return this.#view.getFloat64(at + REMOVED_IN, true) !== Infinity;
   }
 
-  /** Whether the entry had neither gone nor been cleared by the end of `epoch`; without one, by now. */
+  /** Whether the entry was live at the end of `epoch`, or by default is live now. */
   holds(at: number, epoch: number = Number.MAX_VALUE): boolean {
-    return this.#view.getFloat64(at + GONE_IN, true) > epoch && this.shelf(at).clearedIn > epoch;
+    return this.#view.getFloat64(at + REMOVED_IN, true) > epoch && this.shelf(at).clearedIn > epoch;
   }
 
   next(at: number): number {
@@ -175,9 +179,9 @@ export class Segment {
     copyBytes(this.bytes, at + BODY, at + BODY + this.bodyBytes(at), to, target);
   }
 
-  /** Of all that replicas agree on. */
+  /** Covers only the fields that replicas agree on. */
   checksum(at: number): number {
-    let head = crc32c(this.bytes, at, at + GONE_IN, this.shelf(at).checksum);
+    let head = crc32c(this.bytes, at, at + REMOVED_IN, this.shelf(at).checksum);
     if (this.isTouched(at)) {
       const end = this.next(at);
       head = crc32c(this.bytes, end - VERSION_BYTES, end, head);

@@ -1,48 +1,49 @@
 /**
- * When the memory of entries that have gone is used again: a segment that is half empty is written anew, together with the one before
- * it if both fit into one. Entries keep their order, so no result depends on when that happens, and replicas need not agree on it.
+ * The segment list of a cache store, and its compaction. A half-empty segment is rewritten, merged
+ * with its predecessor if both fit into one. Entries keep their order, so no result depends on when
+ * this happens, and replicas need not agree on it.
  */
 import { DueHeap } from '../../../state-machine/due-heap.ts';
 import { KeyIndex } from './key-index.ts';
 import { BODY, SEGMENT_BYTES, Segment, type Shelf } from './segment.ts';
 
-/** Most segments that are written anew in one step without writes. */
-const MOST_SWEPT = 16;
+/** Base number of segments compacted per sweep. Writes raise it. */
+const BASE_SWEEP = 16;
 
-/** All segments of a store, in the order of their stamps and of their first ends. */
+/** Orders segments by stamp and by earliest expiry. */
 export class Segments {
   readonly index: KeyIndex = new KeyIndex();
   /** Oldest first. */
   readonly byId: Map<number, Segment> = new Map();
   oldest: Segment | null = null;
-  /** Ends whenever somebody wants the entries as they are. */
+  /** Incremented by each freeze. */
   epoch = 1;
   /** Total size of all entries that were written or touched. */
   appendedBytes = 0;
-  /** For checkpoints: the last epoch in which the segment with an id changed or went. */
+  /** For checkpoints: the last epoch in which each segment id changed or was removed. */
   readonly #changed: Map<number, number> | undefined;
   readonly #ends = new DueHeap<number>();
   readonly #sparse = new Set<Segment>();
   #newest: Segment | null = null;
-  /** Segments begun since the last sweep. */
+  /** Segments opened since the last sweep. */
   #opened = 0;
 
   constructor(changed: Map<number, number> | undefined) {
     this.#changed = changed;
   }
 
-  /** The segment that takes the next entry, which needs `room` bytes. */
-  withRoom(room: number, stamp: number): Segment {
+  /** Returns the segment for the next entry, which needs `size` bytes. */
+  withRoom(size: number, stamp: number): Segment {
     const newest = this.#newest;
-    if (newest !== null && newest.length + room <= newest.bytes.length) return newest;
-    return this.open(stamp, room);
+    if (newest !== null && newest.length + size <= newest.bytes.length) return newest;
+    return this.open(stamp, size);
   }
 
-  /** Begins a segment, for an entry of so many bytes. */
-  open(id: number, room: number): Segment {
+  /** Opens a segment with a capacity of at least `size`. */
+  open(id: number, size: number): Segment {
     const full = this.#newest;
     this.#opened++;
-    const segment = this.#insert(id, Math.max(SEGMENT_BYTES, room), full, null);
+    const segment = this.#insert(id, Math.max(SEGMENT_BYTES, size), full, null);
     segment.appendedBefore = this.appendedBytes;
     if (full !== null) {
       full.seal();
@@ -51,7 +52,7 @@ export class Segments {
     return segment;
   }
 
-  /** An entry was added to a segment. */
+  /** Registers an entry that was added to a segment. */
   came(segment: Segment, at: number, hash: number): void {
     this.index.add(segment, at, hash);
     segment.grownIn = this.epoch;
@@ -68,11 +69,11 @@ export class Segments {
     this.#noteIfSparse(segment);
   }
 
-  /** Its entries are not there from now on, and leave their memory bit by bit. */
+  /** Hides a cache's entries immediately. Later sweeps reclaim their memory. */
   clear(shelf: Shelf): void {
     shelf.clearedIn = this.epoch;
     for (const segment of shelf.segments) {
-      // Spares expiry and eviction a look at each of its entries.
+      // Lets expiry and eviction skip the whole segment.
       if (segment.shelves.length === 1) segment.first = segment.length;
       segment.isEndStale = true;
       this.#touch(segment);
@@ -80,7 +81,7 @@ export class Segments {
     }
   }
 
-  /** The oldest one among those that hold an entry with the next end; null when none ends. */
+  /** The oldest segment among those with the earliest expiry time. Null if no entry expires. */
   endingFirst(): Segment | null {
     for (let place = this.#ends.first; place !== undefined; place = this.#ends.first) {
       const segment = this.byId.get(place.key)!;
@@ -97,9 +98,12 @@ export class Segments {
     return this.#sparse.size === 0;
   }
 
-  /** Writes some sparse segments anew, more than so many writes have begun; empty ones cost nothing. */
+  /**
+   * Compacts sparse segments, faster than `writes` can create them. Empty ones do not count towards
+   * the budget.
+   */
   sweep(writes: number): void {
-    let left = MOST_SWEPT + writes / 16 + 2 * Math.min(this.#opened, writes);
+    let left = BASE_SWEEP + writes / 16 + 2 * Math.min(this.#opened, writes);
     this.#opened = 0;
     if (this.isSwept) return;
     for (const segment of this.#sparse) {
@@ -149,8 +153,8 @@ export class Segments {
     this.#retire(from);
   }
 
-  #insert(id: number, room: number, older: Segment | null, newer: Segment | null): Segment {
-    const segment = new Segment(id, room);
+  #insert(id: number, size: number, older: Segment | null, newer: Segment | null): Segment {
+    const segment = new Segment(id, size);
     this.byId.set(id, segment);
     this.index.join(segment);
     this.#link(older, segment);
@@ -165,7 +169,7 @@ export class Segments {
     this.#sparse.delete(segment);
     this.#setEnd(segment, Infinity);
     this.#touch(segment);
-    // Who still reads it must not keep all later ones in memory.
+    // A reader that still holds this segment must not retain all later ones.
     segment.older = null;
     segment.newer = null;
   }
@@ -178,7 +182,7 @@ export class Segments {
   }
 
   #noteIfSparse(segment: Segment): void {
-    // The oldest one mostly runs empty by itself.
+    // Eviction usually empties the oldest segment without compaction.
     const least = segment === this.oldest ? 0 : segment.length / 2;
     if (segment !== this.#newest && segment.used <= least) this.#sparse.add(segment);
   }

@@ -1,6 +1,6 @@
 /**
- * Which entries of caches, durable or volatile, go when their time is over or there is no room, and how many in one log entry. First
- * go those that end first, then the least recently used.
+ * The store of durable and volatile caches, with expiry and eviction. Expired entries are removed
+ * first, then the least recently used.
  */
 import { firstKeys, type Page } from '../../../state-machine/first-keys.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
@@ -14,26 +14,28 @@ import { hashOf } from './key-index.ts';
 import { BODY, copyBytes, roomFor, type Segment, type Shelf } from './segment.ts';
 import { Segments } from './segments.ts';
 
-/** Most entries that go in one step for each reason, beyond one for each write: the next steps go on. */
-const MOST_GONE = 1000;
+/**
+ * Maximum removals per step, for each of expiry and eviction, plus one per write. Later steps
+ * continue.
+ */
+const MAX_REMOVALS = 1000;
 /** Reads count from this fill ratio on. Below it no eviction is imminent, so they cause no writes. */
 const NEAR_CAPACITY = 0.75;
 /** An entry within this most recently used share of the capacity needs no touch. */
 const RECENT_SHARE = 0.25;
 
-/** How much room all caches of a kind have. */
+/** The combined capacity of all durable, or all volatile, caches. */
 export interface Room {
   readonly cacheEntries: number;
   readonly cacheBytes: number;
 }
 
-/** See the file's comment. */
 export class Store implements CacheStore {
-  /** Replicated milliseconds. */
+  /** Replicated time. */
   now = 0;
   /** The last number given out, as a version or as the stamp of a touch. */
   version = 0;
-  /** Any number that clients cannot guess. */
+  /** Hash seed. Clients must not be able to guess it. */
   seed: number;
   entries = 0;
   bytes = 0;
@@ -42,10 +44,10 @@ export class Store implements CacheStore {
   readonly #segments: Segments;
   readonly #shelves = new Map<string, Shelf>();
   readonly #isDurable: boolean;
-  /** The key that was hashed last. */
+  /** The encoding of the last hashed key. */
   readonly #key = new ByteWriter();
 
-  /** A durable one notes in `changed`, by their ids, the last epoch in which segments did. */
+  /** A durable store records in `changed` the last epoch in which each segment id changed. */
   constructor(seed: number, changed?: Map<number, number>) {
     this.seed = seed;
     this.#segments = new Segments(changed);
@@ -88,7 +90,7 @@ export class Store implements CacheStore {
     return this.#enter(segment, at, hash, old);
   }
 
-  /** `put` of `bytes[start, end)`: a key up to `keyEnd` and a value, both written as `put` would. */
+  /** `put` for an already encoded key, `bytes[start, keyEnd)`, and value, `bytes[keyEnd, end)`. */
   putBody(
     cache: string,
     bytes: Uint8Array,
@@ -141,7 +143,7 @@ export class Store implements CacheStore {
     return isRecent ? 0 : segment.bodyBytes(at);
   }
 
-  /** A new entry takes the place of the one that was just found in `old`. Returns its stamp. */
+  /** Registers a new entry, replacing the one just found in `old`. Returns its stamp. */
   #enter(segment: Segment, at: number, hash: number, old: Segment | null): number {
     this.#segments.came(segment, at, hash);
     this.#segments.appendedBytes += sizeOf(segment, at);
@@ -163,7 +165,7 @@ export class Store implements CacheStore {
     return true;
   }
 
-  /** Keys with their versions; without a cache, names of caches. */
+  /** Lists keys with their versions, or cache names if `cache` is null. */
   scan(cache: string | null, page: Page): Steps<[string, number][]> {
     if (cache === null) return firstKeys(this.#shelves, page, () => 0);
     return firstKeys(this.#keysOf(cache), page, (version) => version);
@@ -177,13 +179,14 @@ export class Store implements CacheStore {
       for (const at of frozen.within(segment)) {
         const counts =
           segment.shelf(at) === shelf && segment.endsAt(at) > now && !segment.isReservation(at);
-        // What is passed over counts towards a step, too. No page has the empty key.
+        // Skipped entries yield the empty key, which no page includes, so that they count towards a
+        // step.
         yield [counts ? segment.body(at).wholeText() : '', segment.version(at)];
       }
     }
   }
 
-  /** When the next entry ends; `Infinity` when none does. */
+  /** The next expiry time, or `Infinity`. */
   get nextEnd(): number {
     return this.#segments.endingFirst()?.end?.at ?? Infinity;
   }
@@ -192,16 +195,16 @@ export class Store implements CacheStore {
     return this.entries > cacheEntries || this.bytes > cacheBytes;
   }
 
-  /** Removes what has ended by now, and what has no room, after so many writes; returns how many were evicted. */
-  tidy(writes: number, room: Room): number {
-    this.#expire(MOST_GONE + writes);
-    const evicted = this.#evict(MOST_GONE + writes, room);
+  /** Expires, evicts and compacts after `writes` writes. Returns the number of evictions. */
+  tidy(writes: number, capacity: Room): number {
+    this.#expire(MAX_REMOVALS + writes);
+    const evicted = this.#evict(MAX_REMOVALS + writes, capacity);
     this.sweep(writes);
     return evicted;
   }
 
-  #expire(most: number): void {
-    for (let left = most; left > 0 && this.nextEnd <= this.now; ) {
+  #expire(max: number): void {
+    for (let left = max; left > 0 && this.nextEnd <= this.now; ) {
       const segment = this.#segments.endingFirst()!;
       const endsAt = segment.end!.at;
       for (let at = segment.first; at < segment.length && left > 0; at = segment.next(at)) {
@@ -212,21 +215,21 @@ export class Store implements CacheStore {
     }
   }
 
-  #evict(most: number, room: Room): number {
-    let gone = 0;
+  #evict(max: number, capacity: Room): number {
+    let evicted = 0;
     let segment = this.#segments.oldest!;
-    while (gone < most && this.exceeds(room)) {
+    while (evicted < max && this.exceeds(capacity)) {
       while (segment.first === segment.length) segment = segment.newer!;
       const at = segment.first;
       segment.first = segment.next(at);
       if (!segment.holds(at)) continue;
       this.#drop(segment, at);
-      gone++;
+      evicted++;
     }
-    return gone;
+    return evicted;
   }
 
-  /** Frees some memory of entries that have gone, which no result depends on. */
+  /** Reclaims some memory of removed entries. No result depends on it. */
   sweep(writes: number = 0): void {
     this.#segments.sweep(writes);
   }
@@ -235,16 +238,15 @@ export class Store implements CacheStore {
     return this.#segments.isSwept;
   }
 
-  /** The entries as they are now. */
   freeze(segments: Iterable<Segment> = this.#segments.byId.values()): FrozenEntries {
     return new FrozenEntries([...segments], this.#segments.epoch++, this.version);
   }
 
-  /** Takes in entries that are newer than all it has; with an `id`, as the segment that a checkpoint knows by it. */
+  /** Loads entries that are newer than all present ones. `id` recreates a checkpoint's segment. */
   restore(entries: readonly WrittenEntry[], id?: number): void {
     const [first] = entries;
-    const room = first ? roomFor(first.bodyBytes, first.stamp !== first.version) : 0;
-    if (id !== undefined) this.#segments.open(id, room);
+    const capacity = first ? roomFor(first.bodyBytes, first.stamp !== first.version) : 0;
+    if (id !== undefined) this.#segments.open(id, capacity);
     for (const { cache, key, value, stamp, version, endsAt } of entries) {
       this.version = stamp - 1;
       this.put(cache, key, value, endsAt, version);
@@ -303,7 +305,7 @@ export class Store implements CacheStore {
   }
 }
 
-/** What an entry counts towards `cacheBytes`. */
+/** The size that counts towards `cacheBytes`. */
 function sizeOf(segment: Segment, at: number): number {
   return segment.shelf(at).name.length + segment.bodyBytes(at);
 }
