@@ -38,7 +38,7 @@ async function problemOf(response: Response | Promise<Response>, status: number,
 }
 
 describe('writes', () => {
-  test('execute: operation, answer, headers', async () => {
+  test('execute sends the operation, and returns its result and headers', async () => {
     const response = await app.request(
       '/v1/execute',
       post({ sql: 'INSERT INTO t VALUES (?, ?)', params: [1, { $int: '9223372036854775807' }] }),
@@ -82,7 +82,7 @@ describe('writes', () => {
     expect(text).toContain(`"lastInsertRowid":{"$int":"${2n ** 60n}"}`);
   });
 
-  test('an answer of many rows is made while it is sent', async () => {
+  test('a response with many rows is streamed', async () => {
     const rows = Array.from({ length: 20_000 }, (_, i) => [i, 'ü']);
     const columns = ['a', 'b'].map((name) => ({ name, decltype: null }));
     const result = { rowsAffected: 0, lastInsertRowid: 0, columns, rows };
@@ -111,13 +111,13 @@ describe('writes', () => {
     });
   });
 
-  test.each(['', 'x'.repeat(256)])('a bad Idempotency-Key: %j', async (key) => {
+  test.each(['', 'x'.repeat(256)])('an invalid Idempotency-Key is refused: %j', async (key) => {
     const request = app.request('/v1/execute', post({ sql: 'x' }, { 'idempotency-key': key }));
     await problemOf(request, 400, 'BAD_REQUEST');
     expect(service.writes).toEqual([]);
   });
 
-  test('txn: refs, many, expectations, guard', async () => {
+  test('txn passes on refs, many, expectations and the guard', async () => {
     service.outcome = {
       ok: true,
       index: 9,
@@ -147,7 +147,7 @@ describe('writes', () => {
     });
   });
 
-  test('batch shows an error per statement', async () => {
+  test('batch reports an error per statement', async () => {
     const error = new QuorliteError('SQL_CONSTRAINT', 'UNIQUE', { sqliteCode: 'SQLITE_X' });
     service.outcome = { ok: true, index: 9, result: { type: 'statements', results: [{ error }] } };
     const response = await app.request('/v1/batch', post({ sql: 'a; b', atomic: false }));
@@ -156,7 +156,7 @@ describe('writes', () => {
     expect(service.writes[0]?.decoded).toMatchObject({ op: 'batch', atomic: false });
   });
 
-  test('migrate and settings', async () => {
+  test('migrate and settings send their operations and return the results', async () => {
     const applied = [{ id: 1, name: 'one' }];
     service.outcome = { ok: true, index: 9, result: { type: 'migrated', applied, current: 1 } };
     const migrations = [{ id: 1, name: 'one', sql: 'x' }];
@@ -172,7 +172,7 @@ describe('writes', () => {
     expect(current).toMatchObject({ settings: { keys: 100_000 }, index: 41 });
   });
 
-  test('a failed write is shown with everything that is known', async () => {
+  test('a failed write reports all error details', async () => {
     const error = new QuorliteError('SQL_CONSTRAINT', 'UNIQUE constraint failed: t.id', {
       sqliteCode: 'SQLITE_CONSTRAINT_UNIQUE',
       statement: 1,
@@ -194,7 +194,7 @@ describe('writes', () => {
     });
   });
 
-  test('an answer of the wrong kind says that the write was applied', async () => {
+  test('an unexpected result type reports the write as applied', async () => {
     service.outcome = { ok: true, index: 5, result: { type: 'done' } };
     const body = await problemOf(app.request('/v1/execute', post({ sql: 'x' })), 500, 'CORRUPT');
     expect(body.outcome).toBe('applied');
@@ -208,7 +208,7 @@ describe('writes', () => {
     expect(body.outcome).toBe('unknown');
   });
 
-  test('a caller that hangs up stops the wait', async () => {
+  test('a client disconnect cancels the wait', async () => {
     service.outcome = null;
     const caller = new AbortController();
     const response = app.request('/v1/execute', {
@@ -228,7 +228,7 @@ describe('queries', () => {
     { name: '__proto__', decltype: null },
   ];
 
-  test('arrays, objects, index, lag, history', async () => {
+  test('a query returns arrays or objects, with index, lag and history', async () => {
     service.rows = { columns, rows: [[1, 'a']], index: 12, lagMs: null };
     const arrays = await app.request('/v1/query', post({ sql: 'x' }));
     expect(await arrays.json()).toEqual({
@@ -242,7 +242,7 @@ describe('queries', () => {
     expect(await objects.text()).toContain('"rows":[{"id":1,"__proto__":"a"}]');
   });
 
-  test('two columns of one name are refused as objects, not as arrays', async () => {
+  test('duplicate column names are refused as objects, but not as arrays', async () => {
     const twice = [columns[0]!, columns[0]!];
     service.rows = { columns: twice, rows: [[1, 2]], index: 12, lagMs: 0 };
     expect((await app.request('/v1/query', post({ sql: 'x' }))).status).toBe(200);
@@ -260,14 +260,14 @@ describe('queries', () => {
     expect(service.queries[0]).toMatchObject({ sql: 'x', consistency, ...where });
   });
 
-  test('an error of the node', async () => {
+  test('an error of the node becomes a problem response', async () => {
     service.rows = new QuorliteError('SQL_READ_ONLY', 'this statement writes');
     await problemOf(app.request('/v1/query', post({ sql: 'x' })), 400, 'SQL_READ_ONLY');
   });
 });
 
 describe('the cluster', () => {
-  test('status and changes', async () => {
+  test('cluster routes return the status and forward changes', async () => {
     expect(await (await app.request('/v1/cluster')).json()).toEqual(STATUS);
     await app.request('/v1/cluster/members', post({ id: 4, url: 'http://n4:4001/' }));
     await app.request('/v1/cluster/members/4/promote', { method: 'POST' });
@@ -295,8 +295,8 @@ describe('the cluster', () => {
   });
 });
 
-describe('whole databases', () => {
-  test('snapshot', async () => {
+describe('snapshots and exports', () => {
+  test('snapshot returns the size and index of the checkpoint', async () => {
     const response = await app.request('/v1/snapshot', { method: 'POST' });
     expect(await response.json()).toEqual({ bytes: 8192, index: 40, history: STATUS.clusterId });
   });
@@ -311,7 +311,7 @@ describe('whole databases', () => {
     expect(service.exportsClosed).toBe(1);
   });
 
-  test('an export that the caller leaves, one that fails and one of headers only are closed', async () => {
+  test('an export is closed after a disconnect, a failure or a HEAD request', async () => {
     service.chunks = [Uint8Array.of(1), Uint8Array.of(2)];
     await (await app.request('/v1/export')).body?.cancel();
     expect(service.exportsClosed).toBe(1);
@@ -322,7 +322,7 @@ describe('whole databases', () => {
     expect(service.exportsClosed).toBe(3);
   });
 
-  test('exports are bounded', async () => {
+  test('concurrent exports are limited', async () => {
     app = create({ limits: { ...DEFAULT_LIMITS, maxOpenStreams: 1 } });
     service.chunks = [Uint8Array.of(1)];
     const first = await app.request('/v1/export');
@@ -335,7 +335,7 @@ describe('whole databases', () => {
 });
 
 describe('health, metrics, page', () => {
-  test('health', async () => {
+  test('probes report liveness and readiness', async () => {
     expect(await (await app.request('/livez?verbose')).json()).toEqual({ ok: true, reasons: [] });
     service.healthy = false;
     const ready = await app.request('/readyz');
@@ -343,7 +343,7 @@ describe('health, metrics, page', () => {
     expect(await ready.json()).toEqual({ ok: false, reasons: ['no leader is known'] });
   });
 
-  test('metrics', async () => {
+  test('metrics use the Prometheus text format', async () => {
     const help = 'first\\line\nsecond';
     service.samples = [
       { name: 'a', type: 'gauge', help, value: 1.5, labels: { who: 'x"y\\\nz' } },
@@ -372,7 +372,7 @@ describe('health, metrics, page', () => {
     );
   });
 
-  test('the page loads nothing', async () => {
+  test('the fallback page loads no resources', async () => {
     const response = await app.request('/');
     const html = await response.text();
     expect(response.headers.get('content-security-policy')).toMatch(/default-src 'none'.*sha256-/);
@@ -380,7 +380,7 @@ describe('health, metrics, page', () => {
     expect(html).not.toMatch(/<script|src=|https?:/);
   });
 
-  test('version', async () => {
+  test('the version route returns name and version', async () => {
     const response = await app.request('/v1/version');
     expect(await response.json()).toEqual({ name: 'quorlite', version: '1.2.3' });
   });

@@ -75,7 +75,7 @@ describe('bodies', () => {
     await refused(response, 'BAD_REQUEST', detail);
   });
 
-  test('a name of megabytes costs nothing', async () => {
+  test('a huge field name is truncated in the error', async () => {
     app = createAskedApi({ service, about: { version: '1.2.3' } });
     const body = `{"${'a'.repeat(4_000_000)}":1}`;
     const response = await app.request('/v1/execute', post(body));
@@ -87,19 +87,19 @@ describe('bodies', () => {
 describe('sizes', () => {
   const big = { sql: 'x'.repeat(1000) };
 
-  test.each(['', 'chunked'])('a body over the limit %s', async (how) => {
+  test.each(['', 'chunked'])('a body over the limit is refused %s', async (how) => {
     const headers = how === '' ? { 'content-length': '1010' } : undefined;
     const response = await app.request('/v1/execute', post(big, headers));
     expect(response.status).toBe(413);
     await refused(response, 'ENTRY_TOO_LARGE', 'the body exceeds 1000 bytes');
   });
 
-  test('a body longer than it says', async () => {
+  test('a body longer than its content-length is still limited', async () => {
     const response = await app.request('/v1/execute', post(big, { 'content-length': '10' }));
     expect(response.status).toBe(413);
   });
 
-  test('bodies together over the limit', async () => {
+  test('concurrent bodies over the combined limit are refused', async () => {
     function slowBody(): { init: RequestInit; finish: () => void } {
       let finish = () => {};
       const body = new ReadableStream<Uint8Array>({
@@ -126,7 +126,7 @@ describe('sizes', () => {
   });
 });
 
-test('a statement that no node will compile goes to none', async () => {
+test('an oversized statement is refused before it reaches the node', async () => {
   const large = createAskedApi({ service, about: { version: '1.2.3' } });
   const sql = `SELECT '${'x'.repeat(1_100_000)}'`;
   const statements = [{ sql: 'SELECT 1' }, { sql }];
@@ -163,7 +163,7 @@ describe('media types', () => {
     await refused(await app.request('/v1/execute', init), 'BAD_REQUEST', detail);
   });
 
-  test('none, and an encoding', async () => {
+  test('a missing content type and a content encoding are refused', async () => {
     const body = new TextEncoder().encode('{"sql":"x"}');
     const none = await app.request('/v1/execute', { method: 'POST', body });
     await refused(none, 'BAD_REQUEST', 'must be application/json, not none');
@@ -171,7 +171,7 @@ describe('media types', () => {
     await refused(await app.request('/v1/execute', zipped), 'BAD_REQUEST', 'content-encoding');
   });
 
-  test('JSON with a charset is JSON', async () => {
+  test('JSON with the charset UTF-8 is accepted', async () => {
     const headers = { 'content-type': 'Application/JSON; charset="UTF-8"' };
     expect((await app.request('/v1/execute', post({ sql: 'x' }, headers))).status).toBe(200);
   });

@@ -32,7 +32,7 @@ async function commandOf(operation: object, query = ''): Promise<unknown> {
   return body.entries[0]!.commands[0];
 }
 
-test('positions, and what is asked of the node', async () => {
+test('the log route forwards from and limit, and returns the positions', async () => {
   const asked: LogRequest[] = [];
   const response = await app([ENTRY], asked).request('/v1/log?from=6&limit=3');
   expect(asked).toEqual([{ from: 6, limit: 3 }]);
@@ -56,7 +56,7 @@ describe('parameters', () => {
   const params = [1, 2.5, 'ada', Uint8Array.of(1, 2), null, 2n ** 60n];
   const operation = { op: 'execute', sql: 'INSERT', params, slow: false };
 
-  test('by their types', async () => {
+  test('are shown as types by default', async () => {
     expect(await commandOf(operation)).toEqual({
       from: 'session',
       op: 'execute',
@@ -72,7 +72,7 @@ describe('parameters', () => {
     });
   });
 
-  test('with their values when they are asked for, unless these are long', async () => {
+  test('include short values on request', async () => {
     const long = { ...operation, params: { ':a': 'x'.repeat(1001), ':b': 2n ** 60n } };
     expect(await commandOf(long, '?values=true')).toMatchObject({
       params: {
@@ -83,7 +83,7 @@ describe('parameters', () => {
     expect(JSON.stringify(await commandOf(long, '?values=true'))).not.toContain('xxx');
   });
 
-  test('of many runs: those of the first', async () => {
+  test('are shown only for the first of many runs', async () => {
     const statements = [{ sql: 'a', many: [[1], ['x']], params: undefined, expect: undefined }];
     expect(await commandOf({ op: 'txn', statements, guard: undefined, slow: false })).toEqual({
       from: 'session',
@@ -94,7 +94,7 @@ describe('parameters', () => {
   });
 });
 
-test('long texts are cut, long pages end with the newest entry', async () => {
+test('long SQL is truncated, and a large result page keeps the newest entries', async () => {
   const sql = 'y'.repeat(5000);
   const operation = { op: 'batch', sql, atomic: true, slow: false };
   expect(await commandOf(operation)).toMatchObject({ sqlLength: 5000, sql: 'y'.repeat(2000) });
@@ -108,7 +108,7 @@ test('long texts are cut, long pages end with the newest entry', async () => {
   expect(shown.length).toBeLessThan(50);
 });
 
-test('membership, and a command without sense', async () => {
+test('membership entries and undecodable commands are listed', async () => {
   const membership = { type: 'change', changes: [{ type: 'remove', replica: 255 }] } as const;
   const odd = [{ from: 'node', operation: null }] as const;
   const response = await app([
@@ -124,7 +124,7 @@ test('membership, and a command without sense', async () => {
   ]);
 });
 
-test('a node whose log cannot be looked into says so', async () => {
+test('a node without log inspection returns 501', async () => {
   const api = createAskedApi({ service: createRecorder(), about: { version: '1' } });
   expect((await api.request('/v1/log')).status).toBe(501);
 });

@@ -4,7 +4,7 @@ import { ByteWriter } from '../wire/bytes.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import { hashInTurns, hasManyLists, writeInTurns } from './long-write.ts';
 
-it('what is encoded and hashed in many turns is the same', async () => {
+it('time-sliced encoding and hashing give the same bytes', async () => {
   const operation: Operation = {
     op: 'txn',
     guard: { index: 7, tables: ['t'] },

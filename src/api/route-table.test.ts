@@ -28,7 +28,7 @@ test.each([
   ['DELETE', '/v1/tokens/:name/x'],
   ['DELETE', '/v1/tokens/'],
   ['GET', '/openapi-json'],
-])('nothing serves %s %s', (method, path) => {
+])('no route matches %s %s', (method, path) => {
   expect(table().match(method, path)).toBeNull();
 });
 

@@ -1,4 +1,4 @@
-/** What is read step by step is read as it is at once. */
+/** Incremental validation gives the same results as `read`. */
 import { expect, test } from 'vitest';
 import { atOnce } from '../state-machine/pace.ts';
 import { txnParamsShape } from './json/values.ts';

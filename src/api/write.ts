@@ -8,8 +8,13 @@ import type { OperationResult } from '../wire/result.ts';
 import { untilDone } from './answer.ts';
 import type { Call } from './context.ts';
 import { isLongBody } from './json/body.ts';
-import { encodeLongTexts, type LongTexts } from './long-texts.ts';
-import { hashInTurns, hasManyLists, writeInTurns } from './long-write.ts';
+import {
+  encodeLongTexts,
+  hashInTurns,
+  hasManyLists,
+  type LongTexts,
+  writeInTurns,
+} from './long-write.ts';
 
 export const MAX_KEY_LENGTH = 255;
 /** Allowance for the bytes between long values. */

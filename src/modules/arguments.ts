@@ -62,7 +62,7 @@ export function refuseLarge(
   target: string,
   setting: string,
 ): void {
-  // A UTF-16 code unit takes at maxBytes three bytes in UTF-8.
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
   if (value.length * 3 <= maxBytes) return;
   const { length } = typeof value === 'string' ? new TextEncoder().encode(value) : value;
   if (length <= maxBytes) return;

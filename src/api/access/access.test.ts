@@ -43,7 +43,7 @@ function secured(origins: string[] = []): AskedApi {
 const bearer = { authorization: `Bearer ${SECRET}` };
 
 describe('tokens', () => {
-  test('every route but probes and pages needs one', async () => {
+  test('every route except probes and pages requires a token', async () => {
     const app = secured();
     const open: string[] = [];
     for (const { method, path } of ROUTES) {
@@ -75,14 +75,14 @@ describe('tokens', () => {
     expect(body.detail).toContain(detail);
   });
 
-  test('the right one; its name is the scope of keys', async () => {
+  test('a valid token is accepted, and its name scopes idempotency keys', async () => {
     const headers = { authorization: `bearer ${SECRET}`, 'idempotency-key': 'k' };
     const response = await secured().request('/v1/execute', post({ sql: 'x' }, headers));
     expect(response.status).toBe(200);
     expect(service.writes[0]?.key?.scope).toBe('api');
   });
 
-  test('failures are bounded, the right token still passes', async () => {
+  test('failures are rate-limited, but a valid token still passes', async () => {
     const app = secured();
     const statuses: number[] = [];
     for (let i = 0; i < 60; i++) {
@@ -99,7 +99,7 @@ describe('tokens', () => {
     expect((await app.request('/v1/cluster')).status).toBe(401);
   });
 
-  test('the page says nothing about the cluster', async () => {
+  test('the fallback page reveals nothing about the cluster', async () => {
     const html = await (await secured().request('/')).text();
     expect(html).not.toContain('follower');
     expect(html).toContain('Token required');
@@ -107,7 +107,7 @@ describe('tokens', () => {
 });
 
 describe('logs', () => {
-  test('requests by number, no secret, no SQL', async () => {
+  test('requests are logged by number, without secrets or SQL', async () => {
     const app = secured();
     await app.request('/v1/execute', post({ sql: 'SELECT secret' }, bearer));
     await app.request(`/v1/cluster?access_token=${SECRET}`, { headers: bearer });
@@ -116,7 +116,7 @@ describe('logs', () => {
     expect(lines.join()).not.toMatch(/horse|SELECT|token/);
   });
 
-  test('what should not happen is logged with its stack', async () => {
+  test('an unexpected error is logged with its stack', async () => {
     service.status = () => {
       throw new TypeError('broken');
     };
@@ -148,15 +148,15 @@ describe('origins', () => {
     expect((await app.request('/nowhere', init)).status).toBe(status === 200 ? 404 : 403);
   });
 
-  test('a page can read why its WebSocket is refused', async () => {
+  test('a web page can read why its WebSocket was refused', async () => {
     const app = secured(['https://app.example']);
-    async function told(origin: string): Promise<unknown[]> {
+    async function refusalFor(origin: string): Promise<unknown[]> {
       const response = await app.request('/v1/stream', { headers: { ...host, origin } });
       const { code } = (await response.json()) as { readonly code: string };
       return [code, response.headers.get('access-control-allow-origin')];
     }
-    expect(await told('https://app.example')).toEqual(['BAD_REQUEST', '*']);
-    expect(await told('https://other.example')).toEqual(['FORBIDDEN', '*']);
+    expect(await refusalFor('https://app.example')).toEqual(['BAD_REQUEST', '*']);
+    expect(await refusalFor('https://other.example')).toEqual(['FORBIDDEN', '*']);
   });
 
   test('preflight needs no token', async () => {
@@ -182,7 +182,7 @@ describe('origins', () => {
     expect(response.headers.get('access-control-allow-origin')).toBe('https://app.example');
   });
 
-  test('any origin only with a token', () => {
+  test('origins "*" requires authentication', () => {
     const url = service.url;
     expect(() => createOriginPolicy({ origins: ['*'], url, authenticated: false })).toThrow(
       'requires secretApi',
@@ -213,7 +213,7 @@ describe('a node without a token', () => {
     expect((await app.request('/livez', { headers: { host } })).status).toBe(200);
   });
 
-  test('pages of other sites cannot make it work', async () => {
+  test('cross-site pages cannot trigger work', async () => {
     const app = create();
     const cross = { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' };
     expect((await app.request('/v1/export', { headers: cross })).status).toBe(403);

@@ -27,7 +27,7 @@ import { TICKET_MS, Tickets } from './credentials/tickets.ts';
 import { TokenTable } from './credentials/token-table.ts';
 import { guardedCaller } from './guard/caller.ts';
 import { Company } from './guard/company.ts';
-import type { GuardHost } from './guard/guard.ts';
+import type { GuardContext } from './guard/guard.ts';
 import { Share } from './guard/share.ts';
 import { Holdback } from './holdback.ts';
 import { Rate } from './rate.ts';
@@ -43,7 +43,7 @@ const JWT_TTL_MS = 600_000;
 const JWT_KEY_LENGTH = 16;
 const NOT_VALID = 'the token is invalid, revoked or expired';
 
-export interface GateOptions extends GuardHost {
+export interface GateOptions extends GuardContext {
   /** Null disables authentication. */
   readonly secret: string | null;
   /** Also part of the signing key of tickets. */

@@ -1,4 +1,4 @@
-/** Who may do what, for all doors. */
+/** The rights that operations and routes require. */
 
 import { describe, expect, test } from 'vitest';
 import { operationBytes } from '../../../test/kit/entries.ts';
@@ -40,7 +40,7 @@ describe('the HTTP API', () => {
   const paths = (role: Role): string[] =>
     ROUTES.filter(({ access }) => access === role).map(({ method, path }) => `${method} ${path}`);
 
-  test('lets readers read, writers write, and nobody else change the cluster', () => {
+  test('requires read for reads, write for writes, and admin for cluster changes', () => {
     expect(paths('read')).toContain('POST /v1/query');
     expect(paths('write')).toEqual([
       'POST /v1/execute',
@@ -66,7 +66,7 @@ describe('the HTTP API', () => {
     expect(paths('read').filter((path) => path.includes('backups'))).toEqual([]);
   });
 
-  test('refuses before anything is done', async () => {
+  test('refuses a forbidden write before it reaches the node', async () => {
     const service = createRecorder();
     const gate = gateWith(service, 'read');
     const app = createAskedApi({ service, about: { version: '1' }, gate });

@@ -8,15 +8,14 @@
  */
 import { RebuildFinder, tableChangeAt } from '../../state-machine/rebuilds.ts';
 import { maintenanceOf } from '../../state-machine/sql-text.ts';
-import { amendError } from '../../wire/error.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
-import { cleansUp, follows, holds } from './conditions.ts';
-import type { Step, Stmt } from './requests.ts';
+import type { Executor } from './executor.ts';
+import type { Condition, Step, Stmt } from './requests.ts';
 import { NO_RESULT, type StepOutcome } from './results.ts';
 import { type Bound, bind } from './sql/arguments.ts';
 import { isControl, type Kind, kindOf, switchesKeysOff } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
-import type { Work } from './work.ts';
 
 /** A transaction that is entirely contained in the batch. */
 interface WholeTransaction {
@@ -28,14 +27,14 @@ interface WholeTransaction {
 export class Batch {
   /** One per step that has run or was skipped. */
   readonly outcomes: StepOutcome[] = [];
-  readonly #work: Work;
+  readonly #executor: Executor;
   readonly #stream: Stream;
   readonly #steps: readonly Step[];
   /** Computed at the first DROP TABLE. */
   #rebuilds: RebuildFinder | undefined;
 
-  constructor(work: Work, stream: Stream, steps: readonly Step[]) {
-    this.#work = work;
+  constructor(executor: Executor, stream: Stream, steps: readonly Step[]) {
+    this.#executor = executor;
     this.#stream = stream;
     this.#steps = steps;
   }
@@ -63,22 +62,22 @@ export class Batch {
 
   /** Runs the statement that `next` returned, or the whole transaction that it begins. */
   async run(stmt: Stmt): Promise<void> {
-    const work = this.#work;
-    if (work.slice.isOver) await work.slice.next();
+    const executor = this.#executor;
+    if (executor.slice.isOver) await executor.slice.next();
     const whole = await this.#wholeTransaction();
     if (whole !== null && (await this.#runWhole(whole))) return;
     const rebuild = await this.#nextRebuild(stmt);
     if (rebuild !== null) return this.#runRebuild(rebuild);
     this.outcomes.push(
-      await this.#stream.execute(work, stmt).catch((error) => work.explain(error)),
+      await this.#stream.execute(executor, stmt).catch((error) => executor.explain(error)),
     );
   }
 
   /** The steps up to the rename, if `next` is the DROP TABLE of a rebuild outside a transaction. */
   async #nextRebuild(next: Stmt): Promise<Step[] | null> {
-    const { slice } = this.#work;
+    const { slice } = this.#executor;
     if (!this.#stream.isAutocommit || tableChangeAt(next.sql)?.verb !== 'drop') return null;
-    if (!this.#work.protectsRebuilds) return null;
+    if (!this.#executor.protectsRebuilds) return null;
     const drop = this.outcomes.length;
     if (this.#rebuilds === undefined) {
       this.#rebuilds = new RebuildFinder();
@@ -102,14 +101,14 @@ export class Batch {
         /^(?:read|write|schema|other)$/.test(kinds[i]!.verb) &&
         maintenanceOf(stmt.sql) === null,
     );
-    this.#work.changesSchema = true;
+    this.#executor.changesSchema = true;
     try {
       const results = isOneCommand
         ? await this.#write({ stmts, kinds, mayWrite: true })
-        : [await this.#stream.dropForRebuild(this.#work, bind(stmts[0]!))];
+        : [await this.#stream.dropForRebuild(this.#executor, bind(stmts[0]!))];
       for (const result of results) this.outcomes.push(result);
     } catch (thrown) {
-      const error = this.#work.explain(thrown);
+      const error = this.#executor.explain(thrown);
       for (let left = isOneCommand ? steps.length : 1; left > 0; left--) this.outcomes.push(error);
     }
   }
@@ -117,7 +116,7 @@ export class Batch {
   /** Returns the statements between BEGIN and COMMIT if the next steps match the atomic pattern. */
   async #wholeTransaction(): Promise<WholeTransaction | null> {
     const steps = this.#steps;
-    const work = this.#work;
+    const executor = this.#executor;
     const begin = this.outcomes.length;
     const first = kindOf(steps[begin]!.stmt.sql);
     if (first.verb !== 'begin' || !this.#stream.isAutocommit) return null;
@@ -125,12 +124,12 @@ export class Batch {
     for (let at = begin + 1; at < steps.length && follows(steps[at]!.condition, at - 1); at++) {
       const { stmt } = steps[at]!;
       const kind = kindOf(stmt.sql);
-      work.changesSchema ||= kind.verb === 'schema' || kind.verb === 'alterColumn';
+      executor.changesSchema ||= kind.verb === 'schema' || kind.verb === 'alterColumn';
       if (kind.verb === 'commit') return rollsBack(steps[at + 1], begin, at) ? whole : null;
       if (isControl(kind) || kind.verb === 'alterColumn') return null;
       whole.stmts.push(stmt);
       whole.kinds.push(kind);
-      if (work.slice.isOver) await work.slice.next();
+      if (executor.slice.isOver) await executor.slice.next();
     }
     return null;
   }
@@ -142,11 +141,11 @@ export class Batch {
     const writes = mayWrite && kinds.some(needsWriter);
     if (!writes && stmts.some(({ sql }) => this.#stream.readsCounters(sql))) return false;
     try {
-      const results = await (writes ? this.#write(whole) : this.#work.readAll(stmts));
+      const results = await (writes ? this.#write(whole) : this.#executor.readAll(stmts));
       if (results === null) return false;
       for (const outcome of [NO_RESULT, ...results, NO_RESULT, null]) outcomes.push(outcome);
     } catch (thrown) {
-      const error = this.#work.explain(thrown);
+      const error = this.#executor.explain(thrown);
       // An error without a statement is attributed to COMMIT. Earlier statements were rolled back
       // and show no results.
       const failed = error.statement ?? stmts.length;
@@ -159,19 +158,19 @@ export class Batch {
   }
 
   async #write({ stmts, kinds }: WholeTransaction): Promise<StatementResult[]> {
-    const work = this.#work;
+    const executor = this.#executor;
     const bound: Bound[] = [];
     for (const [i, stmt] of stmts.entries()) {
       try {
-        work.admit(stmt.sql);
+        executor.admit(stmt.sql);
         bound.push(this.#stream.bindWithin(kinds[i]!, stmt));
       } catch (error) {
-        throw amendError(work.explain(error), { statement: i });
+        throw amendError(executor.explain(error), { statement: i });
       }
-      if (work.slice.isOver) await work.slice.next();
+      if (executor.slice.isOver) await executor.slice.next();
     }
-    const results = await this.#stream.atomically(work, bound, work.changesSchema);
-    return results.map((result, i) => work.keep(result, stmts[i]!.wantRows));
+    const results = await this.#stream.atomically(executor, bound, executor.changesSchema);
+    return results.map((result, i) => executor.keep(result, stmts[i]!.wantRows));
   }
 }
 
@@ -185,4 +184,49 @@ function rollsBack(step: Step | undefined, begin: number, commit: number): boole
 
 function needsWriter(kind: Kind): boolean {
   return kind.verb === 'write' || kind.verb === 'schema' || switchesKeysOff(kind);
+}
+
+function holds(
+  condition: Condition,
+  outcomes: readonly StepOutcome[],
+  isAutocommit: boolean,
+): boolean {
+  switch (condition.type) {
+    case 'ok':
+    case 'error': {
+      const outcome = outcomes[condition.step];
+      return outcome !== null && outcome instanceof QuorliteError === (condition.type === 'error');
+    }
+    case 'not':
+      return !holds(condition.cond, outcomes, isAutocommit);
+    case 'and':
+      return condition.conds.every((one) => holds(one, outcomes, isAutocommit));
+    case 'or':
+      return condition.conds.some((one) => holds(one, outcomes, isAutocommit));
+    case 'is_autocommit':
+      return isAutocommit;
+  }
+}
+
+/** Whether, inside a transaction, the condition holds exactly if step `before` succeeded. */
+function follows(condition: Condition | null, before: number): boolean {
+  const parts = partsOf(condition).filter(
+    (one) => one.type !== 'not' || one.cond.type !== 'is_autocommit',
+  );
+  return parts.length === 1 && isOk(parts[0]!, before);
+}
+
+/** Whether, after step `begin` succeeded, the condition holds exactly if step `commit` did not. */
+function cleansUp(condition: Condition | null, begin: number, commit: number): boolean {
+  const [part, ...others] = partsOf(condition).filter((one) => !isOk(one, begin));
+  return others.length === 0 && part?.type === 'not' && isOk(part.cond, commit);
+}
+
+function partsOf(condition: Condition | null): readonly Condition[] {
+  if (condition === null) return [];
+  return condition.type === 'and' ? condition.conds : [condition];
+}
+
+function isOk(condition: Condition, step: number): boolean {
+  return condition.type === 'ok' && condition.step === step;
 }

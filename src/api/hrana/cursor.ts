@@ -8,13 +8,13 @@ import type { Column, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { Batch } from './batch.ts';
 import { errorJson } from './errors.ts';
+import type { Executor } from './executor.ts';
 import { decodable } from './infinity.ts';
 import type { Step, Stmt } from './requests.ts';
 import { changesJson, columnsJson, NO_RESULT, rowJson, type StepOutcome } from './results.ts';
 import { bind } from './sql/arguments.ts';
 import { kindOf } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
-import type { Work } from './work.ts';
 
 const ROWS_PER_FETCH = 256;
 /** `take` stops after this many characters. */
@@ -24,17 +24,17 @@ export class Cursor {
   isDone = false;
   /** False once the last step has run or is streaming from its own snapshot. Only rows remain, and they need no stream. */
   needsStream = true;
-  readonly #work: Work;
+  readonly #executor: Executor;
   readonly #entries: AsyncGenerator<string, void>;
 
-  constructor(work: Work, stream: Stream, steps: readonly Step[]) {
-    this.#work = work;
+  constructor(executor: Executor, stream: Stream, steps: readonly Step[]) {
+    this.#executor = executor;
     this.#entries = this.#run(stream, steps);
   }
 
   /** Returns up to `count` entries as JSON. Never rejects. */
   async take(count: number): Promise<string[]> {
-    const { slice } = this.#work;
+    const { slice } = this.#executor;
     if (slice.isOver) await slice.next();
     const taken: string[] = [];
     for (let chars = 0; !this.isDone && chars < MAX_CHARS && taken.length < count; ) {
@@ -56,8 +56,8 @@ export class Cursor {
   }
 
   async *#run(stream: Stream, steps: readonly Step[]): AsyncGenerator<string, void> {
-    const work = this.#work;
-    const batch = new Batch(work, stream, steps);
+    const executor = this.#executor;
+    const batch = new Batch(executor, stream, steps);
     const { outcomes } = batch;
     try {
       for (let stmt = batch.next(); stmt !== null; stmt = batch.next()) {
@@ -65,24 +65,28 @@ export class Cursor {
         const isRead = kindOf(stmt.sql).verb === 'read' && !stream.readsCounters(stmt.sql);
         if (stream.isAutocommit && stmt.wantRows && isRead) {
           this.needsStream = first + 1 < steps.length;
-          outcomes.push(yield* streamed(work, stmt, first));
+          outcomes.push(yield* streamed(executor, stmt, first));
           continue;
         }
         await batch.run(stmt);
         this.needsStream = outcomes.length < steps.length;
         for (let step = first; step < outcomes.length; step++)
-          outcomes[step] = yield* entriesOf(work, outcomes[step]!, step);
-        work.bytes = 0;
+          outcomes[step] = yield* entriesOf(executor, outcomes[step]!, step);
+        executor.bytes = 0;
       }
     } catch (error) {
-      yield `{"type":"error","error":${errorJson(work.explain(error))}}`;
+      yield `{"type":"error","error":${errorJson(executor.explain(error))}}`;
     }
   }
 }
 
 /** Yields the entries of a completed step, and returns its outcome without rows. */
-function* entriesOf(work: Work, ran: StepOutcome, step: number): Generator<string, StepOutcome> {
-  const outcome = decodable(work, ran);
+function* entriesOf(
+  executor: Executor,
+  ran: StepOutcome,
+  step: number,
+): Generator<string, StepOutcome> {
+  const outcome = decodable(executor, ran);
   if (outcome === null) return null;
   if (outcome instanceof QuorliteError) {
     yield `{"type":"step_error","step":${step},"error":${errorJson(outcome)}}`;
@@ -96,26 +100,26 @@ function* entriesOf(work: Work, ran: StepOutcome, step: number): Generator<strin
 }
 
 async function* streamed(
-  work: Work,
+  executor: Executor,
   stmt: Stmt,
   step: number,
 ): AsyncGenerator<string, StepOutcome> {
   let source: QueryStream | undefined;
   try {
-    work.admit(stmt.sql);
-    source = await work.openRows(bind(stmt));
+    executor.admit(stmt.sql);
+    source = await executor.openRows(bind(stmt));
     yield stepBegin(step, source.columns);
     for (let isEnd = false; !isEnd; ) {
       const [rows, done] = await nextRows(source);
       const part = { ...NO_RESULT, columns: source.columns, rows };
-      if (decodable(work, part) !== part) return yield* entriesOf(work, part, step);
+      if (decodable(executor, part) !== part) return yield* entriesOf(executor, part, step);
       for (const row of rows) yield rowEntry(row);
       isEnd = done;
     }
     yield stepEnd(NO_RESULT);
     return NO_RESULT;
   } catch (error) {
-    return yield* entriesOf(work, work.explain(error), step);
+    return yield* entriesOf(executor, executor.explain(error), step);
   } finally {
     source?.close();
   }

@@ -3,32 +3,32 @@ import { pragmaAt } from '../../state-machine/pragmas.ts';
 import { firstTokens } from '../../state-machine/sql-text.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { Column } from '../../wire/result.ts';
+import { tokensOf } from '../../wire/sql-tokenizer.ts';
+import type { Executor } from './executor.ts';
 import { plainStmt, type Stmt } from './requests.ts';
 import { columnsJson } from './results.ts';
 import { bind, parametersOf } from './sql/arguments.ts';
 import { kindOf } from './sql/kind.ts';
-import { tokensOf } from './sql/tokens.ts';
 import type { Stream } from './stream.ts';
-import type { Work } from './work.ts';
 
 /** Returns a `DescribeResult` as JSON. Throws if the statement does not compile. */
-export async function describe(work: Work, stream: Stream, sql: string): Promise<string> {
-  work.admit(sql);
+export async function describe(executor: Executor, stream: Stream, sql: string): Promise<string> {
+  executor.admit(sql);
   const [first, ...words] = firstTokens(sql, 0, 4);
   const explains = first === 'EXPLAIN';
-  const columns = await columnsOfRead(work, stream, sql);
+  const columns = await columnsOfRead(executor, stream, sql);
   const readonly = explains
     ? !/^(QUERY PLAN )?(INSERT|UPDATE|DELETE|REPLACE|CREATE|DROP|ALTER)\b/.test(words.join(' '))
     : columns !== null;
-  const cols = columnsJson(columns ?? (await columnsOfWrite(work, stream, sql)));
+  const cols = columnsJson(columns ?? (await columnsOfWrite(executor, stream, sql)));
   const params = JSON.stringify(parametersOf(sql).names.map((name) => ({ name })));
-  work.bytes += params.length + cols.length;
+  executor.bytes += params.length + cols.length;
   return `{"params":${params},${cols},"is_explain":${explains},"is_readonly":${readonly}}`;
 }
 
 /** Null for a statement that writes. */
 async function columnsOfRead(
-  work: Work,
+  executor: Executor,
   stream: Stream,
   sql: string,
 ): Promise<readonly Column[] | null> {
@@ -40,16 +40,16 @@ async function columnsOfRead(
   const pragma = verb === 'other' ? pragmaAt(sql) : null;
   // The stream handles it, and the engine would refuse it on its own.
   if (pragma?.name === 'defer_foreign_keys' && pragma.value !== null) return [];
-  if (!stream.isAutocommit && verb === 'read') return columnsInTransaction(work, stream, sql);
+  if (!stream.isAutocommit && verb === 'read') return columnsInTransaction(executor, stream, sql);
   try {
-    const rows = await work.openRows(bind(unbound(sql)));
+    const rows = await executor.openRows(bind(unbound(sql)));
     rows.close();
     return rows.columns;
   } catch (error) {
     if ((error as QuorliteError).code === 'SQL_READ_ONLY') return null;
     if (stream.isAutocommit || !pragma?.name.endsWith('_check')) throw error;
     // These PRAGMAs only read, and may name a table that the transaction has created.
-    return (await stream.execute(work, unbound(sql))).columns ?? [];
+    return (await stream.execute(executor, unbound(sql))).columns ?? [];
   }
 }
 
@@ -57,11 +57,11 @@ async function columnsOfRead(
  * Only the transaction sees its own schema, and it cannot compile a statement without running it.
  */
 async function columnsInTransaction(
-  work: Work,
+  executor: Executor,
   stream: Stream,
   sql: string,
 ): Promise<readonly Column[]> {
-  return (await stream.execute(work, unbound(withoutRows(sql)))).columns ?? [];
+  return (await stream.execute(executor, unbound(withoutRows(sql)))).columns ?? [];
 }
 
 /** The query with `LIMIT 0` in place of its own limit. A subquery would rename duplicate columns. */
@@ -81,10 +81,14 @@ function withoutRows(sql: string): string {
 }
 
 /** The columns of RETURNING are those of an equivalent SELECT from the same table. */
-async function columnsOfWrite(work: Work, stream: Stream, sql: string): Promise<readonly Column[]> {
+async function columnsOfWrite(
+  executor: Executor,
+  stream: Stream,
+  sql: string,
+): Promise<readonly Column[]> {
   if (kindOf(sql).verb !== 'write') return [];
   // Not in a transaction, which may have created the table and cannot run EXPLAIN.
-  if (stream.isAutocommit) await work.read(bind(unbound(`EXPLAIN ${sql}`)));
+  if (stream.isAutocommit) await executor.read(bind(unbound(`EXPLAIN ${sql}`)));
   const tokens = [...tokensOf(sql)].filter(({ depth }) => depth === 0);
   const returning = tokens.findIndex(({ word }) => word === 'RETURNING');
   if (returning < 0) return [];
@@ -97,7 +101,7 @@ async function columnsOfWrite(work: Work, stream: Stream, sql: string): Promise<
   );
   const list = sql.slice(tokens[returning]!.to, tokens.at(Math.max(end, 0) - 1)!.to);
   const select = `SELECT ${list} FROM ${sql.slice(tokens[at]?.from, tokens[at]?.to)} LIMIT 0`;
-  return (await stream.execute(work, unbound(select))).columns ?? [];
+  return (await stream.execute(executor, unbound(select))).columns ?? [];
 }
 
 /** Binds 0 to each parameter, because LIMIT accepts it too. */

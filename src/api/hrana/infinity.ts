@@ -5,16 +5,19 @@
  */
 import { QuorliteError } from '../../wire/error.ts';
 import { hranaError } from './errors.ts';
+import type { Executor } from './executor.ts';
 import type { StepOutcome } from './results.ts';
-import type { Work } from './work.ts';
 
 /** How those clients identify themselves in `x-libsql-client-version`. */
 const STRICT_CLIENT = 'libsql-remote-';
 
 /** `outcome`, or an error in its place if the client cannot decode its rows. */
-export function decodable<T extends StepOutcome>(work: Work, outcome: T): T | QuorliteError {
+export function decodable<T extends StepOutcome>(
+  executor: Executor,
+  outcome: T,
+): T | QuorliteError {
   if (outcome === null || outcome instanceof QuorliteError) return outcome;
-  const client = work.call.request.headers.get('x-libsql-client-version');
+  const client = executor.call.request.headers.get('x-libsql-client-version');
   if (!client?.startsWith(STRICT_CLIENT)) return outcome;
   for (const row of outcome.rows ?? []) {
     const column = row.findIndex((value) => value === Infinity || value === -Infinity);

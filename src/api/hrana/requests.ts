@@ -7,7 +7,11 @@ import { decodeBase64 } from '../../wire/base64.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { BoundValue } from '../../wire/value.ts';
+import type { ApiContext } from '../context.ts';
+import { LONG_BYTES } from '../json/body.ts';
 import { WholeReal } from '../json/exact-numbers.ts';
+import { parseLongJson } from '../json/long-bodies.ts';
+import { parseJson } from '../json/parse.ts';
 import { MAX_PARAMS } from '../json/values.ts';
 import { flag, integer, isObject, kindOf, refuse, text } from '../shape.ts';
 import { MAX_STEPS } from './limits.ts';
@@ -217,4 +221,11 @@ export function tooManySteps(limit: string = `${MAX_STEPS} statements`): Quorlit
       hint: 'send them in several requests, or load them with quorlite import',
     },
   );
+}
+
+/** Parses a long message in time slices. Throws `BAD_REQUEST`. */
+export function parseMessage(api: ApiContext, bytes: Uint8Array): Fields | Promise<Fields> {
+  const { maxNesting } = api.limits;
+  if (bytes.length < LONG_BYTES) return fieldsOf(parseJson(bytes, maxNesting), 'the message');
+  return parseLongJson(bytes, maxNesting, api).then((value) => fieldsOf(value, 'the message'));
 }

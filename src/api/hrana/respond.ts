@@ -4,28 +4,28 @@ import { type JsonText, joined } from '../json/pieces.ts';
 import { Batch } from './batch.ts';
 import { describe } from './describe.ts';
 import { hranaError } from './errors.ts';
+import type { Executor } from './executor.ts';
 import { decodable } from './infinity.ts';
 import type { StreamRequest } from './requests.ts';
 import { batchJson, resultJson } from './results.ts';
 import { runSequence } from './sequence.ts';
 import { kindOf, switchesKeysOff } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
-import type { Work } from './work.ts';
 
 /** `mayBeLast` is true unless another statement is known to follow on this stream. */
 export async function respond(
-  work: Work,
+  executor: Executor,
   stream: Stream,
   request: StreamRequest,
   mayBeLast: boolean,
 ): Promise<JsonText> {
   stream.requireOpen();
-  const { api } = work.call;
+  const { api } = executor.call;
   const started = api.monotonicMs();
   switch (request.type) {
     case 'execute': {
-      if (mayBeLast && stream.isAutocommit) refuseIneffectivePragma(work, request.stmt.sql);
-      const result = decodable(work, await stream.execute(work, request.stmt));
+      if (mayBeLast && stream.isAutocommit) refuseIneffectivePragma(executor, request.stmt.sql);
+      const result = decodable(executor, await stream.execute(executor, request.stmt));
       if (result instanceof QuorliteError) throw result;
       return joined(
         '{"type":"execute","result":',
@@ -34,21 +34,21 @@ export async function respond(
       );
     }
     case 'batch': {
-      const outcomes = await new Batch(work, stream, request.steps).finish();
+      const outcomes = await new Batch(executor, stream, request.steps).finish();
       return joined(
         '{"type":"batch","result":',
         batchJson(
-          outcomes.map((outcome) => decodable(work, outcome)),
+          outcomes.map((outcome) => decodable(executor, outcome)),
           api.monotonicMs() - started,
         ),
         '}',
       );
     }
     case 'sequence':
-      await runSequence(work, stream, request.sql);
+      await runSequence(executor, stream, request.sql);
       return done(request);
     case 'describe':
-      return `{"type":"describe","result":${await describe(work, stream, request.sql)}}`;
+      return `{"type":"describe","result":${await describe(executor, stream, request.sql)}}`;
     case 'get_autocommit':
       return `{"type":"get_autocommit","is_autocommit":${stream.isAutocommit}}`;
   }
@@ -60,8 +60,8 @@ export function done({ type }: { readonly type: string }): string {
 }
 
 /** `client.execute()` opens a stream for each statement. Below feature level 3, a later DROP TABLE would delete child rows. */
-function refuseIneffectivePragma(work: Work, sql: string): void {
-  if (!switchesKeysOff(kindOf(sql)) || work.protectsRebuilds) return;
+function refuseIneffectivePragma(executor: Executor, sql: string): void {
+  if (!switchesKeysOff(kindOf(sql)) || executor.protectsRebuilds) return;
   throw hranaError(
     'SQLITE_AUTH',
     'PRAGMA foreign_keys = OFF has no effect beyond this call',

@@ -10,24 +10,27 @@ import { findEndOfStatement } from '../../wire/sql-statements.ts';
 import { skipBlank } from '../../wire/sql-tokenizer.ts';
 import { workInTurns } from '../turns.ts';
 import { Batch } from './batch.ts';
+import type { Executor } from './executor.ts';
 import { MAX_STEPS } from './limits.ts';
 import { type Condition, plainStmt, type Step, tooManySteps } from './requests.ts';
 import { isControl, kindOf } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
-import type { Work } from './work.ts';
 
 const CHARS_PER_YIELD = 64 * 1024;
 
 /** Throws the first error. */
-export async function runSequence(work: Work, stream: Stream, sql: string): Promise<void> {
-  const statements = await workInTurns(statementsOf(sql, stream.isAutocommit, work), work.slice);
-  const steps = await workInTurns(chained(statements), work.slice);
-  const outcomes = await new Batch(work, stream, steps).finish();
+export async function runSequence(executor: Executor, stream: Stream, sql: string): Promise<void> {
+  const statements = await workInTurns(
+    statementsOf(sql, stream.isAutocommit, executor),
+    executor.slice,
+  );
+  const steps = await workInTurns(chained(statements), executor.slice);
+  const outcomes = await new Batch(executor, stream, steps).finish();
   const error = outcomes.find((outcome) => outcome instanceof QuorliteError);
   if (error !== undefined) throw error;
 }
 
-function* statementsOf(sql: string, isAutocommit: boolean, work: Work): Steps<string[]> {
+function* statementsOf(sql: string, isAutocommit: boolean, executor: Executor): Steps<string[]> {
   const statements: string[] = [];
   let loosens = false;
   let hasTransaction = !isAutocommit;
@@ -47,7 +50,7 @@ function* statementsOf(sql: string, isAutocommit: boolean, work: Work): Steps<st
     yield;
   }
   if (!loosens || hasTransaction) return statements;
-  if (!work.protectsRebuilds) return ['BEGIN IMMEDIATE', ...statements, 'COMMIT'];
+  if (!executor.protectsRebuilds) return ['BEGIN IMMEDIATE', ...statements, 'COMMIT'];
   return onlyPragmas ? statements : ['BEGIN IMMEDIATE', ...statements, 'COMMIT', ...lastSwitch];
 }
 

@@ -16,12 +16,12 @@ import { folded } from '../../wire/sql-names.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import { isStepOfRebuild } from '../lone-drop.ts';
 import { hranaError } from './errors.ts';
+import type { Executor } from './executor.ts';
 import type { Stmt } from './requests.ts';
 import { NO_RESULT } from './results.ts';
 import { alterColumn } from './sql/alter-column.ts';
 import { type Bound, bind } from './sql/arguments.ts';
 import { type Kind, kindOf } from './sql/kind.ts';
-import type { Work } from './work.ts';
 
 const KEYS_ARE_OFF: Bound = { sql: 'SELECT 0 AS foreign_keys', params: [] };
 const NO_OP: Bound = { sql: 'PRAGMA shrink_memory', params: [] };
@@ -66,15 +66,15 @@ export class Stream {
     return this.state.readsCounters(sql);
   }
 
-  async execute(work: Work, stmt: Stmt): Promise<StatementResult> {
+  async execute(executor: Executor, stmt: Stmt): Promise<StatementResult> {
     this.requireOpen();
-    this.#service = work.call.api.service;
-    work.admit(stmt.sql);
+    this.#service = executor.call.api.service;
+    executor.admit(stmt.sql);
     const kind = kindOf(stmt.sql);
     const running = this.isAutocommit
-      ? this.#runAutocommit(work, kind, bind(stmt))
-      : this.#runInTransaction(work, kind, stmt);
-    return work.keep(await running, stmt.wantRows);
+      ? this.#runAutocommit(executor, kind, bind(stmt))
+      : this.#runInTransaction(executor, kind, stmt);
+    return executor.keep(await running, stmt.wantRows);
   }
 
   /**
@@ -82,20 +82,22 @@ export class Stream {
    * statement.
    */
   async atomically(
-    work: Work,
+    executor: Executor,
     statements: readonly Bound[],
     slow: boolean,
   ): Promise<StatementResult[]> {
     this.requireOpen();
     return this.state.run(statements, (pragmas) =>
-      work.writeAll([...pragmas.map(plain), ...statements], slow),
+      executor.writeAll([...pragmas.map(plain), ...statements], slow),
     );
   }
 
   /** Runs the DROP TABLE of a rebuild without its rename. It fails rather than change child rows. */
-  async dropForRebuild(work: Work, bound: Bound): Promise<StatementResult> {
+  async dropForRebuild(executor: Executor, bound: Bound): Promise<StatementResult> {
     try {
-      return (await this.atomically(work, [plain('PRAGMA foreign_keys = OFF'), bound], true))[1]!;
+      return (
+        await this.atomically(executor, [plain('PRAGMA foreign_keys = OFF'), bound], true)
+      )[1]!;
     } catch (error) {
       const { code, message } = error as QuorliteError;
       if (code !== 'SQL_CONSTRAINT') throw error;
@@ -126,29 +128,35 @@ export class Stream {
     if (this.#isClosed) throw hranaError('STREAM_CLOSED', 'the stream is closed');
   }
 
-  #runAutocommit(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> | StatementResult {
+  #runAutocommit(
+    executor: Executor,
+    kind: Kind,
+    bound: Bound,
+  ): Promise<StatementResult> | StatementResult {
     switch (kind.verb) {
       case 'read':
-        return this.readsCounters(bound.sql) ? this.#write(work, bound, false) : work.read(bound);
+        return this.readsCounters(bound.sql)
+          ? this.#write(executor, bound, false)
+          : executor.read(bound);
       case 'write':
-        return this.#write(work, bound, false);
+        return this.#write(executor, bound, false);
       case 'schema':
-        return this.#changeSchema(work, bound);
+        return this.#changeSchema(executor, bound);
       case 'other':
-        if (this.#setsDeferral(work, bound.sql)) return NO_RESULT;
-        return work.read(bound).catch((error: QuorliteError) => {
+        if (this.#setsDeferral(executor, bound.sql)) return NO_RESULT;
+        return executor.read(bound).catch((error: QuorliteError) => {
           if (error.code !== 'SQL_READ_ONLY') throw error;
-          return work.write(bound, false);
+          return executor.write(bound, false);
         });
       case 'foreignKeys':
-        if (kind.on === null) return work.read(this.state.keysOff ? KEYS_ARE_OFF : bound);
+        if (kind.on === null) return executor.read(this.state.keysOff ? KEYS_ARE_OFF : bound);
         this.state.keysOff = !kind.on;
         return NO_RESULT;
       case 'begin':
-        return this.#begin(work, kind.mode);
+        return this.#begin(executor, kind.mode);
       case 'savepoint':
       case 'alterColumn':
-        return this.#beginFor(work, kind, bound);
+        return this.#beginFor(executor, kind, bound);
       case 'commit':
       case 'rollback':
         throw hranaError('SQLITE_ERROR', `cannot ${kind.verb} - no transaction is active`);
@@ -159,34 +167,37 @@ export class Stream {
   }
 
   /** Applies `PRAGMA defer_foreign_keys = …` to the stream's next transaction. False for any other statement. */
-  #setsDeferral(work: Work, sql: string): boolean {
+  #setsDeferral(executor: Executor, sql: string): boolean {
     const pragma = pragmaAt(sql);
     const on = pragma?.name === 'defer_foreign_keys' ? switchOf(pragma) : null;
-    if (on === null || !work.protectsRebuilds) return false;
+    if (on === null || !executor.protectsRebuilds) return false;
     refuseMore(sql);
     this.state.defersKeys = on;
     return true;
   }
 
-  async #changeSchema(work: Work, bound: Bound): Promise<StatementResult> {
+  async #changeSchema(executor: Executor, bound: Bound): Promise<StatementResult> {
     const change = tableChangeAt(bound.sql);
-    if (change?.verb !== 'drop' || !work.protectsRebuilds) return this.#write(work, bound, true);
-    const read = async (sql: string) => (await work.read(plain(sql))).rows!;
+    if (change?.verb !== 'drop' || !executor.protectsRebuilds)
+      return this.#write(executor, bound, true);
+    const read = async (sql: string) => (await executor.read(plain(sql))).rows!;
     const keepsChildren = this.state.loosensKeys || (await isStepOfRebuild(change.table, read));
-    return keepsChildren ? this.dropForRebuild(work, bound) : this.#write(work, bound, true);
+    return keepsChildren
+      ? this.dropForRebuild(executor, bound)
+      : this.#write(executor, bound, true);
   }
 
-  #write(work: Work, bound: Bound, slow: boolean): Promise<StatementResult> {
+  #write(executor: Executor, bound: Bound, slow: boolean): Promise<StatementResult> {
     const { state } = this;
     const needsState = state.loosensKeys || state.readsCounters(bound.sql);
     if (!needsState || maintenanceOf(bound.sql) !== null)
-      return state.track(bound.sql, work.write(bound, slow));
-    return this.atomically(work, [bound], slow).then(([result]) => result!);
+      return state.track(bound.sql, executor.write(bound, slow));
+    return this.atomically(executor, [bound], slow).then(([result]) => result!);
   }
 
-  async #begin(work: Work, mode: TransactionMode): Promise<StatementResult> {
+  async #begin(executor: Executor, mode: TransactionMode): Promise<StatementResult> {
     const transaction = handleOver({ write: (step, done) => this.#service!.write(step, done) });
-    await transaction.begin(mode, work.limits(), work.changesSchema && work.mayBeSlow);
+    await transaction.begin(mode, executor.limits(), executor.changesSchema && executor.mayBeSlow);
     this.#transaction = transaction;
     this.state.enterTransaction();
     if (this.#isClosed) this.close();
@@ -195,22 +206,22 @@ export class Stream {
   }
 
   /** Begins a transaction for a statement that requires one. */
-  async #beginFor(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> {
+  async #beginFor(executor: Executor, kind: Kind, bound: Bound): Promise<StatementResult> {
     const staysOpen = kind.verb === 'savepoint';
-    work.changesSchema ||= !staysOpen;
-    await this.#begin(work, staysOpen ? 'deferred' : 'immediate');
+    executor.changesSchema ||= !staysOpen;
+    await this.#begin(executor, staysOpen ? 'deferred' : 'immediate');
     try {
-      await this.#run(work, kind, bound);
+      await this.#run(executor, kind, bound);
     } catch (error) {
       void this.#detachTransaction()?.rollback();
       throw error;
     }
     if (staysOpen) this.#savepoints = [folded(kind.name)];
-    else await this.#commit(work);
+    else await this.#commit(executor);
     return NO_RESULT;
   }
 
-  async #runInTransaction(work: Work, kind: Kind, stmt: Stmt): Promise<StatementResult> {
+  async #runInTransaction(executor: Executor, kind: Kind, stmt: Stmt): Promise<StatementResult> {
     if (kind.verb === 'begin') {
       throw hranaError('SQLITE_ERROR', 'cannot start a transaction within a transaction');
     }
@@ -220,17 +231,18 @@ export class Stream {
     }
     const savepoints = this.#savepoints;
     const at = 'name' in kind ? (savepoints?.lastIndexOf(folded(kind.name)) ?? -1) : -1;
-    if (kind.verb === 'commit' || (kind.verb === 'release' && at === 0)) return this.#commit(work);
-    const result = await this.#run(work, kind, this.bindWithin(kind, stmt));
+    if (kind.verb === 'commit' || (kind.verb === 'release' && at === 0))
+      return this.#commit(executor);
+    const result = await this.#run(executor, kind, this.bindWithin(kind, stmt));
     if (kind.verb === 'savepoint') savepoints?.push(folded(kind.name));
     else if (at >= 0) savepoints!.length = kind.verb === 'release' ? at : at + 1;
     return result;
   }
 
-  async #run(work: Work, kind: Kind, bound: Bound): Promise<StatementResult> {
+  async #run(executor: Executor, kind: Kind, bound: Bound): Promise<StatementResult> {
     this.requireOpen();
     const transaction = this.#transaction!;
-    const run = async (one: Bound) => (await transaction.run(one, work.limits()))[0]!;
+    const run = async (one: Bound) => (await transaction.run(one, executor.limits()))[0]!;
     try {
       const writes = kind.verb === 'write' || kind.verb === 'schema';
       await this.state.prepare(bound.sql, writes, (pragma) => run(plain(pragma)));
@@ -253,9 +265,9 @@ export class Stream {
     }
   }
 
-  async #commit(work: Work): Promise<StatementResult> {
+  async #commit(executor: Executor): Promise<StatementResult> {
     this.requireOpen();
-    await this.#detachTransaction()!.commit(work.limits());
+    await this.#detachTransaction()!.commit(executor.limits());
     return NO_RESULT;
   }
 

@@ -4,12 +4,12 @@ import { anyText } from '../../../test/kit/any-text.ts';
 import { readExactly, WholeReal } from './exact-numbers.ts';
 import { parseJson } from './parse.ts';
 
-/** As bodies are parsed: the short way where it does. */
+/** Parses as request bodies are, including the fast path. */
 function parse(text: string): unknown {
   return parseJson(new TextEncoder().encode(text), 32);
 }
 
-/** The same value as `JSON.parse` gives it. */
+/** Converts to the value that `JSON.parse` would return. */
 function rounded(value: unknown): unknown {
   if (typeof value === 'bigint') return Number(value);
   if (value instanceof WholeReal) return value.$real;
@@ -22,7 +22,7 @@ function rounded(value: unknown): unknown {
 const digits = (most: number): fc.Arbitrary<string> =>
   fc.stringMatching(new RegExp(`^(0|[1-9][0-9]{0,${most - 1}})$`));
 
-/** Numbers in every way to write them, none beyond 64 bits without a point or an exponent. */
+/** Numbers in every notation. Plain integers fit 64 bits. */
 const numberText: fc.Arbitrary<string> = fc.oneof(
   digits(18),
   fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map(String),
@@ -49,7 +49,7 @@ const stringText = fc.oneof(
   fc.constantFrom('"\\\\"', '"\\\\\\""', '", 5.0 ["', '"\\/"'),
 );
 
-/** JSON text with blanks, escapes and repeated names, as no `JSON.stringify` writes it. */
+/** JSON with whitespace, escapes and duplicate names, which `JSON.stringify` never writes. */
 const { json } = fc.letrec<{ json: string }>((tie) => ({
   json: fc.oneof(
     { maxDepth: 4, withCrossShrink: true },
@@ -73,11 +73,11 @@ const { json } = fc.letrec<{ json: string }>((tie) => ({
 }));
 
 describe('exact JSON', () => {
-  test('all but the numbers is as JSON.parse has it', () => {
+  test('everything but numbers parses as with JSON.parse', () => {
     fc.assert(
       fc.property(json, (text) => {
         const exact = readExactly(text);
-        // As text, so that the order of fields counts, too.
+        // Compared as strings, so that field order counts.
         expect(JSON.stringify(rounded(exact))).toBe(JSON.stringify(JSON.parse(text)));
         expect(parse(text)).toEqual(exact);
       }),
@@ -114,7 +114,7 @@ describe('exact JSON', () => {
     },
   );
 
-  test('long texts of one kind', () => {
+  test('long repetitive input is parsed correctly', () => {
     for (const part of ['\\"', '\\\\', '1,', '"",', ' ', '[],']) {
       const filling = part.repeat(50_000);
       const text = part.startsWith('\\') ? `[1.0,"${filling}"]` : `[1.0,${filling}1]`;

@@ -1,4 +1,4 @@
-/** A body that is parsed in pieces is what it is when it is parsed at once, and so is what is wrong with it. */
+/** Parsing in pieces gives the same values and errors as parsing in one step. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseLongJson } from './long-bodies.ts';
@@ -23,13 +23,13 @@ async function expectSame(text: string, maxNesting: number = 32): Promise<void> 
   const pieces = await outcome(() => parseLongJson(bytes, maxNesting, clock));
   if (typeof whole === 'object' && 'error' in whole!) expect(pieces).toHaveProperty('error');
   else expect(pieces).toEqual(whole);
-  // As text, too, so that the order of fields counts.
+  // Also compared as strings, so that field order counts.
   const text_ = (value: unknown) =>
     JSON.stringify(value, (_, one) => (typeof one === 'bigint' ? `${one}n` : one));
   if (!('error' in (whole as object))) expect(text_(pieces)).toBe(text_(whole));
 }
 
-/** Values with long texts among them, so that pieces end anywhere; written with blanks. */
+/** Values with whitespace and long strings, so that pieces end anywhere. */
 const { json } = fc.letrec<{ json: string }>((tie) => ({
   json: fc.oneof(
     { maxDepth: 4 },
@@ -44,7 +44,7 @@ const { json } = fc.letrec<{ json: string }>((tie) => ({
   ),
 }));
 
-describe('a body in pieces', () => {
+describe('a body parsed in pieces', () => {
   it('has the same values', async () => {
     await fc.assert(
       fc.asyncProperty(json, fc.constantFrom('', ' \r\n', '\ufeff'), (text, before) =>
@@ -54,7 +54,7 @@ describe('a body in pieces', () => {
     );
   });
 
-  it('is refused where it would be', async () => {
+  it('is refused whenever parseJson refuses it', async () => {
     const change = fc.tuple(
       fc.nat(),
       fc.nat(2),
@@ -71,7 +71,7 @@ describe('a body in pieces', () => {
     );
   });
 
-  it('tells the place', async () => {
+  it('reports the position of an error', async () => {
     const rows = Array.from({ length: 30_000 }, (_, i) => `[${i}]`).join();
     const place = `{"ü":1,"rows":[${rows}`.length;
     for (const wrong of [`{"ü":1,"rows":[${rows}`, `{"ü":1,"rows":[${rows}"`]) {
@@ -87,7 +87,7 @@ describe('a body in pieces', () => {
     await expect(parseLongJson(noText, 8, clock)).rejects.toThrow('not UTF-8');
   });
 
-  it('has its long texts whole, wherever they are cut', async () => {
+  it('preserves long strings wherever they are cut', async () => {
     const parts = ['x', 'ü', '€', '😀', '\\n', '\\\\', '\\"', '\\u00e9', '\\ud83d\\ude00', '\\\\u'];
     const units = [parts.join(''), '\\\\', '\\u00e9'];
     for (let shift = 0; shift < 12; shift++) {
@@ -100,7 +100,7 @@ describe('a body in pieces', () => {
     await expectSame(`{"a":"${LONG}`);
   });
 
-  it('is refused when it has a name, or blanks, without measure', async () => {
+  it('is refused for an oversized name, number or run of whitespace', async () => {
     const parse = (text: string) => parseLongJson(bytesOf(text), 8, clock);
     await expect(parse(`{"${LONG}":1}`)).rejects.toThrow(
       'a field name in the body has more than 65536 bytes',
@@ -109,7 +109,7 @@ describe('a body in pieces', () => {
     await expect(parse(`[1,${'1'.repeat(2e6)}]`)).rejects.toThrow('after byte 2');
   });
 
-  it('is parsed in many turns', async () => {
+  it('yields to the event loop', async () => {
     const items = Array.from({ length: 100_000 }, (_, i) => [i, 'text']);
     let now = 0;
     let turns = 0;

@@ -6,8 +6,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { setField } from '../../wire/json-reader.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { readExactly } from './exact-numbers.ts';
-import { notJson, notUtf8, roundsNumbers } from './parse.ts';
-import { pieceOfText } from './text-pieces.ts';
+import { endOfString, notJson, notUtf8, roundsNumbers } from './parse.ts';
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const BYTE_ORDER_MARK = [0xef, 0xbb, 0xbf];
@@ -250,4 +249,47 @@ function append(part: Container, piece: unknown): number {
   }
   for (const [name, item] of fields) setField(value, name, item);
   return fields.length;
+}
+
+const BACKSLASH = 92;
+const U = 117;
+/** Lengths of `\u0000` and of the other escapes. */
+const LONGEST_ESCAPE = 6;
+const ESCAPE = 2;
+
+/** `end` is exclusive. `isLast` means that the closing quote or the end of input is there. */
+interface TextPiece {
+  readonly end: number;
+  readonly isLast: boolean;
+}
+
+/**
+ * Cuts about `maxBytes` from a JSON string at `from`, without splitting a character or an escape.
+ */
+function pieceOfText(bytes: Uint8Array, from: number, maxBytes: number): TextPiece {
+  const until = from + maxBytes;
+  if (until >= bytes.length) return { end: endOfString(bytes, from), isLast: true };
+  const end = endOfString(bytes, from, until);
+  if (end < until) return { end, isLast: true };
+  return { end: beforeEscape(bytes, from, beforeCharacter(bytes, until)), isLast: false };
+}
+
+/** A UTF-8 character has at most three continuation bytes. */
+function beforeCharacter(bytes: Uint8Array, at: number): number {
+  let begin = at;
+  while (begin > at - 3 && (bytes[begin]! & 0xc0) === 0x80) begin--;
+  return begin;
+}
+
+/** Returns the start of the escape that `at` would split, or `at`. */
+function beforeEscape(bytes: Uint8Array, from: number, at: number): number {
+  const nearest = bytes.subarray(at - LONGEST_ESCAPE + 1, at).lastIndexOf(BACKSLASH);
+  if (nearest < 0) return at;
+  const begin = at - LONGEST_ESCAPE + 1 + nearest;
+  let run = begin;
+  while (run > from && bytes[run - 1] === BACKSLASH) run--;
+  // In a run of backslashes, every second one is itself escaped.
+  if ((begin - run) % 2 === 1) return at;
+  const length = bytes[begin + 1] === U ? LONGEST_ESCAPE : ESCAPE;
+  return begin + length > at ? begin : at;
 }

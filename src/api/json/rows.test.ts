@@ -1,4 +1,4 @@
-/** Rows say the same however they are written, and long ones leave others their turn. */
+/** All row encoders agree, and long results yield to the event loop. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { anyText } from '../../../test/kit/any-text.ts';
@@ -17,7 +17,7 @@ const sqlValue: fc.Arbitrary<SqlValue> = fc.oneof(
   anyText,
   fc.uint8Array(),
 );
-/** Cut anywhere, it would part a pair. */
+/** An arbitrary cut would split a surrogate pair. */
 const longText = fc
   .tuple(fc.constantFrom('', 'x', '\n'), fc.constantFrom('x', '🐎', '"\\', 'ü'))
   .map(([first, rest]) => first + rest.repeat(70_000));
@@ -29,7 +29,7 @@ function whole(text: JsonText): string {
   return typeof text === 'string' ? text : [...text].join('');
 }
 
-test('as arrays and as objects', () => {
+test('arrays and objects hold the same values', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(sqlValue, sqlValue)), (rows) => {
       const arrays = JSON.parse(jsonRows(rows)) as unknown[][];
@@ -39,7 +39,7 @@ test('as arrays and as objects', () => {
   );
 });
 
-test('at once and in pieces', () => {
+test('encoding in pieces equals encoding in one step', () => {
   const value = fc.oneof({ weight: 5, arbitrary: sqlValue }, longText, longBlob);
   fc.assert(
     fc.property(
@@ -56,13 +56,13 @@ test('at once and in pieces', () => {
   );
 });
 
-test('two columns of one name are no object, in pieces neither', () => {
+test('duplicate column names are also refused for long results', () => {
   const twice = [columns[0]!, columns[0]!];
   const rows = Array(600).fill([1, 2]);
   expect(() => rowsText(twice, rows, 'objects', 'applied')).toThrow('two columns are named "a"');
 });
 
-test('a body in pieces is sent in many turns', async () => {
+test('a streamed body yields to the event loop', async () => {
   const rows = Array.from({ length: 50_000 }, (_, i) => [i, 'ü']);
   let now = 0;
   let turns = 0;
@@ -74,7 +74,7 @@ test('a body in pieces is sent in many turns', async () => {
   expect(turns).toBeGreaterThan(5);
 });
 
-test('whoever hangs up ends it', async () => {
+test('cancelling the body stops its generator', async () => {
   let isOver = false;
   function* pieces(): Generator<string> {
     try {

@@ -16,14 +16,14 @@ const sqlValue: fc.Arbitrary<SqlValue> = fc.oneof(
   fc.uint8Array(),
 );
 
-/** What a value is after a bigint that a number holds became that number. */
+/** Converts a bigint to a number if that is exact. */
 function narrow(value: SqlValue): SqlValue {
   if (typeof value !== 'bigint') return value;
   return Number.isSafeInteger(Number(value)) ? Number(value) : value;
 }
 
 describe('values', () => {
-  test('out and in again without loss', () => {
+  test('values round-trip without loss', () => {
     fc.assert(
       fc.property(sqlValue, (value) => {
         const read = readJsonValue(JSON.parse(jsonOf(value)), [], false);
@@ -85,13 +85,13 @@ describe('values', () => {
     expect(() => txnParamsShape.read(given, ['params'])).toThrow(message);
   });
 
-  test('too many params', () => {
+  test('too many params are refused', () => {
     expect(() => paramsShape.read(new Array(32_767).fill(0), ['params'])).toThrow('at most 32766');
   });
 });
 
 describe('base64', () => {
-  test('both ways, as the platform does it', () => {
+  test('encoding matches Buffer, and round-trips', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const text = encodeBase64(bytes);
@@ -102,7 +102,7 @@ describe('base64', () => {
     );
   });
 
-  test('what decodes is what an encoder writes', () => {
+  test('only canonical Base64 is decoded', () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 12 }), (text) => {
         const bytes = decodeBase64(text);
@@ -118,7 +118,7 @@ describe('parsing', () => {
     return parseJson(new TextEncoder().encode(text), depth);
   }
 
-  test('depth is bounded, brackets in texts do not count', () => {
+  test('depth is limited, and brackets in strings do not count', () => {
     expect(parse('[[["[[[[[[[["]]]', 3)).toEqual([[['[[[[[[[[']]]);
     expect(parse('["\\"[[[[","\\\\",[1]]', 2)).toEqual(['"[[[[', '\\', [1]]);
     expect(() => parse('[[[[1]]]]', 3)).toThrow('deeper than 3');
@@ -141,7 +141,7 @@ describe('parsing', () => {
     expect(() => parse(text, 8)).toThrow('not JSON');
   });
 
-  test('broken UTF-8', () => {
+  test('invalid UTF-8 is refused', () => {
     expect(() => parseJson(Uint8Array.of(34, 0xc3, 34), 8)).toThrow('not UTF-8');
   });
 });

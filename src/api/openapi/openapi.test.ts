@@ -45,7 +45,7 @@ test('operations have distinct ids, tokens, parameters and failures', async () =
   expect(paths['/livez']!['get']!.security).toBeUndefined();
 });
 
-test('every reference leads somewhere', async () => {
+test('every reference resolves', async () => {
   const document = await load();
   const text = JSON.stringify(document);
   const references = [...text.matchAll(/"\$ref":"(#[^"]+)"/g)].map(([, reference]) => reference!);

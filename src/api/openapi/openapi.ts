@@ -2,7 +2,7 @@
 import { PROBLEM_TYPE } from '../problem.ts';
 import { type RouteDescription, roleFor, TICKET, takesTicket } from '../route-description.ts';
 import type { JsonSchema, Shape } from '../shape.ts';
-import { problemShape } from './problem-schema.ts';
+import { problemShape } from './schemas.ts';
 
 /** Error responses, shared by all routes. */
 const FAILURES: { readonly [status: string]: string } = {

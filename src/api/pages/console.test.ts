@@ -38,7 +38,7 @@ describe('the page', () => {
     expect(await response.text()).toBe(FILES.page);
   });
 
-  test('says whether a token is needed, and needs none itself', async () => {
+  test('indicates whether a token is needed, and needs none itself', async () => {
     const app = create({ gate });
     expect(await (await app.request('/')).text()).toContain(
       'name="quorlite-access" content="token"',
@@ -47,7 +47,7 @@ describe('the page', () => {
     expect((await app.request('/v1/log')).status).toBe(401);
   });
 
-  test('is a plain one where the console is not there', async () => {
+  test('falls back to a plain page without the console', async () => {
     const app = create({ console: () => Promise.resolve(null) });
     expect(await (await app.request('/')).text()).toContain('<h1>Quorlite</h1>');
     expect((await app.request('/console/a-1.js')).status).toBe(404);
@@ -57,7 +57,7 @@ describe('the page', () => {
     ['/db', 308, '/db/'],
     ['/db/', 200, null],
     ['/', 200, null],
-  ])('below a path: %s', async (path, status, location) => {
+  ])('is served under a base path: %s', async (path, status, location) => {
     const response = await create({ basePath: '/db' }).request(path);
     const there = response.headers.get('location');
     expect([response.status, there && new URL(there, `http://x${path}`).pathname]).toEqual([
@@ -73,7 +73,7 @@ describe('files', () => {
     return create().request(path, { headers });
   }
 
-  test('gzipped for who takes it', async () => {
+  test('are gzipped for clients that accept gzip', async () => {
     const response = await get({ 'accept-encoding': 'br, GZIP;q=0.5' });
     expect(response.headers.get('content-encoding')).toBe('gzip');
     expect(response.headers.get('content-type')).toBe('text/javascript; charset=utf-8');
@@ -85,7 +85,7 @@ describe('files', () => {
   });
 
   test.each([{}, { 'accept-encoding': 'br' }, { 'accept-encoding': 'gzip;q=0, identity' }])(
-    'plain for who does not: %j',
+    'are uncompressed for other clients: %j',
     async (headers) => {
       const response = await get(headers as Record<string, string>);
       expect(response.headers.get('content-encoding')).toBeNull();
@@ -93,14 +93,14 @@ describe('files', () => {
     },
   );
 
-  test('are not sent again to who has them', async () => {
+  test('return 304 for a matching ETag', async () => {
     const { headers } = await get({});
     const again = await get({ 'if-none-match': headers.get('etag')! });
     expect([again.status, await again.text()]).toEqual([304, '']);
   });
 
   test.each(['/console/b.js', '/console/__proto__', '/console/..%2Fpage', '/console/constructor'])(
-    'others are not there: %s',
+    'return 404 for an unknown name: %s',
     async (path) => expect((await get({}, path)).status).toBe(404),
   );
 });

@@ -4,6 +4,7 @@ import type { Steps } from '../../wire/long-result.ts';
 import { mayRead } from '../../wire/may-read.ts';
 import type { Call } from '../context.ts';
 import type { Answer } from '../messages.ts';
+import { type Clock, Slice, workInTurns } from '../turns.ts';
 import { answerJson, redirection } from './answer.ts';
 import { listNow, readList } from './body.ts';
 import { NOT_A_QUERY } from './errors.ts';
@@ -12,7 +13,6 @@ import type { Options } from './options.ts';
 import { consistencyOf, runReads } from './reads.ts';
 import { type Report, reportJson } from './results.ts';
 import { type Part, plainParts, readParts } from './statements.ts';
-import { finish } from './steps.ts';
 import { Writes } from './writes.ts';
 
 /** Sequence number of the last queued write. It starts at the current time in nanoseconds. */
@@ -112,4 +112,16 @@ function respond(
 ): Answer {
   const seconds = startedMs === undefined ? undefined : (call.api.monotonicMs() - startedMs) / 1000;
   return answerJson(call, options, reportJson(report, { given: options.given, isQuery, seconds }));
+}
+
+/** Steps that run without checking the clock. */
+const FEW_STEPS = 32;
+
+/** Runs `work` synchronously if it is short, otherwise in time slices. */
+function finish<T>(work: Steps<T>, clock: Clock): T | Promise<T> {
+  for (let step = 0; step < FEW_STEPS; step++) {
+    const { done, value } = work.next();
+    if (done) return value;
+  }
+  return workInTurns(work, new Slice(clock));
 }

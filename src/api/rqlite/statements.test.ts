@@ -18,7 +18,7 @@ const awkward = fc.string({
   ),
 });
 
-test('any list is read or refused, and no result is left out', () => {
+test('any list is parsed or refused, and every element has a result', () => {
   const element = fc.oneof(awkward, fc.tuple(awkward, fc.jsonValue(), fc.integer()));
   fc.assert(
     fc.property(fc.array(element, { maxLength: 4 }), (list) => {
@@ -36,7 +36,7 @@ test('any list is read or refused, and no result is left out', () => {
   );
 });
 
-test('a text in quotes stays one text, and a name stays a name', () => {
+test('requoting preserves string literals and identifiers', () => {
   fc.assert(
     fc.property(awkward, (text) => {
       const [single, double] = ["'", '"'].map(

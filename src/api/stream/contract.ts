@@ -9,7 +9,6 @@ import type { Logger } from '../../telemetry/logger.ts';
 import type { Door } from '../../telemetry/monitor.ts';
 import type { QuorliteError } from '../../wire/error.ts';
 import type { FrameWriter } from '../../wire/stream.ts';
-import type { DecodedCall } from '../../wire/stream-service.ts';
 import type { Caller, Gate } from '../access/contract.ts';
 import type { StreamLimits } from './limits.ts';
 
@@ -52,7 +51,6 @@ export interface RequestContext {
   readonly feeds: Set<RunningRequest>;
   /** Absent disables metrics and tracing. */
   readonly door?: Door | undefined;
-  readonly rare: RareRequests | (() => Promise<RareRequests>);
 }
 
 /** A connection, as seen by its requests. */
@@ -100,24 +98,4 @@ export interface RunningRequest {
 /** A request that is started after it is registered. */
 export interface StartedRequest extends RunningRequest {
   start(): void;
-}
-
-/** Requests that few clients make, whose code browsers load with the first of them. */
-export interface RareRequests {
-  /** The file of the database. Throws `BAD_REQUEST`. */
-  openExport(
-    requests: OpenRequests,
-    request: number,
-    call: DecodedCall,
-    client: ConnectedClient,
-  ): StartedRequest;
-  /** What an observer follows; `body` is that of its frame. Throws `FORBIDDEN`, `NOT_SUPPORTED`. */
-  openFeed(
-    requests: OpenRequests,
-    request: number,
-    body: Uint8Array,
-    client: ConnectedClient,
-  ): StartedRequest;
-  /** Runs a call and answers it. Throws `BAD_REQUEST` for a wrong argument, `NOT_SUPPORTED` for an unknown method. */
-  startCall(requests: OpenRequests, request: number, call: DecodedCall): void;
 }

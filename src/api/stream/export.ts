@@ -1,14 +1,18 @@
 /** Streams an export to a client, under its flow control. */
 import { type Export, openExport } from '../../export/export.ts';
+import { readForm } from '../../export/form.ts';
 import type { ExportRequest } from '../../node/reads/fresh-export.ts';
 import { asQuorliteError } from '../../wire/error.ts';
 import type { ExportForm } from '../../wire/export-form.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { OpenRequests, StartedRequest } from './contract.ts';
+import type { DecodedCall } from '../../wire/stream-service.ts';
+import { freshnessShape } from '../freshness.ts';
+import { parseArgument } from './calls.ts';
+import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
 
 /** Sends one chunk per event-loop tick. */
-export class ExportStream implements StartedRequest {
-  readonly bytes: number = 0;
+class ExportStream implements StartedRequest {
+  readonly bytes: number;
   readonly #requests: OpenRequests;
   readonly #request: number;
   readonly #options: ExportRequest;
@@ -24,8 +28,10 @@ export class ExportStream implements StartedRequest {
     request: number,
     options: ExportRequest,
     form: ExportForm,
+    bytes: number,
     credit: number,
   ) {
+    this.bytes = bytes;
     this.#requests = requests;
     this.#request = request;
     this.#options = options;
@@ -92,4 +98,32 @@ export class ExportStream implements StartedRequest {
       this.#requests.finish(this.#request);
     }
   }
+}
+
+/** Throws `BAD_REQUEST`. */
+export function createExportStream(
+  requests: OpenRequests,
+  request: number,
+  bytes: number,
+  { argument, timeoutMs, credit }: DecodedCall,
+  client: ConnectedClient,
+): StartedRequest {
+  const {
+    consistency = 'linearizable',
+    minIndex = 0,
+    history: cluster = '',
+    ...form
+  } = parseArgument(argument);
+  const { history, ...fresh } = freshnessShape.read(
+    { consistency, minIndex, history: cluster },
+    [],
+  );
+  const options = {
+    consistency: 'linearizable' as const,
+    ...fresh,
+    history: history || undefined,
+    timeoutMs,
+    client,
+  };
+  return new ExportStream(requests, request, options, readForm(form), bytes, credit);
 }

@@ -5,15 +5,16 @@
  */
 import type { FeedSource } from '../../node/observers/feed-contract.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
+import { ByteReader } from '../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
-import { writePosition } from '../../wire/feeding.ts';
+import { readObserve, writePosition } from '../../wire/feeding.ts';
 import { FeedPart, type ObserveRequest } from '../../wire/observe.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
-import type { OpenRequests, StartedRequest } from './contract.ts';
+import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
 import { SnapshotFeed } from './snapshot-feed.ts';
 
-export class FeedStream implements StartedRequest {
+class FeedStream implements StartedRequest {
   readonly bytes: number;
   readonly #requests: OpenRequests;
   readonly #request: number;
@@ -48,13 +49,14 @@ export class FeedStream implements StartedRequest {
     observe: ObserveRequest,
     source: FeedSource,
     level: number,
+    bytes: number,
   ) {
     this.#requests = requests;
     this.#request = request;
     this.#observe = observe;
     this.#source = source;
     this.#level = level;
-    this.bytes = observe.hashes.length;
+    this.bytes = bytes;
     this.#credit = Math.min(observe.credit, requests.context.limits.streamCreditBytes);
     this.#sent = observe.index;
     this.#snapshotWanted = observe.snapshot;
@@ -276,4 +278,21 @@ function checkObserver(observe: ObserveRequest, source: FeedSource): void {
       `the observer has data from cluster ${observe.history}, but this node belongs to ${history}`,
     );
   }
+}
+
+/** `body` is that of the `observe` frame. Throws `FORBIDDEN` or `NOT_SUPPORTED`. */
+export function createFeedStream(
+  requests: OpenRequests,
+  request: number,
+  body: Uint8Array,
+  { level }: ConnectedClient,
+): StartedRequest {
+  const observe = readObserve(new ByteReader(body), body.length);
+  const source = requests.context.service.feed?.();
+  if (!source) {
+    throw new QuorliteError('NOT_SUPPORTED', 'observers cannot replicate from this node', {
+      hint: 'use the URLs of cluster members',
+    });
+  }
+  return new FeedStream(requests, request, observe, source, level, body.length);
 }

@@ -11,7 +11,7 @@ import {
   writeLongOutcome,
   writeLongRows,
 } from '../../wire/long-result.ts';
-import { FLAG_TRANSCRIPT, hasCalls, isStep, Op } from '../../wire/operation.ts';
+import { FLAG_TRANSCRIPT, isStep, Op } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { type FrameType, type FrameWriter, finishFrame, restOfFrame } from '../../wire/stream.ts';
 import * as StreamFrame from '../../wire/stream-frames.ts';
@@ -23,16 +23,16 @@ import {
   writeResult,
   writeResultHead,
 } from '../../wire/stream-service.ts';
-import { answerCall } from './calls.ts';
+import { startCall } from './calls.ts';
 import type {
   ConnectedClient,
   OpenRequests,
-  RareRequests,
   RequestContext,
   RunningRequest,
   StartedRequest,
 } from './contract.ts';
-import { LateRequest } from './late-request.ts';
+import { createExportStream } from './export.ts';
+import { createFeedStream } from './feed.ts';
 import { RowStream } from './rows.ts';
 
 /** Initial buffer size for a long response. */
@@ -47,13 +47,8 @@ export class Requests implements OpenRequests {
   readonly #running: Map<number, RunningRequest> = new Map();
   #bytes = 0;
   #streams = 0;
-  /** What serves rare requests, or how to load it. */
-  #rareCode: RareRequests | (() => Promise<RareRequests>);
-  /** Settles when the requests that wait for it have begun; null when none waits. */
-  #waiting: Promise<void> | null = null;
 
   constructor(connection: ConnectedClient) {
-    this.#rareCode = connection.context.rare;
     this.frames = connection.frames;
     this.#connection = connection;
   }
@@ -120,26 +115,10 @@ export class Requests implements OpenRequests {
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
     const running = { bytes, cancel: nothing };
     this.#hold(request, running);
-    const submit = (operation: Uint8Array): void => {
-      running.cancel = this.context.service.write(
-        { operation, session, timeoutMs, trace },
-        (outcome) => this.#sendOutcome(request, outcome),
-      );
-    };
-    // Only these may need code that comes late: a setting may turn the change feed on.
-    const isPlain = !hasCalls(operation, 0) && operation[0] !== Op.settings;
-    if (isPlain && this.#waiting === null) {
-      submit(operation);
-      return;
-    }
-    // The frame's buffer is used again.
-    const kept = operation.slice();
-    if (isPlain) {
-      // A listener that was asked for before it must not miss it.
-      this.#inOrder(request, Promise.resolve(kept), submit);
-      return;
-    }
-    this.#withRare(request, () => submit(kept));
+    running.cancel = this.context.service.write(
+      { operation, session, timeoutMs, trace },
+      (outcome) => this.#sendOutcome(request, outcome),
+    );
   }
 
   #sendOutcome(request: number, outcome: CommandOutcome): void {
@@ -175,7 +154,7 @@ export class Requests implements OpenRequests {
   }
 
   #query(request: number, bytes: number, query: DecodedQuery): void {
-    const asked: QueryRequest = {
+    const read: QueryRequest = {
       sql: query.sql,
       params: query.params,
       call: query.call,
@@ -190,18 +169,12 @@ export class Requests implements OpenRequests {
       maxBytes: query.stream ? Number.POSITIVE_INFINITY : query.maxBytes || undefined,
     };
     if (query.stream) {
-      this.#stream(request, new RowStream(this, request, asked, bytes, query.credit));
+      this.#stream(request, () => new RowStream(this, request, read, bytes, query.credit));
       return;
     }
     this.#hold(request, { bytes, cancel: nothing });
-    const read = (): void => this.#read(request, bytes, query, asked);
-    if (query.call) this.#withRare(request, read);
-    else read();
-  }
-
-  #read(request: number, bytes: number, query: DecodedQuery, asked: QueryRequest): void {
     const { service } = this.context;
-    const cancel = service.query(asked, (error, result) => {
+    const cancel = service.query(read, (error, result) => {
       if (!this.#running.has(request)) return;
       if (error || !result) {
         this.fail(request, asQuorliteError(error, 'not-applied'));
@@ -237,73 +210,36 @@ export class Requests implements OpenRequests {
   }
 
   #call(request: number, bytes: number, input: ByteReader, end: number): void {
-    const asked = readCall(input, end);
-    const call = { ...asked, timeoutMs: this.#timeout(asked.timeoutMs) };
+    const decoded = readCall(input, end);
+    const call = { ...decoded, timeoutMs: this.#timeout(decoded.timeoutMs) };
     if (call.method === 'export') {
-      this.#rare(request, bytes, (rare) => rare.openExport(this, request, call, this.#connection));
+      this.#stream(request, () => createExportStream(this, request, bytes, call, this.#connection));
       return;
     }
     this.#hold(request, { bytes, cancel: nothing });
-    if (answerCall(this, request, call)) return;
-    this.#withRare(request, (rare) => rare.startCall(this, request, call));
+    startCall(this, request, call);
   }
 
   #observe(request: number, bytes: number, input: ByteReader, end: number): void {
     const body = input.raw(bytes).slice();
     finishFrame(input, end);
-    this.#rare(request, bytes, (rare) => rare.openFeed(this, request, body, this.#connection));
+    this.#stream(request, () => createFeedStream(this, request, body, this.#connection));
   }
 
-  /** Starts a stream of a kind that few clients ask for. */
-  #rare(request: number, bytes: number, open: (rare: RareRequests) => StartedRequest): void {
-    const late = new LateRequest(bytes);
-    this.#stream(request, late);
-    this.#withRare(request, (rare) => late.begin(open(rare)));
-  }
-
-  /** Runs `start` at once where the code of such requests is there, else when it has come. */
-  #withRare(request: number, start: (rare: RareRequests) => void): void {
-    const rare = this.#rareCode;
-    if (typeof rare === 'function') {
-      this.#inOrder(
-        request,
-        rare().then((loaded) => (this.#rareCode = loaded)),
-        start,
-      );
-    } else if (this.#waiting === null) start(rare);
-    else this.#inOrder(request, Promise.resolve(rare), start);
-  }
-
-  /** Starts a request when what it needs has come, behind those that wait already. */
-  #inOrder<T>(request: number, needed: Promise<T>, start: (it: T) => void): void {
-    const waiting: Promise<void> = Promise.all([needed, this.#waiting])
-      .then(([loaded]) => {
-        if (this.#connection.isDraining)
-          throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
-        if (this.isRunning(request)) start(loaded);
-      })
-      .catch((error) => {
-        if (this.isRunning(request)) this.fail(request, asQuorliteError(error, 'not-applied'));
-      })
-      .then(() => {
-        if (this.#waiting === waiting) this.#waiting = null;
-      });
-    this.#waiting = waiting;
-  }
-
-  #stream(request: number, stream: StartedRequest): void {
+  #stream(request: number, create: () => StartedRequest): void {
     if (this.#streams >= this.context.limits.streams) {
       throw new QuorliteError(
         'OVERLOADED',
         'too many open row streams on this connection (limits.maxClientStreams)',
       );
     }
+    const stream = create();
     this.#hold(request, stream);
     stream.start();
   }
 
-  #timeout(asked: number): number {
-    return Math.min(Math.max(asked, 1), this.context.limits.timeoutMs);
+  #timeout(requestedMs: number): number {
+    return Math.min(Math.max(requestedMs, 1), this.context.limits.timeoutMs);
   }
 
   #hold(request: number, running: RunningRequest): void {

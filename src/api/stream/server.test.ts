@@ -1,4 +1,4 @@
-/** The server end against clients that do not behave, over links in memory. */
+/** Tests the stream server against misbehaving clients, over in-memory links. */
 
 import { beforeEach, describe, expect, test } from 'vitest';
 import { STREAM_LIMITS } from '../../../test/kit/connection-limits.ts';
@@ -20,7 +20,6 @@ import { writeCall, writeWriteHeader } from '../../wire/stream-requests.ts';
 import { createTokenVerifier } from '../../wire/token-proof.ts';
 import type { StreamServer } from './contract.ts';
 import type { StreamLimits } from './limits.ts';
-import { rareRequests } from './rare-requests.ts';
 import { createStreamServer } from './server.ts';
 import { TokenProofs } from './token-proofs.ts';
 
@@ -30,7 +29,7 @@ interface Received {
   readonly body: Uint8Array;
 }
 
-/** The client's end of a link: what the server sent, and whether it closed. */
+/** The client's end of a link. It records frames and the close reason. */
 class Peer implements Link {
   readonly received: Received[] = [];
   closedWith: string | null = null;
@@ -97,7 +96,7 @@ function writeFrame(frames: FrameWriter, request: number, operation: Uint8Array)
   frames.end();
 }
 
-/** A service whose writes are answered when the test says so. */
+/** A service whose writes complete when the test releases them. */
 class HeldService implements Pick<NodeService, 'write' | 'status' | 'settings'> {
   readonly held: { done: (outcome: CommandOutcome) => void; bytes: number }[] = [];
   cancelled = 0;
@@ -157,7 +156,6 @@ describe('stream server', () => {
       proofs: verifier && new TokenProofs(() => verifier),
       limits: { ...STREAM_LIMITS, ...limits },
       gate: role === 'admin' ? undefined : gateWith(service as unknown as NodeService, role),
-      rare: rareRequests,
     });
   }
 
@@ -189,7 +187,7 @@ describe('stream server', () => {
     ['a future version', (peer) => peer.hello(9, 8), 'NOT_SUPPORTED'],
     ['too much', (peer) => peer.events.message(new Uint8Array(5000)), 'BAD_REQUEST'],
     ['nothing for too long', () => world.run(6000), 'TIMEOUT'],
-  ])('a stranger who sends %s is told why and closed', (_name, act, code) => {
+  ])('an unauthenticated client that sends %s gets an error and is closed', (_name, act, code) => {
     const peer = new Peer(serve());
     act(peer);
     world.run(1);
@@ -197,7 +195,7 @@ describe('stream server', () => {
     expect(peer.closedWith).toBe(code);
   });
 
-  test('without a proof nobody gets in', () => {
+  test('a wrong proof is refused', () => {
     const peer = new Peer(serve({}, 'a token'));
     peer.hello();
     peer.frame(StreamFrame.proof, 0, new Uint8Array(32));
@@ -209,20 +207,23 @@ describe('stream server', () => {
   test.each([
     ['{}', ['sessionWindow', 'dateForm']],
     ['{"all":true}', ['sessionWindow', 'dateForm', 'numberBinding']],
-  ])('settings with the argument %s are those that its sender knows', (argument, names) => {
-    service.settings = () => ({ sessionWindow: 64, dateForm: 1, numberBinding: 1 });
-    const peer = greeted(serve());
-    peer.say((frames) => {
-      frames.begin(StreamFrame.call, 1);
-      writeCall(frames.out, 'settings', 1000, 0, argument);
-      frames.end();
-    });
-    world.run(1);
-    const reply = new ByteReader(peer.received.at(-1)!.body).text();
-    expect(Object.keys(JSON.parse(reply))).toEqual(names);
-  });
+  ])(
+    'a settings call with the argument %s returns the settings that its client knows',
+    (argument, names) => {
+      service.settings = () => ({ sessionWindow: 64, dateForm: 1, numberBinding: 1 });
+      const peer = greeted(serve());
+      peer.say((frames) => {
+        frames.begin(StreamFrame.call, 1);
+        writeCall(frames.out, 'settings', 1000, 0, argument);
+        frames.end();
+      });
+      world.run(1);
+      const reply = new ByteReader(peer.received.at(-1)!.body).text();
+      expect(Object.keys(JSON.parse(reply))).toEqual(names);
+    },
+  );
 
-  test('who may only read neither writes nor changes the cluster', () => {
+  test('a read-only caller can neither write nor change the cluster', () => {
     role = 'read';
     const peer = greeted(serve());
     peer.say((frames) => {
@@ -243,7 +244,7 @@ describe('stream server', () => {
     expect(service.held).toEqual([]);
   });
 
-  test('too many strangers, too many clients', () => {
+  test('unauthenticated and total connections are limited', () => {
     const server = serve({ unauthenticatedConnections: 2 });
     const peers = [1, 2, 3].map(() => new Peer(server));
     expect(peers.map(({ closedWith }) => closedWith)).toEqual([null, null, 'OVERLOADED']);
@@ -254,7 +255,7 @@ describe('stream server', () => {
     expect(new Peer(small).closedWith).toBe('OVERLOADED');
   });
 
-  test('answers of one turn go out as one message', () => {
+  test('the responses of one tick are sent as one message', () => {
     const peer = greeted(serve());
     const before = peer.messages;
     peer.say((frames) => {
@@ -269,7 +270,7 @@ describe('stream server', () => {
     expect(peer.messages - before).toBe(1);
   });
 
-  test('more requests, or bytes of them, than it takes are OVERLOADED', () => {
+  test('requests above the count or size limit fail with OVERLOADED', () => {
     const peer = greeted(serve({ requests: 3, requestBytes: 1000 }));
     peer.say((frames) => {
       for (let request = 1; request <= 4; request++) writeFrame(frames, request, OPERATION);
@@ -286,7 +287,7 @@ describe('stream server', () => {
     expect(peer.errors()).toMatchObject([{ request: 6, error: { code: 'OVERLOADED' } }]);
   });
 
-  test('a client that does not take its answers: OVERLOADED, then closed', () => {
+  test('a client that stops reading gets OVERLOADED, and is then closed', () => {
     const peer = greeted(serve({ bufferedBytes: 1000, stalledBytes: 10_000 }));
     peer.bufferedBytes = 2000;
     peer.say((frames) => writeFrame(frames, 1, OPERATION));
@@ -298,7 +299,7 @@ describe('stream server', () => {
     expect(peer.closedWith).not.toBeNull();
   });
 
-  test('what is wrong with one request is its own answer; the others go on', () => {
+  test('an invalid request fails alone, and the others continue', () => {
     const peer = greeted(serve());
     peer.say((frames) => {
       addFrame(frames, StreamFrame.write, 1, new Uint8Array([1]));
@@ -339,7 +340,7 @@ describe('stream server', () => {
       'BAD_REQUEST',
     ],
     ['half a frame', (peer) => peer.events.message(new Uint8Array([16, 1, 255])), 'BAD_REQUEST'],
-  ])('%s ends the connection with a reason, and gives up its requests', (_name, act, code) => {
+  ])('%s closes the connection with an error, and cancels its requests', (_name, act, code) => {
     const peer = greeted(serve());
     peer.say((frames) => writeFrame(frames, 77, OPERATION));
     const before = service.held.length;
@@ -351,7 +352,7 @@ describe('stream server', () => {
     world.run(10);
   });
 
-  test('a cancelled request is not answered', () => {
+  test('a cancelled request gets no response', () => {
     const peer = greeted(serve());
     peer.say((frames) => writeFrame(frames, 1, OPERATION));
     peer.frame(StreamFrame.cancel, 1);
@@ -362,7 +363,7 @@ describe('stream server', () => {
     expect(peer.received).toEqual([]);
   });
 
-  test('a new leader is told to every client', () => {
+  test('a new leader is announced to every client', () => {
     const server = serve();
     const peers = [greeted(server), greeted(server)];
     world.run(1000);
@@ -372,7 +373,7 @@ describe('stream server', () => {
     for (const peer of peers) expect(peer.types()).toEqual([StreamFrame.leader]);
   });
 
-  test('stopping: goodbye, running requests are answered, then it closes', () => {
+  test('shutdown sends goodbye, completes running requests, and then closes', () => {
     const server = serve();
     const peer = greeted(server);
     const idle = greeted(server);
@@ -396,7 +397,7 @@ describe('stream server', () => {
     expect(new Peer(server).closedWith).toBe('SHUTTING_DOWN');
   });
 
-  test('stopping does not wait for ever', () => {
+  test('shutdown cancels requests after the drain timeout', () => {
     const server = serve();
     greeted(server).say((frames) => writeFrame(frames, 1, OPERATION));
     let closed = false;

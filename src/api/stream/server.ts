@@ -13,7 +13,7 @@ import { QuorliteError } from '../../wire/error.ts';
 import { writeLeader } from '../../wire/stream-greeting.ts';
 import type { Gate } from '../access/contract.ts';
 import { type ConnectionContext, StreamConnection } from './connection.ts';
-import type { RareRequests, RunningRequest, StreamServer } from './contract.ts';
+import type { RunningRequest, StreamServer } from './contract.ts';
 import { HttpLink } from './http-link.ts';
 import type { StreamLimits } from './limits.ts';
 import type { TokenProofs } from './token-proofs.ts';
@@ -29,7 +29,7 @@ export interface StreamServerOptions {
   readonly gate?: Gate | undefined;
   /** Absent disables metrics and tracing. */
   readonly door?: Door | undefined;
-  readonly rare: RareRequests | (() => Promise<RareRequests>);
+  readonly rare?: undefined;
 }
 
 /** Creates the server side of `GET /v1/stream`. */
@@ -54,7 +54,6 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     gate: options.gate,
     door: options.door,
     feeds,
-    rare: options.rare,
     leaderBody: () => encodeLeader(service),
     authenticated() {
       unauthenticated--;

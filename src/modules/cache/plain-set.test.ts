@@ -53,7 +53,7 @@ function attempt(run: () => number): number | string {
   }
 }
 
-test('the short way of a set does what the rule does, or nothing', () => {
+test('the fast path of set either matches the general rule or does nothing', () => {
   let taken = 0;
   const property = fc.property(fc.array(call, { maxLength: 20 }), (calls) => {
     // Durable stores have a digest of all their bytes.

@@ -1,4 +1,4 @@
-/** What caches do in the state machine, with SQL beside them. */
+/** Caches in the state machine, alone and with SQL. */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
@@ -42,7 +42,7 @@ function txn(...statements: (Statement | CallStatement)[]): Operation {
   return { op: 'txn', statements };
 }
 
-/** Value and version that an operation answered, and whether it changed something. */
+/** The value and version that an operation returned, and whether it changed anything. */
 function answerOf(outcome: CommandOutcome | undefined): unknown[] {
   const result = resultOf(outcome);
   if (result.type !== 'statement') throw new Error(result.type);
@@ -63,7 +63,7 @@ function restored(from: StateMachine): StateMachine {
 }
 
 describe('a cache', () => {
-  it('holds JSON and bytes, each with a version that grows', () => {
+  it('holds JSON and bytes, with increasing versions', () => {
     const bytes = Uint8Array.of(0, 255);
     expect(answerOf(applyOne(machine, change({ key: 'a', set: { b: [1] } })))).toEqual([
       null,
@@ -96,7 +96,7 @@ describe('a cache', () => {
     expect(read('a')).toBe('null');
   });
 
-  it('changes only if what is there is what was expected', () => {
+  it('changes only if onlyIf holds', () => {
     const set = (onlyIf: CacheChange['onlyIf']): unknown[] =>
       answerOf(applyOne(machine, change({ key: 'a', set: 1, onlyIf })));
     expect(set('present')).toEqual([null, 0, false]);
@@ -109,7 +109,7 @@ describe('a cache', () => {
     expect(set('present')).toEqual([null, 3, true]);
   });
 
-  it('lets entries end to the millisecond; a plain set takes the end away, keepTtl keeps it', () => {
+  it('expires entries to the millisecond; set clears the TTL unless keepTtl is given', () => {
     applyAt(100, change({ key: 'a', set: 1, ttlMs: 50 }), change({ key: 'b', set: 1, ttlMs: 50 }));
     applyAt(120, change({ key: 'a', set: 2 }), change({ key: 'b', set: 2, keepTtl: true }));
     applyAt(130, change({ key: 'n', set: 1, keepTtl: true, ttlMs: 500 }));
@@ -121,7 +121,7 @@ describe('a cache', () => {
     expect(machine.nextExpiry()).toBe(630);
   });
 
-  it('is cleared in one step, and begins anew', () => {
+  it('is cleared in one step, and can be refilled', () => {
     applyNext(machine, change({ key: 'a', set: 1 }), change({ key: 'a', set: 1, cache: 'd' }));
     const [cleared, set] = applyNext(
       machine,
@@ -136,7 +136,7 @@ describe('a cache', () => {
     expect(machine.stats()).toMatchObject({ cache_entries: 2, cache_evictions_total: 0 });
   });
 
-  it('lists its keys, and not those of others', () => {
+  it('lists only its own keys', () => {
     const keys = (...args: SqlValue[]) =>
       machine.readModule(KEYS.name, args).rows.map(([key]) => key);
     expect(keys('c')).toEqual([]);
@@ -151,7 +151,7 @@ describe('a cache', () => {
     expect(machine.stats()).toMatchObject({ cache_hits_total: 0, cache_misses_total: 0 });
   });
 
-  it('loses what was written least recently when bytes are short', () => {
+  it('evicts the least recently written entry above cacheBytes', () => {
     applyOne(machine, { op: 'settings', patch: { cacheBytes: 64 * 1024 } });
     const large = 'x'.repeat(30_000);
     for (const key of ['a', 'b', 'a', 'c']) applyOne(machine, change({ key, set: large }));
@@ -166,14 +166,14 @@ describe('a cache', () => {
     );
   });
 
-  it('counts the keys that readers find, also before the first write', () => {
+  it('counts hits and misses, even before the first write', () => {
     read('a');
     applyOne(machine, change({ key: 'a', set: null }));
     machine.readModule(GET.name, ['c', 'a', 'b', 'a']);
     expect(machine.stats()).toMatchObject({ cache_hits_total: 2, cache_misses_total: 2 });
   });
 
-  it('goes in slices when far too much has to go', () => {
+  it('spreads a mass expiry over several entries', () => {
     const keys = Array.from({ length: 1500 }, (_, i) => String(i));
     const sets = keys.map((key) => part({ key, set: 0, ttlMs: 1000 }));
     applyAt(0, txn(...sets));
@@ -226,7 +226,7 @@ interface Known {
   readonly endsAt: number;
 }
 
-const MOST = 4;
+const CAPACITY = 4;
 const name = fc.constantFrom('c', 'd', 'e');
 const key = fc.constantFrom('1', '2', '3');
 const command = fc.oneof(
@@ -249,7 +249,7 @@ const step = fc.record({
   restart: fc.boolean(),
 });
 
-/** Caches as one would write them down who has no need to be fast. */
+/** A naive reference model of caches. */
 class Naive {
   readonly entries = new Map<string, Known>();
   #version = 0;
@@ -267,7 +267,8 @@ class Naive {
 
   end(): void {
     const oldest = [...this.entries].sort(([, a], [, b]) => a.version - b.version);
-    for (const [at] of oldest.slice(0, Math.max(0, oldest.length - MOST))) this.entries.delete(at);
+    for (const [at] of oldest.slice(0, Math.max(0, oldest.length - CAPACITY)))
+      this.entries.delete(at);
   }
 
   get nextVersion(): number {
@@ -275,12 +276,12 @@ class Naive {
   }
 }
 
-it('is on every replica, restarted or not, what a naive one holds', () => {
+it('matches a naive model on every replica, restarted or not', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const steady = openTestMachine();
       raiseLevel(steady);
-      applyOne(steady, { op: 'settings', patch: { cacheEntries: MOST } });
+      applyOne(steady, { op: 'settings', patch: { cacheEntries: CAPACITY } });
       let other = restored(steady);
       const naive = new Naive();
       let now = 0;
@@ -332,7 +333,7 @@ it('is on every replica, restarted or not, what a naive one holds', () => {
   );
 });
 
-it('below feature level 2 there are none, and clusters without any keep their bytes', () => {
+it('caches are refused below feature level 2, and unused caches change neither checkpoint nor hash', () => {
   const old = openTestMachine();
   expect(applyOne(old, change({ key: 'a', set: 1 }))).toMatchObject(failure('BAD_REQUEST'));
   expect(() => read('a', old)).toThrow(/Quorlite 0.2 or newer on all nodes/);

@@ -1,6 +1,7 @@
 /**
- * Random SQL from a seed, much of which fails: tables rebuilt from the change feed alone equal the database after every entry, and a
- * replica that is restored again and again keeps the same feed. `FEED_SEEDS=500` tries more.
+ * Runs seeded random SQL, much of which fails. Tables rebuilt from the change feed must equal the
+ * database after every entry, and a repeatedly restored replica must have the same feed.
+ * `FEED_SEEDS=500` tries more seeds.
  */
 import { expect, test } from 'vitest';
 import {
@@ -157,7 +158,10 @@ function contentOf(machine: StateMachine): { [table: string]: string[] } {
   );
 }
 
-/** With every other seed changes expire after a few entries; with every third a trigger may leave rows behind. */
+/**
+ * With every second seed, changes expire after a few entries. With every third, a failing trigger
+ * may leave rows.
+ */
 function opened(seed: number): StateMachine {
   const machine = openTestMachine();
   raiseLevel(machine);

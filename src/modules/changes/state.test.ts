@@ -1,4 +1,7 @@
-/** What the change feed says of rows and tables, where listeners go on, and how it is bounded. `rebuild.test.ts` tries random SQL. */
+/**
+ * The change feed: row and schema events, resuming, and retention. `rebuild.test.ts` tests it with
+ * random SQL.
+ */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   applyEntry,
@@ -26,7 +29,7 @@ beforeEach(() => {
   raiseLevel(machine);
   run(machine, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v UNIQUE)');
   run(machine, 'CREATE TABLE u (v)');
-  // Compiled while there is no feed.
+  // Compiled while the feed is off.
   run(machine, 'DELETE FROM t');
   set({ changeMs: 60_000 });
 });
@@ -55,7 +58,7 @@ function fill(rows: number, bytes: number): string {
 }
 
 describe('rows', () => {
-  it('come by key, before and after; REPLACE and DELETE without WHERE tell what they remove', () => {
+  it('have key, before and after; REPLACE and DELETE without WHERE report the removed rows', () => {
     const at = (id: number) => ({ table: 't', key: { id }, rowid: id });
     expect(
       changesOf(
@@ -78,7 +81,7 @@ describe('rows', () => {
     ]);
   });
 
-  it('have integers as the client asks, and any name as a field', () => {
+  it('use the integer mode of the client, and allow any column name', () => {
     run(machine, 'CREATE TABLE n (k PRIMARY KEY, __proto__, r REAL) WITHOUT ROWID');
     run(machine, 'INSERT INTO n VALUES (1, 1 << 62, 2)');
     const { rows } = machine.readModule(CHANGES.name, [String(machine.applied.index - 1)]);
@@ -103,9 +106,9 @@ describe('rows', () => {
     values.forEach((value, i) => {
       run(machine, 'DELETE FROM w');
       const key = integers[i] ?? i;
-      const [told] = changesOf(`INSERT INTO w VALUES (${value}, ${key}, ${value}, ${value})`);
+      const [reported] = changesOf(`INSERT INTO w VALUES (${value}, ${key}, ${value}, ${value})`);
       const [v, k, r, z] = rowsOf(machine, 'SELECT v, k, r, z FROM w')[0]!;
-      expect(told, value).toMatchObject({ key: { k }, after: { v, k, r, z } });
+      expect(reported, value).toMatchObject({ key: { k }, after: { v, k, r, z } });
     });
   });
 
@@ -138,7 +141,7 @@ describe('rows', () => {
     },
   );
 
-  it('of failed statements are not told; others run again only where SQLite may have left some', () => {
+  it('of failed statements are not reported; other statements rerun only if SQLite may have left rows', () => {
     applyOne(machine, execute('INSERT INTO t VALUES (1, 1), (1, 1)'));
     expect(machine.stats()['redos']).toBe(0);
     run(
@@ -169,7 +172,7 @@ describe('tables', () => {
     ['\u00a0a', '\u00a0a'],
     ['`\ufeff`', '\ufeff'],
     ['x'.repeat(5000), 'x'.repeat(5000)],
-  ])('are known however they are named (%#)', (written, name) => {
+  ])('are recognised however their name is quoted (%#)', (written, name) => {
     const create = `CREATE TABLE IF NOT EXISTS ${written} AS SELECT 1 AS v;`;
     const sql = `${create} ; ${create} UPDATE ${written} SET v = 2; -- c\nalter table ${written} ADD w; DROP TABLE ${written}`;
     expect(opsOf(sql, [name])).toEqual(
@@ -180,16 +183,16 @@ describe('tables', () => {
   it.each([
     ['DROP COLUMN a', ['b']],
     ['RENAME a TO c', ['c', 'b']],
-  ])('have their new columns right behind %s, in results too', (change, names) => {
+  ])('have their new columns immediately after %s, in results too', (change, names) => {
     run(machine, 'CREATE TABLE w (a, b)');
     const insert = execute('INSERT INTO w (b) VALUES (1) RETURNING *');
     const [, , last] = applyNext(machine, insert, execute(`ALTER TABLE w ${change}`), insert);
     expect(resultOf(last)).toMatchObject({ result: { columns: names.map((name) => ({ name })) } });
-    const told = eventsBehind(machine, 0).at(-1)!.changes[0]!;
-    expect('after' in told && Object.keys(told.after)).toEqual(names);
+    const reported = eventsBehind(machine, 0).at(-1)!.changes[0]!;
+    expect('after' in reported && Object.keys(reported.after)).toEqual(names);
   });
 
-  it('that are rebuilt are reset for who has not seen their rows', () => {
+  it('that are rebuilt are reset for listeners that have not seen their rows', () => {
     const sql =
       'CREATE TABLE next (v); INSERT INTO next VALUES (1); DROP TABLE u; ALTER TABLE next RENAME TO u';
     expect(opsOf(sql, ['U'])).toEqual(['drop u', 'reset u']);
@@ -204,7 +207,7 @@ describe('tables', () => {
 });
 
 describe('a listener', () => {
-  it('gets one event for each transaction of an entry, and goes on behind any of them', () => {
+  it('gets one event per transaction of an entry, and resumes after any of them', () => {
     const writes = ['t (id)', 't (id)', 'u', 't (v)'].map((into) =>
       execute(`INSERT INTO ${into} VALUES (1)`),
     );
@@ -219,7 +222,7 @@ describe('a listener', () => {
     expect(eventsBehind(machine, 0, ['u'])).toEqual([events[1]]);
   });
 
-  it('is woken by its tables, and by others before it falls behind the retention', () => {
+  it('is woken by its tables, and by others before its position expires', () => {
     set({ changeBytes: 65_536 });
     const args = [String(machine.applied.index), '["t"]', 5000];
     const { pending } = machine.readModule(CHANGES.name, args);
@@ -245,7 +248,7 @@ describe('a listener', () => {
 });
 
 describe('a large transaction', () => {
-  it('comes in pieces, of which the last one that a listener gets says so', () => {
+  it('arrives in pieces, and the last piece for each listener is marked', () => {
     expect(
       changesOf(`INSERT INTO t VALUES (1, 1); ${fill(600, 1)}; ${fill(3, 100_000)}`),
     ).toHaveLength(604);
@@ -260,7 +263,7 @@ describe('a large transaction', () => {
     expect(eventsBehind(machine, 0, ['t']).map(({ more }) => more)).toEqual([undefined]);
   });
 
-  it('beyond its room takes effect and resets its tables; its neighbours keep their rows', () => {
+  it('above the capture limit is applied and resets its tables; its neighbours keep their rows', () => {
     const small = execute('INSERT INTO t (v) VALUES (NULL)');
     applyNext(
       machine,
@@ -277,7 +280,7 @@ describe('a large transaction', () => {
     expect(opsOf('CREATE TABLE c AS SELECT * FROM u')).toEqual(['reset c']);
   });
 
-  it('has its room back when the large part is undone', () => {
+  it('regains its capacity when the large part is rolled back', () => {
     set({ changeBytes: 65_536 });
     const failing = 'INSERT INTO t VALUES (1, zeroblob(9000)), (2, 2), (2, 3)';
     applyOne(machine, {
@@ -305,7 +308,7 @@ describe('retention', () => {
     expectOldest(machine.applied.index - 10);
   });
 
-  it('is bounded by age; who has had the last event has missed nothing', () => {
+  it('is bounded by age; a listener that has the last event sees no gap', () => {
     run(machine, fill(1, 1));
     const { id, index } = eventsBehind(machine, 0)[0]!;
     applyEntry(
@@ -317,7 +320,7 @@ describe('retention', () => {
     expectOldest(index);
   });
 
-  it('goes on when an entry with changes is the first behind the end of all', () => {
+  it('continues when the entry that expires all changes adds new ones', () => {
     run(machine, fill(1, 1));
     const index = machine.applied.index + 1;
     applyEntry(machine, entryOf({ index, elapsed: machine.nextExpiry() }, [execute(fill(1, 1))]));
@@ -325,7 +328,7 @@ describe('retention', () => {
     expectOldest(index - 1);
   });
 
-  it('ends where the feed was off', () => {
+  it('does not reach back past a period when the feed was off', () => {
     run(machine, fill(1, 1));
     set({ changeMs: 0 });
     expect(() => eventsBehind(machine, 0)).toThrow('the change feed is off');

@@ -1,14 +1,22 @@
-/** The change feed in the state machine: its read operation and its records. */
+/** The change feed in the state machine: its read operation, records and eviction. */
 import type { ActingModule, ModuleAnswer, Operate } from '../../state-machine/module.ts';
+import type { RecordOrder } from '../../state-machine/module-records.ts';
+import type { ClusterSettings } from '../../state-machine/settings.ts';
 import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { waitIn } from '../arguments.ts';
 import { positionIn } from '../topics/pages.ts';
 import { foldedName } from './format.ts';
 import { type BlockRow, CHANGES } from './operations.ts';
-import { FeedOrder } from './order.ts';
 import { FeedView } from './pages.ts';
-import { emptySegment, HEAD, readSegment, type Segment, writeSegment } from './segments.ts';
+import {
+  emptySegment,
+  HEAD,
+  readSegment,
+  type Segment,
+  segmentKey,
+  writeSegment,
+} from './segments.ts';
 
 /**
  * A listener of idle tables is advanced after this share of the retention, so that its position
@@ -73,6 +81,49 @@ export function feedIsOff(): QuorliteError {
 function result(blocks: readonly BlockRow[], reached: string): ModuleAnswer {
   const rows = [...blocks, [reached, null, null, null, null, null, null]] as SqlValue[][];
   return { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows };
+}
+
+/**
+ * Evicts the oldest segments when the feed exceeds `changeBytes`. The newest segment is never
+ * evicted.
+ */
+class FeedOrder implements RecordOrder<Segment> {
+  /** Numbers of the finished segments. */
+  readonly #finished = new Set<number>();
+  #first = 0;
+  #floor = 0;
+  #bytes = 0;
+  #evictions = 0;
+
+  added(key: string, { number, floor, length }: Segment): void {
+    this.#bytes += length;
+    if (key === HEAD) this.#floor = floor;
+    else if (this.#finished.add(number).size === 1) this.#first = number;
+  }
+
+  removed(key: string, { number, length }: Segment): void {
+    this.#bytes -= length;
+    if (key === HEAD) return;
+    this.#finished.delete(number);
+    while (this.#finished.size > 0 && !this.#finished.has(this.#first)) this.#first++;
+  }
+
+  rank({ number }: Segment): number {
+    return number;
+  }
+
+  surplus({ changeBytes }: ClusterSettings): string | undefined {
+    const mustEvict = this.#first < this.#floor || this.#bytes > changeBytes;
+    return mustEvict && this.#finished.size > 0 ? segmentKey(this.#first) : undefined;
+  }
+
+  evicted(): undefined {
+    if (this.#first >= this.#floor) this.#evictions++;
+  }
+
+  stats(): { readonly [name: string]: number } {
+    return { change_bytes: this.#bytes, change_evictions_total: this.#evictions };
+  }
 }
 
 export const changes: ActingModule<Segment> = {

@@ -1,4 +1,4 @@
-/** What locks do in the state machine: one holder at a time, in the order of the log, whoever dies. */
+/** Locks in the state machine: mutual exclusion and log order, even when clients die. */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
@@ -40,7 +40,7 @@ function placeOf(outcome: CommandOutcome | undefined): readonly SqlValue[] {
   return result.result.rows![0]!.slice(0, 2);
 }
 
-/** Applies operations at a moment of replicated time. */
+/** Applies operations at a replicated time. */
 function applyAt(elapsed: number, ...operations: Operation[]): CommandOutcome[] {
   return applyEntry(machine, entryOf({ index: machine.applied.index + 1, elapsed }, operations));
 }
@@ -49,7 +49,7 @@ function placesAt(elapsed: number, ...operations: Operation[]): (readonly SqlVal
   return applyAt(elapsed, ...operations).map(placeOf);
 }
 
-/** Token, owner, for how long it is held, what is left of the lease, how many wait and who. */
+/** Token, owner, heldMs, leftMs, number of waiters, and their owners. */
 function seen(key: string, from: StateMachine = machine): readonly SqlValue[] | undefined {
   return from.readModule(LIST.name, [key]).rows[0]?.slice(1, 7);
 }
@@ -79,11 +79,11 @@ describe('a lock', () => {
     expect(applyOne(machine, call(RELEASE, 'job', 1))).toMatchObject(failure('LOCK_LOST'));
     applyAt(30, call(RELEASE, 'job', 3), call(RELEASE, 'job', 2));
     expect(seen('job')).toBe(undefined);
-    // A token is given out once.
+    // A fencing token is never reused.
     expect(placesAt(40, call(ACQUIRE, 'other', 100))).toEqual([[4, 1]]);
   });
 
-  it('goes to the next one when its lease ends, without any request', () => {
+  it('passes to the next waiter when its lease expires, without any request', () => {
     placesAt(0, queue('dead'), queue('dead, too', 50), queue('alive'), queue('last'));
     applyAt(60, call(RENEW, 'job', 3), call(RENEW, 'job', 4));
     expect(machine.nextExpiry()).toBe(100);
@@ -93,7 +93,7 @@ describe('a lock', () => {
     expect(applyOne(machine, call(RENEW, 'job', 2))).toMatchObject(failure('LOCK_LOST'));
   });
 
-  it('is kept by who renews it, and changes its lease then', () => {
+  it('stays with a holder that renews it, and takes the new TTL', () => {
     placesAt(0, queue('a'), queue('b'));
     expect(placesAt(90, call(RENEW, 'job', 1, 500), call(RENEW, 'job', 2))).toEqual([
       [1, 1],
@@ -103,7 +103,7 @@ describe('a lock', () => {
     expect(seen('job')?.slice(0, 4)).toEqual([1, 'a', 180, 410]);
   });
 
-  it('stays in order when time jumps by an hour: who waited begins anew', () => {
+  it('keeps its queue when the clock jumps by an hour: the leases of waiters restart', () => {
     placesAt(0, queue('a'), queue('b'), queue('c'));
     applyAt(50, call(RENEW, 'job', 2), call(RENEW, 'job', 3));
     const late = placesAt(3_600_000, call(RENEW, 'job', 3), call(RENEW, 'job', 2));
@@ -132,7 +132,7 @@ describe('a lock', () => {
     expect(rowsOf(machine, 'SELECT count(*) FROM t')).toEqual([[1]]);
   });
 
-  it('tells who waits for a turn when to look again', () => {
+  it('wakes a waiter when it becomes the holder', () => {
     placesAt(0, queue('a'), queue('b'));
     const look = () => machine.readModule(TURN.name, ['job', 2, 5000]);
     const { rows, pending } = look();
@@ -148,7 +148,7 @@ describe('a lock', () => {
     expect(() => machine.readModule(TURN.name, ['job', 1, 5000])).toThrow('token 1 does not hold');
   });
 
-  it('refuses arguments without sense, and too many locks', () => {
+  it('refuses invalid arguments, and too many locks', () => {
     const refused = (...args: [ModuleOperation, ...SqlInput[]]) =>
       expect(() => machine.validate(operationBytes(call(...args)))).toThrow();
     refused(ACQUIRE, '', 100);
@@ -166,14 +166,14 @@ describe('a lock', () => {
     expect(placesAt(200, call(ACQUIRE, 'c', 100))).toEqual([[3, 1]]);
   });
 
-  it('lets so many wait, and forgets those who died', () => {
+  it('limits its waiters, and drops expired ones', () => {
     placesAt(0, queue('holder', 10_000), ...Array(1000).fill(queue('dead')));
     expect(applyAt(99, queue('late'))[0]).toMatchObject(failure('OVERLOADED'));
     expect(placesAt(100, queue('late'))).toEqual([[1002, 0]]);
     expect(seen('job')?.slice(4)).toEqual([1, '["late"]']);
   });
 
-  it('is never held by two, and tokens of holders only grow, on all replicas alike', () => {
+  it('never has two holders, and fencing tokens increase identically on all replicas', () => {
     const step = fc.record({
       after: fc.constantFrom(0, 1, 30, 60, 5000),
       restart: fc.boolean(),
@@ -220,11 +220,11 @@ describe('a lock', () => {
 describe('a lock with permits', () => {
   const share = (owner: string, permits: number, ttlMs = 100): Operation =>
     call(ACQUIRE, 'job', ttlMs, true, owner, permits);
-  /** Owners, each with for how long it holds the lock. */
+  /** Each holder's owner and heldMs. */
   const holders = (from = machine): string[] =>
     from.readModule(LIST.name, ['', null, 1]).rows.map((row) => `${row[2]} ${row[3]}`);
 
-  it('has so many holders, each on its own lease, and the next in the queue follows any of them', () => {
+  it('has that many holders with separate leases, and the next waiter replaces any of them', () => {
     applyAt(0, share('a', 2, 900), share('b', 2), share('c', 2, 900), share('d', 2, 900));
     expect(holders()).toEqual(['a 0', 'b 0']);
     const writes = applyAt(1, call(HOLD, 'job', 2), call(HOLD, 'job', 3));
@@ -237,7 +237,7 @@ describe('a lock with permits', () => {
     other.close();
   });
 
-  it('has no more holders than any of them permits, and nobody passes one that waits to be alone', () => {
+  it('has no more holders than any of them permits, and an exclusive waiter is not overtaken', () => {
     applyAt(0, share('reader', 9), share('writer', 1), share('late', 9), share('later', 9));
     expect(holders()).toEqual(['reader 0']);
     applyAt(0, call(RELEASE, 'job', 1));
@@ -246,7 +246,7 @@ describe('a lock with permits', () => {
     expect(holders()).toEqual(['late 0', 'later 0']);
   });
 
-  it('is shared again when one has died that waited to be alone', () => {
+  it('is shared again when an exclusive waiter has expired', () => {
     applyAt(0, share('reader', 9, 900), share('dead', 1), share('late', 9, 900));
     expect(placesAt(300, call(RENEW, 'job', 3))).toEqual([[3, 1]]);
   });

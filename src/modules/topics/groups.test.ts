@@ -1,4 +1,7 @@
-/** What groups do in the state machine: each event to one member at a time until it is acknowledged, or word that some are gone. */
+/**
+ * Consumer groups in the state machine: each event is leased to one consumer at a time until it is
+ * acknowledged, and gaps are reported.
+ */
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import {
@@ -51,7 +54,7 @@ const taken = (elapsed: number, limit = 1) => answerOf(at(elapsed, take(limit))[
 const listed = () => machine.readModule(GROUPS.name, ['t/1/g']).rows[0]?.slice(2);
 const waits = () => machine.readModule(WORK.name, ['t/1', 'g', 1000]).pending;
 
-it('hands an event out again when its lease has ended, which wakes who waits and voids the old receipt', () => {
+it('an expired lease redelivers the event, wakes waiters and invalidates the old receipt', () => {
   at(0, publish(1));
   const [first] = taken(0);
   const waiting = waits()!;
@@ -62,13 +65,13 @@ it('hands an event out again when its lease has ended, which wakes who waits and
   const [second] = taken(150);
   expect(second!.slice(0, 3)).toEqual([first![0], '1', 2]);
   expect(at(150, defer(first!, 0, true))[0]).toMatchObject(failure('LOCK_LOST'));
-  // Late, and nobody else has taken it.
+  // The lease has expired, but no other consumer has taken the event.
   const acks = at(900, ack(first!), ack(second!), ack(second!));
   expect(acks.map((outcome) => answerOf(outcome).rowsAffected)).toEqual([0, 1, 0]);
   expect(listed()).toEqual([0, 0, 0]);
 });
 
-it('lets newer events pass one that was given back for later', () => {
+it('newer events overtake one that was released with a delay', () => {
   at(0, publish(1), publish(2));
   at(0, defer(taken(0)[0]!, 50, true));
   expect(taken(49, 9).map((row) => row[1])).toEqual(['2']);
@@ -78,7 +81,7 @@ it('lets newer events pass one that was given back for later', () => {
 it.each([
   ['had not been taken', 0],
   ['were not acknowledged', 2],
-])('says once that events went that %s, and goes on', (_, before) => {
+])('a group reports a gap once for events that %s, and continues', (_, before) => {
   at(0, { op: 'settings', patch: { topicEvents: 2 } });
   at(0, take(), publish(1), publish(2));
   if (before > 0) taken(0, before);
@@ -88,7 +91,7 @@ it.each([
   expect(listed()).toEqual([0, 2, 1]);
 });
 
-it('outlives the events of its topic, whose numbers begin anew', () => {
+it('a group survives the removal of its topic, whose event numbers restart', () => {
   at(0, { op: 'settings', patch: { topicMs: 1000 } });
   at(0, publish(1));
   at(0, ack(taken(0)[0]!));
@@ -97,7 +100,7 @@ it('outlives the events of its topic, whose numbers begin anew', () => {
   expect(taken(5000).map((row) => row[1])).toEqual(['2']);
 });
 
-it('bounds events under way, the bytes of an answer, and groups', () => {
+it('unacknowledged events, response size and the number of groups are limited', () => {
   at(0, ...[1, 2, 3].map(() => publish('1'.repeat(600_000))));
   at(0, ...Array.from({ length: 1000 }, (_, i) => publish(i)));
   const large = taken(0, 1000);
@@ -124,7 +127,7 @@ it.each([
   );
 });
 
-it('has every event acknowledged exactly once and never on two leases, also on a replica that restarts', () => {
+it('every event is acknowledged exactly once and never has two leases, even on a replica that restarts', () => {
   const asked = fc.array(fc.tuple(fc.constantFrom('publish', 'take', 'ack'), fc.nat(3)));
   const steps = fc.array(fc.tuple(fc.constantFrom(0, 60, 100), asked), { maxLength: 20 });
   const property = fc.property(steps, (entries) => {

@@ -1,4 +1,6 @@
-/** What topics do in the state machine: every event to everybody, in the order of the log, or word that some are gone. */
+/**
+ * Topics in the state machine: every listener gets every event in log order, and gaps are reported.
+ */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
@@ -34,8 +36,8 @@ function part(topic: string, notify: unknown): Statement & { call: true } {
   return { sql: operation.name, params, call: true };
 }
 
-/** Positions and events behind `after`. */
-function behind(after: string | null, topic = 't', from = machine): SqlValue[][] {
+/** Positions and events after a position. */
+function eventsAfter(after: string | null, topic = 't', from = machine): SqlValue[][] {
   return from.readModule(EVENTS.name, [topic, after]).rows;
 }
 
@@ -45,9 +47,9 @@ function restored(from: StateMachine): StateMachine {
 }
 
 describe('a listener', () => {
-  it('gets events in the order of the log, and goes on behind any of them', () => {
+  it('gets events in log order, and resumes after any of them', () => {
     const now = machine.applied.index;
-    expect(behind(null)).toEqual([[String(now), null]]);
+    expect(eventsAfter(null)).toEqual([[String(now), null]]);
     applyNext(machine, publish('t', { a: 1 }), publish('u', 0), publish('t', new Uint8Array([7])));
     applyNext(machine, publish('t', '<b>"\n'));
     const all = [
@@ -55,14 +57,14 @@ describe('a listener', () => {
       [`${now + 1}`, new Uint8Array([7])],
       [`${now + 2}`, JSON.stringify('<b>"\n')],
     ];
-    expect(behind(String(now))).toEqual(all);
-    expect(behind('0')).toEqual(all);
-    expect(behind(`${now + 1}.1`)).toEqual(all.slice(1));
-    expect(behind(`${now + 1}`)).toEqual(all.slice(2));
-    expect(behind(`${now + 2}`)).toEqual([[`${now + 2}`, null]]);
-    // A replica that is behind leaves it where it was.
-    expect(behind('900')).toEqual([['900', null]]);
-    expect(behind('900.3')).toEqual([['900.3', null]]);
+    expect(eventsAfter(String(now))).toEqual(all);
+    expect(eventsAfter('0')).toEqual(all);
+    expect(eventsAfter(`${now + 1}.1`)).toEqual(all.slice(1));
+    expect(eventsAfter(`${now + 1}`)).toEqual(all.slice(2));
+    expect(eventsAfter(`${now + 2}`)).toEqual([[`${now + 2}`, null]]);
+    // A lagging replica does not move the listener backwards.
+    expect(eventsAfter('900')).toEqual([['900', null]]);
+    expect(eventsAfter('900.3')).toEqual([['900.3', null]]);
   });
 
   it('gets a large entry in pages, whose ends are positions within it', () => {
@@ -70,7 +72,7 @@ describe('a listener', () => {
     const seen: SqlValue[] = [];
     let pages = 0;
     for (let after = '0'; ; pages++) {
-      const rows = behind(after);
+      const rows = eventsAfter(after);
       after = rows.at(-1)![0] as string;
       if (rows[0]![1] === null) break;
       seen.push(...rows.map(([, value]) => value!));
@@ -79,10 +81,10 @@ describe('a listener', () => {
     expect(pages).toBe(3);
     const long = 'x'.repeat(700_000);
     applyNext(machine, publish('long', long), publish('long', long), publish('long', long));
-    expect(behind('0', 'long')).toHaveLength(1);
+    expect(eventsAfter('0', 'long')).toHaveLength(1);
   });
 
-  it('is woken by events of its topic alone', () => {
+  it('is woken only by events of its topic', () => {
     applyNext(machine, publish('t', 1));
     const after = String(machine.applied.index);
     const { pending } = machine.readModule(EVENTS.name, ['t', after, 5000]);
@@ -96,7 +98,7 @@ describe('a listener', () => {
 });
 
 describe('a transaction', () => {
-  it('publishes if it takes effect, and only then', () => {
+  it('publishes if and only if it commits', () => {
     applyOne(machine, { op: 'execute', sql: 'CREATE TABLE orders (id INTEGER PRIMARY KEY)' });
     const order = { sql: 'INSERT INTO orders VALUES (7)' };
     const txn: Operation = { op: 'txn', statements: [part('t', 7), order, part('t', 8)] };
@@ -105,32 +107,32 @@ describe('a transaction', () => {
       failure('SQL_CONSTRAINT'),
       { ok: true },
     ]);
-    expect(behind('0').map(([, value]) => value)).toEqual(['7', '8', '9']);
+    expect(eventsAfter('0').map(([, value]) => value)).toEqual(['7', '8', '9']);
   });
 });
 
 describe('retention', () => {
-  it('takes from the topic that has most, by events and by bytes', () => {
+  it('evicts from the largest topic, by events and by bytes', () => {
     applyOne(machine, { op: 'settings', patch: { topicEvents: 4, topicBytes: 64 * 1024 } });
     applyNext(machine, publish('rare', 0));
     const first = machine.applied.index;
     for (let i = 0; i < 9; i++) applyNext(machine, publish('t', i));
-    expect(behind('0', 'rare')).toHaveLength(1);
-    expect(behind('0').map(([, value]) => value)).toEqual(['6', '7', '8']);
-    expect(() => behind(String(first))).toThrow(
+    expect(eventsAfter('0', 'rare')).toHaveLength(1);
+    expect(eventsAfter('0').map(([, value]) => value)).toEqual(['6', '7', '8']);
+    expect(() => eventsAfter(String(first))).toThrow(
       `events of topic "t" behind index ${first} are gone: the oldest kept has index ${first + 7}`,
     );
-    expect(behind(String(first + 6))).toHaveLength(3);
+    expect(eventsAfter(String(first + 6))).toHaveLength(3);
     applyOne(machine, { op: 'settings', patch: { topicEvents: 100 } });
     for (let i = 0; i < 3; i++) applyNext(machine, publish('large', 'x'.repeat(30_000)));
-    expect(behind('0', 'large')).toHaveLength(2);
-    expect(behind('0', 'rare')).toHaveLength(1);
+    expect(eventsAfter('0', 'large')).toHaveLength(2);
+    expect(eventsAfter('0', 'rare')).toHaveLength(1);
     expect(applyNext(machine, publish('large', 'x'.repeat(33_000)))[0]).toMatchObject(
       failure('ENTRY_TOO_LARGE'),
     );
   });
 
-  it('says what is gone, also of topics that have nothing left', () => {
+  it('reports gaps, even for topics with no events left', () => {
     const from = machine.applied.index;
     applyOne(machine, { op: 'settings', patch: { topicMs: 1000 } });
     applyEntry(machine, entryOf({ index: from + 2, elapsed: 100 }, [publish('t', 1)]));
@@ -139,20 +141,20 @@ describe('retention', () => {
     expect(list()).toEqual([['t', 1, from + 2, from + 2]]);
     applyEntry(machine, entryOf({ index: from + 3, elapsed: 1100 }, [{ op: 'tick' }]));
     expect(list()).toEqual([]);
-    expect(() => behind(String(from))).toThrow('none is kept now');
-    expect(behind(String(from + 2))).toEqual([[String(from + 3), null]]);
+    expect(() => eventsAfter(String(from))).toThrow('none is kept now');
+    expect(eventsAfter(String(from + 2))).toEqual([[String(from + 3), null]]);
     applyEntry(machine, entryOf({ index: from + 4, elapsed: 1200 }, [publish('t', 2)]));
-    expect(() => behind(String(from + 1))).toThrow(`has index ${from + 4}`);
-    expect(behind(String(from + 2))).toEqual([[String(from + 4), '2']]);
+    expect(() => eventsAfter(String(from + 1))).toThrow(`has index ${from + 4}`);
+    expect(eventsAfter(String(from + 2))).toEqual([[String(from + 4), '2']]);
   });
 });
 
-const MOST = 5;
+const CAPACITY = 5;
 const TOPICS = ['t', 'u', 'v'];
 const step = fc.record({
   after: fc.nat(400),
   published: fc.array(fc.constantFrom(...TOPICS), { maxLength: 4 }),
-  /** Who looks: listeners of each topic that are always there, or seldom. */
+  /** The listeners that read in this step. Each topic has a frequent and an occasional one. */
   looks: fc.array(fc.nat(5), { maxLength: 3 }),
   restart: fc.boolean(),
 });
@@ -162,12 +164,12 @@ interface Sent {
   readonly endsAt: number;
 }
 
-it('every replica, restarted or not, keeps what a naive one does, and no listener misses anything unawares', () => {
+it('every replica, restarted or not, matches a naive model, and no listener misses an event silently', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const steady = openTestMachine();
       raiseLevel(steady);
-      applyOne(steady, { op: 'settings', patch: { topicEvents: MOST, topicMs: 1000 } });
+      applyOne(steady, { op: 'settings', patch: { topicEvents: CAPACITY, topicMs: 1000 } });
       let other = restored(steady);
       const start = String(steady.applied.index);
       const kept = new Map<string, Sent[]>(TOPICS.map((topic) => [topic, []]));
@@ -188,7 +190,7 @@ it('every replica, restarted or not, keeps what a naive one does, and no listene
           kept.get(topic)!.push({ number, endsAt: now + 1000 });
           return publish(topic, number);
         });
-        while ([...kept.values()].flat().length > MOST) {
+        while ([...kept.values()].flat().length > CAPACITY) {
           const [most] = [...kept.values()].toSorted((a, b) => b.length - a.length);
           most!.shift();
         }
@@ -201,21 +203,21 @@ it('every replica, restarted or not, keeps what a naive one does, and no listene
         for (const replica of [steady, other]) applyEntry(replica, entry);
         expect(other.databaseHash()).toBe(steady.databaseHash());
         for (const topic of TOPICS) {
-          const values = behind('0', topic, other).flatMap(([, value]) => value ?? []);
+          const values = eventsAfter('0', topic, other).flatMap(([, value]) => value ?? []);
           expect(values).toEqual(kept.get(topic)!.map(({ number }) => String(number)));
         }
         for (const listener of looks.map((i) => listeners[i]!)) {
           const { topic, after, seen } = listener;
           const missing = sent.get(topic)! - seen;
           if (missing > kept.get(topic)!.length) {
-            expect(() => behind(after, topic, other)).toThrow('are gone');
+            expect(() => eventsAfter(after, topic, other)).toThrow('are gone');
             listener.after = String(index);
             listener.seen = sent.get(topic)!;
             continue;
           }
-          // One at a time, as somebody does who remembers each.
+          // One at a time, like a listener that stores each position.
           for (let i = 1; i <= missing; i++) {
-            const [[id, value]] = behind(listener.after, topic, other) as [[string, string]];
+            const [[id, value]] = eventsAfter(listener.after, topic, other) as [[string, string]];
             expect(value).toBe(String(seen + i));
             listener.after = id;
           }
@@ -229,7 +231,7 @@ it('every replica, restarted or not, keeps what a naive one does, and no listene
   );
 });
 
-it('below feature level 2 there are none', () => {
+it('topics are refused below feature level 2', () => {
   const old = openTestMachine();
   expect(applyOne(old, publish('t', 1))).toMatchObject(failure('BAD_REQUEST'));
   old.close();

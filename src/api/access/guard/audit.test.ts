@@ -24,7 +24,7 @@ function auditInto(lines: LogFields[], values = true): Audit {
   });
 }
 
-test('no literal and no comment is left, also in a text that was cut', () => {
+test('withoutValues removes all literals and comments, even from truncated SQL', () => {
   const property = fc.property(fc.string(), fc.nat(), (text, n) => {
     const open = `'${text.replaceAll("'", "''")}`;
     const sql = `SELECT "it's", a1, ${open}', ${n}.5, 0x${n.toString(16)} /* ' */ -- ${text}\n, ${open}`;
@@ -33,7 +33,7 @@ test('no literal and no comment is left, also in a text that was cut', () => {
   fc.assert(property, { seed: 1 });
 });
 
-test('values when they are asked for, secrets never, reads from their level on', () => {
+test('values are logged only on request, secrets never, and reads only at their level', () => {
   const lines: LogFields[] = [];
   const audit = auditInto(lines);
   audit.note(
@@ -55,7 +55,7 @@ test('values when they are asked for, secrets never, reads from their level on',
   ]);
 });
 
-test('a flood of refusals is counted, and a log that cannot be written harms nobody', () => {
+test('dropped refusals are counted, and a logging failure does not throw', () => {
   const lines: LogFields[] = [];
   const audit = auditInto(lines);
   const refusal = new QuorliteError('FORBIDDEN', 'no');
@@ -73,25 +73,28 @@ test('a comment at the end of a statement neither hides the next one nor shows i
   expect(lines).toMatchObject([{ sql: 'SELECT ?; UPDATE t SET a = ?' }]);
 });
 
-test.each([false, true])('nothing long hides the SQL behind it; values: %s', (values) => {
-  const lines: LogFields[] = [];
-  const long = 'x'.repeat(100_000);
-  const audit = auditInto(lines, values);
-  const drop = { sql: 'DROP TABLE t' };
-  for (const operation of [
-    { op: 'execute', sql: `/* ${long} */ DROP TABLE t` },
-    { op: 'batch', atomic: true, sql: `SELECT '${long}';${' '.repeat(9000)}DROP TABLE t` },
-    { op: 'txn', statements: [{ sql: 'SELECT ?', params: [long] }, drop] },
-    { op: 'txn', statements: [...Array(3000).fill({ sql: '-- nothing' }), drop] },
-  ] as const) {
-    audit.note(WHO, 'writes', operationBytes(operation), null);
-  }
-  audit.note(WHO, 'writes', { sql: `-- ${long}\nSELECT a FROM t` }, null);
-  expect(lines.map((line) => line['shape'] ?? line['sql'])).toEqual([
-    'DROP TABLE t',
-    'SELECT ?; DROP TABLE t',
-    'SELECT ?; DROP TABLE t',
-    'DROP TABLE t',
-    'SELECT a FROM t',
-  ]);
-});
+test.each([false, true])(
+  'a long comment or value does not hide the SQL after it; values: %s',
+  (values) => {
+    const lines: LogFields[] = [];
+    const long = 'x'.repeat(100_000);
+    const audit = auditInto(lines, values);
+    const drop = { sql: 'DROP TABLE t' };
+    for (const operation of [
+      { op: 'execute', sql: `/* ${long} */ DROP TABLE t` },
+      { op: 'batch', atomic: true, sql: `SELECT '${long}';${' '.repeat(9000)}DROP TABLE t` },
+      { op: 'txn', statements: [{ sql: 'SELECT ?', params: [long] }, drop] },
+      { op: 'txn', statements: [...Array(3000).fill({ sql: '-- nothing' }), drop] },
+    ] as const) {
+      audit.note(WHO, 'writes', operationBytes(operation), null);
+    }
+    audit.note(WHO, 'writes', { sql: `-- ${long}\nSELECT a FROM t` }, null);
+    expect(lines.map((line) => line['shape'] ?? line['sql'])).toEqual([
+      'DROP TABLE t',
+      'SELECT ?; DROP TABLE t',
+      'SELECT ?; DROP TABLE t',
+      'DROP TABLE t',
+      'SELECT a FROM t',
+    ]);
+  },
+);

@@ -4,11 +4,14 @@
  */
 import type { BackupPart } from '../../../node/backup-contract.ts';
 import type { Callback, NodeService } from '../../../node/contract.ts';
+import { isCrash } from '../../../state-machine/database/errors.ts';
+import { selectAllOf } from '../../../state-machine/database/names.ts';
+import type { DatabaseExport } from '../../../state-machine/export.ts';
+import { enforceReadScope } from '../../../state-machine/scope/enforce.ts';
 import { QuorliteError } from '../../../wire/error.ts';
 import type { Caller, Holder, Lifetime } from '../contract.ts';
 import type { Deed } from './audit.ts';
-import { guardedExport } from './export.ts';
-import { Guard, type GuardHost } from './guard.ts';
+import { Guard, type GuardContext } from './guard.ts';
 import { guardedQuery, guardedStream } from './reads.ts';
 import { notNarrowed } from './rights.ts';
 import type { Share } from './share.ts';
@@ -17,12 +20,12 @@ import { guardedWrite } from './writes.ts';
 type EveryCall = { [K in keyof Required<NodeService>]: NodeService[K] };
 
 export function guardedCaller(
-  host: GuardHost,
+  context: GuardContext,
   holder: Holder,
   lifetime: Lifetime,
   share: Share | null,
 ): Caller {
-  const guard = new Guard(host, holder, lifetime, share);
+  const guard = new Guard(context, holder, lifetime, share);
   return {
     name: holder.name,
     id: holder.id,
@@ -38,7 +41,7 @@ export function guardedCaller(
 }
 
 function guardedService(guard: Guard): EveryCall {
-  const { service } = guard.host;
+  const { service } = guard.context;
   /** For calls that expose all data, regardless of scope. */
   function unrestricted<T>(op: string, run: () => T): T {
     return guard.act('read', 'all', { op }, () => {
@@ -147,4 +150,55 @@ function guardedBackups(guard: Guard, backups: BackupPart): BackupPart {
         ),
       ),
   };
+}
+
+/**
+ * Opens an export of `tables`, or of all. A table-scoped token must name tables that it may read,
+ * and a token with result limits cannot export. Throws `FORBIDDEN` or `RATE_LIMITED`.
+ */
+function guardedExport(guard: Guard, tables: readonly string[] | undefined): DatabaseExport {
+  const { readScope: scope } = guard;
+  if (guard.isBounded) {
+    throw new QuorliteError('FORBIDDEN', 'a token with a rows or bytes limit cannot export');
+  }
+  if (scope && !tables) throw notNarrowed('an export of all tables', 'specify the tables');
+  guard.share?.count('reads');
+  const pages = guard.context.service.openExport(tables);
+  try {
+    if (scope) checkTables(pages, tables!, scope);
+    const release = guard.holdStream();
+    return {
+      ...pages,
+      check: () => guard.needs('read'),
+      read(maxBytes) {
+        guard.needs('read');
+        if (scope) throw notNarrowed('an export of all tables');
+        return pages.read(maxBytes);
+      },
+      close() {
+        release();
+        pages.close();
+      },
+    };
+  } catch (error) {
+    pages.close();
+    throw error;
+  }
+}
+
+/**
+ * Runs in the tick that pinned the pages, so that views and virtual tables resolve as they will in
+ * the export.
+ */
+function checkTables(pages: DatabaseExport, tables: readonly string[], scope: string): void {
+  const taken = pages.readers.take();
+  const { reader } = taken;
+  try {
+    for (const table of tables)
+      enforceReadScope(reader, reader.prepare(selectAllOf(table))!, scope);
+  } catch (error) {
+    taken.give(isCrash(error));
+    throw pages.explain(error);
+  }
+  taken.give(false);
 }

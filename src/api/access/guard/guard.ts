@@ -17,12 +17,12 @@ import type { SharedNode } from './quotas.ts';
 import { checkRight } from './rights.ts';
 import type { Share } from './share.ts';
 
-export interface GuardHost extends SharedNode {
+export interface GuardContext extends SharedNode {
   readonly audit?: Audit | undefined;
 }
 
 export class Guard {
-  readonly host: GuardHost;
+  readonly context: GuardContext;
   readonly holder: Holder;
   readonly lifetime: Lifetime;
   /** Null for the API secret, which is only audited. */
@@ -36,8 +36,8 @@ export class Guard {
   readonly readScope: string | undefined;
   readonly writeScope: string | undefined;
 
-  constructor(host: GuardHost, holder: Holder, lifetime: Lifetime, share: Share | null) {
-    this.host = host;
+  constructor(context: GuardContext, holder: Holder, lifetime: Lifetime, share: Share | null) {
+    this.context = context;
     this.holder = holder;
     this.lifetime = lifetime;
     this.share = share;
@@ -61,7 +61,7 @@ export class Guard {
     error: QuorliteError | null,
     details?: WriteDetails,
   ): void {
-    this.host.audit?.note(this.holder, level, action, error, details);
+    this.context.audit?.note(this.holder, level, action, error, details);
   }
 
   /** Checks `right`, runs a synchronous operation and audits it. */
@@ -91,7 +91,7 @@ export class Guard {
    */
   holdStream(): () => void {
     let { share } = this;
-    if (share && share.streams >= this.host.limits.maxOpenStreams / 2) {
+    if (share && share.streams >= this.context.limits.maxOpenStreams / 2) {
       throw new QuorliteError(
         'RATE_LIMITED',
         `this token has ${share.streams} streams open, which is the maximum`,

@@ -37,21 +37,21 @@ interface OpenTransaction {
 
 /** Methods that acquire a slot throw `RATE_LIMITED` if the quota is exhausted. */
 export class Quotas {
-  readonly #host: SharedNode;
+  readonly #context: SharedNode;
   readonly #limits: TokenLimits;
   readonly #held = { connections: 0, liveQueries: 0 };
   /** Sessions opened through this node, each with its number of open operations in flight. */
   readonly #sessions = new Map<number, number>();
   readonly #transactions = new Map<string, OpenTransaction>();
 
-  constructor(host: SharedNode, limits: TokenLimits) {
-    this.#host = host;
+  constructor(context: SharedNode, limits: TokenLimits) {
+    this.#context = context;
     this.#limits = limits;
   }
 
   /** Acquires a slot. Returns an idempotent release function. */
   hold(kind: 'connections' | 'liveQueries'): () => void {
-    const all = kind === 'connections' ? this.#host.limits.maxConnections : NODE_QUERIES;
+    const all = kind === 'connections' ? this.#context.limits.maxConnections : NODE_QUERIES;
     const max = this.#limits[kind] ?? Math.ceil(all / 2);
     if (this.#held[kind] >= max) throw quotaExceeded(kind, max);
     this.#held[kind]++;
@@ -67,7 +67,7 @@ export class Quotas {
    * the write completes.
    */
   openSession(id: number): (() => void) | undefined {
-    const { service } = this.#host;
+    const { service } = this.#context;
     const machine = service.inside?.replica.stateMachine;
     if (machine === undefined) return undefined;
     const sessions = this.#sessions;
@@ -84,7 +84,7 @@ export class Quotas {
    * function with the outcome.
    */
   step({ action, id, ticket }: Step): ((outcome: CommandOutcome) => void) | undefined {
-    const { clock } = this.#host.platform;
+    const { clock } = this.#context.platform;
     const isBegin = MODES.some((mode) => mode === action);
     const transaction = this.#transactions.get(id) ?? (isBegin ? this.#begin(id) : undefined);
     // A step with another ticket does not reach the transaction.
@@ -102,7 +102,7 @@ export class Quotas {
   }
 
   #begin(id: string): OpenTransaction {
-    const { limits, platform } = this.#host;
+    const { limits, platform } = this.#context;
     const now = platform.clock.monotonicMs();
     // Half of a node's transactions are for readers, and one token must not take all of those.
     const max = this.#limits.transactions ?? Math.max(1, Math.ceil(limits.maxTransactions / 4));

@@ -27,7 +27,7 @@ import { checkCall, notNarrowed } from './rights.ts';
 type Run<T> = (request: QueryRequest, done: Callback<T>) => () => void;
 
 export function guardedQuery(guard: Guard): NodeService['query'] {
-  const { service, limits } = guard.host;
+  const { service, limits } = guard.context;
   const run: Run<QueryResult> = (request, done) =>
     service.query(request, (error, result) => {
       let visible: QueryResult | null = null;
@@ -43,7 +43,7 @@ export function guardedQuery(guard: Guard): NodeService['query'] {
 export function guardedStream(guard: Guard): NodeService['stream'] {
   const unlimited = { maxReadRows: Infinity, maxReadBytes: Infinity };
   const run: Run<QueryStream> = (request, done) =>
-    guard.host.service.stream(request, (error, stream) => {
+    guard.context.service.stream(request, (error, stream) => {
       let guarded: QueryStream | null = null;
       const refusal = error ?? thrownBy(() => void (guarded = whileValid(guard, request, stream!)));
       if (refusal) stream?.close();

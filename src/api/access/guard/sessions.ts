@@ -19,7 +19,7 @@ export function sessionOpenedBy(operation: Uint8Array): number | undefined {
   return decoded && 'session' in decoded ? decoded.session : undefined;
 }
 
-export class OwnSessions {
+export class TokenSessions {
   readonly #owner: string;
   readonly #ids = new Map<number, number>();
 

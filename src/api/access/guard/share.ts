@@ -28,12 +28,12 @@ export class Share implements ReadClient {
   readonly #clock: Platform['clock'];
   readonly #rates = new Map<Work, { readonly rate: Rate; readonly error: QuorliteError }>();
 
-  constructor(limits: TokenLimits, host: SharedNode, contention: Company) {
-    const { platform } = host;
+  constructor(limits: TokenLimits, context: SharedNode, contention: Company) {
+    const { platform } = context;
     const { concurrency = CONCURRENCY, readsPerSecond, writesPerSecond, callsPerSecond } = limits;
     this.reads = new Queue(concurrency, platform, contention, this);
     this.writes = new Queue(concurrency, platform, contention, this);
-    this.quotas = new Quotas(host, limits);
+    this.quotas = new Quotas(context, limits);
     this.#clock = platform.clock;
     this.#limit('reads', readsPerSecond);
     this.#limit('writes', writesPerSecond);

@@ -23,7 +23,7 @@ import { type Guard, inTurn, thrownBy } from './guard.ts';
 import type { Queue } from './queue.ts';
 import type { Quotas } from './quotas.ts';
 import { checkWrite, rightFor } from './rights.ts';
-import { isAboutSession, OwnSessions, sessionOpenedBy } from './sessions.ts';
+import { isAboutSession, sessionOpenedBy, TokenSessions } from './sessions.ts';
 
 /**
  * Above this size, an operation that was encoded here is passed as a function, which skips a slow
@@ -35,8 +35,8 @@ const HELD_SLOT_MS = 10_000;
 const NOTHING = new Uint8Array(0);
 
 export function guardedWrite(guard: Guard): NodeService['write'] {
-  const { host, share, holder, writeScope: scope } = guard;
-  const sessions = share && new OwnSessions(holder.id);
+  const { context, share, holder, writeScope: scope } = guard;
+  const sessions = share && new TokenSessions(holder.id);
 
   function requestOf(given: WriteRequest, bytes: Uint8Array, timeoutMs: number): WriteRequest {
     const { session, key } = given;
@@ -84,9 +84,9 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       queue,
       { client: guard, bytes: bytes.length, timeoutMs },
       (leftMs, ran) =>
-        host.service.write(requestOf(request, bytes, leftMs), (outcome) => {
+        context.service.write(requestOf(request, bytes, leftMs), (outcome) => {
           if (queue && !outcome.ok && outcome.error.outcome === 'unknown')
-            holdSlot(host.service, queue);
+            holdSlot(context.service, queue);
           ran(null, outcome);
         }),
       finish,
@@ -159,7 +159,7 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
     );
   }
   // Older nodes cannot decode a command with a scope.
-  if (guard.writeScope && (guard.host.service.inside?.replica.stateMachine.level ?? 1) < 2) {
+  if (guard.writeScope && (guard.context.service.inside?.replica.stateMachine.level ?? 1) < 2) {
     throw new QuorliteError(
       'NOT_SUPPORTED',
       `a write with a restricted token requires ${releaseOf(2)} on all nodes`,
@@ -169,7 +169,7 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
 
 /** Audits a write. Transaction steps and non-atomic batches succeed as a whole, and carry the errors of their statements. */
 function auditWrite(guard: Guard, operation: Uint8Array, outcome: CommandOutcome): void {
-  if (!guard.host.audit) return;
+  if (!guard.context.audit) return;
   const [level, { index }, first] = [levelOf(operation), outcome, failureOf(outcome)];
   if (first === null || !outcome.ok || outcome.result.type !== 'statements') {
     guard.note(level, operation, first, { index });

@@ -6,9 +6,9 @@ import { answerHeaders } from '../../answer.ts';
 import type { Call, Guest } from '../../context.ts';
 import { workInTurns } from '../../turns.ts';
 import { Cursor } from '../cursor.ts';
+import { Executor } from '../executor.ts';
 import { STREAM_IDLE_MS } from '../limits.ts';
 import { readBatch } from '../requests.ts';
-import { Work } from '../work.ts';
 import { Batons, type HttpStream } from './batons.ts';
 import { batonIn, bodyOfCall } from './body.ts';
 
@@ -24,14 +24,14 @@ const ABORTED_ENTRY = JSON.stringify({
  */
 export async function cursor(call: Call): Promise<Response> {
   const body = await bodyOfCall(call);
-  const work = new Work(call);
-  const steps = await workInTurns(readBatch(body), work.slice);
+  const executor = new Executor(call);
+  const steps = await workInTurns(readBatch(body), executor.slice);
   const batons = Batons.of(call.api);
   const open = batons.take(call, batonIn(body), 3, true);
   const { stream, stored } = open;
   await open.cursor;
   try {
-    const entries = new Cursor(work, stream, stored.steps(steps));
+    const entries = new Cursor(executor, stream, stored.steps(steps));
     const first = await entries.take(Infinity);
     const isPlain = stream.isPlain && !entries.needsStream;
     const head = lines([

@@ -9,6 +9,7 @@ import { type JsonText, joined } from '../../json/pieces.ts';
 import { type Answer, onHangUp, WholeAnswer } from '../../messages.ts';
 import { workInTurns } from '../../turns.ts';
 import { errorJson } from '../errors.ts';
+import { Executor } from '../executor.ts';
 import { MAX_STEPS } from '../limits.ts';
 import {
   type Fields,
@@ -22,7 +23,6 @@ import {
 } from '../requests.ts';
 import { done, respond } from '../respond.ts';
 import { listJson } from '../results.ts';
-import { Work } from '../work.ts';
 import { Batons, type HttpStream } from './batons.ts';
 import { batonIn, bodyOfCall } from './body.ts';
 
@@ -32,8 +32,8 @@ const CLOSE = { type: 'close' } as const;
 
 export async function pipeline(call: Call, version: number): Promise<Answer> {
   const body = await bodyOfCall(call);
-  const work = new Work(call);
-  const requests = await workInTurns(readRequests(body), work.slice);
+  const executor = new Executor(call);
+  const requests = await workInTurns(readRequests(body), executor.slice);
   const batons = Batons.of(call.api);
   const staysOpen = requests.at(-1) !== CLOSE;
   const open = batons.take(call, batonIn(body), version, staysOpen);
@@ -46,12 +46,12 @@ export async function pipeline(call: Call, version: number): Promise<Answer> {
   for (const request of requests) {
     try {
       if (staysOpen && request.type === 'store_sql') batons.requireRoomForTexts(call.api);
-      const response = await run(work, open, request, requests[results.length + 1] === CLOSE);
+      const response = await run(executor, open, request, requests[results.length + 1] === CLOSE);
       results.push(joined('{"type":"ok","response":', response, '}'));
     } catch (error) {
-      results.push(`{"type":"error","error":${errorJson(work.explain(error))}}`);
+      results.push(`{"type":"error","error":${errorJson(executor.explain(error))}}`);
     }
-    if (!isBrief && work.slice.isOver) await work.slice.next();
+    if (!isBrief && executor.slice.isOver) await executor.slice.next();
   }
   stopListening?.();
   const baton = stream.isClosed ? 'null' : `"${batons.give(call, open, stream.isPlain)}"`;
@@ -64,14 +64,14 @@ export async function pipeline(call: Call, version: number): Promise<Answer> {
 }
 
 function run(
-  work: Work,
+  executor: Executor,
   { stream, stored }: HttpStream,
   request: PipelineRequest,
   isLast: boolean,
 ): JsonText | Promise<JsonText> {
   if (request.type === 'close') stream.close();
   else if ('id' in request) stored.change(request);
-  else return respond(work, stream, stored.resolve(request), isLast);
+  else return respond(executor, stream, stored.resolve(request), isLast);
   return done(request);
 }
 

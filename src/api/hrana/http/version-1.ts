@@ -9,29 +9,32 @@ import { problemHeaders } from '../../problem.ts';
 import type { Hrana1Type } from '../../route-description.ts';
 import { workInTurns } from '../../turns.ts';
 import { errorJson } from '../errors.ts';
+import { Executor } from '../executor.ts';
 import { type Fields, readRequest, type SqlSource, type StreamRequest } from '../requests.ts';
 import { respond } from '../respond.ts';
 import { StoredSql } from '../stored-sql.ts';
 import { Stream } from '../stream.ts';
-import { Work } from '../work.ts';
 import { checkHeaders } from './body.ts';
 
 /** Never rejects. */
 export async function answerVersion1(call: Call<unknown>, type: Hrana1Type): Promise<Answer> {
-  const work = new Work(call);
+  const executor = new Executor(call);
   const stream = new Stream(1);
   const stopListening = onHangUp(call.request, () => stream.close());
   const headers = answerHeaders(call.api);
   try {
     checkHeaders(call.request.headers);
-    const given = await workInTurns(readRequest({ ...(call.body as Fields), type }), work.slice);
+    const given = await workInTurns(
+      readRequest({ ...(call.body as Fields), type }),
+      executor.slice,
+    );
     const request = new StoredSql().resolve(given as StreamRequest<SqlSource>);
-    const text = await respond(work, stream, request, true);
+    const text = await respond(executor, stream, request, true);
     return typeof text === 'string'
       ? new WholeAnswer(text, headers)
       : inPiecesResponse(text, call.api, headers);
   } catch (thrown) {
-    const error = work.explain(thrown);
+    const error = executor.explain(thrown);
     return new WholeAnswer(
       errorJson(error),
       { ...problemHeaders(error), ...headers },

@@ -2,23 +2,33 @@
  * A Hrana WebSocket connection. It is closed on a missing hello, an invalid token, a malformed
  * message, more than `maxPendingBytes` of pending requests, or `SOCKET_IDLE_MS` of inactivity.
  */
+
+import type { ReadClient } from '../../../node/contract.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { STOPS } from '../../../transport/contract.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
 import { Fifo } from '../../../wire/fifo.ts';
 import type { Caller } from '../../access/contract.ts';
-import type { ApiContext, Guest } from '../../context.ts';
+import type { ApiContext, Call, Guest } from '../../context.ts';
 import { requireMain } from '../../database-name.ts';
 import { bodyOf, type JsonText, joined } from '../../json/pieces.ts';
+import type { ApiRequest } from '../../messages.ts';
+import { apiOf } from '../../serve-route.ts';
 import { Slice, workInTurns } from '../../turns.ts';
 import { errorJson } from '../errors.ts';
+import { Executor } from '../executor.ts';
 import { MAX_HELLO_BYTES, SOCKET_IDLE_MS } from '../limits.ts';
 import type { HranaOffer } from '../offer.ts';
-import { parseMessage } from '../parse.ts';
-import { type Fields, fieldsOf, has, idIn, textIn, unknownType } from '../requests.ts';
-import { Work } from '../work.ts';
-import { SocketCalls } from './calls.ts';
+import {
+  type Fields,
+  fieldsOf,
+  has,
+  idIn,
+  parseMessage,
+  textIn,
+  unknownType,
+} from '../requests.ts';
 import { Streams, type Task } from './streams.ts';
 
 /** Accounted overhead of each pending message. */
@@ -146,28 +156,28 @@ class Connection implements LinkEvents, Guest {
     if (this.#caller === null)
       throw new QuorliteError('BAD_REQUEST', 'the first message must be hello');
     const id = idIn(message, 'request_id');
-    const work = new Work(this.#calls.open(this.#caller, bytes));
+    const executor = new Executor(this.#calls.open(this.#caller, bytes));
     let task: Task;
     try {
       if (this.#isDraining) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
       task = await workInTurns(
-        this.#streams.read(work, fieldsOf(message['request'], 'request')),
-        work.slice,
+        this.#streams.read(executor, fieldsOf(message['request'], 'request')),
+        executor.slice,
       );
     } catch (error) {
-      task = { line: null, run: () => Promise.reject(error) };
+      task = { queue: null, run: () => Promise.reject(error) };
     }
-    const responded = this.#respond(work, task, id).then((text) => this.#send(text, bytes));
-    if (task.line !== null) task.line.last = responded;
+    const responded = this.#respond(executor, task, id).then((text) => this.#send(text, bytes));
+    if (task.queue !== null) task.queue.last = responded;
   }
 
-  async #respond(work: Work, { line, run }: Task, id: number): Promise<JsonText> {
+  async #respond(executor: Executor, { queue, run }: Task, id: number): Promise<JsonText> {
     try {
-      if (line?.last) await line.last;
+      if (queue?.last) await queue.last;
       if (this.#isFull()) await this.#while(() => this.#isFull());
       return joined(`{"type":"response_ok","request_id":${id},"response":`, await run(), '}');
     } catch (error) {
-      return `{"type":"response_error","request_id":${id},"error":${errorJson(work.explain(error))}}`;
+      return `{"type":"response_error","request_id":${id},"error":${errorJson(executor.explain(error))}}`;
     }
   }
 
@@ -207,4 +217,58 @@ async function concatenate(body: ReadableStream<Uint8Array>): Promise<Uint8Array
   const reader = body.getReader();
   for (let next = await reader.read(); !next.done; next = await reader.read()) out.raw(next.value);
   return out.view();
+}
+
+/**
+ * Presents WebSocket messages as HTTP calls, so that both transports share the read and write
+ * paths.
+ */
+class SocketCalls {
+  readonly #api: ApiContext;
+  readonly #client: ReadClient;
+  readonly #gone = new AbortController();
+  readonly #listeners = new Set<() => void>();
+
+  constructor(api: ApiContext, client: ReadClient) {
+    this.#api = api;
+    this.#client = client;
+  }
+
+  open(caller: Caller, bytes: number): Call {
+    const request: ApiRequest = {
+      method: 'GET',
+      url: '',
+      body: null,
+      arrayBuffer: async () => new ArrayBuffer(0),
+      headers: {
+        get: (name) => (name === 'content-length' ? String(bytes) : null),
+        has: (name) => name === 'content-length',
+      },
+      signal: this.#gone.signal,
+      onHangUp: this.#onHangUp,
+    };
+    const api = apiOf(this.#api, caller, this.#api.monitor.door('hrana'), null);
+    return {
+      api,
+      request,
+      caller,
+      body: undefined,
+      path: {},
+      query: null,
+      client: this.#client,
+      outcome: 'not-applied',
+    };
+  }
+
+  /** Cancels all calls. */
+  hangUp(): void {
+    this.#gone.abort();
+    for (const listener of this.#listeners) listener();
+  }
+
+  readonly #onHangUp = (listener: () => void): (() => void) => {
+    if (this.#gone.signal.aborted) listener();
+    else this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  };
 }

@@ -7,14 +7,14 @@ import type { Steps } from '../../../wire/long-result.ts';
 import type { JsonText } from '../../json/pieces.ts';
 import { Cursor } from '../cursor.ts';
 import { hranaError } from '../errors.ts';
+import type { Executor } from '../executor.ts';
 import { type Fields, idIn, readBatch, readRequest, textIn } from '../requests.ts';
 import { done, respond } from '../respond.ts';
 import { StoredSql } from '../stored-sql.ts';
 import { Stream } from '../stream.ts';
-import type { Work } from '../work.ts';
 
 /** A stream and the last request queued on it. */
-export interface Line {
+export interface StreamQueue {
   readonly stream: Stream;
   last: Promise<void> | null;
   cursorId: number | null;
@@ -22,16 +22,16 @@ export interface Line {
 
 /** A parsed request. Without a queue it can run immediately. */
 export interface Task {
-  readonly line: Line | null;
+  readonly queue: StreamQueue | null;
   run(): JsonText | Promise<JsonText>;
 }
 
 export class Streams {
   readonly #version: number;
-  readonly #queues = new Map<number, Line>();
+  readonly #queues = new Map<number, StreamQueue>();
   /** Includes streams whose id was released but whose requests still run. */
   readonly #open = new Set<Stream>();
-  readonly #cursors = new Map<number, { readonly line: Line; readonly cursor: Cursor }>();
+  readonly #cursors = new Map<number, { readonly queue: StreamQueue; readonly cursor: Cursor }>();
   readonly #stored = new StoredSql();
 
   constructor(version: number) {
@@ -47,10 +47,10 @@ export class Streams {
    * Parses a request. Ids are reserved and released immediately, because clients use them without
    * waiting for the response.
    */
-  *read(work: Work, fields: Fields): Steps<Task> {
+  *read(executor: Executor, fields: Fields): Steps<Task> {
     const type = textIn(fields, 'type');
-    const after = (line: Line | null, effect?: () => void): Task => ({
-      line,
+    const after = (queue: StreamQueue | null, effect?: () => void): Task => ({
+      queue,
       run() {
         effect?.();
         return done({ type });
@@ -58,27 +58,27 @@ export class Streams {
     });
     switch (type) {
       case 'open_stream':
-        this.#openStream(idIn(fields, 'stream_id'), work.call.api.limits.maxClientRequests);
+        this.#openStream(idIn(fields, 'stream_id'), executor.call.api.limits.maxClientRequests);
         return after(null);
       case 'close_stream': {
-        const line = this.#queues.get(idIn(fields, 'stream_id'));
-        if (line === undefined) return after(null);
-        const cursor = this.#dropCursor(line);
+        const queue = this.#queues.get(idIn(fields, 'stream_id'));
+        if (queue === undefined) return after(null);
+        const cursor = this.#dropCursor(queue);
         this.#queues.delete(idIn(fields, 'stream_id'));
-        return after(line, () => {
+        return after(queue, () => {
           cursor?.close();
-          line.stream.close();
-          this.#open.delete(line.stream);
+          queue.stream.close();
+          this.#open.delete(queue.stream);
         });
       }
       case 'open_cursor':
-        return after(yield* this.#openCursor(work, fields));
+        return after(yield* this.#openCursor(executor, fields));
       case 'fetch_cursor':
         return this.#fetch(idIn(fields, 'cursor_id'), idIn(fields, 'max_count'));
       case 'close_cursor': {
-        const line = this.#cursors.get(idIn(fields, 'cursor_id'))?.line ?? null;
-        const cursor = line && this.#dropCursor(line);
-        return after(line, () => cursor?.close());
+        const queue = this.#cursors.get(idIn(fields, 'cursor_id'))?.queue ?? null;
+        const cursor = queue && this.#dropCursor(queue);
+        return after(queue, () => cursor?.close());
       }
     }
     const request = yield* readRequest(fields);
@@ -86,9 +86,9 @@ export class Streams {
       this.#stored.change(request);
       return after(null);
     }
-    const line = this.#idleQueue(fields);
+    const queue = this.#idleQueue(fields);
     const resolved = this.#stored.resolve(request);
-    return { line, run: () => respond(work, line.stream, resolved, true) };
+    return { queue, run: () => respond(executor, queue.stream, resolved, true) };
   }
 
   /** Rolls back open transactions. Queued requests will fail. */
@@ -110,40 +110,40 @@ export class Streams {
     this.#queues.set(id, { stream, last: null, cursorId: null });
   }
 
-  *#openCursor(work: Work, fields: Fields): Steps<Line> {
+  *#openCursor(executor: Executor, fields: Fields): Steps<StreamQueue> {
     const id = idIn(fields, 'cursor_id');
     if (this.#cursors.has(id)) throw hranaError('CURSOR_ID_IN_USE', `cursor_id ${id} is in use`);
-    const line = this.#idleQueue(fields);
+    const queue = this.#idleQueue(fields);
     const steps = this.#stored.steps(yield* readBatch(fields));
-    this.#cursors.set(id, { line, cursor: new Cursor(work, line.stream, steps) });
-    line.cursorId = id;
-    return line;
+    this.#cursors.set(id, { queue, cursor: new Cursor(executor, queue.stream, steps) });
+    queue.cursorId = id;
+    return queue;
   }
 
   #fetch(id: number, count: number): Task {
     const found = this.#cursors.get(id);
     if (found === undefined) throw hranaError('CURSOR_NOT_OPEN', `cursor ${id} is not open`);
-    const { line, cursor } = found;
+    const { queue, cursor } = found;
     async function run(): Promise<string> {
       const entries = await cursor.take(count);
       return `{"type":"fetch_cursor","entries":[${entries}],"done":${cursor.isDone}}`;
     }
-    return { line, run };
+    return { queue, run };
   }
 
-  #dropCursor(line: Line): Cursor | undefined {
-    if (line.cursorId === null) return undefined;
-    const cursor = this.#cursors.get(line.cursorId)?.cursor;
-    this.#cursors.delete(line.cursorId);
-    line.cursorId = null;
+  #dropCursor(queue: StreamQueue): Cursor | undefined {
+    if (queue.cursorId === null) return undefined;
+    const cursor = this.#cursors.get(queue.cursorId)?.cursor;
+    this.#cursors.delete(queue.cursorId);
+    queue.cursorId = null;
     return cursor;
   }
 
-  #idleQueue(fields: Fields): Line {
+  #idleQueue(fields: Fields): StreamQueue {
     const id = idIn(fields, 'stream_id');
-    const line = this.#queues.get(id);
-    if (line === undefined) throw hranaError('STREAM_NOT_OPEN', `stream ${id} is not open`);
-    if (line.cursorId === null) return line;
+    const queue = this.#queues.get(id);
+    if (queue === undefined) throw hranaError('STREAM_NOT_OPEN', `stream ${id} is not open`);
+    if (queue.cursorId === null) return queue;
     throw hranaError('CURSOR_OPEN', `stream ${id} has an open cursor`, 'close the cursor first');
   }
 }

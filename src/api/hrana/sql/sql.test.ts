@@ -1,4 +1,4 @@
-/** What Hrana reads from the text of a statement, held against SQLite. */
+/** Compares Hrana's analysis of statements with SQLite's. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { all, CommandHost, limits } from '../../../../test/conformance/engine-support.ts';
@@ -16,7 +16,7 @@ const writer = engineUnderTest().openWriter(
 );
 const RUNS = { seed: 1, numRuns: 500 };
 
-test('arguments go where SQLite puts them', () => {
+test('arguments bind to the same parameters as in SQLite', () => {
   const term = fc.constantFrom(
     '?',
     '?1',
@@ -55,7 +55,7 @@ test('arguments go where SQLite puts them', () => {
   fc.assert(property, RUNS);
 });
 
-test('reads are told from writes behind comments and common table expressions', () => {
+test('kindOf distinguishes reads from writes after comments and common table expressions', () => {
   writer.exec('CREATE TABLE t (a)');
   const before = fc.constantFrom('', '\n', '/* select */', '-- delete\n', ';');
   const tables = fc.subarray([

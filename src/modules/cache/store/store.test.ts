@@ -9,13 +9,13 @@ import { Store } from './store.ts';
 
 const ROOMY = { cacheEntries: Infinity, cacheBytes: Infinity };
 
-/** Durable caches with checkpoints that build on each other. */
+/** Durable caches with incremental checkpoints. */
 class Checkpointed {
   caches = new DurableCaches();
   readonly pairs = new Map<string, SectionPair>();
   #mark: number | null = null;
 
-  /** Returns what writes the checkpoint, and tells how many bytes that were. */
+  /** Returns a function that writes the checkpoint and returns its size. */
   cut() {
     const frozen = this.caches.freeze();
     return () => {
@@ -55,7 +55,7 @@ const memoryOf = (store: Store) =>
   store.freeze().segments.reduce((sum, { bytes }) => sum + bytes.length, 0);
 
 test.each([5, 30, 300, 3000])(
-  'with room for %i it holds what a map in the order of use holds, and so do its checkpoints',
+  'a store with capacity %i matches an LRU map, and so do its checkpoints',
   (room) => {
     const { random } = createVirtualWorld(room);
     const node = new Checkpointed();
@@ -108,7 +108,7 @@ test.each([5, 30, 300, 3000])(
   },
 );
 
-test('entries that stay between many that go keep no memory of those', () => {
+test('long-lived entries do not pin the memory of removed neighbours', () => {
   const store = new Store(1);
   const value = EncodedContent.of('x'.repeat(100));
   for (let i = 0; i < 100_000; i++) {
@@ -140,7 +140,7 @@ test('a checkpoint needs the extended format only for touched entries and reserv
   ]);
 });
 
-test('a few writes all over a cache make a small checkpoint', () => {
+test('a few scattered writes make a small checkpoint', () => {
   const node = new Checkpointed();
   const value = EncodedContent.of('x'.repeat(100));
   for (let i = 0; i < 20_000; i++) node.caches.store.put('c', `${i}`, value, Infinity);
@@ -150,7 +150,7 @@ test('a few writes all over a cache make a small checkpoint', () => {
 });
 
 test.each([4000, 9000, 20_000])(
-  'a cache that is filled with values of %i bytes and cleared, again and again, does not grow',
+  'a cache that is repeatedly filled with values of %i bytes and cleared does not grow',
   (bytes) => {
     const store = new Store(1);
     const value = EncodedContent.of(new Uint8Array(bytes));
@@ -163,7 +163,7 @@ test.each([4000, 9000, 20_000])(
   },
 );
 
-test('stores that lay their entries out differently let the same ones go, when more are due than one step takes', () => {
+test('stores with different layouts remove the same entries when more are due than one step allows', () => {
   const { random } = createVirtualWorld(1);
   const nodes = [new Checkpointed(), new Checkpointed()] as const;
   for (let now = 0; now < 50; now++) {

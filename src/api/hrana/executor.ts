@@ -21,7 +21,7 @@ const SLOW_FACTOR = 6;
 /** Statements up to this length pass any `sqlBytes` setting. */
 const SHORT_CHARS = 256;
 
-export class Work {
+export class Executor {
   readonly call: Call<unknown>;
   readonly slice: Slice;
   /** Size of the results that wait to be sent. */
