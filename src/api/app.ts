@@ -259,7 +259,7 @@ function createContext(options: ApiOptions): ApiContext {
       options.origins ??
       createOriginPolicy({ origins: [], url: service.url, authenticated: gate.required }),
     logger: options.logger ?? silentLogger,
-    guests: new Set(),
+    resources: new Set(),
     bodies: createBodyReader(limits, { monotonicMs }),
     counter: createRequestCounter(),
     monitor: options.monitor ?? new Monitor(monotonicMs),

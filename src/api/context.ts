@@ -40,7 +40,7 @@ export interface Operations {
  * A resource that outlives an HTTP request: a Hrana WebSocket, or a Hrana stream that waits for its
  * baton.
  */
-export interface Guest {
+export interface OpenResource {
   /**
    * True during a request or an open transaction. It prevents a Durable Object from hibernating.
    */
@@ -66,7 +66,7 @@ export interface ApiContext {
   readonly stream: Pick<StreamServer, 'exchange' | 'stats'> | undefined;
   /** Creates an embedded client, for imports. */
   readonly client: ((service: NodeService) => Client) | undefined;
-  readonly guests: Set<Guest>;
+  readonly resources: Set<OpenResource>;
   readonly bodies: BodyReader;
   readonly counter: RequestCounter;
   readonly monitor: Monitor;

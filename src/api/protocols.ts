@@ -44,7 +44,7 @@ type Load = () => Promise<{
   readonly routes: readonly AnyRoute[];
   accept?(api: ApiContext, link: Link, offer: HranaOffer): LinkEvents;
   /** Serves a request of Hrana 1, whose paths belong to the HTTP API. Never rejects. */
-  answerVersion1?(call: Call<unknown>, type: Hrana1Type): Promise<Answer>;
+  serveVersion1?(call: Call<unknown>, type: Hrana1Type): Promise<Answer>;
 }>;
 const loaders = new Map<Protocol, Load>();
 

@@ -38,7 +38,7 @@ export interface RouteDescription<B = unknown> {
   /** Accepts an `Idempotency-Key`. */
   readonly keyed?: boolean | undefined;
   /** The shape of a JSON response, or the media type of any other. */
-  readonly answer: Shape<unknown> | string;
+  readonly response: Shape<unknown> | string;
 }
 
 /** Null if the route requires no token. */
@@ -50,6 +50,6 @@ export function roleFor({ access }: Pick<RouteDescription, 'access'>): Role | nu
 export const TICKET = 'access_token';
 
 /** Whether the route serves `EventSource`, which cannot send headers. */
-export function takesTicket({ method, answer }: RouteDescription): boolean {
-  return method === 'GET' && answer === 'text/event-stream';
+export function takesTicket({ method, response }: RouteDescription): boolean {
+  return method === 'GET' && response === 'text/event-stream';
 }

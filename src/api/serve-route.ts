@@ -59,7 +59,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: Door): Se
         const hrana = await loaderOf(HRANA)();
         call.api = apiOf(api, caller!, api.monitor.door(HRANA.name), parent);
         call.body = json;
-        response = await hrana.answerVersion1!(call, route.hrana1);
+        response = await hrana.serveVersion1!(call, route.hrana1);
       } else {
         if (route.hrana1) caller!.needs(role!, name);
         const body = route.body && readBody(api, route, request, json);

@@ -1,35 +1,31 @@
-/** How long a lease on a lock or an event is unless a client says otherwise, how often it is renewed, and when it is taken for lost. */
+/** Client-side renewal of leases on locks and on events of consumer groups. */
 import type { Driver } from '../client/driver.ts';
 import type { ModuleCalls } from '../client/module-calls.ts';
 import type { QuorliteError } from '../wire/error.ts';
 import type { ModuleCall } from '../wire/module-operation.ts';
 
-/** Milliseconds. */
 export const DEFAULT_TTL_MS = 10_000;
-/** A failed renewal is tried again after this part of the lease. */
-const AGAIN_PART = 10;
+/** A failed renewal is retried after the TTL divided by this. */
+const RETRY_DIVISOR = 10;
 
-/** What a client renews leases with. */
 export interface Leasing {
   readonly calls: ModuleCalls;
   readonly clock: Pick<Driver, 'pause' | 'monotonicMs'>;
 }
 
-/** Times of a lease, milliseconds. */
 export interface Lease {
   readonly ttlMs: number;
-  /** After so long it is not renewed any more. */
+  /** Renewal stops after this time. */
   readonly maxHoldMs: number;
-  /** It counts from here, by the client's clock. */
+  /** Start of the lease on the client's monotonic clock. */
   readonly leasedAt: number;
 }
 
-/** Whether an error says that a lease has ended. */
 export function isLoss(error: unknown): boolean {
   return (error as QuorliteError).code === 'LOCK_LOST';
 }
 
-/** Resolves when the lease has ended, or its client is closed; rejects when `signal` fires. */
+/** Resolves when the lease is lost or the client is closed. Rejects when `signal` aborts. */
 export async function renewUntilLost(
   { calls, clock }: Leasing,
   renewal: ModuleCall,
@@ -43,7 +39,7 @@ export async function renewUntilLost(
     await clock.pause(Math.max(1, Math.min(next, endsAt) - clock.monotonicMs()), signal);
     const now = clock.monotonicMs();
     if (now >= endsAt) return;
-    next = now + ttlMs / AGAIN_PART;
+    next = now + ttlMs / RETRY_DIVISOR;
     if (now >= last) continue;
     try {
       await calls.write(renewal, { signal, timeoutMs: endsAt - now });

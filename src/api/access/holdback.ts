@@ -13,7 +13,7 @@ const HELD_MS = 250;
  * Delayed responses are released in small batches, so a flood gets little of the event loop however
  * many connections it uses.
  */
-const PACE = { answers: 2, pauseMs: 1 } as const;
+const PACE = { responses: 2, pauseMs: 1 } as const;
 
 export class Holdback {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>;
@@ -43,7 +43,7 @@ export class Holdback {
   }
 
   readonly #releaseSome = (): void => {
-    for (let left = PACE.answers; left > 0 && this.#due.length > 0; left--) {
+    for (let left = PACE.responses; left > 0 && this.#due.length > 0; left--) {
       this.#held--;
       this.#due.shift()!();
     }

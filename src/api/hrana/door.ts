@@ -26,10 +26,10 @@ export class HranaDoor {
   }
 
   get uses(): number {
-    return [...this.#api.guests].filter((resource) => resource.isBusy).length;
+    return [...this.#api.resources].filter((resource) => resource.isBusy).length;
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#api.guests].map((resource) => resource.leave()));
+    await Promise.all([...this.#api.resources].map((resource) => resource.leave()));
   }
 }

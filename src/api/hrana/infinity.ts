@@ -8,7 +8,7 @@ import { hranaError } from './errors.ts';
 import type { Executor } from './executor.ts';
 import type { StepOutcome } from './results.ts';
 
-/** How those clients identify themselves in `x-libsql-client-version`. */
+/** Prefix of those clients' `x-libsql-client-version` header. */
 const STRICT_CLIENT = 'libsql-remote-';
 
 /** `outcome`, or an error in its place if the client cannot decode its rows. */

@@ -9,7 +9,7 @@ import { pipeline } from './http/pipeline.ts';
 import { refuseGrpcSync, refuseSync, syncInfo } from './http/sync.ts';
 import { hranaRefusal } from './refusal.ts';
 
-export { answerVersion1 } from './http/version-1.ts';
+export { serveVersion1 } from './http/version-1.ts';
 export { accept } from './socket/connection.ts';
 
 function hrana(
@@ -25,7 +25,7 @@ function hrana(
     access,
     handle,
     summary,
-    answer: 'application/json',
+    response: 'application/json',
     foreign: hranaRefusal,
   });
 }

@@ -109,11 +109,11 @@ function operation(route: RouteDescription, schemas: Map<string, unknown>): unkn
   };
 }
 
-function success({ answer, summary }: RouteDescription, schemas: Map<string, unknown>): unknown {
+function success({ response, summary }: RouteDescription, schemas: Map<string, unknown>): unknown {
   const content =
-    typeof answer === 'string'
-      ? { [answer]: {} }
-      : { 'application/json': { schema: inline(answer, schemas) } };
+    typeof response === 'string'
+      ? { [response]: {} }
+      : { 'application/json': { schema: inline(response, schemas) } };
   return { description: summary, content };
 }
 

@@ -84,21 +84,21 @@ const STATEMENT_REQUIRED = ['rowsAffected', 'lastInsertRowid'];
 const POSITION_REQUIRED = ['index', 'history'];
 
 /** One statement of a transaction or batch. */
-export const statementAnswer: Shape<unknown> = described('StatementResult', {
+export const statementSchema: Shape<unknown> = described('StatementResult', {
   type: 'object',
   required: STATEMENT_REQUIRED,
   properties: statementFields,
 });
 
 /** `POST /v1/execute`. */
-export const executeAnswer: Shape<unknown> = described('ExecuteAnswer', {
+export const executeSchema: Shape<unknown> = described('ExecuteAnswer', {
   type: 'object',
   required: [...STATEMENT_REQUIRED, ...POSITION_REQUIRED],
   properties: { ...statementFields, ...POSITION_SCHEMA },
 });
 
 /** `POST /v1/query`. */
-export const queryAnswer: Shape<unknown> = described('QueryAnswer', {
+export const querySchema: Shape<unknown> = described('QueryAnswer', {
   type: 'object',
   required: ['columns', 'rows', 'lagMs', ...POSITION_REQUIRED],
   properties: {
@@ -113,14 +113,14 @@ export const queryAnswer: Shape<unknown> = described('QueryAnswer', {
 });
 
 /** `POST /v1/txn`. */
-export const txnAnswer: Shape<unknown> = described('TxnAnswer', {
+export const txnSchema: Shape<unknown> = described('TxnAnswer', {
   type: 'object',
   required: ['results', ...POSITION_REQUIRED],
-  properties: { results: { type: 'array', items: statementAnswer }, ...POSITION_SCHEMA },
+  properties: { results: { type: 'array', items: statementSchema }, ...POSITION_SCHEMA },
 });
 
 /** `POST /v1/batch`. */
-export const batchAnswer: Shape<unknown> = described('BatchAnswer', {
+export const batchSchema: Shape<unknown> = described('BatchAnswer', {
   type: 'object',
   required: ['results', ...POSITION_REQUIRED],
   properties: {
@@ -128,7 +128,7 @@ export const batchAnswer: Shape<unknown> = described('BatchAnswer', {
       type: 'array',
       items: {
         oneOf: [
-          statementAnswer,
+          statementSchema,
           { type: 'object', required: ['error'], properties: { error: problemShape } },
         ],
       },

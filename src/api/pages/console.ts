@@ -123,7 +123,7 @@ export const consoleRoutes: readonly AnyRoute[] = [
     path: '/',
     summary: 'Get the web console',
     access: 'page',
-    answer: 'text/html',
+    response: 'text/html',
     handle: page,
   }),
   route({
@@ -131,7 +131,7 @@ export const consoleRoutes: readonly AnyRoute[] = [
     path: `/${FOLDER}/:file`,
     summary: 'Get a static file of the web console',
     access: 'page',
-    answer: 'application/octet-stream',
+    response: 'application/octet-stream',
     handle: file,
   }),
 ];

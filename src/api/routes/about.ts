@@ -11,7 +11,7 @@ import { type AnyRoute, route } from '../route.ts';
 import { admitOrigin } from '../serve-route.ts';
 import { described } from '../shape.ts';
 
-const versionAnswer = described('Version', {
+const versionSchema = described('Version', {
   type: 'object',
   required: ['name', 'version'],
   properties: {
@@ -54,7 +54,7 @@ export const aboutRoutes: readonly AnyRoute[] = [
     path: '/openapi.json',
     summary: 'Get the OpenAPI 3.1 description of this API',
     access: 'page',
-    answer: described('OpenApi', { type: 'object' }),
+    response: described('OpenApi', { type: 'object' }),
     handle: document,
   }),
   route({
@@ -62,7 +62,7 @@ export const aboutRoutes: readonly AnyRoute[] = [
     path: '/v1/version',
     summary: 'Get the version, engine and runtime of this node',
     access: 'read',
-    answer: versionAnswer,
+    response: versionSchema,
     handle({ api }) {
       const { version, engine, runtime } = api.about;
       return jsonResponse(api, JSON.stringify({ name: 'quorlite', version, engine, runtime }));
@@ -73,7 +73,7 @@ export const aboutRoutes: readonly AnyRoute[] = [
     path: '/v1/stream',
     summary: 'Open a WebSocket for the binary client protocol',
     access: 'open',
-    answer: 'application/octet-stream',
+    response: 'application/octet-stream',
     handle: stream,
   }),
 ];

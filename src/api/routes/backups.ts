@@ -73,7 +73,7 @@ async function archive(call: Call): Promise<Response> {
 }
 
 /** Runs a request that reads or writes a full backup, with a longer timeout. */
-export async function answerSlowly(call: Call<unknown>, request: BackupRequest): Promise<Answer> {
+export async function runSlowRequest(call: Call<unknown>, request: BackupRequest): Promise<Answer> {
   return jsonResponse(
     call.api,
     JSON.stringify(await requestBackups(call, request, TIMEOUT_FACTOR)),
@@ -94,15 +94,15 @@ export const backupRoutes: readonly AnyRoute[] = [
     summary: 'Take a full backup',
     body: object<{ readonly [name: string]: never }>({}, []),
     bodyOptional: true,
-    answer: described('Backup', ENTRY),
-    handle: (call) => answerSlowly(call, { op: 'create' }),
+    response: described('Backup', ENTRY),
+    handle: (call) => runSlowRequest(call, { op: 'create' }),
   }),
   route({
     ...BACKUP_ROUTE,
     method: 'GET',
     path: '/v1/backups',
     summary: 'List backups and the time range that each can restore',
-    answer: described('BackupsAnswer', {
+    response: described('BackupsAnswer', {
       type: 'object',
       required: ['backups'],
       properties: { backups: { type: 'array', items: ENTRY } },
@@ -118,7 +118,7 @@ export const backupRoutes: readonly AnyRoute[] = [
     method: 'GET',
     path: '/v1/backups/:name',
     summary: 'Download the latest full backup and the log entries after it as a tar file',
-    answer: 'application/x-tar',
+    response: 'application/x-tar',
     handle: archive,
   }),
 ];

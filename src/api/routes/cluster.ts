@@ -62,7 +62,7 @@ const transferBody: Shape<TransferBody> = object<TransferBody>(
 
 const role = { type: 'string', enum: ['leader', 'follower', 'learner', 'candidate', 'unknown'] };
 
-const clusterAnswer = described('ClusterStatus', {
+const clusterSchema = described('ClusterStatus', {
   type: 'object',
   properties: {
     clusterId: { type: 'string', description: 'Cluster ID; empty before bootstrap' },
@@ -176,7 +176,7 @@ export const clusterRoutes: readonly AnyRoute[] = [
     query: {
       view: 'Set to "leader" for the view of the leader, which includes replication progress. If the leader does not respond, this node returns its own view. `node` identifies the source',
     },
-    answer: clusterAnswer,
+    response: clusterSchema,
     handle: status,
   }),
   route<AddBody>({
@@ -185,7 +185,7 @@ export const clusterRoutes: readonly AnyRoute[] = [
     summary: 'Add a node as a learner, then promote it unless voter is false',
     access: 'admin',
     body: addBody,
-    answer: clusterAnswer,
+    response: clusterSchema,
     handle(call) {
       const { id, url, voter = true, timeoutMs } = call.body;
       return change(call, { op: 'addMember', id, url, voter }, timeoutMs);
@@ -197,7 +197,7 @@ export const clusterRoutes: readonly AnyRoute[] = [
     summary: 'Remove a node',
     access: 'admin',
     query: { timeoutMs: 'Request timeout in milliseconds' },
-    answer: clusterAnswer,
+    response: clusterSchema,
     handle: (call) => change(call, { op: 'removeMember', id: memberOf(call) }, timeoutQuery(call)),
   }),
   route<WaitBody>({
@@ -207,7 +207,7 @@ export const clusterRoutes: readonly AnyRoute[] = [
     access: 'admin',
     body: waitBody,
     bodyOptional: true,
-    answer: clusterAnswer,
+    response: clusterSchema,
     handle: (call) => change(call, { op: 'promote', id: memberOf(call) }, call.body.timeoutMs),
   }),
   route<TransferBody>({
@@ -217,7 +217,7 @@ export const clusterRoutes: readonly AnyRoute[] = [
     access: 'admin',
     body: transferBody,
     bodyOptional: true,
-    answer: clusterAnswer,
+    response: clusterSchema,
     handle: (call) => change(call, { op: 'transfer', to: call.body.to }, call.body.timeoutMs),
   }),
 ];

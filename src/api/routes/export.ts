@@ -130,6 +130,6 @@ export const exportRoute: AnyRoute = route({
     ...FRESHNESS_QUERY,
     timeoutMs: 'Time to wait for the export to start, in milliseconds',
   },
-  answer: 'application/vnd.sqlite3',
+  response: 'application/vnd.sqlite3',
   handle: exportDatabase,
 });

@@ -5,7 +5,7 @@ import type { Call } from '../context.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described } from '../shape.ts';
 
-const healthAnswer = described('Health', {
+const healthSchema = described('Health', {
   type: 'object',
   required: ['ok', 'reasons'],
   properties: {
@@ -33,7 +33,7 @@ export const healthRoutes: readonly AnyRoute[] = [
     path: '/livez',
     summary: 'Liveness check; restart the node if it returns 503',
     access: 'open',
-    answer: healthAnswer,
+    response: healthSchema,
     handle: (call) => show(call, call.api.service.live()),
   }),
   route({
@@ -41,7 +41,7 @@ export const healthRoutes: readonly AnyRoute[] = [
     path: '/readyz',
     summary: 'Readiness check; returns 503 while the node cannot serve requests',
     access: 'open',
-    answer: healthAnswer,
+    response: healthSchema,
     handle(call) {
       const response = show(call, readiness(call));
       // A proxy has no token, but must not mix nodes of different clusters.

@@ -108,7 +108,7 @@ export const importRoutes: readonly AnyRoute[] = [
       name: 'File name',
       ...Object.fromEntries(Object.entries(TEXT_OPTIONS).map(([name, { help }]) => [name, help])),
     },
-    answer: JSON_TYPE,
+    response: JSON_TYPE,
     handle: importBody,
   }),
   route({
@@ -116,7 +116,7 @@ export const importRoutes: readonly AnyRoute[] = [
     path: '/v1/import',
     summary: 'Discard an unfinished import',
     access: 'admin',
-    answer: JSON_TYPE,
+    response: JSON_TYPE,
     handle: async (call) =>
       respond(
         call,

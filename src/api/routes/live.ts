@@ -166,7 +166,7 @@ export const liveRoutes: readonly AnyRoute[] = [
       ...FRESHNESS_QUERY,
       timeoutMs: 'Time to wait for the initial result, in milliseconds',
     },
-    answer: EVENT_STREAM,
+    response: EVENT_STREAM,
     handle: (call) => serve(call, bodyInQuery(call)),
   }),
   route({
@@ -175,7 +175,7 @@ export const liveRoutes: readonly AnyRoute[] = [
     summary: SUMMARY,
     access: 'read',
     body: liveBody,
-    answer: EVENT_STREAM,
+    response: EVENT_STREAM,
     handle: (call) => serve(call, call.body),
   }),
 ];

@@ -45,7 +45,7 @@ const statement: JsonSchema = {
   params,
 };
 
-const logAnswer = described('LogAnswer', {
+const logSchema = described('LogAnswer', {
   type: 'object',
   required: ['entries', 'first', 'last', 'commit', 'applied', 'index', 'history'],
   properties: {
@@ -140,7 +140,7 @@ export const logRoutes: readonly AnyRoute[] = [
       limit: `Maximum number of entries, up to ${MAX_ENTRIES}. Default: ${DEFAULT_ENTRIES}`,
       values: 'If true, include parameter values as well as their types',
     },
-    answer: logAnswer,
+    response: logSchema,
     handle: readLog,
   }),
 ];

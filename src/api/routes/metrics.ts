@@ -64,7 +64,7 @@ export const metricsRoutes: readonly AnyRoute[] = [
     path: '/metrics',
     summary: 'Get metrics in the Prometheus text format',
     access: 'read',
-    answer: PROMETHEUS_TEXT,
+    response: PROMETHEUS_TEXT,
     handle({ api }) {
       const clients = api.stream === undefined ? [] : clientMetrics(api.stream.stats());
       const text = metricsText([...api.service.metrics(), ...clients, ...api.counter.metrics()]);

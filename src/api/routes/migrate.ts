@@ -33,7 +33,7 @@ const migrateBody: Shape<MigrateBody> = object<MigrateBody>(
   ['migrations'],
 );
 
-const migrateAnswer = described('MigrateAnswer', {
+const migrateSchema = described('MigrateAnswer', {
   type: 'object',
   required: ['applied', 'current', 'index', 'history'],
   properties: {
@@ -82,7 +82,7 @@ export const migrateRoutes: readonly AnyRoute[] = [
     access: 'write',
     body: migrateBody,
     keyed: true,
-    answer: migrateAnswer,
+    response: migrateSchema,
     handle: migrate,
   }),
 ];

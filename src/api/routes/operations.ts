@@ -42,7 +42,7 @@ export const operationsRoutes: readonly AnyRoute[] = [
     path: '/v1/slow-queries',
     summary: 'List the slow queries of this node with their query plans',
     access: 'admin',
-    answer: described('SlowQueries', {
+    response: described('SlowQueries', {
       type: 'object',
       properties: { queries: { type: 'array', items: SLOW_QUERY } },
     }),
@@ -53,7 +53,7 @@ export const operationsRoutes: readonly AnyRoute[] = [
     path: '/v1/config/reload',
     summary: 'Reload the configuration of this node',
     access: 'admin',
-    answer: described('Reloaded', {
+    response: described('Reloaded', {
       type: 'object',
       properties: { applied: NAMES, needRestart: NAMES },
     }),

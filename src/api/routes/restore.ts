@@ -2,7 +2,7 @@
 import type { RestoreRequest, VerifyRequest } from '../../node/restore-contract.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, flag, integer, object, text } from '../shape.ts';
-import { answerSlowly, BACKUP_ROUTE } from './backups.ts';
+import { BACKUP_ROUTE, runSlowRequest } from './backups.ts';
 
 const POINT = {
   at: text('Target time: ISO 8601 with a time zone, or a relative time such as "10m ago"'),
@@ -33,8 +33,8 @@ export const restoreRoutes: readonly AnyRoute[] = [
     summary: 'Verify a backup by replaying it and comparing the database hash',
     body: object<VerifyRequest>(POINT, []),
     bodyOptional: true,
-    answer: described('Verification', { type: 'object', properties: VERIFIED }),
-    handle: (call) => answerSlowly(call, { ...call.body, op: 'verify' }),
+    response: described('Verification', { type: 'object', properties: VERIFIED }),
+    handle: (call) => runSlowRequest(call, { ...call.body, op: 'verify' }),
   }),
   route({
     ...BACKUP_ROUTE,
@@ -45,7 +45,7 @@ export const restoreRoutes: readonly AnyRoute[] = [
       { ...POINT, dryRun: flag('Verify the backup without restoring it') },
       [],
     ),
-    answer: described('RestoreResult', {
+    response: described('RestoreResult', {
       type: 'object',
       properties: {
         ...VERIFIED,
@@ -56,6 +56,6 @@ export const restoreRoutes: readonly AnyRoute[] = [
         },
       },
     }),
-    handle: (call) => answerSlowly(call, { ...call.body, op: 'restore' }),
+    handle: (call) => runSlowRequest(call, { ...call.body, op: 'restore' }),
   }),
 ];

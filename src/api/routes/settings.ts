@@ -30,7 +30,7 @@ const properties: JsonSchema = Object.fromEntries(
   ]),
 );
 
-const settingsAnswer = described('SettingsAnswer', {
+const settingsSchema = described('SettingsAnswer', {
   type: 'object',
   required: ['settings', 'index', 'history'],
   properties: { settings: { type: 'object', properties }, ...POSITION_SCHEMA },
@@ -54,7 +54,7 @@ export const settingsRoutes: readonly AnyRoute[] = [
     path: '/v1/settings',
     summary: 'Get the cluster settings as applied on this node',
     access: 'read',
-    answer: settingsAnswer,
+    response: settingsSchema,
     handle: getSettings,
   }),
   route<Patch>({
@@ -64,7 +64,7 @@ export const settingsRoutes: readonly AnyRoute[] = [
     access: 'admin',
     body: patchBody,
     keyed: true,
-    answer: settingsAnswer,
+    response: settingsSchema,
     handle: patchSettings,
   }),
 ];

@@ -10,7 +10,7 @@ import { exportRoute } from './export.ts';
 type Nothing = { readonly [name: string]: never };
 const emptyBody: Shape<Nothing> = object<Nothing>({}, []);
 
-const snapshotAnswer = described('SnapshotAnswer', {
+const snapshotSchema = described('SnapshotAnswer', {
   type: 'object',
   required: ['bytes', 'index', 'history'],
   properties: {
@@ -46,7 +46,7 @@ export const snapshotRoutes: readonly AnyRoute[] = [
     body: emptyBody,
     bodyOptional: true,
     query: { timeoutMs: 'Request timeout in milliseconds' },
-    answer: snapshotAnswer,
+    response: snapshotSchema,
     handle: snapshot,
   }),
   exportRoute,

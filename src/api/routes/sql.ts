@@ -14,7 +14,7 @@ import { inPieces, type JsonText, joined } from '../json/pieces.ts';
 import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
 import { jsonOf, paramsShape, sqlShape, txnParamsShape } from '../json/values.ts';
 import type { Answer } from '../messages.ts';
-import { batchAnswer, executeAnswer, queryAnswer, txnAnswer } from '../openapi/schemas.ts';
+import { batchSchema, executeSchema, querySchema, txnSchema } from '../openapi/schemas.ts';
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
 import { type AnyRoute, route } from '../route.ts';
@@ -274,7 +274,7 @@ export const sqlRoutes: readonly AnyRoute[] = [
     hrana1: 'execute',
     body: executeBody,
     keyed: true,
-    answer: executeAnswer,
+    response: executeSchema,
     handle: execute,
   }),
   route<QueryBody>({
@@ -283,7 +283,7 @@ export const sqlRoutes: readonly AnyRoute[] = [
     summary: 'Run a read-only query; a write fails with SQL_READ_ONLY',
     access: 'read',
     body: queryBody,
-    answer: queryAnswer,
+    response: querySchema,
     handle: query,
   }),
   route<TxnBody>({
@@ -293,7 +293,7 @@ export const sqlRoutes: readonly AnyRoute[] = [
     access: 'write',
     body: txnBody,
     keyed: true,
-    answer: txnAnswer,
+    response: txnSchema,
     handle: txn,
   }),
   route<BatchBody>({
@@ -304,7 +304,7 @@ export const sqlRoutes: readonly AnyRoute[] = [
     hrana1: 'batch',
     body: batchBody,
     keyed: true,
-    answer: batchAnswer,
+    response: batchSchema,
     handle: batch,
   }),
 ];

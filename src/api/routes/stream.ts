@@ -33,7 +33,7 @@ export const streamRoutes: readonly AnyRoute[] = [
     path: STREAM_PATH,
     summary: 'Exchange frames of the binary client protocol without a WebSocket',
     access: 'read',
-    answer: STREAM_MEDIA_TYPE,
+    response: STREAM_MEDIA_TYPE,
     handle: exchange,
   }),
 ];

@@ -29,7 +29,7 @@ import type { Call } from '../context.ts';
 import { type RowFormat, rowsText } from '../json/rows.ts';
 import { paramsShape, sqlShape } from '../json/values.ts';
 import type { Answer } from '../messages.ts';
-import { executeAnswer, txnAnswer } from '../openapi/schemas.ts';
+import { executeSchema, txnSchema } from '../openapi/schemas.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { described, flag, integer, object, oneOf, text } from '../shape.ts';
 import { keyOf } from '../write.ts';
@@ -155,7 +155,7 @@ function randomHex(bytes: number): string {
   return hexOf(crypto.getRandomValues(new Uint8Array(bytes)));
 }
 
-const transactionAnswer = described('TransactionAnswer', {
+const transactionSchema = described('TransactionAnswer', {
   type: 'object',
   required: ['id', 'index', 'history'],
   properties: { id: { type: 'string', description: 'Transaction ID' }, ...POSITION_SCHEMA },
@@ -191,7 +191,7 @@ export const transactionRoutes: readonly AnyRoute[] = [
       [],
     ),
     bodyOptional: true,
-    answer: transactionAnswer,
+    response: transactionSchema,
     handle: begin,
   }),
   route<StatementBody>({
@@ -202,7 +202,7 @@ export const transactionRoutes: readonly AnyRoute[] = [
     body: object<StatementBody>({ sql: sqlShape, params: paramsShape, ...STATEMENT_FIELDS }, [
       'sql',
     ]),
-    answer: executeAnswer,
+    response: executeSchema,
     handle: execute,
   }),
   route<ScriptBody>({
@@ -214,7 +214,7 @@ export const transactionRoutes: readonly AnyRoute[] = [
       { sql: text('SQL statements, separated by semicolons', 1), ...STATEMENT_FIELDS },
       ['sql'],
     ),
-    answer: txnAnswer,
+    response: txnSchema,
     handle: batch,
   }),
   route({
@@ -225,7 +225,7 @@ export const transactionRoutes: readonly AnyRoute[] = [
     body: object<Pick<BeginBody, 'timeoutMs'>>({ timeoutMs: timeoutShape }, []),
     bodyOptional: true,
     keyed: true,
-    answer: transactionAnswer,
+    response: transactionSchema,
     handle: commit,
   }),
   route({
@@ -234,7 +234,7 @@ export const transactionRoutes: readonly AnyRoute[] = [
     summary: 'Roll back a transaction if it is still open',
     access: 'read',
     query: { timeoutMs: 'Request timeout in milliseconds' },
-    answer: transactionAnswer,
+    response: transactionSchema,
     handle: rollback,
   }),
 ];

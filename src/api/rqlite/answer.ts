@@ -12,7 +12,7 @@ export const RQLITE_VERSION = 'v10.2.7+quorlite';
 const ESCAPED = /[<>&\u2028\u2029]/g;
 
 /** `json` is a string, or a generator that yields pieces and returns the last one. */
-export function answerJson(
+export function rqliteResponse(
   { api }: Call,
   { given }: Options,
   json: string | Generator<string, string>,

@@ -6,7 +6,7 @@ import { badRequest } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import type { Answer } from '../messages.ts';
 import { importFrom } from '../routes/import.ts';
-import { answerJson, redirection } from './answer.ts';
+import { redirection, rqliteResponse } from './answer.ts';
 import { textOf } from './body.ts';
 import type { Options } from './options.ts';
 import { askOwnRoute } from './own-routes.ts';
@@ -58,5 +58,5 @@ export async function load(call: Call, options: Options): Promise<Answer> {
   }
   const query = new URLSearchParams({ existing: 'replace', allowDangling: '', name: 'the body' });
   await importFrom({ ...call, request, query }, new AbortController());
-  return answerJson(call, options, '{"results":[]}');
+  return rqliteResponse(call, options, '{"results":[]}');
 }

@@ -4,7 +4,7 @@ import { badRequest, QuorliteError } from '../../wire/error.ts';
 import type { Call } from '../context.ts';
 import type { Answer } from '../messages.ts';
 import { isObject } from '../shape.ts';
-import { answerJson, noLeader, proxyOf, RQLITE_VERSION, redirection } from './answer.ts';
+import { noLeader, proxyOf, RQLITE_VERSION, redirection, rqliteResponse } from './answer.ts';
 import { readJson } from './body.ts';
 import type { Options } from './options.ts';
 import { askOwnRoute } from './own-routes.ts';
@@ -24,7 +24,7 @@ export function status(call: Call, options: Options): Answer {
   for (const key of options.given.get('key')?.split('.').filter(Boolean) ?? []) {
     shown = isObject(shown) && Object.hasOwn(shown, key) ? shown[key] : undefined;
   }
-  return answerJson(call, options, JSON.stringify(shown ?? {}));
+  return rqliteResponse(call, options, JSON.stringify(shown ?? {}));
 }
 
 function storeOf({ api: { service } }: Call): object {
@@ -68,7 +68,7 @@ export function nodes(call: Call, options: Options): Answer {
     given.get('ver') === '2'
       ? { nodes: list }
       : Object.fromEntries(list.map((one) => [one.id, one]));
-  return answerJson(call, options, JSON.stringify(shown));
+  return rqliteResponse(call, options, JSON.stringify(shown));
 }
 
 /** `GET /leader`. */
@@ -76,7 +76,7 @@ export function leader(call: Call, options: Options): Answer {
   const cluster = call.api.service.status();
   const member = cluster.members.find(({ id }) => id === cluster.leader);
   if (member === undefined) throw noLeader();
-  return answerJson(call, options, JSON.stringify(nodeOf(call, member, cluster)));
+  return rqliteResponse(call, options, JSON.stringify(nodeOf(call, member, cluster)));
 }
 
 function nodeOf(

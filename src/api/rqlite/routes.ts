@@ -38,7 +38,7 @@ export const routes: readonly AnyRoute[] = TABLE.map(([method, path, access, han
     path,
     access,
     summary: 'The rqlite-compatible API',
-    answer: 'application/json',
+    response: 'application/json',
     token: tokenOf,
     foreign: refusal,
     handle(call) {

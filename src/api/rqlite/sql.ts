@@ -5,7 +5,7 @@ import { mayRead } from '../../wire/may-read.ts';
 import type { Call } from '../context.ts';
 import type { Answer } from '../messages.ts';
 import { type Clock, Slice, workInTurns } from '../turns.ts';
-import { answerJson, redirection } from './answer.ts';
+import { redirection, rqliteResponse } from './answer.ts';
 import { listNow, readList } from './body.ts';
 import { NOT_A_QUERY } from './errors.ts';
 import { type Group, groupsOf } from './groups.ts';
@@ -111,7 +111,11 @@ function respond(
   isQuery: boolean = false,
 ): Answer {
   const seconds = startedMs === undefined ? undefined : (call.api.monotonicMs() - startedMs) / 1000;
-  return answerJson(call, options, reportJson(report, { given: options.given, isQuery, seconds }));
+  return rqliteResponse(
+    call,
+    options,
+    reportJson(report, { given: options.given, isQuery, seconds }),
+  );
 }
 
 /** Steps that run without checking the clock. */

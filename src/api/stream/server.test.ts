@@ -126,7 +126,7 @@ class HeldService implements Pick<NodeService, 'write' | 'status' | 'settings'> 
     return { sessionWindow: 64 };
   }
 
-  answerAll(): void {
+  completeAll(): void {
     for (const { done } of this.held.splice(0)) {
       done({ ok: true, index: 9, result: { type: 'done' } });
     }
@@ -262,7 +262,7 @@ describe('stream server', () => {
       for (let request = 1; request <= 100; request++) writeFrame(frames, request, OPERATION);
     });
     expect(service.held).toHaveLength(100);
-    service.answerAll();
+    service.completeAll();
     world.run(1);
     expect(peer.received.map(({ request }) => request)).toEqual(
       Array.from({ length: 100 }, (_, i) => i + 1),
@@ -277,7 +277,7 @@ describe('stream server', () => {
     });
     world.run(1);
     expect(peer.errors()).toMatchObject([{ request: 4, error: { code: 'OVERLOADED' } }]);
-    service.answerAll();
+    service.completeAll();
     peer.received.length = 0;
     const big = new Uint8Array(800).fill(Op.execute);
     peer.say((frames) => {
@@ -313,7 +313,7 @@ describe('stream server', () => {
       frames.end();
       writeFrame(frames, 6, OPERATION);
     });
-    service.answerAll();
+    service.completeAll();
     world.run(1);
     expect(peer.errors().map(({ request, error }) => [request, error.code])).toEqual([
       [1, 'BAD_REQUEST'],
@@ -348,7 +348,7 @@ describe('stream server', () => {
     expect(peer.errors().at(-1)).toMatchObject({ request: 0, error: { code } });
     expect(peer.closedWith).toBe(code);
     expect(service.cancelled).toBeGreaterThanOrEqual(before);
-    service.answerAll();
+    service.completeAll();
     world.run(10);
   });
 
@@ -357,7 +357,7 @@ describe('stream server', () => {
     peer.say((frames) => writeFrame(frames, 1, OPERATION));
     peer.frame(StreamFrame.cancel, 1);
     expect(service.cancelled).toBe(1);
-    service.answerAll();
+    service.completeAll();
     peer.frame(StreamFrame.cancel, 1);
     world.run(1);
     expect(peer.received).toEqual([]);
@@ -389,7 +389,7 @@ describe('stream server', () => {
     world.run(1);
     expect(peer.errors()).toMatchObject([{ request: 2, error: { code: 'SHUTTING_DOWN' } }]);
     expect(closed).toBe(false);
-    service.answerAll();
+    service.completeAll();
     world.run(10);
     expect(peer.received.at(-1)).toMatchObject({ type: StreamFrame.outcome, request: 1 });
     expect(peer.closedWith).not.toBeNull();

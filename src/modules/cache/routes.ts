@@ -86,12 +86,12 @@ const CHANGE = {
   changed: { type: 'boolean', description: 'False if there was nothing to delete' },
   ...POSITION_SCHEMA,
 };
-const changeAnswer = described('CacheChangeAnswer', {
+const changeSchema = described('CacheChangeAnswer', {
   type: 'object',
   required: ['version', 'changed', 'index', 'history'],
   properties: CHANGE,
 });
-const entriesAnswer = described('CacheEntriesAnswer', {
+const entriesSchema = described('CacheEntriesAnswer', {
   type: 'object',
   required: ['index', 'history'],
   properties: {
@@ -283,7 +283,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
     summary: 'List non-empty caches, ordered by name',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...COMMON },
-    answer: listAnswer('CachesAnswer', 'caches', { cache: { type: 'string' } }),
+    response: listAnswer('CachesAnswer', 'caches', { cache: { type: 'string' } }),
     handle: names,
   }),
   route({
@@ -292,7 +292,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
     summary: 'Get a cache value as JSON or bytes; the ETag is its version',
     access: 'read',
     query: { ...FRESHNESS_QUERY, ...COMMON },
-    answer: BYTES,
+    response: BYTES,
     handle: get,
   }),
   route({
@@ -307,7 +307,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
       ...FRESHNESS_QUERY,
       ...COMMON,
     },
-    answer: entriesAnswer,
+    response: entriesSchema,
     handle: getMany,
   }),
   route({
@@ -324,7 +324,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
       ...COMMON,
     },
     keyed: true,
-    answer: changeAnswer,
+    response: changeSchema,
     handle: put,
   }),
   route({
@@ -338,7 +338,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
       ...COMMON,
     },
     keyed: true,
-    answer: changeAnswer,
+    response: changeSchema,
     handle: remove,
   }),
   route({
@@ -348,7 +348,7 @@ export const cacheRoutes: readonly AnyRoute[] = [
     access: 'write',
     query: COMMON,
     keyed: true,
-    answer: changeAnswer,
+    response: changeSchema,
     handle: clear,
   }),
 ];

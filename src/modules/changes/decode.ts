@@ -1,12 +1,12 @@
 /**
  * Decodes blocks of the change feed into events: filters tables, names columns and extracts keys.
  */
-import type { IntegerMode, Row } from '../../client/contract.ts';
+import type { IntegerMode, Row } from '../../client/statements.ts';
 import { ByteReader, malformed, readCounted } from '../../wire/bytes.ts';
 import { equalBytes } from '../../wire/equal-bytes.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { readValue, type SqlValue, TAG_REAL, TAG_TEXT } from '../../wire/value.ts';
-import type { Change, ChangeEvent } from './client.ts';
+import type { Change, ChangeEvent } from './contract.ts';
 import { foldedName, Item, LAST_ITEM, type TableLayout } from './format.ts';
 import type { BlockRow } from './operations.ts';
 

@@ -61,7 +61,7 @@ export const changeRoutes: readonly AnyRoute[] = [
         'Event id or log index to resume after; 0 for all retained changes. Default: only new changes',
       tables: 'Comma-separated table names. Default: all tables',
     },
-    answer: EVENT_STREAM,
+    response: EVENT_STREAM,
     handle: streamChanges,
   }),
 ];

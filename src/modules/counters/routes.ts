@@ -42,12 +42,12 @@ const changeBody: Shape<ChangeBody> = object<ChangeBody>(
 
 const VALUE = { value: valueShape, ...POSITION_SCHEMA };
 const REQUIRED = ['value', 'index', 'history'];
-const counterAnswer = described('CounterAnswer', {
+const counterSchema = described('CounterAnswer', {
   type: 'object',
   required: REQUIRED,
   properties: VALUE,
 });
-const changeAnswer = described('CounterChangeAnswer', {
+const changeSchema = described('CounterChangeAnswer', {
   type: 'object',
   required: [...REQUIRED, 'changed'],
   properties: {
@@ -100,7 +100,7 @@ export const counterRoutes: readonly AnyRoute[] = [
     summary: 'List counters, ordered by name',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
-    answer: listAnswer('CountersAnswer', 'counters', {
+    response: listAnswer('CountersAnswer', 'counters', {
       name: { type: 'string' },
       value: valueShape.schema,
     }),
@@ -112,7 +112,7 @@ export const counterRoutes: readonly AnyRoute[] = [
     summary: 'Get the value of a counter; 0 if it does not exist',
     access: 'read',
     query: { ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
-    answer: counterAnswer,
+    response: counterSchema,
     handle: get,
   }),
   route<ChangeBody>({
@@ -122,7 +122,7 @@ export const counterRoutes: readonly AnyRoute[] = [
     access: 'write',
     body: changeBody,
     keyed: true,
-    answer: changeAnswer,
+    response: changeSchema,
     handle: (call) => change(call, call.body),
   }),
   route({
@@ -132,7 +132,7 @@ export const counterRoutes: readonly AnyRoute[] = [
     access: 'write',
     query: { timeoutMs: 'Request timeout in milliseconds' },
     keyed: true,
-    answer: changeAnswer,
+    response: changeSchema,
     handle: (call) => change(call, { delete: true, timeoutMs: timeoutQuery(call) }),
   }),
 ];

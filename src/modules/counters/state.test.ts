@@ -1,4 +1,4 @@
-/** What counters do in the state machine, with SQL beside them. */
+/** Counters in the state machine, alone and with SQL. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   applyEntry,
@@ -40,7 +40,7 @@ function txn(...statements: (Statement | CallStatement)[]): Operation {
   return { op: 'txn', statements };
 }
 
-/** The value that an operation answered, and whether it changed something. */
+/** The value that an operation returned, and whether it changed anything. */
 function changeOf(outcome: CommandOutcome | undefined): [SqlValue, boolean] {
   const result = resultOf(outcome);
   if (result.type !== 'statement') throw new Error(result.type);
@@ -51,7 +51,7 @@ function read(name: string, from: StateMachine = machine): SqlValue {
   return from.readModule(GET.name, [name]).rows[0]![0]!;
 }
 
-/** Applies operations at a moment of replicated time. */
+/** Applies operations at a replicated time. */
 function applyAt(elapsed: number, ...operations: Operation[]): CommandOutcome[] {
   return applyEntry(machine, entryOf({ index: machine.applied.index + 1, elapsed }, operations));
 }
@@ -62,7 +62,7 @@ function restarted(): StateMachine {
 }
 
 describe('a counter', () => {
-  it('begins at 0, adds, is set and deleted', () => {
+  it('starts at 0, and can be added to, set and deleted', () => {
     expect(read('hits')).toBe(0);
     expect(changeOf(applyOne(machine, call(ADD, 'hits')))).toEqual([1, true]);
     expect(changeOf(applyOne(machine, call(ADD, 'hits', -5)))).toEqual([-4, true]);
@@ -86,7 +86,7 @@ describe('a counter', () => {
     expect(read('n')).toBe(most);
   });
 
-  it('is listed by its name, as long as it lives', () => {
+  it('is listed by name until it expires', () => {
     const names = Array.from({ length: 250 }, (_, i) => `n${(i * 77) % 250}`);
     applyAt(0, ...names.map((name) => call(SET, name, 1)), call(SET, 'short', 2, 10));
     const list = (...args: SqlInput[]) =>
@@ -102,7 +102,7 @@ describe('a counter', () => {
     expect(() => list(5)).toThrow('prefix and after are texts');
   });
 
-  it('stays within bounds, and says when it did not change', () => {
+  it('stays within bounds, and reports when it did not change', () => {
     const take = call(ADD, 'stock', -1, null, 0);
     expect(changeOf(applyOne(machine, take))).toEqual([0, false]);
     applyOne(machine, call(SET, 'stock', 1));
@@ -110,7 +110,7 @@ describe('a counter', () => {
     expect(changeOf(applyOne(machine, take))).toEqual([0, false]);
   });
 
-  it('lives as long as it was given when it began; adding does not prolong that', () => {
+  it('expires after its initial TTL, which add does not extend', () => {
     const hit = call(ADD, 'ip', 1, 1000);
     expect(changeOf(applyAt(5000, hit)[0])).toEqual([1, true]);
     expect(machine.nextExpiry()).toBe(6000);
@@ -138,7 +138,7 @@ describe('a counter', () => {
     expect(String((outcome as { error?: unknown }).error)).toContain(words);
   });
 
-  it('has any name, and there are as many as the setting says', () => {
+  it('can have any name, and their number is limited by the setting', () => {
     applyOne(machine, { op: 'settings', patch: { counters: 2 } });
     for (const name of ['<b>&\u0000"\'', '../😀']) {
       expect(changeOf(applyOne(machine, call(ADD, name)))).toEqual([1, true]);
@@ -155,7 +155,7 @@ describe('a counter', () => {
 describe('counters and SQL', () => {
   beforeEach(() => void run(machine, 'CREATE TABLE t (a INTEGER PRIMARY KEY)'));
 
-  it('take effect together, and statements may refer to what a counter answered', () => {
+  it('take effect together, and statements may refer to the result of a counter', () => {
     const number = { $ref: { statement: 0, column: 'value' } };
     const insert = { sql: 'INSERT INTO t VALUES (?)', params: [number] };
     const outcome = applyOne(machine, txn(part(ADD, 'invoice', 7), insert));
@@ -167,7 +167,7 @@ describe('counters and SQL', () => {
     expect(read('invoice')).toBe(7);
   });
 
-  it('leave nothing when one of them fails', () => {
+  it('roll back together when one of them fails', () => {
     applyOne(machine, call(SET, 'stock', 1));
     const taken = part(ADD, 'stock', -1, null, 0);
     const row = { sql: 'INSERT INTO t VALUES (1)' };
@@ -183,7 +183,7 @@ describe('counters and SQL', () => {
     expect(rowsOf(machine, 'SELECT a FROM t')).toEqual([[1]]);
   });
 
-  it('leave nothing to the transactions behind them', () => {
+  it('do not affect the results of later transactions', () => {
     expect(applyOne(machine, txn(part(ADD, 'n', 7)))).toMatchObject({ ok: true });
     const insert = { sql: 'INSERT INTO t VALUES (1)' };
     expect(applyOne(machine, txn(insert))).toMatchObject({
@@ -192,14 +192,14 @@ describe('counters and SQL', () => {
     expect(rowsOf(machine, 'SELECT a FROM t')).toEqual([[1]]);
   });
 
-  it('see each other in the order of the entry, whatever is run twice', () => {
+  it('see each other in entry order, even when statements are rerun', () => {
     const next = part(ADD, 'n');
     const outcomes = applyNext(
       machine,
       txn(next, { sql: 'INSERT INTO t VALUES (1)' }),
       call(ADD, 'n', 1),
       txn(next, { sql: 'INSERT INTO t VALUES (1)' }),
-      // Ends the transaction, so that what stands above is done again.
+      // Aborts the SQLite transaction, so that the commands above are rerun.
       { op: 'execute', sql: 'INSERT OR ROLLBACK INTO t VALUES (1)' },
       txn(next, {
         sql: 'INSERT INTO t VALUES (?)',
@@ -233,7 +233,7 @@ describe('the state of counters', () => {
     again.close();
   });
 
-  it('shows in the hash that replicas compare', () => {
+  it('is part of the hash that replicas compare', () => {
     const before = machine.databaseHash();
     applyOne(machine, call(ADD, 'a'));
     const one = machine.databaseHash();
@@ -243,7 +243,7 @@ describe('the state of counters', () => {
     expect(machine.databaseHash()).toBe(before);
   });
 
-  it('shows there beside the settings, from feature level 2 on', () => {
+  it('shares that hash with the settings, from feature level 2', () => {
     const old = openTestMachine();
     const pages = old.databaseHash();
     applyOne(old, { op: 'settings', patch: { keys: 100 } });
@@ -256,7 +256,7 @@ describe('the state of counters', () => {
     old.close();
   });
 
-  it('is that of a command sent once, however often it comes', () => {
+  it('reflects a retried command only once', () => {
     applyOne(machine, { op: 'openSession', session: 9 });
     const command = { operation: call(ADD, 'a'), session: 9, sequence: 1 };
     expect(changeOf(applyNext(machine, command, command)[1])).toEqual([1, true]);
@@ -268,7 +268,7 @@ describe('the state of counters', () => {
 });
 
 describe('below feature level 2', () => {
-  it('there are no counters, and nobody is let through', () => {
+  it('counter operations are refused', () => {
     const old = openTestMachine();
     expect(applyOne(old, call(ADD, 'a'))).toMatchObject(failure('BAD_REQUEST'));
     expect(() => read('a', old)).toThrow(/Quorlite 0.2 or newer on all nodes/);

@@ -72,7 +72,7 @@ const LOCK = {
   ttlMs: { type: 'integer', description: 'Lease duration in milliseconds' },
 } as const;
 
-const lockAnswer = described('LockAnswer', {
+const lockSchema = described('LockAnswer', {
   type: 'object',
   required: [...Object.keys(LOCK), 'index', 'history'],
   properties: { ...LOCK, ...POSITION_SCHEMA },
@@ -174,7 +174,7 @@ export const lockRoutes: readonly AnyRoute[] = [
     summary: 'List held locks with their holders and waiters, ordered by key',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT_QUERY },
-    answer: listAnswer('LocksAnswer', 'locks', ENTRY),
+    response: listAnswer('LocksAnswer', 'locks', ENTRY),
     handle: list,
   }),
   route<AcquireBody>({
@@ -184,7 +184,7 @@ export const lockRoutes: readonly AnyRoute[] = [
     access: 'write',
     body: acquireBody,
     keyed: true,
-    answer: lockAnswer,
+    response: lockSchema,
     handle: acquire,
   }),
   route<RenewBody>({
@@ -194,7 +194,7 @@ export const lockRoutes: readonly AnyRoute[] = [
     access: 'write',
     body: renewBody,
     keyed: true,
-    answer: lockAnswer,
+    response: lockSchema,
     handle: renew,
   }),
   route({
@@ -204,7 +204,7 @@ export const lockRoutes: readonly AnyRoute[] = [
     access: 'write',
     query: { token: 'Fencing token returned when the lock was acquired', ...TIMEOUT_QUERY },
     keyed: true,
-    answer: lockAnswer,
+    response: lockSchema,
     handle: release,
   }),
 ];

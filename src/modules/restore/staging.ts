@@ -49,7 +49,7 @@ export interface StagingHost {
 
 /** Applies one entry's restore operations to the page store, after its commands have run. */
 export class Staging {
-  readonly #host: StagingHost;
+  readonly #deps: StagingHost;
   readonly #recordsOf: <V>(module: ActingModule<V>) => ModuleRecords<V>;
   readonly #caches: DurableCaches;
   readonly #pause: Pause;
@@ -57,12 +57,12 @@ export class Staging {
   #isSwitched = false;
 
   constructor(
-    host: StagingHost,
+    deps: StagingHost,
     recordsOf: <V>(module: ActingModule<V>) => ModuleRecords<V>,
     caches: DurableCaches,
     index: LogIndex,
   ) {
-    this.#host = host;
+    this.#deps = deps;
     this.#recordsOf = recordsOf;
     this.#pause = recordsOf(restore).get('')!;
     this.#caches = caches;
@@ -70,7 +70,7 @@ export class Staging {
   }
 
   *apply(entry: AdmittedEntry): Sliced<void> {
-    const { store } = this.#host;
+    const { store } = this.#deps;
     const pause = this.#pause;
     if (pause.since === this.#index) {
       this.#recordsOf(restore).set('', { ...pause, pages: store.pageCount });
@@ -85,7 +85,7 @@ export class Staging {
 
   /** Invalidates cached pages, schema and records. */
   #invalidateCaches(): void {
-    const { database, reads, checkpoints } = this.#host;
+    const { database, reads, checkpoints } = this.#deps;
     database.reopen();
     reads.pool.retire();
     if (!this.#isSwitched) return;
@@ -99,7 +99,7 @@ export class Staging {
     const code = body.u8();
     if (code !== STAGE.code && code !== SWITCH.code) return;
     const [, ...args] = readParams(body) as unknown[];
-    const { store } = this.#host;
+    const { store } = this.#deps;
     try {
       if (code === STAGE.code) this.#stage(...(args as [number, Uint8Array]));
       else yield* this.#switch(...(args as [number, string, number]));
@@ -112,7 +112,7 @@ export class Staging {
   }
 
   #stage(first: number, bytes: Uint8Array): void {
-    const { store } = this.#host;
+    const { store } = this.#deps;
     if (bytes.length === 0) return;
     // An empty database has no header that marks its end.
     if (first !== store.pageCount + 1 || first === 1) throw malformed(`staged page ${first}`);
@@ -123,13 +123,13 @@ export class Staging {
   }
 
   #write(page: number, bytes: Uint8Array): HashHalves {
-    const hash = this.#host.engine.pageHash!(page, bytes);
-    this.#host.store.write(page, bytes, hash.lo, hash.hi);
+    const hash = this.#deps.engine.pageHash!(page, bytes);
+    this.#deps.store.write(page, bytes, hash.lo, hash.hi);
     return hash;
   }
 
   *#switch(pages: number, hash: string, floor: number): Sliced<void> {
-    const { store, pace } = this.#host;
+    const { store, pace } = this.#deps;
     if (pages > store.pageCount) throw malformed('a restore that lacks pages');
     const restored = new RestoredModules(this.#caches, floor);
     const pin = store.pin();
@@ -172,7 +172,7 @@ export class Staging {
 
   /** Truncates the store to `pages`, and commits. */
   *#truncate(pages: number): Sliced<void> {
-    const { store, pace } = this.#host;
+    const { store, pace } = this.#deps;
     while (store.pendingPageCount > pages) {
       if (pace.due()) yield;
       store.truncate(Math.max(pages, store.pendingPageCount - STEP_PAGES));

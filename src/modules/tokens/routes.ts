@@ -106,7 +106,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
     path: '/v1/whoami',
     summary: 'Get the name and rights of the calling token',
     access: 'read',
-    answer: responseShape('WhoAmIAnswer', {
+    response: responseShape('WhoAmIAnswer', {
       ...HOLDER,
       kind: STRING,
       narrowed: { type: 'boolean' },
@@ -124,7 +124,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
       after: 'List only names after this one',
       limit: 'Maximum number of results, up to 1,000. Default: 100',
     },
-    answer: listAnswer('TokensAnswer', 'tokens', ENTRY),
+    response: listAnswer('TokensAnswer', 'tokens', ENTRY),
     handle: listTokens,
   }),
   route({
@@ -134,7 +134,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
     access: 'admin',
     query,
     body: wanted,
-    answer: responseShape('NewTokenAnswer', { ...ENTRY, token: STRING, ...POSITION_SCHEMA }),
+    response: responseShape('NewTokenAnswer', { ...ENTRY, token: STRING, ...POSITION_SCHEMA }),
     handle(call) {
       const { name, ...what } = call.body;
       return run(call, (tokens) => tokens.create(name, what));
@@ -145,7 +145,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
     path: '/v1/tokens/sse',
     summary: 'Create a one-minute token that opens event streams through `?access_token=`',
     access: 'read',
-    answer: responseShape('EventTokenAnswer', { token: STRING, expiresAt }),
+    response: responseShape('EventTokenAnswer', { token: STRING, expiresAt }),
     handle: ({ api, caller }) => jsonResponse(api, JSON.stringify(api.gate.ticketFor(caller))),
   }),
   route({
@@ -155,7 +155,7 @@ export const tokenRoutes: readonly AnyRoute[] = [
     access: 'admin',
     query,
     keyed: true,
-    answer: responseShape('RevokedAnswer', { revoked: { type: 'boolean' }, ...POSITION_SCHEMA }),
+    response: responseShape('RevokedAnswer', { revoked: { type: 'boolean' }, ...POSITION_SCHEMA }),
     handle: (call) =>
       run(call, async (tokens) => ({ revoked: await tokens.revoke(call.path['name']!) })),
   }),

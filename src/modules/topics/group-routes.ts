@@ -50,14 +50,14 @@ const takeBody: Shape<TakeBody> = object<TakeBody>(
   [],
 );
 
-const changedAnswer = described('GroupAnswer', {
+const changedSchema = described('GroupAnswer', {
   type: 'object',
   required: ['changed', 'index', 'history'],
   properties: { changed: { type: 'boolean' }, ...POSITION_SCHEMA },
 });
 
 /** Properties common to the routes that change a group. */
-const CHANGE = { method: 'POST', access: 'write', keyed: true, answer: changedAnswer } as const;
+const CHANGE = { method: 'POST', access: 'write', keyed: true, response: changedSchema } as const;
 
 async function take(call: Call<TakeBody>): Promise<Answer> {
   const { ttlMs = DEFAULT_TTL_MS, waitMs, limit = null, after = null } = call.body;
@@ -136,7 +136,7 @@ export const groupRoutes: readonly AnyRoute[] = [
     summary: 'List consumer groups and their backlogs, ordered by topic/group',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, timeoutMs: 'Request timeout in milliseconds' },
-    answer: listAnswer('GroupsAnswer', 'groups', {
+    response: listAnswer('GroupsAnswer', 'groups', {
       topic: { type: 'string' },
       group: { type: 'string' },
       waiting: { type: 'integer', description: 'Events waiting for a consumer' },
@@ -152,7 +152,7 @@ export const groupRoutes: readonly AnyRoute[] = [
     access: 'write',
     body: takeBody,
     keyed: true,
-    answer: listAnswer('TakeAnswer', 'events', {
+    response: listAnswer('TakeAnswer', 'events', {
       id: { type: 'string' },
       value: {},
       attempt: { type: 'integer' },

@@ -27,7 +27,7 @@ export const topicPart: Shape<TopicNotice> = object<Omit<TopicNotice, 'encoding'
   ['topic', 'notify'],
 );
 
-const publishAnswer = described('PublishAnswer', {
+const publishSchema = described('PublishAnswer', {
   type: 'object',
   required: ['index', 'history'],
   properties: POSITION_SCHEMA,
@@ -67,7 +67,7 @@ export const topicRoutes: readonly AnyRoute[] = [
     summary: 'List topics with retained events, ordered by name',
     access: 'read',
     query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT },
-    answer: listAnswer('TopicsAnswer', 'topics', ENTRY),
+    response: listAnswer('TopicsAnswer', 'topics', ENTRY),
     handle: list,
   }),
   route({
@@ -78,7 +78,7 @@ export const topicRoutes: readonly AnyRoute[] = [
     takes: ['application/json', 'application/octet-stream'],
     query: TIMEOUT,
     keyed: true,
-    answer: publishAnswer,
+    response: publishSchema,
     handle: publish,
   }),
   route({
@@ -90,7 +90,7 @@ export const topicRoutes: readonly AnyRoute[] = [
       after:
         'Event id or log index to resume after; 0 for all retained events. Default: only new events',
     },
-    answer: EVENT_STREAM,
+    response: EVENT_STREAM,
     handle: streamEvents,
   }),
 ];

@@ -17,7 +17,7 @@ import { HEAD } from '../changes/segments.ts';
 import { changes } from '../changes/state.ts';
 import { TRIED } from './operations.ts';
 import { type Message, type Post, post } from './post.ts';
-import { type Webhook, webhooks } from './state.ts';
+import { MAX_WEBHOOKS, type Webhook, webhooks } from './state.ts';
 
 /** Bounds of the exponential backoff after a failure. */
 const FIRST_PAUSE_MS = 500;
@@ -27,6 +27,34 @@ const QUIET_MS = 20_000;
 
 /** A result page, and a description of the gap before it, if any. */
 type Batch = ChangePage & { readonly gap?: string };
+
+/** Names of the webhooks that each node is delivering. */
+const sending = new WeakMap<NodeParts, Set<string>>();
+
+/**
+ * Called periodically on the leader. Starts a delivery for each webhook that has none, which also
+ * restarts one that a cluster failure interrupted.
+ */
+export function sendWebhooks(
+  node: NodeParts,
+  deliver: (name: string, setAt: number) => Promise<void> = async (name, setAt) =>
+    new Delivery(node, name, setAt).run(),
+): void {
+  const records = node.replica.stateMachine.acting?.recordsIfAny(webhooks);
+  if (records === undefined) return;
+  const names = sending.get(node) ?? new Set();
+  sending.set(node, names);
+  for (const [name, { setAt }] of records.list('', '', MAX_WEBHOOKS, 0)) {
+    if (names.has(name)) continue;
+    names.add(name);
+    deliver(name, setAt)
+      .catch((thrown) => {
+        const { code } = asQuorliteError(thrown);
+        node.options.logger.warn('webhook interrupted', { webhook: name, code });
+      })
+      .finally(() => names.delete(name));
+  }
+}
 
 /** Delivers one webhook until this node loses leadership or the webhook is changed. */
 export class Delivery {

@@ -32,7 +32,7 @@ const target = object<WebhookTarget>(
   ['url', 'secret'],
 );
 
-const changeAnswer = described('WebhookAnswer', {
+const changeSchema = described('WebhookAnswer', {
   type: 'object',
   required: ['changed', 'index', 'history'],
   properties: { changed: { type: 'boolean' }, ...POSITION_SCHEMA },
@@ -69,7 +69,7 @@ const ONE = {
   access: 'admin',
   query,
   keyed: true,
-  answer: changeAnswer,
+  response: changeSchema,
 } as const;
 
 export const webhookRoutes: readonly AnyRoute[] = [
@@ -79,7 +79,7 @@ export const webhookRoutes: readonly AnyRoute[] = [
     summary: 'List webhooks and their delivery status',
     access: 'admin',
     query,
-    answer: listAnswer('WebhooksAnswer', 'webhooks', ENTRY),
+    response: listAnswer('WebhooksAnswer', 'webhooks', ENTRY),
     handle: (call) => run(call, LIST, []),
   }),
   route({

@@ -41,7 +41,6 @@ export type Deed =
   | Pick<QueryRequest, 'sql' | 'params' | 'call'>
   | { readonly op: string; readonly on?: string | undefined };
 
-/** What is logged about a write beyond its error. */
 export interface WriteDetails {
   readonly index: number;
   /** The write ran, and the error is that of one of its statements. Other statements may have taken effect. */

@@ -12,7 +12,7 @@ const MAX_WAITING_BYTES = 32 * 1024 * 1024;
 /** Interval between deadline checks while requests wait. */
 const CHECK_INTERVAL_MS = 50;
 /** A backlog above both thresholds is a flood. */
-const FLOOD = { waiting: 256, perPlace: 4 } as const;
+const FLOOD = { waiting: 256, perSlot: 4 } as const;
 /**
  * Under contention, a flood starts this fraction of its slots and then pauses, which leaves the
  * event loop free for other tokens.
@@ -109,7 +109,7 @@ export class Queue {
   }
 
   get #isFlood(): boolean {
-    return this.#waiting.length > Math.max(FLOOD.waiting, FLOOD.perPlace * this.#slots);
+    return this.#waiting.length > Math.max(FLOOD.waiting, FLOOD.perSlot * this.#slots);
   }
 
   #fillLater(): void {

@@ -32,7 +32,7 @@ interface OpenTransaction {
   ticket: number;
   /** Number of steps in flight. */
   running: number;
-  answeredAt: number;
+  completedAt: number;
 }
 
 /** Methods that acquire a slot throw `RATE_LIMITED` if the quota is exhausted. */
@@ -93,8 +93,8 @@ export class Quotas {
     transaction.running++;
     return (outcome) => {
       transaction.running--;
-      transaction.answeredAt = clock.monotonicMs();
-      if (isBegin) transaction.ticket ||= answerIn(outcome)?.ticket ?? 0;
+      transaction.completedAt = clock.monotonicMs();
+      if (isBegin) transaction.ticket ||= stepResultOf(outcome)?.ticket ?? 0;
       const isFinished =
         isFinalStep(action, outcome, transaction) && this.#transactions.get(id) === transaction;
       if (isFinished) this.#transactions.delete(id);
@@ -106,16 +106,16 @@ export class Quotas {
     const now = platform.clock.monotonicMs();
     // Half of a node's transactions are for readers, and one token must not take all of those.
     const max = this.#limits.transactions ?? Math.max(1, Math.ceil(limits.maxTransactions / 4));
-    const isIdle = (_: string, { running, answeredAt }: OpenTransaction) =>
-      running === 0 && now - answeredAt > limits.transactionIdleMs;
+    const isIdle = (_: string, { running, completedAt }: OpenTransaction) =>
+      running === 0 && now - completedAt > limits.transactionIdleMs;
     if (!hasCapacity(this.#transactions, max, isIdle)) throw quotaExceeded('transactions', max);
-    const transaction = { ticket: 0, running: 0, answeredAt: now };
+    const transaction = { ticket: 0, running: 0, completedAt: now };
     this.#transactions.set(id, transaction);
     return transaction;
   }
 }
 
-function answerIn(outcome: CommandOutcome): StepAnswer | undefined {
+function stepResultOf(outcome: CommandOutcome): StepAnswer | undefined {
   if (!outcome.ok || outcome.result.type !== 'statements') return undefined;
   return stepAnswer(outcome.result.results);
 }
@@ -129,7 +129,7 @@ function isFinalStep(
   outcome: CommandOutcome,
   { ticket }: OpenTransaction,
 ): boolean {
-  if (outcome.ok) return action === 'commit' || answerIn(outcome)?.state === State.ended;
+  if (outcome.ok) return action === 'commit' || stepResultOf(outcome)?.state === State.ended;
   const { code } = outcome.error;
   return code !== 'TIMEOUT' && code !== 'ABORTED' && (action === 'commit' || ticket === 0);
 }

@@ -6,7 +6,7 @@
  * node id, so that a proxy can route it, and expires after `STREAM_IDLE_MS`.
  */
 import { QuorliteError } from '../../../wire/error.ts';
-import type { ApiContext, Call, Guest } from '../../context.ts';
+import type { ApiContext, Call, OpenResource } from '../../context.ts';
 import { hranaError } from '../errors.ts';
 import { STREAM_IDLE_MS } from '../limits.ts';
 import { StoredSql } from '../stored-sql.ts';
@@ -24,26 +24,26 @@ export interface HttpStream {
   cursor: Promise<void> | null;
 }
 
-interface Entry extends Guest {
+interface Entry extends OpenResource {
   readonly open: HttpStream;
   readonly owner: string;
   readonly chars: number;
   timer: ReturnType<typeof setTimeout>;
 }
 
-const storesByNode = new WeakMap<Set<Guest>, Batons>();
+const storesByNode = new WeakMap<Set<OpenResource>, Batons>();
 
 export class Batons {
   readonly #entries = new Map<string, Entry>();
-  readonly #resources: Set<Guest>;
+  readonly #resources: Set<OpenResource>;
   /** Total length of stored SQL. */
   #chars = 0;
 
-  private constructor(resources: Set<Guest>) {
+  private constructor(resources: Set<OpenResource>) {
     this.#resources = resources;
   }
 
-  static of({ guests: resources }: ApiContext): Batons {
+  static of({ resources: resources }: ApiContext): Batons {
     let batons = storesByNode.get(resources);
     if (batons === undefined) storesByNode.set(resources, (batons = new Batons(resources)));
     return batons;

@@ -3,7 +3,7 @@
  * requests, whether the client reads the remaining rows or not. A client that stops reading before that loses its stream.
  */
 import { answerHeaders } from '../../answer.ts';
-import type { Call, Guest } from '../../context.ts';
+import type { Call, OpenResource } from '../../context.ts';
 import { workInTurns } from '../../turns.ts';
 import { Cursor } from '../cursor.ts';
 import { Executor } from '../executor.ts';
@@ -56,8 +56,8 @@ function rest(
   let timer: ReturnType<typeof setTimeout> | undefined;
   let release: (() => void) | null = null;
   let isOver = false;
-  const resource: Guest = { isBusy: true, leave: end };
-  api.guests.add(resource);
+  const resource: OpenResource = { isBusy: true, leave: end };
+  api.resources.add(resource);
   if (entries.needsStream) open.cursor = new Promise((resolve) => (release = resolve));
 
   function releaseStream(): void {
@@ -71,7 +71,7 @@ function rest(
     if (isOver) return;
     isOver = true;
     clearTimeout(timer);
-    api.guests.delete(resource);
+    api.resources.delete(resource);
     entries.close();
     if (entries.needsStream) open.stream.close();
     releaseStream();

@@ -17,7 +17,7 @@ import { Stream } from '../stream.ts';
 import { checkHeaders } from './body.ts';
 
 /** Never rejects. */
-export async function answerVersion1(call: Call<unknown>, type: Hrana1Type): Promise<Answer> {
+export async function serveVersion1(call: Call<unknown>, type: Hrana1Type): Promise<Answer> {
   const executor = new Executor(call);
   const stream = new Stream(1);
   const stopListening = onHangUp(call.request, () => stream.close());

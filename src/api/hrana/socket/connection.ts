@@ -10,7 +10,7 @@ import { ByteWriter } from '../../../wire/bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../../wire/error.ts';
 import { Fifo } from '../../../wire/fifo.ts';
 import type { Caller } from '../../access/contract.ts';
-import type { ApiContext, Call, Guest } from '../../context.ts';
+import type { ApiContext, Call, OpenResource } from '../../context.ts';
 import { requireMain } from '../../database-name.ts';
 import { bodyOf, type JsonText, joined } from '../../json/pieces.ts';
 import type { ApiRequest } from '../../messages.ts';
@@ -42,7 +42,7 @@ export function accept(api: ApiContext, link: Link, offer: HranaOffer): LinkEven
   return new Connection(api, link, offer);
 }
 
-class Connection implements LinkEvents, Guest {
+class Connection implements LinkEvents, OpenResource {
   readonly #api: ApiContext;
   readonly #link: Link;
   readonly #database: string;
@@ -71,7 +71,7 @@ class Connection implements LinkEvents, Guest {
       api.limits.headersMs,
     );
     link.limitIncoming?.(MAX_HELLO_BYTES);
-    api.guests.add(this);
+    api.resources.add(this);
   }
 
   get isBusy(): boolean {
@@ -102,7 +102,7 @@ class Connection implements LinkEvents, Guest {
     this.#disconnect();
     this.#streams.close();
     this.#calls.hangUp();
-    this.#api.guests.delete(this);
+    this.#api.resources.delete(this);
   }
 
   async leave(): Promise<void> {
