@@ -2,10 +2,7 @@
 import { hexOf } from '../wire/hex.ts';
 import type { Bytes } from './stores/contract.ts';
 
-/**
- * Size limit of a backup object, stored or decompressed. It exceeds the largest entry that the
- * settings allow.
- */
+/** Limit for an object, stored or decompressed; above the largest configurable entry. */
 export const MAX_OBJECT_BYTES: number = 512 * 1024 * 1024;
 
 export function join(chunks: readonly Uint8Array[]): Bytes {

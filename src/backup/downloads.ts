@@ -1,6 +1,4 @@
-/**
- * Backup downloads: serves a backup as a tar file, one cursor-addressed result page per request.
- */
+/** Serves a backup as a tar file, one cursor-addressed result page per request. */
 import type { ArchivePage } from '../node/backup-contract.ts';
 import { encodeBase64 } from '../wire/base64.ts';
 import { QuorliteError } from '../wire/error.ts';
@@ -24,9 +22,7 @@ interface Download {
   readonly readAt: number;
 }
 
-/**
- * The downloads in progress. A cursor is single-use, so that no result page is skipped unnoticed.
- */
+/** A cursor is single-use, so that no result page is skipped unnoticed. */
 export class Downloads {
   readonly #waiting = new Map<string, Download>();
   #reading = 0;

@@ -74,9 +74,7 @@ export class NodeBackups implements BackupPart {
     );
   }
 
-  /**
-   * Runs after each applied entry. This is the only cost of continuous backup on the write path.
-   */
+  /** Runs after each applied entry: the only cost of backups on the write path. */
   #record(): void {
     const { raft, stateMachine } = this.#node.replica;
     const { index } = stateMachine.applied;
@@ -165,9 +163,7 @@ export class NodeBackups implements BackupPart {
     }
   }
 
-  /**
-   * Ignored on the leader: a response may arrive after the election, and nothing would clear it.
-   */
+  /** Ignored on the leader, where nothing would clear a late response's problem. */
   #setProblem(message: string): void {
     if (this.#leading !== null) return;
     if (message !== '') this.#failed('leader', { message }, this.#problem === '');

@@ -37,10 +37,7 @@ export function checkRequest({ op, ...rest }: BackupRequest): void {
   }
 }
 
-/**
- * Fetches the backup status from the leader. Throws `NOT_SUPPORTED` if it has no backups
- * configured.
- */
+/** Throws `NOT_SUPPORTED` if the leader has no backups configured. */
 export async function leaderBackups(node: NodeInside): Promise<BackupStatus> {
   const status = (await askLeader(node, { op: 'status' }, STATUS_MS)) as ClusterStatus;
   if (status.backup !== undefined) return status.backup;

@@ -8,9 +8,7 @@ import type { StoreOptions } from './stores/open.ts';
 export interface BackupSetup {
   readonly config: ResolvedBackup;
   readonly schedule: Schedule;
-  /**
-   * Codec with the configured keys. A promise, because a Durable Object must start synchronously.
-   */
+  /** Uses the configured keys. A promise, because a Durable Object starts synchronously. */
   readonly codec: Promise<Codec>;
   /** Creates a codec with other keys. */
   createCodec(keys: CodecKeys): Promise<Codec>;

@@ -61,10 +61,7 @@ export function semaphore(count: number): <T>(work: () => Promise<T>) => Promise
   };
 }
 
-/**
- * Maps items in order, with up to `width` concurrent loads. A failure is thrown when its item is
- * reached.
- */
+/** Maps items in order, `width` concurrently. A failure is thrown when its item is reached. */
 export async function* readAhead<T, R>(
   items: Iterable<T> | AsyncIterable<T>,
   width: number,

@@ -131,10 +131,7 @@ async function init({ flags, words, output }: Invocation): Promise<undefined> {
   });
 }
 
-/**
- * Extra keys for `--tls auto`. With secrets and TLS, a node may listen on all interfaces. Throws
- * `CONFIG_INVALID`.
- */
+/** With secrets and TLS, a node may listen on all interfaces. Throws `CONFIG_INVALID`. */
 async function withAutoTls(
   values: TemplateValues,
 ): Promise<Pick<TemplateValues, 'tls' | 'listen'> & { readonly fingerprint: string }> {

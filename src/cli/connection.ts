@@ -35,10 +35,7 @@ export interface Target {
   readonly tls?: TlsConfig | undefined;
 }
 
-/**
- * Resolves URLs, token and TLS from arguments and environment. Throws `UsageError` for an invalid
- * URL.
- */
+/** Reads the arguments and the environment. Throws `UsageError` for an invalid URL. */
 export function targetOf({ flags, env }: Invocation, words: readonly string[]): Target {
   const given = words.length > 0 ? words : (env['QUORLITE_URL'] ?? '').split(',');
   const urls = given.map((url) => url.trim()).filter((url) => url !== '');

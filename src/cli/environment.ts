@@ -12,10 +12,7 @@ interface DenoPermissions {
 /** Variables that control colours. */
 const COLOUR_VARIABLES = ['NO_COLOR', 'FORCE_COLOR', 'TERM'];
 
-/**
- * Returns all variables if permitted, otherwise the relevant ones that are. Never prompts for
- * permission.
- */
+/** Returns all variables, or the relevant ones that are permitted. Never prompts. */
 export function denoEnvironment(): Environment {
   const { Deno } = globalThis as unknown as { readonly Deno: { permissions: DenoPermissions } };
   function allowed(variable?: string): boolean {

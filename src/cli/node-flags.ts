@@ -34,9 +34,7 @@ export const NODE_FLAGS: FlagSpecs = {
   ...Object.fromEntries(CONFIG_KEY_NAMES.map((key) => [flagName(key), nodeFlag(key)])),
 };
 
-/**
- * Reads flags, environment and the TOML file, in that order of precedence. Throws `CONFIG_INVALID`.
- */
+/** Precedence: flags, then environment, then the TOML file. Throws `CONFIG_INVALID`. */
 export function loadConfig(
   flags: Flags,
   env: { readonly [name: string]: string | undefined },

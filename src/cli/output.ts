@@ -51,9 +51,7 @@ export interface Surroundings {
   readonly env: { readonly [name: string]: string | undefined };
 }
 
-/**
- * `NO_COLOR` takes precedence over `FORCE_COLOR`, which takes precedence over terminal detection.
- */
+/** Precedence for colours: `NO_COLOR`, then `FORCE_COLOR`, then terminal detection. */
 export function outputTo(
   { stdout, stderr, env }: Surroundings,
   options: { readonly json: boolean; readonly debug: boolean },

@@ -145,10 +145,7 @@ async function waitForFailure(node: RunningNode, logger: Logger): Promise<number
   return ExitCode.failed;
 }
 
-/**
- * Waits until the node can serve, then prints the ready line that scripts wait for. Returns early
- * if the node stops.
- */
+/** Prints the ready line that scripts wait for, unless the node stops first. */
 async function reportReady(
   node: RunningNode,
   output: Output,

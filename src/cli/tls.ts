@@ -1,6 +1,4 @@
-/**
- * `quorlite tls`: prints the fingerprint or certificate of a cluster's own certificate authority.
- */
+/** `quorlite tls`: prints the fingerprint or certificate of a cluster's own CA. */
 import { configError } from '../config/problem.ts';
 import { resolveTls } from '../config/tls.ts';
 import { type Authority, deriveAuthority } from '../runtime/tls/authority.ts';

@@ -1,7 +1,4 @@
-/**
- * `quorlite token`: creates, lists and revokes tokens. `create` prints only the token on stdout,
- * for use in scripts.
- */
+/** `quorlite token`: manages tokens. `create` prints only the token on stdout, for scripts. */
 
 import { flagName } from '../config/key-texts.ts';
 import { parseAmount } from '../config/units.ts';

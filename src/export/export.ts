@@ -22,10 +22,7 @@ export interface Export {
   close(): void;
 }
 
-/**
- * `form` must have passed `readForm`. Returns a function that cancels the request and leaves
- * nothing open.
- */
+/** `form` must have passed `readForm`. Returns a cancel function that leaves nothing open. */
 export function openExport(
   service: Pick<NodeService, 'whenFresh' | 'openExport'>,
   request: ExportRequest,
@@ -61,9 +58,7 @@ class Conversion implements Export {
   readonly #chunks: Generator<Uint8Array> | undefined;
   #rest: Uint8Array = new Uint8Array(0);
 
-  /**
-   * Must run in the same tick in which `pages` were pinned, so that the reader sees the same state.
-   */
+  /** Must run in the tick in which `pages` were pinned, to read the same state. */
   constructor(pages: DatabaseExport, form: ExportForm) {
     this.index = pages.index;
     this.#pages = pages;

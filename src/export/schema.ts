@@ -1,7 +1,4 @@
-/**
- * Reads the schema objects of an export: tables with their indexes, triggers, shadow tables and
- * counters.
- */
+/** Reads the schema of an export: tables, indexes, triggers, shadow tables and counters. */
 
 import { QuorliteError } from '../wire/error.ts';
 import { contentTableOf, fullTextOption } from '../wire/full-text.ts';
@@ -91,10 +88,7 @@ export function columnsOf(
   return { shown, stored, rowid: [] };
 }
 
-/**
- * Whether a trigger uses the rowids of `table`, or a virtual table uses it as external content by
- * rowid.
- */
+/** Whether a trigger or an external-content virtual table uses the rowids of `table`. */
 function usesRowid({ kind, owner, sql }: SchemaObject, table: string): boolean {
   if (kind === 'trigger')
     return folded(owner) === folded(table) && /\b(?:new|old)\W+(?:rowid|_rowid_|oid)\b/i.test(sql!);

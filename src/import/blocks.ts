@@ -1,7 +1,4 @@
-/**
- * Encodes imported rows into blocks. Rows are encoded once, when they are read, in the form that
- * the state machine binds.
- */
+/** Encodes imported rows into blocks, once, in the form that the state machine binds. */
 
 import { ByteWriter } from '../wire/bytes.ts';
 import { GROUP_ROWS } from '../wire/import-steps.ts';
@@ -15,10 +12,7 @@ const BLOCK_ROWS = 16 * GROUP_ROWS;
 /** The destination of a block's rows. */
 export interface RowsHead {
   readonly table: string;
-  /**
-   * Empty for all of the table's columns. `stored`: in SQLite's record order, after the rowid if
-   * there is one.
-   */
+  /** Empty means all columns. `stored` means SQLite's record order, after any rowid. */
   readonly columns: readonly string[] | 'stored';
   /** Position in `CONFLICTS`. */
   readonly conflict: number;

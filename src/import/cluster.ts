@@ -127,10 +127,7 @@ export class Cluster implements Target {
     }
   }
 
-  /**
-   * Deletes an import's staging data, which aborts it unless it is published. Resolves to the log
-   * index of the last step.
-   */
+  /** Deletes staging data, which aborts an unpublished import. Resolves to the log index. */
   async sweep(id: string): Promise<number> {
     for (;;) {
       const { counts, index } = await this.send({ type: 'sweep', id });

@@ -1,7 +1,4 @@
-/**
- * Imports an exported directory: its `schema.sql`, with the rows of each table's file after the
- * CREATE TABLE.
- */
+/** Imports an exported directory: `schema.sql`, and one file of rows per table. */
 import { QuorliteError } from '../wire/error.ts';
 import { fileNameOf } from '../wire/export-form.ts';
 import type { Part } from './blocks.ts';

@@ -1,7 +1,4 @@
-/**
- * Converts an import's input to a file that can be read twice. Streams are spooled to disk or
- * memory.
- */
+/** Converts an import's input to a file that can be read twice, by spooling streams. */
 import type { Spool } from '../client/importer.ts';
 import { QuorliteError } from '../wire/error.ts';
 import type { ImportFile, ImportInput } from './contract.ts';

@@ -211,10 +211,7 @@ async function surveyOf(
   return survey;
 }
 
-/**
- * Returns the PRAGMAs to apply. An existing `user_version` or `application_id` is preserved unless
- * tables are replaced.
- */
+/** Preserves an existing `user_version` or `application_id` unless tables are replaced. */
 async function pragmasOf(
   { cluster, options }: JobParts,
   { survey, notes }: Plan,

@@ -1,7 +1,4 @@
-/**
- * The import options that can be given as strings, in flags and URL query parameters: their kinds
- * and help text.
- */
+/** Kinds and help text of the import options that flags and URL queries can set. */
 import type { ImportFormat, ImportOptions } from './contract.ts';
 
 /** `names` is a comma-separated list. */

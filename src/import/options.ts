@@ -1,6 +1,4 @@
-/**
- * Validates import options. An ignored option would be noticed only after wrong rows were loaded.
- */
+/** Validates import options. An ignored option would silently load wrong rows. */
 import { badRequest } from '../wire/error.ts';
 import { didYouMean } from '../wire/nearest.ts';
 import type { ImportFormat, ImportOptions } from './contract.ts';

@@ -1,7 +1,4 @@
-/**
- * Opens an input with the reader for its format, identifies it for resuming, and detects changes
- * between passes.
- */
+/** Opens an input by format, identifies it for resuming, and detects changes between passes. */
 
 import { crc32c } from '../wire/crc32c.ts';
 import { badRequest, QuorliteError } from '../wire/error.ts';

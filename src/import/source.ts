@@ -1,7 +1,4 @@
-/**
- * The interface of an import format. A source yields statements and rows in order, identically on
- * every pass.
- */
+/** The interface of an import format: statements and rows, in the same order on every pass. */
 import type { BoundValue } from '../wire/value.ts';
 import type { ImportFile, ImportPreview } from './contract.ts';
 
@@ -14,10 +11,7 @@ export interface SourceStatement {
   readonly line: number;
 }
 
-/**
- * Rows of equal width. They are appended to an existing table unless an earlier statement creates
- * theirs.
- */
+/** Rows of equal width, for an existing table or one that an earlier statement creates. */
 export interface SourceRows {
   readonly kind: 'rows';
   readonly table: string;
@@ -34,10 +28,7 @@ export type SourcePart = SourceStatement | SourceRows;
 
 /** An open input. */
 export interface Source<Part = SourcePart> {
-  /**
-   * Each call starts from the beginning. Throws `BAD_REQUEST`, with file and line, for malformed
-   * input.
-   */
+  /** Restarts on each call. Throws `BAD_REQUEST`, with file and line, for bad input. */
   parts(): AsyncIterable<Part>;
   /** Formats a line number as file and line, if line numbers run on across several files. */
   readonly placeOf?: ((line: number) => string) | undefined;

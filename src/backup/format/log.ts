@@ -30,10 +30,7 @@ export interface LogRecord {
   readonly entry: Entry;
   /** `StateMachine.wall` after the entry. */
   readonly wall: number;
-  /**
-   * `StateMachine.databaseHash()` after the entry; '' if the writer applied it before its last
-   * restart.
-   */
+  /** `databaseHash()` after the entry; '' if it was applied before the writer restarted. */
   readonly hash: string;
 }
 

@@ -1,7 +1,4 @@
-/**
- * Bootstraps a new single-voter cluster from a replayed backup. The new cluster rejects members of
- * the old one.
- */
+/** Bootstraps a replayed backup as a single-voter cluster that rejects the old members. */
 
 import { type RecordsOf, raiseFences, restartFeed } from '../../modules/restore/fences.ts';
 import { tokens } from '../../modules/tokens/state.ts';

@@ -29,10 +29,7 @@ import { clearReplay, type ReplayPlace } from './replay.ts';
 import { restoreRunning } from './running-cluster.ts';
 import { verifyBackup } from './verify.ts';
 
-/**
- * Poll interval for the verification record, and the longest retry delay after a failed
- * verification.
- */
+/** Poll interval for the verification record, and the longest delay before a retry. */
 const POLL_MS = 60_000;
 const RETRY_MS = 3_600_000;
 

@@ -18,10 +18,7 @@ import { writeOperation } from '../../wire/operation.ts';
 const ENTRIES_PER_MS = 100;
 const VERSIONS_PER_MS = 1000;
 
-/**
- * Applies an entry with the time `now`. It also cancels a restore that was in progress in the
- * backup.
- */
+/** Applies an entry timed `now`, which also cancels any restore in progress in the backup. */
 export function bringToPresent(machine: StateMachine, now: number): Promise<void> {
   const since = machine.acting?.recordsIfAny(restore)?.get('')?.since ?? 0;
   const builder = new BatchBuilder();

@@ -96,9 +96,7 @@ function* restoredTopics(
   }
 }
 
-/**
- * Moves all events to the entry `index`. Needed when they come from a cluster with a longer log.
- */
+/** Moves all events to the entry `index`, if they come from a cluster with a longer log. */
 function movedTo(
   index: LogIndex,
   records: ModuleRecords<TopicRecord>,

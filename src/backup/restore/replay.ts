@@ -43,9 +43,7 @@ export interface ReplayPlace extends Omit<MachinePlace, 'storage' | 'modules'> {
   /** Holds the replay's files, whose names start with `prefix`. Existing ones are removed first. */
   readonly folder: FileFolder;
   readonly prefix: string;
-  /**
-   * A node runs on this disk and would stop if it filled up, so use at most half the free space.
-   */
+  /** Use at most half the free space, because a full disk would stop the running node. */
   readonly sharesDisk?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly progress?: ((text: string) => void) | undefined;
@@ -83,10 +81,7 @@ export function clearReplay({ folder, prefix }: Pick<ReplayPlace, 'folder' | 'pr
   for (const name of folder.list()) if (name.startsWith(prefix)) folder.remove(name);
 }
 
-/**
- * Like `clearReplay`, but truncates in steps, because freeing a large file would block a running
- * node.
- */
+/** Like `clearReplay`, but in steps: freeing a large file would block a running node. */
 export async function discardReplay({
   folder,
   prefix,
@@ -109,10 +104,7 @@ export async function discardReplay({
   clearReplay({ folder, prefix });
 }
 
-/**
- * Returns a function to await between steps of long work. It yields after each time slice, and
- * rejects on abort.
- */
+/** Returns a function to await between steps. It yields per time slice and rejects on abort. */
 export function pacer({
   platform,
   signal,

@@ -33,9 +33,7 @@ type State = Pick<Replayed, 'machine' | 'report'>;
 
 export interface RestoringNode extends Pick<NodeParts, 'session' | 'replica'> {
   readonly cluster: string;
-  /**
-   * Ensures that the store can restore an index at or after `index`, and resolves to that index.
-   */
+  /** Resolves to an index at or after `index` once the store can restore it. */
   secure(index: LogIndex): Promise<LogIndex>;
 }
 
@@ -106,10 +104,7 @@ class Replacement {
   readonly #node: RestoringNode;
   readonly #replayed: State;
   readonly #restored: FrozenState;
-  /**
-   * Lower bound for versions; 0 for the cluster's own backup, as it knows which ones it has issued
-   * since.
-   */
+  /** Lower bound for versions; 0 if the cluster is the backup's and knows its own. */
   readonly #floor: number;
   #since: LogIndex = 0;
   #renewal: TimerHandle | null = null;

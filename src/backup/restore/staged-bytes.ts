@@ -7,10 +7,7 @@ import type { FrozenState } from '../../state-machine/contract.ts';
 import type { ActingModule } from '../../state-machine/module.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 
-/**
- * A frame is applied without yielding, so it is limited in pages or bytes. The last record may
- * exceed the limit.
- */
+/** Limits of a frame, which is applied without yielding. Its last record may exceed them. */
 const FRAME_PAGES = 512;
 const FRAME_BYTES = 64 * 1024;
 const ZERO_PAGE = new Uint8Array(PAGE_SIZE);
@@ -30,10 +27,7 @@ export async function differingPages(
   return pages;
 }
 
-/**
- * Yields the pages to stage after a database of `pageCount` pages. Each is valid only until the
- * next is requested.
- */
+/** Yields the pages to stage after page `pageCount`. Each is valid until the next one. */
 export function* stagedPages(
   restored: FrozenState,
   pageCount: number,

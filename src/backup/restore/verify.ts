@@ -1,7 +1,4 @@
-/**
- * Backup verification. A backup passes if it replays to its end, matches the recorded hashes and
- * has no damaged object.
- */
+/** Backup verification: a full replay must match the recorded hashes and find no damage. */
 
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';

@@ -50,9 +50,7 @@ export class ChainWriter {
    */
   #contested: PieceHeader | null = null;
   #pieces = 0;
-  /**
-   * First indexes of the newest pieces and of the next one. The oldest is retained as a fallback.
-   */
+  /** First indexes of the newest pieces and the next one, plus the oldest as a fallback. */
   #starts: LogIndex[];
 
   constructor(deps: ChainTools, chain: Pick<Chain, 'name' | 'end' | 'bases' | 'tail'>) {

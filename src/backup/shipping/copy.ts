@@ -67,10 +67,7 @@ export function cutCheckpoint({
   });
 }
 
-/**
- * Stores a base in `chain`. Calls `stalled` with each failure that is retried, and with null on
- * recovery.
- */
+/** Stores a base. Calls `stalled` with each retried failure, and with null on recovery. */
 export async function writeCopy(
   { node, store, codec, signal, partBytes }: CopyTools,
   chain: string,

@@ -1,6 +1,4 @@
-/**
- * A recurring backup task. Runs never overlap, and failures are retried with exponential backoff.
- */
+/** A recurring backup task. Runs never overlap, and failures back off exponentially. */
 import type { Clock } from '../../platform/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../wire/error.ts';
 
@@ -36,10 +34,7 @@ export class Job {
     if (this.running === null && this.#clock.monotonicMs() >= this.#notBefore) void this.#begin();
   }
 
-  /**
-   * Waits for a run that starts after this call; concurrent callers share it. Rejects at the next
-   * failure.
-   */
+  /** Waits for a new run, shared by concurrent callers. Rejects at the next failure. */
   run(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.add(reject);

@@ -1,7 +1,4 @@
-/**
- * The `backup.cron` schedule. It uses UTC so that all nodes agree. Missed runs are made up by one
- * backup.
- */
+/** The `backup.cron` schedule, in UTC so that all nodes agree. Missed runs are made up once. */
 import { Cron } from 'croner';
 import { configError } from '../../config/problem.ts';
 

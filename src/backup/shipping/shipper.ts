@@ -20,9 +20,7 @@ import { PIECE_BYTES } from './spool.ts';
 
 /** Number of recent chains that a new leader considers continuing. */
 const CANDIDATES = 4;
-/**
- * A log larger than both this and the last base triggers a full backup, which bounds replay time.
- */
+/** A log larger than this and the last base triggers a full backup, to bound replay time. */
 const LONG_LOG_BYTES = 256 * 1024 * 1024;
 const PRUNE_MS = 3_600_000;
 /** Interval for checking that the newest base is still in the store. A flush always checks. */
@@ -92,9 +90,7 @@ export class Shipper {
       this.#pruning.nudge();
   }
 
-  /**
-   * Resolves when everything applied so far can be restored. Ships only the log if that suffices.
-   */
+  /** Resolves when all applied entries can be restored. Ships only the log if possible. */
   async flush(): Promise<void> {
     const index = this.#deps.spool.last;
     const isBackedUp = (): boolean =>

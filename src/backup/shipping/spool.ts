@@ -66,10 +66,7 @@ export class Spool {
     this.last = index;
   }
 
-  /**
-   * Drops shipped entries. `index` itself stays, to check whether a chain's end belongs to this
-   * history.
-   */
+  /** Drops shipped entries. `index` stays, to match a chain's end against this history. */
   forgetBefore(index: LogIndex): void {
     while (this.#chunks.length > 0 && this.#chunks[0]!.end.index < index) this.#dropOldest();
   }
@@ -88,10 +85,7 @@ export class Spool {
     return entry === undefined ? null : crcOf(entry.bytes);
   }
 
-  /**
-   * Builds the piece after `end`, which must precede `last`. Returns null if its first entry is
-   * gone.
-   */
+  /** `end` must precede `last`. Returns null if the next entry is gone. */
   pieceBehind(end: Position): Piece | null {
     const first = end.index + 1;
     if (first < this.#first) return pieceOf(this.#logged(first, this.#first - 1), end.wall);
@@ -129,9 +123,7 @@ function recordsFrom({ first, out }: Chunk, index: LogIndex): Uint8Array {
   return input.raw(input.remaining);
 }
 
-/**
- * Builds a piece from entries whose hashes are no longer known. The next known hash covers them.
- */
+/** For entries whose hashes are no longer known. The next known hash covers them. */
 function pieceOf(entries: readonly Entry[], wallBefore: number): Piece | null {
   const last = entries.at(-1);
   if (last === undefined) return null;

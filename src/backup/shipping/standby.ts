@@ -24,10 +24,7 @@ export class Standby {
     this.#store = store;
   }
 
-  /**
-   * Returns the known problem, or ''. Looks for each new backup in the background until it is
-   * found.
-   */
+  /** Returns the known problem, or ''. Polls the store until it finds the backup. */
   problemWith({ name, node, keys }: BackupStatus, ownKeys: readonly string[]): string {
     if (name === null) return '';
     if (keys.join() !== ownKeys.join())

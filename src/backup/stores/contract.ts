@@ -3,27 +3,19 @@
 /** Bytes that web APIs accept. */
 export type Bytes = Uint8Array<ArrayBuffer>;
 
-/**
- * A directory, a path in a bucket, or a binding. Methods throw `STORAGE_FAILED` after any retries.
- */
+/** A directory, bucket path or binding. Methods throw `STORAGE_FAILED` after any retries. */
 export interface BackupStore {
   /** The location, for messages. Contains no secret. */
   readonly label: string;
-  /**
-   * Replaces WebCrypto's SHA-256, which runs in real time, for virtual time. Returns hexadecimal.
-   */
+  /** Hexadecimal SHA-256 for virtual time, where WebCrypto's cannot be used. */
   readonly sha256?: ((bytes: Bytes) => Promise<string>) | undefined;
   /** Writes an object atomically and durably. */
   put(key: string, bytes: Bytes): Promise<void>;
-  /**
-   * Like `put`, but returns false if the key exists, possibly from an earlier attempt of this call.
-   */
+  /** Returns false if the key exists, possibly from an earlier attempt of this call. */
   create(key: string, bytes: Bytes): Promise<boolean>;
   /** Reads an object or its first `maxBytes`. Returns null if it does not exist. */
   get(key: string, maxBytes?: number): Promise<Bytes | null>;
-  /**
-   * Lists the keys under `folder` that sort after `after`, ascending. Recent writes may be missing.
-   */
+  /** Lists keys in `folder` after `after`, ascending. Recent writes may be missing. */
   list(folder: string, after?: string): AsyncIterable<string>;
   /** Lists the top-level folders, ascending. */
   folders(): Promise<string[]>;

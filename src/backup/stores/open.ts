@@ -13,10 +13,7 @@ export interface StoreOptions {
   readonly patienceMs?: number | undefined;
 }
 
-/**
- * Opens the store at `s3://…` without sending a request. Returns null if `to` is not a URL. Throws
- * `CONFIG_INVALID`.
- */
+/** Sends no request. Returns null if `to` is not a URL. Throws `CONFIG_INVALID`. */
 export function openByUrl(
   to: string,
   options: StoreOptions,

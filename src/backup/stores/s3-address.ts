@@ -1,7 +1,4 @@
-/**
- * Parses `s3://bucket/path?endpoint=…`, and infers the endpoint's scheme, the region and the
- * addressing style.
- */
+/** Parses `s3://bucket/path?endpoint=…`, inferring scheme, region and addressing style. */
 import { QuorliteError } from '../../wire/error.ts';
 import { didYouMean } from '../../wire/nearest.ts';
 

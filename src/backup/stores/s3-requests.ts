@@ -218,9 +218,7 @@ function adviceFor(response: S3Answer, signed: string): string {
   return response.status < 400 ? 'redirects are not followed: check endpoint and region' : '';
 }
 
-/**
- * Extracts only a single word from an error response, because the rest may echo the signed request.
- */
+/** Takes only one word from an error response: the rest may echo the signed request. */
 function wordIn({ body }: S3Answer, element: string): string {
   const text = new TextDecoder().decode(body.subarray(0, 4096));
   return new RegExp(`<${element}>([\\w.-]{1,64})</`).exec(text)?.[1] ?? '';

@@ -12,10 +12,7 @@ import { type S3Credentials, type S3Options, type S3Request, S3Requests } from '
 const UPLOADS = 2;
 const IF_ABSENT = { headers: { 'if-none-match': '*' }, expects: [412] };
 
-/**
- * Returns the given credentials, or those in the `AWS_*` variables. No other source is used. Throws
- * `CONFIG_INVALID`.
- */
+/** Falls back to the `AWS_*` variables, and to no other source. Throws `CONFIG_INVALID`. */
 export function findCredentials(
   given: { readonly [name in 'accessKeyId' | 'secretAccessKey']?: string | undefined },
   variables: Variables,

@@ -1,6 +1,4 @@
-/**
- * `quorlite backup`: creates, lists and downloads backups, shows their status, and generates keys.
- */
+/** `quorlite backup`: creates, lists and downloads backups, and shows their status. */
 
 import { open, rm, writeFile } from 'node:fs/promises';
 import { describeChain, listChains } from '../../backup/format/catalog.ts';

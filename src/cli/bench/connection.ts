@@ -32,10 +32,7 @@ export interface BenchConnection {
     params: readonly (number | string)[],
     consistency: 'stale' | 'linearizable',
   ): Promise<number>;
-  /**
-   * Bytes exchanged so far with the cluster or, if embedded, with peers. Null if they cannot be
-   * counted.
-   */
+  /** Bytes exchanged with the cluster or, if embedded, with peers. Null if unknown. */
   traffic(): Promise<Traffic | null>;
   close(): Promise<void>;
 }

@@ -1,7 +1,4 @@
-/**
- * The cluster of `quorlite bench --embedded`. The leader runs in this process, and the followers in
- * child processes.
- */
+/** The cluster of `quorlite bench --embedded`: an in-process leader and child followers. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,7 +1,4 @@
-/**
- * Closed-loop load generator of `quorlite bench`: a fixed number of callers, each with one
- * operation in flight.
- */
+/** Closed-loop load generator: a fixed number of callers, each with one operation in flight. */
 
 export interface LoopResult {
   readonly operations: number;

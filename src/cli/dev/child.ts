@@ -1,6 +1,4 @@
-/**
- * A child process that runs `quorlite serve`, for `quorlite dev` and `quorlite bench --embedded`.
- */
+/** A child process that runs `quorlite serve`, for `dev` and `bench --embedded`. */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Output, Tone } from '../output.ts';

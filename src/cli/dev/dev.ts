@@ -48,10 +48,7 @@ interface DevPlan {
   readonly tls?: DevTls | undefined;
 }
 
-/**
- * Converts the shared flags to arguments of `quorlite serve`. Throws `CONFIG_INVALID` before any
- * node is started.
- */
+/** Returns arguments for `quorlite serve`. Throws `CONFIG_INVALID` before any node starts. */
 function sharedArguments(flags: Flags): string[] {
   const given = SHARED.flatMap((key) => {
     const value = flags.text(flagName(key));
@@ -61,10 +58,7 @@ function sharedArguments(flags: Flags): string[] {
   return given.map(([key, value]) => `--${flagName(key)}=${value}`);
 }
 
-/**
- * Returns a warning about node variables in the environment, which `quorlite dev` ignores; null if
- * there are none.
- */
+/** Returns a warning about the node variables that `quorlite dev` ignores, or null. */
 function unusedVariables(env: { readonly [name: string]: string | undefined }): string | null {
   const names = Object.keys(env).filter(
     (name) => name.startsWith('QUORLITE_') && env[name] !== '' && !NON_NODE_VARIABLES.test(name),

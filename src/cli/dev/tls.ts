@@ -1,7 +1,4 @@
-/**
- * `quorlite dev --tls auto`: stores the secret and `ca.pem`, so that the fingerprint is stable
- * across restarts.
- */
+/** `quorlite dev --tls auto`: stores the secret, so that the fingerprint survives restarts. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

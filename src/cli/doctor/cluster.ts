@@ -1,7 +1,4 @@
-/**
- * `quorlite doctor URL` checks for the whole cluster: leader, voters, releases, database size and
- * backups.
- */
+/** `quorlite doctor URL` checks for the cluster: leader, voters, releases, size and backups. */
 import { total } from '../survey/scrape.ts';
 import { isView, type Survey, viewsOf } from '../survey/survey.ts';
 import { type Finding, finding } from './check.ts';

@@ -1,6 +1,4 @@
-/**
- * `quorlite doctor` checks for the data directory: permissions, lock, free space and sync latency.
- */
+/** `quorlite doctor` checks for the data directory: permissions, lock, space and sync time. */
 import {
   accessSync,
   closeSync,

@@ -1,7 +1,4 @@
-/**
- * `quorlite doctor` checks for the network: the node's ports, and the reachability and clock skew
- * of its peers.
- */
+/** `quorlite doctor` checks for the network: ports, peer reachability and clock skew. */
 import { formatHostPort, type HostPort } from '../../config/address.ts';
 import type { ConfiguredNode, ResolvedConfig } from '../../config/resolved-config.ts';
 import type { QuorliteError } from '../../wire/error.ts';

@@ -55,9 +55,7 @@ export async function runDumpOrScript(shell: Shell, path: string | null): Promis
   }
 }
 
-/**
- * Returns false if the import was rejected without changes and the file may still run as a script.
- */
+/** Returns false if the import was rejected without changes and a script may still work. */
 async function tryImport(shell: Shell, file: ImportFile): Promise<boolean> {
   try {
     await shell.client.ready({ timeoutMs: shell.timeoutMs });

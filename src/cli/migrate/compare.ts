@@ -1,7 +1,4 @@
-/**
- * Compares migration files with the migrations that a cluster has applied, using the cluster's
- * rules.
- */
+/** Compares migration files with a cluster's applied migrations, by the cluster's rules. */
 import type { CallOptions, Client } from '../../client/contract.ts';
 import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
 import { hashOfSame, isEmptyMigration } from '../../state-machine/database/migration-text.ts';

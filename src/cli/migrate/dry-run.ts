@@ -1,6 +1,4 @@
-/**
- * Dry-runs migrations on a temporary node that has a copy of the cluster's database and settings.
- */
+/** Dry-runs migrations on a temporary node with a copy of the cluster's data and settings. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,10 +9,7 @@ import { SETTINGS } from '../../state-machine/settings.ts';
 import { amendError, QuorliteError } from '../../wire/error.ts';
 import { loadStartNode } from '../runtime.ts';
 
-/**
- * Resolves to the duration in milliseconds, or rejects as `up` would. Without `cluster`, the
- * database starts empty.
- */
+/** Resolves to the duration in milliseconds. Without `cluster`, the database starts empty. */
 export async function dryRun(
   files: readonly MigrationFile[],
   cluster: Client | null,

@@ -219,10 +219,7 @@ async function send(job: Job, client: Client, verb: string): Promise<number> {
   return ExitCode.ok;
 }
 
-/**
- * Creates the next migration file and resolves to its path. Its number has as many digits as the
- * last one.
- */
+/** Resolves to the new file's path. Its number has as many digits as the last one. */
 async function newMigration(folder: string, title: string): Promise<string> {
   const name = title
     .replace(/\.sql$/i, '')

@@ -1,7 +1,4 @@
-/**
- * Selects the backup for `quorlite restore` and `quorlite backup verify`, either directly from a
- * store or through a cluster.
- */
+/** Selects the backup for `restore` and `backup verify`, from a store or through a cluster. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -128,9 +125,7 @@ export async function openSource({ flags, env, output }: Invocation): Promise<So
   };
 }
 
-/**
- * Runs `work` in a temporary directory. It holds decrypted data, so it is also removed on a signal.
- */
+/** The directory holds decrypted data, so it is also removed on a signal. */
 export async function inScratch<T>(
   source: Source,
   work: (options: ReplayPlace) => Promise<T>,
@@ -150,10 +145,7 @@ export async function inScratch<T>(
   }
 }
 
-/**
- * Sends the request to the cluster at the invocation's URLs. `localFlags` are further flags that
- * conflict with a URL.
- */
+/** `localFlags` are further flags that conflict with a cluster URL. */
 export function askCluster<T>(
   invocation: Invocation,
   ask: (backups: Backups, request: VerifyRequest & CallOptions) => Promise<T>,

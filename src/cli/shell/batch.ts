@@ -30,9 +30,7 @@ export async function runSql(
   else await runStatement(shell, part.text, signal);
 }
 
-/**
- * The error for a dot command between BEGIN and COMMIT, where earlier statements have not run yet.
- */
+/** The error for a dot command in a transaction, whose statements have not run yet. */
 export function notInTransaction(): UsageError {
   return new UsageError(
     'this dot command is not allowed inside a transaction; nothing in the transaction has been applied',

@@ -13,10 +13,7 @@ const ROWID = ['rowid', '_rowid_', 'oid'] as const;
 export class DumpedCounters {
   /** The usable rowid alias of each AUTOINCREMENT table, by case-folded table name. */
   readonly #tables = new Map<string, string>();
-  /**
-   * Statements that set the counters. They must run before triggers are created, or they would fire
-   * them.
-   */
+  /** They must run before triggers are created, or they would fire them. */
   readonly statements: string[] = [];
 
   /**

@@ -7,10 +7,7 @@ export const HISTORY_LINES = 1000;
 /** Maximum line length in UTF-16 units. Longer lines were pasted, and exist elsewhere. */
 export const HISTORY_LINE_UNITS = 4096;
 
-/**
- * Dot commands and PRAGMAs that take a key, and words that often accompany secrets (as in MySQL's
- * shell).
- */
+/** Commands and PRAGMAs that take a key, and words near secrets (as in MySQL's shell). */
 const SECRETS =
   /^\s*\.(auth|login|token)\b|\bpragma\s+(\w+\.)?(hex|text)?(re)?key\b|password|passwd|passphrase|secret|\bidentified\s+by\b|\bbearer\s/i;
 

@@ -173,9 +173,7 @@ class Repl {
     }
   }
 
-  /**
-   * Ctrl-C cancels the running statement, or else discards the input, or else explains how to exit.
-   */
+  /** Ctrl-C cancels a running statement, or discards the input, or explains how to exit. */
   #interrupt(): void {
     const { output } = this.#shell;
     if (this.#running !== null) {

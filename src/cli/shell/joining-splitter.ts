@@ -26,10 +26,7 @@ interface OpenTransaction {
 }
 
 export class JoiningSplitter extends ScriptSplitter {
-  /**
-   * Selects statements to pass through while nothing is buffered: at a terminal, those of an
-   * interactive transaction.
-   */
+  /** Selects statements that bypass an empty buffer: those of an interactive transaction. */
   passes: (sql: string) => boolean = () => false;
   /** The PRAGMAs that currently relax foreign keys. */
   #relaxed = new Set<string>();
@@ -71,10 +68,7 @@ export class JoiningSplitter extends ScriptSplitter {
     return this.#open === null && this.#relaxed.size === 0;
   }
 
-  /**
-   * Handles BEGIN, COMMIT and ROLLBACK, and returns true if it did. Misplaced ones stay, and the
-   * cluster rejects them.
-   */
+  /** Consumes BEGIN, COMMIT and ROLLBACK. Misplaced ones stay for the cluster to reject. */
   #takeControl({ text, line }: ScriptPart): boolean {
     const words = firstTokens(text, 0, 4).join(' ');
     if (this.#open === null) {
@@ -117,10 +111,7 @@ export class JoiningSplitter extends ScriptSplitter {
     return whole;
   }
 
-  /**
-   * At the end of the script, returns the buffered statements, and then the error for an unfinished
-   * transaction.
-   */
+  /** At the end, returns the buffered statements, then any error for a missing COMMIT. */
   #rest(): ScriptPart | null {
     if (this.#open !== null) {
       this.#unfinishedLine = this.#open.line;

@@ -1,7 +1,4 @@
-/**
- * Reports SQL errors in the shell, with the script's line number and a caret under the offending
- * token.
- */
+/** Reports SQL errors in the shell, with a line number and a caret under the offending token. */
 import { beginOfStatement } from '../../state-machine/begin-of-statement.ts';
 import { countLineEnds } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -60,10 +57,7 @@ function pointOut(error: unknown, statement: string, output: Output): void {
   if (lookalike !== undefined) output.note(`  ${lookalike}`);
 }
 
-/**
- * Returns the line of `text` that contains `offset`, and a caret line. Returns no lines without an
- * offset.
- */
+/** Returns the line that contains `offset` and a caret line; nothing without an offset. */
 export function pointAt(text: string, offset: number | undefined): readonly string[] {
   if (offset === undefined || offset < 0 || offset > text.length) return [];
   const begin = text.lastIndexOf('\n', offset - 1) + 1;

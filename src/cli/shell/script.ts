@@ -1,7 +1,4 @@
-/**
- * Runs a script from a file, a pipe or `-c`. It stops at the first error, which determines the exit
- * code.
- */
+/** Runs a script from a file, a pipe or `-c`, and stops at the first error. */
 import { resolve } from 'node:path';
 import { childrenOf } from '../../api/lone-drop.ts';
 import { ExitCode } from '../command.ts';

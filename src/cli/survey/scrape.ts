@@ -27,10 +27,7 @@ export function parseScrape(text: string): Sample[] {
   });
 }
 
-/**
- * Sums all series of a metric. Returns null if there is none, as on older releases and some
- * runtimes.
- */
+/** Sums all series of a metric; null if the node's release or runtime lacks it. */
 export function total(samples: readonly Sample[], name: string): number | null {
   const found = samples.filter((sample) => sample.name === name);
   return found.length === 0 ? null : found.reduce((sum, { value }) => sum + value, 0);

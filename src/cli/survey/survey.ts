@@ -1,7 +1,4 @@
-/**
- * Discovers a cluster's members from any of its URLs and collects each member's view. Needs no
- * leader.
- */
+/** Discovers a cluster's members and collects each one's view. Needs no leader. */
 import type { ClusterStatus, Health, MemberStatus } from '../../node/contract.ts';
 import type { SlowQuery } from '../../node/reports/slow-queries.ts';
 import { asQuorliteError, QuorliteError } from '../../wire/error.ts';
@@ -17,10 +14,7 @@ export interface NodeView {
   readonly samples: readonly Sample[];
   /** Monotonic time of the scrape. */
   readonly at: number;
-  /**
-   * Smallest offset of its clock from this machine's that fits the request's timing. Positive means
-   * ahead.
-   */
+  /** How far its clock is ahead of this machine's at least; negative if behind. */
   readonly skewMs: number | null;
   /** Also empty if the token, release or runtime does not expose slow queries. */
   readonly slow: readonly SlowQuery[];

@@ -83,10 +83,7 @@ async function top(invocation: Invocation): Promise<number> {
   return code;
 }
 
-/**
- * Uses the alternate screen until `q`, Ctrl-C or a signal exits the process. Returns a draw
- * function.
- */
+/** Takes the alternate screen until the process exits, and returns a draw function. */
 function takeTerminal(output: Output): (lines: string[]) => void {
   const { stdin, stdout } = process;
   const quit = (): never => process.exit(ExitCode.ok);

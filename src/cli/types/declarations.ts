@@ -46,10 +46,7 @@ export function declarations(columns: readonly TableColumn[], reading: Reading):
   return [...lines, 'export interface Tables {', ...byName, '}'].join('\n');
 }
 
-/**
- * Follows SQLite's affinity rules in order. Other declared types map to what such columns usually
- * hold.
- */
+/** Follows SQLite's affinity rules in order, then guesses from the declared type. */
 function valueType(declared: string, { decode, bigint }: Reading): string {
   const decoded = DECODED[typeName(declared)];
   if (decode && decoded) return decoded;

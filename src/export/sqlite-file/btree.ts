@@ -13,19 +13,13 @@ export type Relink = (page: number, overflow: number) => number;
 /** Flags in the first byte of a page. */
 const TABLE = 1;
 const LEAF = 8;
-/**
- * Payload size of an overflow page, and the limits of a cell's local payload, from SQLite's file
- * format.
- */
+/** Overflow page capacity and local payload limits, from SQLite's file format. */
 const OVERFLOW_BYTES = PAGE_SIZE - 4;
 const MAX_TABLE_LOCAL = PAGE_SIZE - 35;
 const MAX_INDEX_LOCAL = Math.floor(((PAGE_SIZE - 12) * 64) / 255) - 23;
 const MIN_LOCAL = Math.floor(((PAGE_SIZE - 12) * 32) / 255) - 23;
 
-/**
- * Modifies `page` in place. It must be a copy, and not page 1. `overflow` is the value that
- * `Relink` received for it.
- */
+/** Modifies `page`, a copy of any page but the first. `overflow` is as passed to `Relink`. */
 export function movePage(page: Uint8Array, overflow: number, relink: Relink): void {
   const view = new DataView(page.buffer, page.byteOffset, PAGE_SIZE);
   function link(at: number, bytes: number): void {

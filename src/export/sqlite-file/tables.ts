@@ -93,10 +93,7 @@ function rootsOf(writer: Writer, objects: readonly SchemaObject[]): Map<number, 
   return roots;
 }
 
-/**
- * Breadth-first: a page is numbered when its parent is written, and pages are written in that
- * order.
- */
+/** Breadth-first: a page is numbered when its parent is written, and written in that order. */
 function* graft({ bytes, roots }: Skeleton, pin: Pin): Generator<Uint8Array> {
   let count = bytes.length / PAGE_SIZE;
   // Indexed by new page number: the original page number and its overflow size.

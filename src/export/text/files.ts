@@ -6,10 +6,7 @@ import type { Snapshot } from '../snapshot.ts';
 import { dumpLines } from './dump.ts';
 import { tableLines } from './rows.ts';
 
-/**
- * A chunk ends at whichever limit comes first. Time cannot be used: a Worker's clock is frozen
- * while it computes.
- */
+/** Limits of a chunk. Time cannot be one: a Worker's clock is frozen while it computes. */
 const CHUNK = { characters: 128 * 1024, lines: 1000 } as const;
 
 const encoder = new TextEncoder();

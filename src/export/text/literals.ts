@@ -49,10 +49,7 @@ function realLiteral(value: number): string {
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
-/**
- * Builds the digits as bytes, because string concatenation would block the event loop for a large
- * blob.
- */
+/** Uses bytes, because string concatenation would block the event loop for a large blob. */
 function blobLiteral(bytes: Uint8Array): string {
   const digits = new Uint8Array(2 * bytes.length);
   for (let i = 0; i < bytes.length; i++) {

@@ -49,10 +49,7 @@ export function newColumns(
   });
 }
 
-/**
- * Matches fields to an existing table's columns by name, or by position if there is no header.
- * Throws `BAD_REQUEST`.
- */
+/** Matches an existing table by name, or by position without a header. Throws `BAD_REQUEST`. */
 export function matchedColumns(
   layout: Layout,
   seen: readonly Seen[],
@@ -95,10 +92,7 @@ function namedFields(
   return columns.map(({ field }, at) => ({ name: names[at]!, field }));
 }
 
-/**
- * Returns warnings for a column that has text where numbers may be expected. Throws for ambiguous
- * numbers.
- */
+/** Warns of text where numbers may be expected. Throws for ambiguous numbers. */
 export function doubtsOf(
   { file, delimiter }: Layout,
   { name, type, field }: CsvColumn,

@@ -56,10 +56,7 @@ export class RecordReader {
   #text = '';
   #at = 0;
   #line = 1;
-  /**
-   * An incomplete record is parsed again only when the buffer has doubled, so a long record takes
-   * linear time.
-   */
+  /** An incomplete record is reparsed only when the buffer doubles, for linear time. */
   #awaited = 0;
 
   constructor(name: string, dialect: Dialect) {
@@ -67,10 +64,7 @@ export class RecordReader {
     this.#dialect = dialect;
   }
 
-  /**
-   * Yields the records that this chunk completes. `last` marks the end of the input. Throws
-   * `BAD_REQUEST`.
-   */
+  /** Yields the records that this chunk completes. Throws `BAD_REQUEST`. */
   *push(piece: string, last: boolean): Generator<CsvRecord> {
     this.#text += piece;
     if (this.#text.length < this.#awaited && !last) return;

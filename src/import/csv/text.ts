@@ -56,9 +56,7 @@ export async function detectEncoding(
   }
 }
 
-/**
- * Yields the decoded chunks of a file. Unlike SQL, the text may contain NUL. Throws `BAD_REQUEST`.
- */
+/** Yields decoded chunks, which unlike SQL may contain NUL. Throws `BAD_REQUEST`. */
 export async function* textPieces(
   file: ImportFile,
   given: string | undefined,

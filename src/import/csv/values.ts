@@ -1,7 +1,4 @@
-/**
- * Converts a CSV field to NULL, a number, a blob or a string. A field never becomes a number if it
- * would lose digits.
- */
+/** Converts a CSV field to a SQL value. It never becomes a number that would lose digits. */
 import type { BoundValue } from '../../wire/value.ts';
 import { type Field, textOf } from './records.ts';
 

@@ -17,10 +17,7 @@ const WINDOW_ROWS = 20_000;
 /** One column of a foreign key, as returned by `foreign_key_list`. */
 type KeyColumn = [id: number, parent: string, from: string, to: string | null];
 
-/**
- * Returns row counts by case-folded table name. Throws `CORRUPT` if rows are missing and no
- * conflict clause explains it.
- */
+/** Counts rows by case-folded table name. Throws `CORRUPT` for unexplained missing rows. */
 export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   for (const [table, { name, plainRows, mayMerge }] of plan.survey.tallies) {
@@ -40,10 +37,7 @@ export async function countStaged(cluster: Cluster, plan: Plan): Promise<Map<str
   return counts;
 }
 
-/**
- * Throws `SQL_CONSTRAINT` for the first dangling row, in a new table or in one whose parent is
- * replaced.
- */
+/** Throws `SQL_CONSTRAINT` for a dangling row in a new table or a replaced parent's child. */
 export async function checkForeignKeys(cluster: Cluster, plan: Plan): Promise<void> {
   const staged = await cluster.rows<[string, string]>(
     `SELECT name, keys FROM ${STAGED_SCHEMA} WHERE keys <> '[]'`,
@@ -64,10 +58,7 @@ export async function checkForeignKeys(cluster: Cluster, plan: Plan): Promise<vo
   }
 }
 
-/**
- * Whether staged rows may refer to deferred rows. Their keys can then be checked only during
- * publishing.
- */
+/** Whether staged rows may refer to deferred rows, which postpones the key check. */
 export async function refersToDeferred(cluster: Cluster, plan: Plan): Promise<boolean> {
   const parents = await cluster.rows<[string, string]>(
     `SELECT name, value ->> 1 FROM ${STAGED_SCHEMA}, json_each(keys)`,
@@ -84,10 +75,7 @@ function byId(columns: readonly KeyColumn[]): KeyColumn[][] {
   return [...new Set(columns.map(([id]) => id))].map((key) => columns.filter(([id]) => id === key));
 }
 
-/**
- * Returns the current name of the table that will be published as `table`; null if there will be
- * none.
- */
+/** The current name of the table that will be published as `table`; null if there is none. */
 function nameNow(plan: Plan, table: string): string | null {
   if (plan.routeOf(table) === 'staged') return STAGED + table;
   const key = objectKey('table', table);

@@ -10,10 +10,7 @@ const VIRTUAL = 2;
 const STORED = 3;
 
 export interface TableLayout {
-  /**
-   * The column of each stored value, starting with the rowid if there is one. Null for values that
-   * are not inserted.
-   */
+  /** The column of each stored value, with any rowid first. Null if it is not inserted. */
   readonly slots: readonly (string | null)[];
   /** The columns of an INSERT without a column list. */
   readonly columns: readonly string[];

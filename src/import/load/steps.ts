@@ -1,6 +1,4 @@
-/**
- * The second pass over an input: converts each part to a step, and routes it as staged or deferred.
- */
+/** The second pass over an input: converts each part to a staged or deferred step. */
 
 import { QuorliteError } from '../../wire/error.ts';
 import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-steps.ts';
@@ -91,9 +89,7 @@ export async function* stepsOf(
     yield deferred(`INSERT INTO ${index} (${index}) VALUES ('rebuild')`, 0);
 }
 
-/**
- * Appended records that lack columns would get the database's defaults instead of their own file's.
- */
+/** Appended records that lack columns would get the database's defaults, not their file's. */
 async function refuseOtherDefaults(
   cluster: Cluster,
   table: string,

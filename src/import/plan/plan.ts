@@ -27,10 +27,7 @@ export class Plan {
   readonly survey: Survey;
   readonly live: LiveSchema;
   readonly notes: string[] = [];
-  /**
-   * The objects of the staged schema, in creation order. `emptied` lists the shadow tables that
-   * receive rows.
-   */
+  /** The staged schema in creation order, and the shadow tables that receive rows. */
   readonly schema: Definition[] = [];
   readonly emptied: string[] = [];
   /** Full-text indexes that are rebuilt at the end. */
@@ -271,10 +268,7 @@ export class Plan {
     });
   }
 
-  /**
-   * An index or trigger of a different table may have the same name by chance, and neither may be
-   * lost.
-   */
+  /** An index or trigger of another table may have the same name; neither may be lost. */
   #refuseOtherOwners(keys: readonly string[]): void {
     for (const key of keys) {
       const { type, name, table } = this.live.get(key)!;
@@ -292,10 +286,7 @@ export class Plan {
     }
   }
 
-  /**
-   * A full-text index must be rebuilt if exactly one of it and its content table comes from the
-   * input.
-   */
+  /** Rebuild a full-text index if either it or its content table is new, but not both. */
   #chooseRebuilt(): void {
     const stays = (key: string): boolean => this.live.has(key) && !this.replaced.has(key);
     const after = new Map(this.schema.map((one) => [objectKey(one.type, one.name), one]));

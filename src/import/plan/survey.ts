@@ -50,10 +50,7 @@ const NOTHING: Largest = { bytes: 0, line: 0 };
 /** The modifiers of SQLite's date functions that depend on the time zone. */
 const TIME_ZONE = /,\s*['"](?:localtime|utc)['"]/i;
 
-/**
- * Whether a table belongs to SQLite, to migrations, or to an import that was unfinished when the
- * input was exported.
- */
+/** Whether a table belongs to SQLite, to migrations, or to an unfinished import. */
 export function isSystem(table: string): boolean {
   const name = folded(table);
   return name.startsWith('sqlite_') || name.startsWith(JOURNAL) || SYSTEM_TABLES.has(name);
@@ -204,10 +201,7 @@ export class Survey {
     if (meaning.verb === 'drop') this.droppedLater.add(objectKey(meaning.type, meaning.name));
   }
 
-  /**
-   * Returns true for statements that are omitted, because an import is one transaction and returns
-   * no rows.
-   */
+  /** Whether to omit a statement: an import is one transaction and returns no rows. */
   #isOmitted({ verb }: Meaning, sql: string, line: number): boolean {
     if (verb === 'unknown') {
       const hint =

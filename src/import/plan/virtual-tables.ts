@@ -1,7 +1,4 @@
-/**
- * The virtual table modules that can be imported, and their shadow tables, which are copied
- * unchanged.
- */
+/** The importable virtual table modules, and their shadow tables, which are copied as is. */
 import { fullTextOption } from '../../wire/full-text.ts';
 import { folded } from '../../wire/sql-names.ts';
 import type { Definition } from './survey.ts';

@@ -1,7 +1,4 @@
-/**
- * A SQL dump or script as the source of an import. INSERTs of literal values become rows and are
- * never compiled.
- */
+/** A SQL file as an import source. INSERTs of literals become rows and are never compiled. */
 
 import { TextDecoding } from '../../wire/decode-text.ts';
 import { QuorliteError } from '../../wire/error.ts';
@@ -14,9 +11,7 @@ import { piecesOf, type Source } from '../source.ts';
 import { Literals } from './literals.ts';
 import { insertHead, withoutSchemaRow } from './statements.ts';
 
-/**
- * Maximum characters in a statement, which is held in memory: twice the size of the largest blob.
- */
+/** In characters: twice the size of the largest blob. A statement is held in memory. */
 const STATEMENT_MAX = 2 ** 27;
 
 /** Characters scanned between yields while looking for the end of a statement. */
@@ -63,9 +58,7 @@ class Script {
   readonly #name: string;
   readonly #input = new Literals();
   readonly #blocks = new Blocks();
-  /**
-   * Separate, because the last row of a multi-row INSERT may show that it must stay a statement.
-   */
+  /** Separate, because a multi-row INSERT's last row may force it to stay a statement. */
   readonly #several = new Blocks();
   /** Unread input. It is scanned again when it has doubled in length. */
   #rest = '';
@@ -73,10 +66,7 @@ class Script {
   #line = 1;
   /** The first line end that has not been counted; -1 if there is none. */
   #lineEnd = -1;
-  /**
-   * The head of the last INSERT and its SQL, cached because the next one usually starts the same
-   * way.
-   */
+  /** The last INSERT's head, cached because the next one usually starts the same way. */
   #head: RowsHead | null = null;
   #headText = '';
   #held: HeldInsert | null = null;

@@ -62,10 +62,7 @@ export function meaningOf(sql: string): Meaning {
   }
 }
 
-/**
- * Parses `INSERT INTO t (…) VALUES` at `from`. `end` is where its rows start. Returns null for
- * other statements.
- */
+/** Parses `INSERT INTO t (…) VALUES`, or returns null. `end` is where the rows start. */
 export function insertHead(sql: string, from: number): { head: RowsHead; end: number } | null {
   const tokens = new Tokens(sql, from);
   let clause = 'OR REPLACE';
@@ -85,10 +82,7 @@ export function insertHead(sql: string, from: number): { head: RowsHead; end: nu
   return isRows ? { head: { table, columns, conflict }, end } : null;
 }
 
-/**
- * A dump writes a virtual table as a row of `sqlite_schema`. Returns its CREATE statement, or any
- * other statement unchanged.
- */
+/** Converts a dump's `sqlite_schema` row for a virtual table to its CREATE statement. */
 export function withoutSchemaRow(sql: string): string {
   const text =
     /^INSERT\s+INTO\s+"?sqlite_(?:schema|master)\b.{0,2000}?'(CREATE VIRTUAL TABLE.*)'\s*\)\s*;?$/is.exec(

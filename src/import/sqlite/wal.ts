@@ -1,7 +1,4 @@
-/**
- * Reads a SQLite `-wal` file. As in SQLite's recovery, frames count up to the last commit with
- * valid salt and checksums.
- */
+/** Reads a `-wal` file up to the last commit with valid salt and checksums, as SQLite does. */
 import { QuorliteError } from '../../wire/error.ts';
 import type { ImportFile } from '../contract.ts';
 import { viewOf } from './view.ts';
@@ -20,10 +17,7 @@ export interface CommittedLog {
 
 type Sums = [number, number];
 
-/**
- * Returns null if the log has no commit. Throws `BAD_REQUEST` if it is not a WAL with this page
- * size.
- */
+/** Returns null without a commit. Throws `BAD_REQUEST` unless it is a WAL of this page size. */
 export async function readWal(file: ImportFile, pageSize: number): Promise<CommittedLog | null> {
   if (file.size <= HEADER_BYTES) return null;
   const header = viewOf(await file.read(0, HEADER_BYTES));
