@@ -1,4 +1,4 @@
-/** WebSocket close codes and reasons. */
+/** WebSocket helpers for all runtimes: close codes and reasons, and message conversion. */
 
 /** The code for a close initiated by Quorlite. */
 export const CLOSE_CODE = 4000;
@@ -19,4 +19,19 @@ export function cutReason(text: string): string {
 /** Describes a close: the remote side's reason if it gave one, otherwise the code. */
 export function closedWith(code: number, reason: string): string {
   return reason || (code === 1006 ? 'the connection broke' : `closed with code ${code}`);
+}
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** Text subprotocols carry the bytes as UTF-8. */
+export function toMessage(bytes: Uint8Array, isText: boolean): Uint8Array<ArrayBuffer> | string {
+  return isText ? decoder.decode(bytes) : (bytes as Uint8Array<ArrayBuffer>);
+}
+
+/** Returns null for an unexpected text message. */
+export function fromMessage(data: unknown, isText: boolean): Uint8Array | null {
+  if (data instanceof Uint8Array) return data;
+  if (data instanceof ArrayBuffer) return new Uint8Array(data);
+  return isText ? encoder.encode(data as string) : null;
 }

@@ -20,7 +20,7 @@ export interface Life {
   shutdown(): Promise<void>;
 }
 
-export function lifeOf(service: NodeService, { letGo, release }: Ending): Life {
+export function lifeOf(service: NodeService, hooks: Ending): Life {
   let settle: (failure: QuorliteError | null) => void = () => {};
   const stopped = new Promise<QuorliteError | null>((resolve) => {
     settle = resolve;
@@ -34,9 +34,9 @@ export function lifeOf(service: NodeService, { letGo, release }: Ending): Life {
       if (service.handOver === undefined) resolve();
       else service.handOver(resolve);
     });
-    await letGo();
+    await hooks.letGo();
     const error = await new Promise<Error | null>((resolve) => service.shutdown(resolve));
-    await release();
+    await hooks.release();
     settle(null);
     if (error) throw error;
   }

@@ -1,6 +1,8 @@
-/** Maps a configuration to the node options that are the same on every runtime. */
+/** Maps a configuration to the node and observer options that are the same on every runtime. */
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeOptions } from '../node/node-options.ts';
+import type { ObserverOptions } from '../observer/contract.ts';
+import { must } from '../wire/assert.ts';
 
 export function nodeSettings(
   resolved: ResolvedConfig,
@@ -29,4 +31,20 @@ export function nodeSettings(
     checkpoint,
     limits,
   };
+}
+
+export function observerSettings({
+  observe,
+  token,
+  limits,
+  checkpoint,
+  storage,
+  sync,
+}: ResolvedConfig): Pick<
+  ObserverOptions,
+  'urls' | 'wakeMs' | 'token' | 'limits' | 'checkpoint' | 'storesWrites'
+> {
+  const { urls, wakeMs } = must(observe, 'an observer has URLs to follow');
+  const storesWrites = storage !== 'memory' && sync.mode === 'durable';
+  return { urls, wakeMs, token, limits, checkpoint, storesWrites };
 }

@@ -125,3 +125,8 @@ export interface WorkloadContext {
 export class Violation extends Error {
   override readonly name = 'Violation';
 }
+
+/** Throws a `Violation` unless `holds`. A failed `assert`, by contrast, counts as a crash. */
+export function demand(holds: unknown, message: string | (() => string)): asserts holds {
+  if (!holds) throw new Violation(typeof message === 'function' ? message() : message);
+}

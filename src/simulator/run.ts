@@ -8,8 +8,8 @@
  */
 import type { VirtualWorld, VirtualWorldOptions } from '../runtime/virtual/contract.ts';
 import { createVirtualWorld } from '../runtime/virtual/world.ts';
+import { openMacrotasks } from './macrotasks.ts';
 import { type Failure, failureOf, Standstill } from './result.ts';
-import { openTurns } from './turns.ts';
 
 /** More events than this within one virtual millisecond count as a livelock. */
 const LIVELOCK_EVENTS = 200_000;
@@ -71,18 +71,18 @@ export class Run {
     });
   }
 
-  /** Awaits `work`. After `maxMs`, rejects with a `LivenessFailure` that `lacking` describes. */
-  within<T>(maxMs: number, work: Promise<T>, lacking: () => string): Promise<T> {
+  /** Awaits `work`. After `maxMs`, rejects with a `LivenessFailure` that `describe` describes. */
+  within<T>(maxMs: number, work: Promise<T>, describe: () => string): Promise<T> {
     return new Promise((resolve, reject) => {
       const onTimeout = (): void =>
-        reject(new Standstill(`timed out after ${maxMs / 1000} s: ${lacking()}`));
+        reject(new Standstill(`timed out after ${maxMs / 1000} s: ${describe()}`));
       work.then(resolve, reject).finally(this.world.after(maxMs, onTimeout));
     });
   }
 
   /** Steps the world until `scenario` finishes or the run fails. */
   async play(scenario: () => Promise<void>): Promise<Failure | null> {
-    const macrotasks = await openTurns();
+    const macrotasks = await openMacrotasks();
     let ended = false;
     scenario().then(
       () => (ended = true),

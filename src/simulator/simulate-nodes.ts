@@ -32,7 +32,7 @@ import { WORKLOADS } from './workloads/list.ts';
  * The timeout for each step on a healed cluster, in virtual time. It allows the retry of a join
  * that timed out (`JOIN_MS`).
  */
-const PATIENCE_MS = 120_000;
+const STEP_TIMEOUT_MS = 120_000;
 const [, NEWEST_LEVEL] = FEATURE_LEVELS;
 /** The feature level that introduced tokens. */
 const TOKENS_LEVEL = 2;
@@ -68,101 +68,107 @@ export async function simulateNodes(seed: number, options: NodeRunOptions): Prom
   const swarm = swarmOf(seed, options);
   const { latencyMs, syncMs, driftPpm } = swarm;
   const run = new Run(seed, { path: { latencyMs }, disk: { syncMs }, driftPpm }, options.log);
-  const story = new Story(run, swarm, {
+  const scenario = new Scenario(run, swarm, {
     ...options,
     workloads: workloads.filter(({ name }) => swarm.workloads.includes(name)),
     faults: faults.filter(({ name }) => swarm.faults.includes(name)),
   });
   const unwatch = options.watchRejections?.((error) => run.fail(error));
-  const failure = await run.play(() => story.tell());
+  const failure = await run.play(() => scenario.execute());
   unwatch?.();
   const traceHash = run.world.traceHash();
   run.count('cluster virtual seconds', Math.round(run.world.nowMs / 1000));
   return { seed, kind: 'node', options: swarm, traceHash, counts: run.counts, failure };
 }
 
-interface Cast extends NodeRunOptions {
+interface ScenarioOptions extends NodeRunOptions {
   readonly workloads: readonly Workload[];
   readonly faults: readonly Fault[];
 }
 
-class Story {
+class Scenario {
   readonly #run: Run;
-  readonly #cast: Cast;
+  readonly #options: ScenarioOptions;
   readonly #cluster: Cluster;
   readonly #load: Load;
   readonly #invariants: Invariants;
   readonly #bucket: Bucket | null;
   readonly #observer: ObserverMachine | null;
 
-  constructor(run: Run, swarm: Swarm, cast: Cast) {
+  constructor(run: Run, swarm: Swarm, options: ScenarioOptions) {
     this.#run = run;
-    this.#cast = cast;
+    this.#options = options;
     this.#bucket = swarm.backups ? new Bucket(run) : null;
     this.#cluster = new Cluster(run, swarm, {
-      engine: cast.engine,
-      release: swarm.upgrade ? (cast.earlierRelease ?? heldAt(swarm.upgradeFrom)) : thisRelease,
+      engine: options.engine,
+      release: swarm.upgrade ? (options.earlierRelease ?? heldAt(swarm.upgradeFrom)) : thisRelease,
       openBackups: this.#bucket?.openBackups,
     });
     this.#invariants = new Invariants(this.#cluster);
     this.#observer = swarm.observer
-      ? new ObserverMachine(this.#cluster, this.#invariants, cast.engine)
+      ? new ObserverMachine(this.#cluster, this.#invariants, options.engine)
       : null;
     watchDurability(this.#cluster);
     watchAdmission(this.#cluster);
     this.#load = new Load(this.#cluster, {
-      soleVoter: swarm.voters === 1 || cast.faults.includes(churn),
-      clockJumps: cast.faults.includes(clockJump),
+      soleVoter: swarm.voters === 1 || options.faults.includes(churn),
+      clockJumps: options.faults.includes(clockJump),
       driftPpm: swarm.driftPpm,
-      restarts: swarm.upgrade || cast.faults.some(({ restarts }) => restarts),
+      restarts: swarm.upgrade || options.faults.some(({ restarts }) => restarts),
       firstLevel: swarm.upgrade ? swarm.upgradeFrom : NEWEST_LEVEL,
     });
   }
 
-  async tell(): Promise<void> {
+  async execute(): Promise<void> {
     const { swarm } = this.#cluster;
     const load = this.#load;
-    await this.#suffer('founding', swarm.roughFounding ? 4 * swarm.electionMs : 0);
+    await this.#faultPhase('founding', swarm.roughFounding ? 4 * swarm.electionMs : 0);
     if (swarm.upgrade) {
       await this.#beginLoad(0, swarm.upgradeFrom);
-      await this.#suffer('upgrade', swarm.faultsMs / 2, upgrade);
+      await this.#faultPhase('upgrade', swarm.faultsMs / 2, upgrade);
     }
     await this.#beginLoad(swarm.upgrade ? swarm.upgradeFrom : 0, NEWEST_LEVEL);
-    await this.#suffer('faults', swarm.faultsMs / (swarm.upgrade ? 2 : 1));
-    await this.#run.within(PATIENCE_MS, load.stop(), () => this.#lack(`${load.acting} hang`));
-    await this.#demand('the checks do not finish', load.check());
+    await this.#faultPhase('faults', swarm.faultsMs / (swarm.upgrade ? 2 : 1));
+    await this.#run.within(STEP_TIMEOUT_MS, load.stop(), () =>
+      this.#describeFailure(`${load.acting} hang`),
+    );
+    await this.#withTimeout('the checks do not finish', load.check());
     if (swarm.backups) await this.#restore();
-    await this.#demand('not every node serves', this.#serve());
-    await this.#reach('the observer does not catch up', () => this.#observer?.isCaughtUp ?? true);
+    await this.#withTimeout('not every node serves', this.#serve());
+    await this.#waitFor('the observer does not catch up', () => this.#observer?.isCaughtUp ?? true);
     await this.#compare();
   }
 
   /** Waits for the feature level `to`, then starts the load that needs a level above `from` and at most `to`. */
   async #beginLoad(from: number, to: number): Promise<void> {
     const isNew = (level: number): boolean => level > from && level <= to;
-    await this.#reach('the feature level does not rise', () => this.#level === to);
+    await this.#waitFor('the feature level does not rise', () => this.#level === to);
     if (this.#cluster.swarm.access === 'token' && isNew(TOKENS_LEVEL))
-      await this.#demand('no token is created', this.#load.useToken());
-    const workloads = this.#cast.workloads.filter(({ level }) => isNew(level));
-    await this.#demand('the setup does not finish', this.#load.begin(workloads));
+      await this.#withTimeout('no token is created', this.#load.useToken());
+    const workloads = this.#options.workloads.filter(({ level }) => isNew(level));
+    await this.#withTimeout('the setup does not finish', this.#load.begin(workloads));
   }
 
   /**
    * Injects faults for `ms`, concurrently with `work`. Then heals the cluster and waits until every
    * member is ready.
    */
-  async #suffer(act: string, ms: number, work?: (scene: Scene) => Promise<void>): Promise<void> {
+  async #faultPhase(
+    phase: string,
+    ms: number,
+    work?: (context: Scene) => Promise<void>,
+  ): Promise<void> {
     const cluster = this.#cluster;
-    const random = this.#run.world.random.split(act);
-    const nemesis = new Nemesis(cluster, random, this.#cast.faults);
+    const random = this.#run.world.random.split(phase);
+    const nemesis = new Nemesis(cluster, random, this.#options.faults);
     if (work) nemesis.alongside(work);
-    for (const beside of this.#cast.faults.length > 0 ? [this.#bucket, this.#observer] : [])
-      if (beside) nemesis.alongside((scene) => beside.trouble(scene));
+    for (const target of this.#options.faults.length > 0 ? [this.#bucket, this.#observer] : [])
+      if (target) nemesis.alongside((context) => target.trouble(context));
     await this.#run.sleep(ms);
-    await this.#demand('the healed cluster does not recover', nemesis.heal());
+    await this.#withTimeout('the healed cluster does not recover', nemesis.heal());
     recallFounders(cluster);
-    await this.#demand('nodes do not rejoin', makeWhole(cluster, random));
-    await this.#reach('not every node is ready', () =>
+    await this.#withTimeout('nodes do not rejoin', makeWhole(cluster, random));
+    await this.#waitFor('not every node is ready', () =>
       cluster.members.every(({ node }) => node?.service.readiness().ok),
     );
   }
@@ -174,11 +180,13 @@ class Story {
     const random = this.#run.world.random.split('backups');
     const client = this.#load.connect(random);
     const drill = new RestoreDrill(this.#cluster, this.#invariants, client, random);
-    await this.#demand('the backups are not verified', drill.verify());
-    if (random.chance(0.4)) await this.#demand('a restore hangs', drill.restore());
+    await this.#withTimeout('the backups are not verified', drill.verify());
+    if (random.chance(0.4)) await this.#withTimeout('a restore hangs', drill.restore());
     else
-      await this.#suffer('restore', 3 * this.#cluster.swarm.electionMs, () => drill.tryRestore());
-    await this.#reach('a restore does not finish', () => drill.hasEnded);
+      await this.#faultPhase('restore', 3 * this.#cluster.swarm.electionMs, () =>
+        drill.tryRestore(),
+      );
+    await this.#waitFor('a restore does not finish', () => drill.hasEnded);
     drill.judge();
     await client.close();
   }
@@ -206,7 +214,7 @@ class Story {
   async #compare(): Promise<void> {
     const { members } = this.#cluster;
     const replicas = () => members.map(({ node }) => node?.inside.replica);
-    await this.#reach('the replicas do not converge, or they have pending calls', () => {
+    await this.#waitFor('the replicas do not converge, or they have pending calls', () => {
       const last = this.#cluster.leader?.node?.inside.replica.raft.lastIndex;
       return replicas().every(
         (replica) =>
@@ -225,17 +233,19 @@ class Story {
     this.#run.count('cluster records compared', records);
   }
 
-  #demand(lacking: string, work: Promise<void>): Promise<void> {
-    return this.#run.within(PATIENCE_MS, work, () => this.#lack(lacking));
+  #withTimeout(problem: string, work: Promise<void>): Promise<void> {
+    return this.#run.within(STEP_TIMEOUT_MS, work, () => this.#describeFailure(problem));
   }
 
-  async #reach(lacking: string, holds: () => boolean): Promise<void> {
-    if (await this.#run.until(holds, PATIENCE_MS)) return;
-    throw new Standstill(`timed out after ${PATIENCE_MS / 1000} s: ${this.#lack(lacking)}`);
+  async #waitFor(problem: string, holds: () => boolean): Promise<void> {
+    if (await this.#run.until(holds, STEP_TIMEOUT_MS)) return;
+    throw new Standstill(
+      `timed out after ${STEP_TIMEOUT_MS / 1000} s: ${this.#describeFailure(problem)}`,
+    );
   }
 
-  #lack(lacking: string): string {
+  #describeFailure(problem: string): string {
     const observer = this.#observer ? `\n  ${this.#observer.describe()}` : '';
-    return `${lacking}${this.#cluster.describe()}${observer}`;
+    return `${problem}${this.#cluster.describe()}${observer}`;
   }
 }

@@ -88,7 +88,7 @@ describe('determinism', () => {
   });
 
   test('the simulator too; its promises wait for one turn of the loop, whenever that comes', () => {
-    const all = sources(['src/simulator']).filter(({ path }) => !path.endsWith('/turns.ts'));
+    const all = sources(['src/simulator']).filter(({ path }) => !path.endsWith('/macrotasks.ts'));
     const bans = [...CLOCKS_AND_CHANCE, ...RUNTIME_DIFFERENCES, LATE_CODE];
     expect(all.flatMap((source) => violations(source, bans))).toEqual([]);
   });

@@ -34,7 +34,7 @@ export const TICK_MS = 1_000;
 
 interface ConnectionState extends ReadClient {
   /** Unsent responses. A pipelined response waits for the earlier ones. */
-  readonly answers: Set<ServerResponse>;
+  readonly responses: Set<ServerResponse>;
   /** Requests in flight: more than one when they are pipelined. */
   requests: number;
   /** The newest request in flight. */
@@ -104,12 +104,12 @@ export function watchConnections(server: Server, options: ConnectionOptions): Co
     const state = connections.get(socket);
     if (state === undefined) return;
     state.requests++;
-    state.answers.add(response);
+    state.responses.add(response);
     state.request = request;
     state.ticks = 0;
     response.once('close', () => {
       state.requests--;
-      state.answers.delete(response);
+      state.responses.delete(response);
       state.ticks = 0;
       if (state.requests > 0) return;
       state.request = null;
@@ -128,16 +128,16 @@ export function watchConnections(server: Server, options: ConnectionOptions): Co
 }
 
 function newState(): ConnectionState {
-  const answers = new Set<ServerResponse>();
+  const responses = new Set<ServerResponse>();
   return {
-    answers,
+    responses,
     requests: 0,
     request: null,
     idleFrom: -1,
     ticks: 0,
     get bufferedBytes() {
       let bytes = 0;
-      for (const { writableLength } of answers) bytes += writableLength;
+      for (const { writableLength } of responses) bytes += writableLength;
       return bytes;
     },
   };

@@ -137,16 +137,16 @@ function bundle(source: string, folder: string): string {
 
 /** Records a link's events. */
 class Recorder implements LinkEvents {
-  readonly told: string[] = [];
+  readonly events: string[] = [];
   readonly messages: Uint8Array[] = [];
   opened(): void {
-    this.told.push('opened');
+    this.events.push('opened');
   }
   message(bytes: Uint8Array): void {
     this.messages.push(bytes);
   }
   closed(reason: string): void {
-    this.told.push(`closed: ${reason}`);
+    this.events.push(`closed: ${reason}`);
   }
 }
 
@@ -155,57 +155,54 @@ describe('WebSocket links', () => {
   afterEach(() => endpoint?.dispose());
 
   /** A dialed link and its accepted counterpart. */
-  async function pair(): Promise<{ near: Link; nearEar: Recorder; far: Link; farEar: Recorder }> {
+  async function pair(): Promise<{ near: Link; nearLog: Recorder; far: Link; farLog: Recorder }> {
     endpoint = new Endpoint();
     await endpoint.open();
-    const [nearEvents, farEvents] = [new Recorder(), new Recorder()];
+    const [nearLog, farLog] = [new Recorder(), new Recorder()];
     let far: Link | null = null;
     endpoint.listen((link) => {
       far = link;
-      return farEvents;
+      return farLog;
     });
-    const near = endpoint.dialer.dial(endpoint.url, nearEvents);
-    expect(nearEvents.told).toEqual([]);
-    await until(() => nearEvents.told.length > 0 && far !== null, 'a link');
-    return { near, nearEar: nearEvents, far: far!, farEar: farEvents };
+    const near = endpoint.dialer.dial(endpoint.url, nearLog);
+    expect(nearLog.events).toEqual([]);
+    await until(() => nearLog.events.length > 0 && far !== null, 'a link');
+    return { near, nearLog, far: far!, farLog };
   }
 
   test('messages arrive whole and in order, as plain Uint8Arrays', async () => {
-    const { near, far, nearEar: nearEvents, farEar: farEvents } = await pair();
+    const { near, far, nearLog, farLog } = await pair();
     for (const size of [0, 1, 125, 126, 65_535, 65_536, 3_000_000]) {
       near.send(new Uint8Array(size).fill(size % 251));
       far.send(new Uint8Array(size).fill(size % 249));
     }
-    await until(
-      () => nearEvents.messages.length === 7 && farEvents.messages.length === 7,
-      'messages',
-    );
-    for (const [i, bytes] of farEvents.messages.entries()) {
+    await until(() => nearLog.messages.length === 7 && farLog.messages.length === 7, 'messages');
+    for (const [i, bytes] of farLog.messages.entries()) {
       expect(bytes.constructor).toBe(Uint8Array);
       expect(bytes.every((byte) => byte === bytes.length % 251)).toBe(true);
-      expect(nearEvents.messages[i]!.length).toBe(bytes.length);
+      expect(nearLog.messages[i]!.length).toBe(bytes.length);
     }
     expect(near.bufferedBytes).toBe(0);
   });
 
   test('a close and its reason follow earlier messages, and only the other side is notified', async () => {
-    const { near, nearEar: nearEvents, farEar: farEvents } = await pair();
+    const { near, nearLog, farLog } = await pair();
     near.send(new Uint8Array([1]));
     near.close(`because of ${'ü'.repeat(200)}`);
     near.send(new Uint8Array([2]));
-    await until(() => farEvents.told.length > 0, 'the close');
-    expect(farEvents.messages.map((bytes) => [...bytes])).toEqual([[1]]);
-    expect(farEvents.told[0]).toMatch(/^closed: because of ü+$/);
-    expect(nearEvents.told).toEqual(['opened']);
+    await until(() => farLog.events.length > 0, 'the close');
+    expect(farLog.messages.map((bytes) => [...bytes])).toEqual([[1]]);
+    expect(farLog.events[0]).toMatch(/^closed: because of ü+$/);
+    expect(nearLog.events).toEqual(['opened']);
   });
 
   test('a closed port and an invalid URL are reported as failed dials', async () => {
     for (const url of ['http://127.0.0.1:1', 'no url at all']) {
       const recorder = new Recorder();
       const link = createWebSocketDialer().dial(url, recorder);
-      expect(recorder.told).toEqual([]);
-      await until(() => recorder.told.length > 0, 'the failure');
-      expect(recorder.told.length).toBe(1);
+      expect(recorder.events).toEqual([]);
+      await until(() => recorder.events.length > 0, 'the failure');
+      expect(recorder.events.length).toBe(1);
       link.send(new Uint8Array(1));
       link.close();
     }
@@ -218,20 +215,17 @@ describe('WebSocket links', () => {
     endpoint.dialer.dial(endpoint.url, recorder).close('changed my mind');
     const other = new Recorder();
     endpoint.dialer.dial(endpoint.url, other);
-    await until(() => other.told.length > 0, 'a later dial to end');
-    expect(recorder.told).toEqual([]);
+    await until(() => other.events.length > 0, 'a later dial to end');
+    expect(recorder.events).toEqual([]);
   });
 
   test('an unauthenticated sender is disconnected in the middle of an oversized message', async () => {
-    const { near, far, nearEar: nearEvents, farEar: farEvents } = await pair();
+    const { near, far, nearLog, farLog } = await pair();
     far.limitIncoming?.(4_096);
     near.send(new Uint8Array(20_000_000));
-    await until(
-      () => nearEvents.told.length > 1 && farEvents.told.length > 0,
-      'both ends to close',
-    );
-    expect(farEvents.messages).toEqual([]);
-    expect(farEvents.told[0]).toContain('more than 4096 bytes');
+    await until(() => nearLog.events.length > 1 && farLog.events.length > 0, 'both ends to close');
+    expect(farLog.messages).toEqual([]);
+    expect(farLog.events[0]).toContain('more than 4096 bytes');
   });
 
   test('sent messages leave the process even if it blocks in the same tick', async () => {

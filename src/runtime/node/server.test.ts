@@ -192,14 +192,14 @@ describe('HTTP', () => {
   test('a stall of the server process does not count towards the header timeout', async () => {
     const server = await listen({ limits: { ...DEFAULT_LIMITS, headersMs: 1500 } });
     const socket = connect(server.port, server.host);
-    const answers: string[] = [];
-    socket.on('data', (chunk) => answers.push(`${chunk}`));
+    const responses: string[] = [];
+    socket.on('data', (chunk) => responses.push(`${chunk}`));
     socket.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\nGET /livez HTTP/1.1\r\nhost: ');
-    while (answers.length < 1) await new Promise((resolve) => setImmediate(resolve));
+    while (responses.length < 1) await new Promise((resolve) => setImmediate(resolve));
     socket.write('localhost\r\n\r\n');
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
-    while (answers.length < 2) await new Promise((resolve) => setImmediate(resolve));
-    expect(answers[1]).toMatch(/^HTTP\/1.1 200 /);
+    while (responses.length < 2) await new Promise((resolve) => setImmediate(resolve));
+    expect(responses[1]).toMatch(/^HTTP\/1.1 200 /);
     socket.destroy();
   });
 
@@ -279,22 +279,22 @@ describe('upgrades', () => {
     const server = await listen();
     const offer = 'upgrade: h2c\r\nhttp2-settings: AAMAAABk\r\ncontent-type: application/json\r\n';
     const body = '{"sql":"x"}';
-    const answers: string[] = [];
+    const responses: string[] = [];
     const socket = connect(server.port, server.host);
-    socket.on('data', (chunk) => answers.push(`${chunk}`));
+    socket.on('data', (chunk) => responses.push(`${chunk}`));
     const closed = new Promise((resolve) => socket.once('close', resolve));
     for (const last of ['', ', close']) {
       const connection = `connection: Upgrade, HTTP2-Settings${last}\r\n`;
       const length = `content-length: ${body.length}\r\n`;
-      const before = answers.length;
+      const before = responses.length;
       socket.write(
         `POST /v1/execute HTTP/1.1\r\nhost: localhost\r\n${connection}${offer}${length}\r\n{`,
       );
       socket.write(body.slice(1));
-      while (answers.length === before) await new Promise((resolve) => setImmediate(resolve));
+      while (responses.length === before) await new Promise((resolve) => setImmediate(resolve));
     }
     await closed;
-    expect(answers.join('').match(/HTTP\/1.1 200 OK/g)).toHaveLength(2);
+    expect(responses.join('').match(/HTTP\/1.1 200 OK/g)).toHaveLength(2);
     expect(service.writes).toHaveLength(2);
   });
 

@@ -18,9 +18,13 @@ import {
 import { offersWebSocket, type UpgradeOptions } from '../servers/upgrade-rules.ts';
 import type { Tls } from '../tls/tls.ts';
 import { type Connections, watchConnections } from './connections.ts';
-import { ignoreUpgrade } from './ignore-upgrade.ts';
 import { serveRequests } from './requests.ts';
-import { createUpgradeHandler, refuseSocket, type UpgradeHandler } from './upgrade.ts';
+import {
+  createUpgradeHandler,
+  ignoreUpgrade,
+  refuseSocket,
+  type UpgradeHandler,
+} from './upgrade.ts';
 
 /** Timeout for receiving a whole request, including its body. */
 const REQUEST_MS = 120_000;

@@ -1,9 +1,14 @@
 /** Accepted WebSocket links and upgrade handling, shared by Deno and Bun. */
-
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { STOPS } from '../../transport/contract.ts';
-import { CLOSE_CODE, closedWith, cutReason, GOING_AWAY } from '../close-frame.ts';
-import { fromMessage, toMessage } from '../text-messages.ts';
+import {
+  CLOSE_CODE,
+  closedWith,
+  cutReason,
+  fromMessage,
+  GOING_AWAY,
+  toMessage,
+} from '../close-frame.ts';
 import type { Mount } from './driver.ts';
 import { type Endpoint, endpointsOf, judgeUpgrade, type UpgradeOptions } from './upgrade-rules.ts';
 

@@ -12,6 +12,7 @@ import { badRequest } from '../../wire/error.ts';
 import { withoutUser } from '../../wire/without-user.ts';
 import type { Tls } from '../tls/tls.ts';
 import { loadImporter } from './importer.ts';
+import { openWithSharedLogins } from './logins.ts';
 import { withMigrationFolders } from './migration-folder.ts';
 import { findWebSocket } from './web-socket.ts';
 
@@ -34,11 +35,10 @@ export function connect(urls: string | readonly string[], options: ConnectOption
   const { tls, ...given } = { webSocket: findWebSocket(), ...options };
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
   const client = remoteClient(urls, given, (reached) => {
+    if (trust === null) return openWithSharedLogins(reached);
     return new LateDispatcher(async () => {
-      const { openAmongOthers } = await import('./logins.ts');
-      if (trust === null) return openAmongOthers(reached);
-      const runtime = await (await import('../tls/client.ts')).secureRuntime(trust, options);
-      return openAmongOthers(reached, runtime);
+      const { secureRuntime } = await import('../tls/client.ts');
+      return openWithSharedLogins(reached, await secureRuntime(trust, options));
     });
   });
   return withMigrationFolders(client);

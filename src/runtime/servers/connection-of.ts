@@ -24,11 +24,11 @@ interface ServerContext {
 
 class Connection implements ReadClient {
   /** Unsent responses, if the server exposes them. */
-  readonly answers = new Set<Outgoing>();
+  readonly responses = new Set<Outgoing>();
 
   get bufferedBytes(): number {
     let bytes = 0;
-    for (const { writableLength } of this.answers) bytes += writableLength;
+    for (const { writableLength } of this.responses) bytes += writableLength;
     return bytes;
   }
 }
@@ -49,8 +49,8 @@ export function environmentOf(request: Request, given: unknown): RequestEnvironm
   const client = connections.get(peer)?.deref() ?? open(peer);
   const { outgoing } = context;
   if (outgoing !== undefined) {
-    client.answers.add(outgoing);
-    outgoing.once('close', () => client.answers.delete(outgoing));
+    client.responses.add(outgoing);
+    outgoing.once('close', () => client.responses.delete(outgoing));
   }
   return { client };
 }

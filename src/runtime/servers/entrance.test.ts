@@ -6,7 +6,7 @@ import { afterAll, expect, test } from 'vitest';
 import type { Faces } from '../api-and-clients.ts';
 import { Entrance } from './entrance.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'quorlite-faces-'));
+const folder = mkdtempSync(join(tmpdir(), 'quorlite-api-'));
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -25,7 +25,7 @@ test('a starting node reports that it is live but not ready', async () => {
 });
 
 test('a failed load names the missing file, and the next request retries it', async () => {
-  const path = join(folder, 'faces.mjs');
+  const path = join(folder, 'api.mjs');
   const api = new Entrance();
   api.open(async () => (await import(/* @vite-ignore */ pathToFileURL(path).href)) as Faces, null);
   const ask = async (): Promise<Response> => api.fetch(new Request('http://node/livez'));

@@ -97,7 +97,7 @@ describe('a directory on disk', () => {
 });
 
 /** Starts a process that takes the lock and prints `locked`, or prints the error. */
-async function holder(): Promise<{ said: string; kill: () => Promise<unknown> }> {
+async function holder(): Promise<{ output: string; kill: () => Promise<unknown> }> {
   const script = join(path, '..', `quorlite-holder-${process.pid}.mjs`);
   const { outputFiles } = buildSync({
     entryPoints: [fileURLToPath(new URL('./files.ts', import.meta.url))],
@@ -112,11 +112,11 @@ async function holder(): Promise<{ said: string; kill: () => Promise<unknown> }>
     catch (error) { console.log(error.kind, error.message); }`;
   writeFileSync(script, outputFiles[0]!.text + work);
   const child = spawn(process.execPath, [script], { stdio: ['ignore', 'pipe', 'inherit'] });
-  const [said] = (await once(child.stdout!, 'data')) as [Uint8Array];
+  const [output] = (await once(child.stdout!, 'data')) as [Uint8Array];
   rmSync(script);
   const ended = once(child, 'exit');
   return {
-    said: new TextDecoder().decode(said).trim(),
+    output: new TextDecoder().decode(output).trim(),
     kill() {
       child.kill('SIGKILL');
       return ended;
@@ -151,13 +151,13 @@ describe('the directory lock', () => {
     folder.lock();
     const other = await holder();
     await other.kill();
-    expect(other.said).toMatch(/^locked .*is in use/);
+    expect(other.output).toMatch(/^locked .*is in use/);
     folder.unlock();
   });
 
   it('is released when its process is killed with SIGKILL', async () => {
     const other = await holder();
-    expect(other.said).toBe('locked');
+    expect(other.output).toBe('locked');
     const folder = openNodeFolder(path);
     expect(kindOf(() => folder.lock())).toBe('locked');
     await other.kill();

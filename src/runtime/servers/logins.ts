@@ -72,7 +72,7 @@ function sharedCredentials(token: string): Credentials {
  * Opens a dispatcher with the shared login state. `runtime` replaces the default one, for TLS. A
  * client with a caller-supplied runtime shares nothing.
  */
-export function openAmongOthers(reached: Reached, runtime?: ClientRuntime): Dispatcher {
+export function openWithSharedLogins(reached: Reached, runtime?: ClientRuntime): Dispatcher {
   const { options } = reached;
   if (options.runtime !== undefined) return openDispatcher(reached);
   const credentials = options.token === undefined ? null : sharedCredentials(options.token);

@@ -1,8 +1,13 @@
 /** Migrations from a directory of SQL files. */
+
+import { createHash } from 'node:crypto';
 import type { CallOptions, Client } from '../../client/contract.ts';
-import { asQuorliteError } from '../../wire/error.ts';
+import { beginOfStatement } from '../../state-machine/begin-of-statement.ts';
+import { countLineEnds } from '../../wire/decode-text.ts';
+import { amendError, QuorliteError } from '../../wire/error.ts';
+import { lookalikeAt } from '../../wire/lookalikes.ts';
 import type { Migration } from '../../wire/operation.ts';
-import type { MigrationFile } from './read-migrations.ts';
+import { type MigrationFile, readMigrations } from './read-migrations.ts';
 
 /** Extends the client's `migrate` to accept a directory path. */
 export function withMigrationFolders(client: Client): Client {
@@ -10,9 +15,6 @@ export function withMigrationFolders(client: Client): Client {
     ...client,
     migrate: async (migrations, options) => {
       if (typeof migrations !== 'string') return client.migrate(migrations, options);
-      const { readMigrations } = await import('./read-migrations.ts').catch((cause: unknown) => {
-        throw asQuorliteError(cause, 'not-applied');
-      });
       return migrateFiles(client, await readMigrations(migrations), options);
     },
   };
@@ -27,18 +29,76 @@ export async function migrateFiles(
   try {
     return await client.migrate(files.map(plain), options);
   } catch (error) {
-    const failures = await import('./migration-failures.ts').catch(() => null);
-    // The error itself counts more than what could be made of it.
-    if (failures === null) throw error;
-    const { asApplied, located } = failures;
     const same = await asApplied(client, files, error, options);
-    if (same === null) throw located(error, files);
+    if (same === null) throw withFileAndLine(error, files);
     return client.migrate(same.map(plain), options).catch((again: unknown) => {
-      throw located(again, same);
+      throw withFileAndLine(again, same);
     });
   }
 }
 
 function plain({ id, name, sql }: MigrationFile): Migration {
   return { id, name, sql };
+}
+
+/** Extracts the migration id from the cluster's error message. */
+const NAMED = /^migration (\d+) "/;
+
+/** Prefixes the error message with the file, and the line if it is known. */
+function withFileAndLine(error: unknown, files: readonly MigrationFile[]): unknown {
+  if (!(error instanceof QuorliteError)) return error;
+  const id = Number(NAMED.exec(error.message)?.[1]);
+  const file = files.find((candidate) => candidate.id === id);
+  if (file === undefined) return error;
+  const known = error.offset !== undefined || error.statement !== undefined;
+  const at = error.offset ?? beginOfStatement(file.sql, error.statement);
+  const line = known ? `:${countLineEnds(file.sql, 0, at) + 1}` : '';
+  const hints = [lookalikeAt(file.sql, error.offset), error.hint].filter(
+    (part) => part !== undefined,
+  );
+  const hint = hints.length > 0 ? hints.join('; ') : undefined;
+  return amendError(error, {
+    message: `${file.path}${line}: ${error.message}`,
+    hint,
+    cause: error,
+  });
+}
+
+/**
+ * Replaces each file's SQL with the applied version if they differ only in a byte-order mark or
+ * line endings, as editors and Git cause. Returns null if that is not the cause of `error`.
+ */
+async function asApplied(
+  client: Client,
+  files: readonly MigrationFile[],
+  error: unknown,
+  options: CallOptions | undefined,
+): Promise<readonly MigrationFile[] | null> {
+  if (!(error instanceof QuorliteError) || error.code !== 'MIGRATION_MISMATCH') return null;
+  const { rows } = await client.queryRaw('SELECT id, hash FROM quorlite_migrations', [], options);
+  const applied = new Map(rows.map(([id, hash]) => [id, hash]));
+  let changed = false;
+  const same = files.map((file) => {
+    const hash = applied.get(file.id);
+    if (hash === undefined || hash === hashOf(file.sql)) return file;
+    const sql = variantsOf(file.sql).find((text) => hashOf(text) === hash);
+    changed ||= sql !== undefined;
+    return sql === undefined ? file : { ...file, sql };
+  });
+  return changed ? same : null;
+}
+
+/** All variants of `sql` in line endings and byte-order mark. */
+function variantsOf(sql: string): string[] {
+  const lines = sql.split(/\r\n|\r|\n/);
+  if (lines.at(-1) === '') lines.pop();
+  const joined = ['\n', '\r\n', '\r'].flatMap((end) => {
+    const text = lines.join(end);
+    return [text, `${text}${end}`];
+  });
+  return [sql, ...joined].flatMap((text) => [text, `\ufeff${text}`]);
+}
+
+function hashOf(sql: string): string {
+  return createHash('sha256').update(sql).digest('hex');
 }

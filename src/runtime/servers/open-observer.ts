@@ -1,5 +1,4 @@
 /** Opens an observer on a server runtime, as `openNode` opens a member. Loaded on demand. */
-
 import type { Engine } from '../../../wasm/engine.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
@@ -10,7 +9,7 @@ import { observerRuntime } from '../../observer/runtime.ts';
 import { openObserver } from '../../observer/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import { observerSettings } from '../observer-settings.ts';
+import { observerSettings } from '../node-settings.ts';
 import type { ServerDriver } from './driver.ts';
 import { findWebSocket } from './web-socket.ts';
 

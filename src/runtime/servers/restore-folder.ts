@@ -19,9 +19,8 @@ import { createIdentityStore } from '../../storage/identity.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { openNodeFolder } from './files.ts';
-import { noteRestoreAside } from './move-aside.ts';
+import { finishMoving, noteRestoreAside, RESTORED } from './move-aside.ts';
 import type { OpenStorage } from './storage.ts';
-import { finishMoving, RESTORED } from './unfinished-move.ts';
 
 /** The subdirectory in which a restore is built. */
 const WORK = 'restore-unfinished';

@@ -33,6 +33,7 @@ import { environmentOf } from './connection-of.ts';
 import type { Mount, ServerDriver } from './driver.ts';
 import { loadEngine } from './engine.ts';
 import { Entrance } from './entrance.ts';
+import { heal } from './heal.ts';
 import { loadImporter } from './importer.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
 import { withMigrationFolders } from './migration-folder.ts';
@@ -136,7 +137,7 @@ async function compose(parts: Parts): Promise<RunningNode> {
     embedded,
     reloader,
     platform,
-    entrance: api,
+    api,
     mount,
     servers,
     storage,
@@ -240,7 +241,6 @@ async function openMember(parts: Parts, url: string): Promise<Core> {
     if (!(error instanceof DamagedStorage) || !error.shared || disk === undefined) throw error;
     if (!resolved.autoHeal) throw error;
     const options = { ...parts, url, openTransport: () => openTransport(parts) };
-    const { heal } = await import('./heal.ts');
     return heal(options, disk, error, open);
   }
 }
@@ -298,14 +298,14 @@ function runningNode(parts: {
   embedded: NodeService;
   reloader: Reloader;
   platform: Platform;
-  entrance: Entrance;
+  api: Entrance;
   mount: Mount;
   servers: readonly NodeServer[];
   storage: OpenStorage;
   observing: Observing | null;
 }): RunningNode {
   const { observing, embedded, reloader } = parts;
-  const { url, service, platform, entrance: api, mount, servers, storage } = parts;
+  const { url, service, platform, api, mount, servers, storage } = parts;
   provideImporter(loadImporter);
   const client = withMigrationFolders(createEmbeddedClient(embedded, { platform }));
   let closing: Promise<unknown> = Promise.resolve();

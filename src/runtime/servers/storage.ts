@@ -1,7 +1,6 @@
 /**
  * Opens a node's storage on the server runtimes: log, checkpoints, identity and page scratch file.
  */
-
 import { createCrc32c } from '../../../wasm/crc32c/crc32c.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
@@ -12,14 +11,15 @@ import type { LogStore } from '../../storage/contract.ts';
 import { createFileLogStore, isLogFile } from '../../storage/file-log/file-log.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
 import { CHECKPOINT_START_BYTES, LOG_FIRST_SEGMENT_BYTES } from '../../storage/limits.ts';
+import { createMemoryFolder } from '../../storage/memory-folder.ts';
 import { openFileBacking, removeFileBacking } from '../../storage/page-backing/file.ts';
 import type { Histogram } from '../../telemetry/metrics/histogram.ts';
 import { speedUpTexts } from '../../wire/bytes.ts';
 import { speedUpCrc32c } from '../../wire/crc32c.ts';
 import { QuorliteError } from '../../wire/error.ts';
 import { openNodeFolder } from './files.ts';
+import { damageNote, finishMoving } from './move-aside.ts';
 import { quickText } from './quick-text.ts';
-import { damageNote, finishMoving } from './unfinished-move.ts';
 
 export interface OpenStorage extends NodeStorage {
   /** Absent for memory storage. */
@@ -49,7 +49,7 @@ export async function openStorage(
 ): Promise<OpenStorage> {
   speedUpBytes();
   return storageIn({
-    folder: await lockedFolder(resolved),
+    folder: lockedFolder(resolved),
     resolved,
     platform,
     checksPages,
@@ -126,9 +126,12 @@ function onDisk(
   };
 }
 
-async function lockedFolder(resolved: ResolvedConfig): Promise<FileFolder> {
+function lockedFolder(resolved: ResolvedConfig): FileFolder {
   try {
-    const folder = await openFolder(resolved);
+    const folder =
+      resolved.storage === 'memory'
+        ? createMemoryFolder({ crashable: false })
+        : openNodeFolder(resolved.dataDir);
     folder.lock();
     return folder;
   } catch (error) {
@@ -142,10 +145,4 @@ async function lockedFolder(resolved: ResolvedConfig): Promise<FileFolder> {
       hint: `check dataDir (${resolved.dataDir}), its disk and its permissions, for example with quorlite doctor`,
     });
   }
-}
-
-async function openFolder(resolved: ResolvedConfig): Promise<FileFolder> {
-  if (resolved.storage !== 'memory') return openNodeFolder(resolved.dataDir);
-  const { createMemoryFolder } = await import('../../storage/memory-folder.ts');
-  return createMemoryFolder({ crashable: false });
 }

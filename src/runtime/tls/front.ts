@@ -33,14 +33,14 @@ export interface FrontOptions {
    * Whether to request a client certificate. It is checked later, when the request path is known.
    */
   readonly asks: boolean;
-  material(): Material;
+  credentials(): Material;
 }
 
 /**
  * Passes connections to `http`. Plaintext connections are passed too, so that they get a readable
  * HTTP error.
  */
-export function createFront(http: HttpServer, { limits, asks, material }: FrontOptions): Front {
+export function createFront(http: HttpServer, { limits, asks, credentials }: FrontOptions): Front {
   const open = new Set<Socket>();
   /**
    * Pending handshakes, oldest first. Keyed by address, the only thing that a socket shares with
@@ -78,7 +78,7 @@ export function createFront(http: HttpServer, { limits, asks, material }: FrontO
   }
 
   function terminator(): Server {
-    const current = material();
+    const current = credentials();
     const known = terminators.get(current);
     if (known !== undefined) return known;
     const created = createTlsServer({

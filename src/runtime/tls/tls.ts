@@ -60,7 +60,7 @@ export class Tls {
     const listener = createFront(http, {
       limits,
       asks: needsCertificate(config, 'clients') || (hasPeers && needsCertificate(config, 'peers')),
-      material: () => this.certificates.current,
+      credentials: () => this.certificates.current,
     });
     listener.server.once('listening', () => {
       const timer = setInterval(() => void this.reload(), POLL_MS);

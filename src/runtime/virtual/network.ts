@@ -23,7 +23,7 @@ interface Host {
 export class Network implements VirtualNetwork {
   readonly #scheduler: Scheduler;
   readonly #paths: Paths;
-  readonly #listeners = new Map<string, { readonly life: Life; readonly accept: Accept }>();
+  readonly #listeners = new Map<string, { readonly incarnation: Life; readonly accept: Accept }>();
   readonly #urls = new Map<string, string>();
   readonly #hosts = new Map<string, Host>();
   #ends: End[] = [];
@@ -114,13 +114,13 @@ export class Network implements VirtualNetwork {
       if (silent) host.lost.push(end);
     }
     for (const [url, listener] of this.#listeners) {
-      if (listener.life === incarnation) this.#listeners.delete(url);
+      if (listener.incarnation === incarnation) this.#listeners.delete(url);
     }
   }
 
   listen(incarnation: Life, url: string, accept: Accept): () => void {
     const key = normalizeUrl(url);
-    const listener = { life: incarnation, accept };
+    const listener = { incarnation, accept };
     this.#listeners.set(key, listener);
     this.#urls.set(key, incarnation.name);
     return () => {
@@ -173,7 +173,7 @@ export class Network implements VirtualNetwork {
       });
       return;
     }
-    const { life: incarnation, accept } = listener;
+    const { incarnation, accept } = listener;
     const accepted = new End(incarnation);
     End.join(end, accepted, this.#paths.get(from, to), back);
     dial.established();

@@ -2,7 +2,6 @@
  * Serves a member or observer in a Durable Object: HTTP and WebSocket handling, activity tracking
  * for hibernation, and catching up after a wake.
  */
-
 import type { Engine } from '../../../wasm/engine.ts';
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import { isWhole } from '../../api/answer.ts';
@@ -29,7 +28,6 @@ import { RAFT_PATH } from '../raft-endpoint.ts';
 import { MESSAGE_BYTES } from './config.ts';
 import { ALONE, nodePath } from './contract.ts';
 import { acceptSocket } from './links.ts';
-import { watchEnd } from './watch-end.ts';
 
 /** The longest that a woken node delays requests to catch up. */
 const CATCH_UP_MS = 5000;
@@ -280,4 +278,33 @@ const PING_BYTES = 6;
 
 function isPing(message: Uint8Array): boolean {
   return message.length === PING_BYTES && message[0] === StreamFrame.ping;
+}
+
+function watchEnd(body: ReadableStream<Uint8Array>, ended: () => void): ReadableStream<Uint8Array> {
+  const reader = body.getReader();
+  let isDone = false;
+  function end(): void {
+    if (!isDone) ended();
+    isDone = true;
+  }
+  return new ReadableStream({
+    async pull(controller) {
+      try {
+        const { done, value } = await reader.read();
+        if (!done) {
+          controller.enqueue(value);
+          return;
+        }
+        end();
+        controller.close();
+      } catch (error) {
+        end();
+        controller.error(error);
+      }
+    },
+    async cancel(reason) {
+      end();
+      await reader.cancel(reason);
+    },
+  });
 }

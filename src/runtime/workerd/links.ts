@@ -2,11 +2,9 @@
  * WebSocket links in Workers. Sockets there do not expose their buffered amount, so only the node's
  * own windows (`WORKER_LIMITS`) bound the data in flight.
  */
-
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
-import { CLOSE_CODE, cutReason } from '../close-frame.ts';
+import { CLOSE_CODE, cutReason, fromMessage, toMessage } from '../close-frame.ts';
 import { RAFT_PATH } from '../raft-endpoint.ts';
-import { fromMessage, toMessage } from '../text-messages.ts';
 import type { Fetcher, WorkerSocket } from './contract.ts';
 
 /**

@@ -2,11 +2,10 @@
  * The Durable Object class `QuorliteObserver`. It is separate from `QuorliteNode`, so that Workers
  * without observers do not bundle their code.
  */
-
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { observerRuntime } from '../../observer/runtime.ts';
 import { openObserver } from '../../observer/service.ts';
-import { observerSettings } from '../observer-settings.ts';
+import { observerSettings } from '../node-settings.ts';
 import { resolveObserverConfig } from './config.ts';
 import type { ObjectStorage } from './contract.ts';
 import { hostNode, type ObjectNode } from './hosted.ts';

@@ -69,13 +69,13 @@ export class Bucket {
     });
 
   /** A fault strand: periodically slows the bucket down, or fails its requests. */
-  async trouble(scene: Scene): Promise<void> {
-    const { random } = scene;
-    while (!scene.isOver) {
+  async trouble(context: Scene): Promise<void> {
+    const { random } = context;
+    while (!context.isOver) {
       this.#longestMs = random.pick([QUICK_MS, QUICK_MS, SLOW_MS]);
       this.#failing = random.pick([0, 0, 0, 0.3, 1]);
-      scene.say(`the bucket takes up to ${this.#longestMs} ms; failure rate ${this.#failing}`);
-      await scene.linger();
+      context.say(`the bucket takes up to ${this.#longestMs} ms; failure rate ${this.#failing}`);
+      await context.linger();
     }
     this.#longestMs = QUICK_MS;
     this.#failing = 0;

@@ -5,7 +5,7 @@ import type { OpenBackups } from '../../node/node-options.ts';
 import { type Logger, silentLogger } from '../../telemetry/logger.ts';
 import type { Run } from '../run.ts';
 import type { Swarm } from '../swarm.ts';
-import { Machine, type MachineHost, type Release } from './machine.ts';
+import { Machine, type MachineDeps, type Release } from './machine.ts';
 import { Receivers } from './receivers.ts';
 import type { VirtualNode, VirtualNodeOptions } from './virtual-node.ts';
 
@@ -20,7 +20,7 @@ export interface ClusterParts {
   readonly openBackups: OpenBackups | undefined;
 }
 
-export class Cluster implements MachineHost {
+export class Cluster implements MachineDeps {
   readonly run: Run;
   readonly swarm: Swarm;
   readonly machines: Machine[] = [];

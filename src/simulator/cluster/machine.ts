@@ -31,7 +31,7 @@ export const thisRelease: Release = (runtime, options) => {
 };
 
 /** The part of the cluster that a machine uses. An interface avoids an import cycle. */
-export interface MachineHost {
+export interface MachineDeps {
   readonly run: Run;
   /** Returns the node's configuration for one start. */
   configure(machine: Machine): VirtualNodeOptions;
@@ -50,16 +50,16 @@ export class Machine {
   damaged = false;
   /** The node must stay down, because a fault is modifying its disk or it has been removed. */
   held = false;
-  readonly #host: MachineHost;
+  readonly #cluster: MachineDeps;
   #node: VirtualNode | null = null;
   #openedAtStart = 0;
 
-  constructor(host: MachineHost, id: number, wanted: Machine['wanted'], release: Release) {
-    this.#host = host;
+  constructor(cluster: MachineDeps, id: number, wanted: Machine['wanted'], release: Release) {
+    this.#cluster = cluster;
     this.id = id;
     this.wanted = wanted;
     this.release = release;
-    this.process = host.run.world.createProcess(`n${id}`, () => this.#open());
+    this.process = cluster.run.world.createProcess(`n${id}`, () => this.#open());
   }
 
   get name(): string {
@@ -91,7 +91,7 @@ export class Machine {
       node.service.shutdown(() =>
         platform.timers.after(LAST_RESPONSES_MS, () => this.process.exit()),
       );
-      if (!(await this.#host.run.until(() => this.node !== node, maxMs))) return false;
+      if (!(await this.#cluster.run.until(() => this.node !== node, maxMs))) return false;
     }
     this.process.kill();
     return true;
@@ -106,7 +106,7 @@ export class Machine {
   #open(): void {
     const { process } = this;
     this.diskFailed = false;
-    const options = this.#host.configure(this);
+    const options = this.#cluster.configure(this);
     try {
       this.#node = this.release(process, options);
     } catch (error) {
@@ -116,11 +116,11 @@ export class Machine {
       return;
     }
     this.#openedAtStart = process.starts;
-    if (process.alive) this.#host.opened(this, this.#node);
+    if (process.alive) this.#cluster.opened(this, this.#node);
   }
 
   #stopped(how: string, cause: unknown): void {
-    const { run } = this.#host;
+    const { run } = this.#cluster;
     if (!this.diskFailed && !this.damaged) {
       run.fail(new Error(`node ${this.id} ${how} although no disk fault was injected`, { cause }));
       return;
@@ -132,7 +132,7 @@ export class Machine {
 
   #restart(): void {
     this.process.kill();
-    this.#host.run.world.after(RESTART_MS, () => this.start());
+    this.#cluster.run.world.after(RESTART_MS, () => this.start());
   }
 
   /**
@@ -153,7 +153,7 @@ export class Machine {
     askExpendable(question, (refusal) => {
       if (!process.alive) return;
       if (refusal === null) {
-        this.#host.run.count('cluster damaged data set aside');
+        this.#cluster.run.count('cluster damaged data set aside');
         this.wipe();
       }
       this.#restart();

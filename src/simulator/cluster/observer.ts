@@ -90,17 +90,17 @@ export class ObserverMachine {
    * A fault strand: pause, kill, power loss or disk wipe. Network faults affect the observer as
    * they affect clients.
    */
-  async trouble(scene: Scene): Promise<void> {
-    for (await scene.linger(); !scene.isOver; await scene.linger()) {
-      const fate = scene.random.pick(['pause', 'kill', 'power-cut', 'power-cut', 'wipe']);
-      scene.say(`${fate} of the observer`);
+  async trouble(context: Scene): Promise<void> {
+    for (await context.linger(); !context.isOver; await context.linger()) {
+      const fate = context.random.pick(['pause', 'kill', 'power-cut', 'power-cut', 'wipe']);
+      context.say(`${fate} of the observer`);
       if (fate === 'pause') this.#runtime.pause();
       else this.#stop(fate);
-      await scene.linger();
+      await context.linger();
       if (this.#runtime.paused) this.#runtime.resume();
       else this.#runtime.restart();
       this.#cluster.run.count('observer faults');
-      await scene.linger();
+      await context.linger();
     }
   }
 

@@ -2,10 +2,10 @@
 import type { Random } from '../../runtime/virtual/random.ts';
 import { Trace } from '../../runtime/virtual/trace.ts';
 import { EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
+import { demand } from '../contract.ts';
 import type { Checkpoint } from './disk.ts';
 import { CoreNetwork, type Packet } from './network.ts';
 import { foundOn, type ReplicaEvents, VirtualReplica } from './replica.ts';
-import { demand } from './rules/demand.ts';
 import { Duties } from './rules/duties.ts';
 import { MemberRules } from './rules/members.ts';
 import { SafetyRules } from './rules/safety.ts';

@@ -3,12 +3,12 @@
  * a random schedule and checks the rules at every step. It then heals the cluster and checks
  * liveness.
  */
-import { createRandom } from '../../runtime/virtual/random.ts';
+import { createRandom, type Random } from '../../runtime/virtual/random.ts';
 import { Violation } from '../contract.ts';
 import { CoreCluster } from './cluster.ts';
 import { CoreNemesis } from './nemesis.ts';
+import type { VirtualReplica } from './replica.ts';
 import { demandProgress } from './rules/liveness.ts';
-import { runHealed, takeStep } from './schedule.ts';
 import { type CoreSwarm, drawCoreSwarm } from './swarm.ts';
 
 /** Steps with faults and load. */
@@ -53,4 +53,73 @@ export function simulateCore(seed: number): CoreResult {
   const { step, safety, readsServed, trace } = cluster;
   const counts = { steps: step, committed: safety.lastCommitted, reads: readsServed };
   return { options, traceHash: trace.hash(), counts, failure };
+}
+
+const TICKS_TO_ELECT = 100;
+const TICKS_TO_SERVE = 50;
+/**
+ * After that, the run is extended in rounds while any replica is catching up. A window may hold
+ * only one entry.
+ */
+const TICKS_PER_ROUND = 10;
+const MAX_ROUNDS = 50;
+
+/** One random step: a packet delivery, a tick, a sync, an apply or a client request. */
+function takeStep(cluster: CoreCluster, random: Random): void {
+  cluster.step++;
+  const { up } = cluster;
+  if (up.length === 0) return;
+  const replica = random.pick(up);
+  // Deposed leaders get requests too: their logs diverge, and they must not serve reads.
+  const perhapsLeader = (probability: number): VirtualReplica => {
+    const { leaders } = cluster;
+    return leaders.length > 0 && random.chance(probability) ? random.pick(leaders) : replica;
+  };
+  const choice = random.below(100);
+  if (choice < 55) cluster.deliverOne();
+  else if (choice < 65) replica.tick();
+  else if (choice < 80) replica.sync(replica.stalled ? 0 : random.between(1, 3));
+  else if (choice < 88) replica.apply(random.between(1, 4));
+  else if (choice < 95) propose(perhapsLeader(0.8), random);
+  else cluster.read(perhapsLeader(0.6));
+}
+
+function propose(replica: VirtualReplica, random: Random): void {
+  for (let left = random.chance(0.2) ? 5 : 1; left > 0; left--) {
+    const payload = new Uint8Array(random.below(60));
+    random.fill(payload);
+    replica.propose(payload);
+  }
+  if (random.chance(0.7)) replica.drain();
+}
+
+/**
+ * Runs all replicas in lockstep for a bounded time. Partway through, each leader gets a write and
+ * each replica a read.
+ */
+function runHealed(cluster: CoreCluster): void {
+  runTicks(cluster, TICKS_TO_ELECT);
+  for (const leader of cluster.leaders) leader.propose(new Uint8Array(3));
+  for (const replica of cluster.up) cluster.read(replica);
+  runTicks(cluster, TICKS_TO_SERVE);
+  const applied = (): number => cluster.up.reduce((sum, replica) => sum + replica.applied, 0);
+  for (let rounds = 0, before = -1; rounds < MAX_ROUNDS && applied() > before; rounds++) {
+    before = applied();
+    runTicks(cluster, TICKS_PER_ROUND);
+  }
+}
+
+function runTicks(cluster: CoreCluster, count: number): void {
+  const { up } = cluster;
+  for (let tick = 0; tick < count; tick++) {
+    cluster.step++;
+    for (const replica of up) replica.tick();
+    for (let hop = 0; hop < 6; hop++) {
+      cluster.deliverAll();
+      for (const replica of up) {
+        replica.sync();
+        replica.apply();
+      }
+    }
+  }
 }

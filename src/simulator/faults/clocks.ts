@@ -7,11 +7,11 @@ const JUMPS = [100, 10_000, 5 * 3_600_000];
 /** The jump is never undone. */
 export const clockJump: Fault = {
   name: 'clock-jump',
-  async strike(scene) {
-    const { random } = scene;
-    const { name, process } = await scene.victim();
+  async strike(context) {
+    const { random } = context;
+    const { name, process } = await context.victim();
     const ms = random.pick([-1, 1]) * random.between(1, random.pick(JUMPS));
-    scene.say(`the clock of ${name} jumps by ${ms} ms`);
+    context.say(`the clock of ${name} jumps by ${ms} ms`);
     process.clock.jumpWall(ms);
     return true;
   },
@@ -19,10 +19,10 @@ export const clockJump: Fault = {
 
 const drift: Fault = {
   name: 'clock-drift',
-  async strike(scene) {
-    const { name, process } = await scene.victim();
-    const ppm = scene.random.pick([-1, 1]) * scene.cluster.swarm.driftPpm;
-    scene.say(`the clock of ${name} drifts by ${ppm} ppm`);
+  async strike(context) {
+    const { name, process } = await context.victim();
+    const ppm = context.random.pick([-1, 1]) * context.cluster.swarm.driftPpm;
+    context.say(`the clock of ${name} drifts by ${ppm} ppm`);
     process.clock.setDrift(ppm);
     return ppm !== 0;
   },

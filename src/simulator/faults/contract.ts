@@ -10,7 +10,7 @@ export interface Fault {
   /** The fault may restart nodes. */
   readonly restarts?: boolean;
   /** Injects the fault, waits, and clears it. Returns false if it found no opportunity. */
-  strike(scene: Scene): Promise<boolean>;
+  strike(context: Scene): Promise<boolean>;
 }
 
 /** The context of one strand: a sequence of faults that runs concurrently with other strands. */

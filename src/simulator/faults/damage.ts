@@ -10,9 +10,9 @@ import type { Fault, Scene } from './contract.ts';
 const wipe: Fault = {
   name: 'wipe',
   restarts: true,
-  strike: (scene) =>
-    damageVictim(scene, async (victim) => {
-      await replaceDisk(scene, victim);
+  strike: (context) =>
+    damageVictim(context, async (victim) => {
+      await replaceDisk(context, victim);
       return true;
     }),
 };
@@ -25,24 +25,24 @@ const wipe: Fault = {
 const rollBack: Fault = {
   name: 'roll-back',
   restarts: true,
-  strike: (scene) =>
-    damageVictim(scene, async (victim) => {
-      const { cluster, random } = scene;
+  strike: (context) =>
+    damageVictim(context, async (victim) => {
+      const { cluster, random } = context;
       victim.process.kill();
       const putBack = copyDisk(victim.process);
       victim.start();
-      await scene.linger();
-      if (!(await scene.awaits(() => hasMetAll(scene, victim)))) return false;
+      await context.linger();
+      if (!(await context.awaits(() => hasMetAll(context, victim)))) return false;
       const leader = random.chance(0.5) ? cluster.leader : null;
-      scene.say(`roll the disk of ${victim.name} back, kill ${leader?.name ?? 'no leader'}`);
+      context.say(`roll the disk of ${victim.name} back, kill ${leader?.name ?? 'no leader'}`);
       victim.wipe();
       putBack();
       leader?.process.kill();
       victim.start();
-      await scene.linger();
+      await context.linger();
       leader?.start();
-      await scene.linger();
-      await replaceDisk(scene, victim);
+      await context.linger();
+      await replaceDisk(context, victim);
       return true;
     }),
 };
@@ -65,23 +65,23 @@ function hasMetAll({ cluster }: Scene, { node }: Machine): boolean {
 const bitRot: Fault = {
   name: 'bit-rot',
   restarts: true,
-  strike: (scene) =>
-    damageVictim(scene, async (victim) => {
+  strike: (context) =>
+    damageVictim(context, async (victim) => {
       const raft = victim.node?.inside.replica.raft;
       if (raft === undefined) return false;
       victim.held = true;
       victim.process.kill();
-      const isSpare = await scene.awaits(() =>
-        scene.cluster.members.every((other) => {
+      const isSpare = await context.awaits(() =>
+        context.cluster.members.every((other) => {
           const theirs = other.node?.inside.replica.raft;
           if (other === victim) return true;
           return theirs !== undefined && theirs.commit > raft.lastIndex && theirs.term >= raft.term;
         }),
       );
-      if (isSpare) flipBits(scene, victim, () => true);
+      if (isSpare) flipBits(context, victim, () => true);
       victim.held = false;
       victim.start();
-      if (isSpare) await awaitRepair(scene, victim);
+      if (isSpare) await awaitRepair(context, victim);
       return isSpare;
     }),
 };
@@ -93,16 +93,16 @@ const bitRot: Fault = {
 const liveRot: Fault = {
   name: 'live-rot',
   restarts: true,
-  strike: (scene) =>
-    damageVictim(scene, async (victim) => {
-      if (!flipBits(scene, victim, (file) => !/^(log|identity)/.test(file))) return false;
-      await awaitRepair(scene, victim);
+  strike: (context) =>
+    damageVictim(context, async (victim) => {
+      if (!flipBits(context, victim, (file) => !/^(log|identity)/.test(file))) return false;
+      await awaitRepair(context, victim);
       return true;
     }),
 };
 
-function flipBits(scene: Scene, victim: Machine, may: (file: string) => boolean): boolean {
-  const { random } = scene;
+function flipBits(context: Scene, victim: Machine, may: (file: string) => boolean): boolean {
+  const { random } = context;
   const folder = victim.process.disk.folder(DATA_FOLDER);
   const files = folder.list().filter((file) => may(file) && folder.contentOf(file).length > 0);
   if (files.length === 0) return false;
@@ -114,7 +114,7 @@ function flipBits(scene: Scene, victim: Machine, may: (file: string) => boolean)
     let at = random.below(content.length);
     for (let tries = 0; tries < 20 && content[at] === 0; tries++) at = random.below(content.length);
     const bit = 1 << random.below(8);
-    scene.say(`flip a bit of byte ${at} of ${file} on ${victim.name}`);
+    context.say(`flip a bit of byte ${at} of ${file} on ${victim.name}`);
     // Only synced data can be corrupted.
     const handle = folder.open(file, { create: false });
     handle.sync();
@@ -130,26 +130,26 @@ function flipBits(scene: Scene, victim: Machine, may: (file: string) => boolean)
  * Gives a corrupt node time to heal itself, and otherwise wipes it. The budget is released only
  * when the corruption is gone.
  */
-async function awaitRepair(scene: Scene, victim: Machine): Promise<void> {
-  await scene.awaits(() => !victim.damaged);
-  await scene.linger();
-  if (victim.damaged) await replaceDisk(scene, victim);
+async function awaitRepair(context: Scene, victim: Machine): Promise<void> {
+  await context.awaits(() => !victim.damaged);
+  await context.linger();
+  if (victim.damaged) await replaceDisk(context, victim);
 }
 
-async function replaceDisk(scene: Scene, victim: Machine): Promise<void> {
-  scene.say(`wipe ${victim.name}`);
+async function replaceDisk(context: Scene, victim: Machine): Promise<void> {
+  context.say(`wipe ${victim.name}`);
   victim.wipe();
-  await scene.linger();
+  await context.linger();
   victim.start();
 }
 
 async function damageVictim(
-  scene: Scene,
+  context: Scene,
   episode: (victim: Machine) => Promise<boolean>,
 ): Promise<boolean> {
-  const victim = await scene.victim();
-  return scene.spend(async () => {
-    const isSpare = victim.wanted === 'learner' || scene.cluster.canSpareOne;
+  const victim = await context.victim();
+  return context.spend(async () => {
+    const isSpare = victim.wanted === 'learner' || context.cluster.canSpareOne;
     return victim.wanted !== 'out' && isSpare && episode(victim);
   });
 }

@@ -23,11 +23,11 @@ export async function withPlan(
 const ioError: Fault = {
   name: 'eio',
   restarts: true,
-  strike(scene) {
-    const { random } = scene;
+  strike(context) {
+    const { random } = context;
     const chance = random.pick([0, 0.1, 1]);
     let left = random.between(1, 30);
-    return failing(scene, 'EIO', () => {
+    return failing(context, 'EIO', () => {
       const fails = --left === 0 || (left < 0 && random.chance(chance));
       return fails ? { type: 'error', kind: 'io' } : null;
     });
@@ -40,11 +40,11 @@ const ioError: Fault = {
 const noSpace: Fault = {
   name: 'enospc',
   restarts: true,
-  strike(scene) {
-    const { random } = scene;
+  strike(context) {
+    const { random } = context;
     const sparesLog = random.chance(0.5);
     let freeBytes = random.below(random.pick([500, 50_000]));
-    return failing(scene, 'ENOSPC', ({ kind, file, length }) => {
+    return failing(context, 'ENOSPC', ({ kind, file, length }) => {
       if (kind !== 'write' || (sparesLog && file.startsWith('log'))) return null;
       const bytes = Math.min(freeBytes, length);
       freeBytes -= bytes;
@@ -54,18 +54,18 @@ const noSpace: Fault = {
   },
 };
 
-async function failing(scene: Scene, what: string, plan: FaultPlan): Promise<boolean> {
-  const victim = await scene.victim();
+async function failing(context: Scene, what: string, plan: FaultPlan): Promise<boolean> {
+  const victim = await context.victim();
   let struck = false;
   const noting: FaultPlan = (operation) => {
     const fault = plan(operation);
     if (fault?.type !== 'error') return fault;
-    scene.say(`${what} on ${victim.name}: ${operation.kind} of ${operation.file}`);
+    context.say(`${what} on ${victim.name}: ${operation.kind} of ${operation.file}`);
     victim.diskFailed = struck = true;
     return fault;
   };
   await withPlan(victim, noting, async () => {
-    if (await scene.awaits(() => struck)) await scene.linger();
+    if (await context.awaits(() => struck)) await context.linger();
   });
   return struck;
 }
@@ -73,24 +73,24 @@ async function failing(scene: Scene, what: string, plan: FaultPlan): Promise<boo
 /** Short reads and writes are legal, so the node must not stop. */
 const shortIo: Fault = {
   name: 'short-io',
-  async strike(scene) {
-    const { random } = scene;
-    const victim = await scene.victim();
-    scene.say(`short reads and writes on ${victim.name}`);
+  async strike(context) {
+    const { random } = context;
+    const victim = await context.victim();
+    context.say(`short reads and writes on ${victim.name}`);
     const plan: FaultPlan = ({ length }) =>
       length > 1 && random.chance(0.5) ? { type: 'short', bytes: random.between(1, length) } : null;
-    return withPlan(victim, plan, () => scene.linger());
+    return withPlan(victim, plan, () => context.linger());
   },
 };
 
 const hang: Fault = {
   name: 'disk-hang',
-  async strike(scene) {
-    const { name, process } = await scene.victim();
-    const ms = scene.random.between(10, 5 * scene.cluster.swarm.electionMs);
-    scene.say(`the disk of ${name} hangs for ${ms} ms`);
+  async strike(context) {
+    const { name, process } = await context.victim();
+    const ms = context.random.between(10, 5 * context.cluster.swarm.electionMs);
+    context.say(`the disk of ${name} hangs for ${ms} ms`);
     process.disk.hang(ms);
-    await scene.linger();
+    await context.linger();
     return true;
   },
 };

@@ -12,9 +12,9 @@ const MAX_MACHINES = 6;
 export const churn: Fault = {
   name: 'churn',
   restarts: true,
-  strike: (scene) =>
-    scene.spend(async () => {
-      const { cluster, random } = scene;
+  strike: (context) =>
+    context.spend(async () => {
+      const { cluster, random } = context;
       const candidates = [
         ...cluster.machines,
         ...(cluster.machines.length < MAX_MACHINES ? [null] : []),
@@ -22,7 +22,7 @@ export const churn: Fault = {
       const chosen = random.shuffle(candidates).slice(0, random.pick([1, 1, 2]));
       const staying = cluster.voters.filter((voter) => !chosen.includes(voter));
       if (staying.length === 0) return false;
-      for (const machine of chosen) change(scene, machine);
+      for (const machine of chosen) change(context, machine);
       await makeWhole(cluster, random);
       // A removed node may keep running and request votes.
       for (const machine of chosen) {
@@ -31,23 +31,23 @@ export const churn: Fault = {
         if (random.chance(0.7)) machine.wipe();
       }
       if (cluster.swarm.faults.includes(blackout.name) && random.chance(0.5)) {
-        cutAll(scene);
-        await comeBack(scene, cluster.machines);
+        cutAll(context);
+        await comeBack(context, cluster.machines);
       }
       return true;
     }),
 };
 
 /** `machine` is null to add a new one. */
-function change(scene: Scene, machine: Machine | null): void {
-  const { cluster, random } = scene;
+function change(context: Scene, machine: Machine | null): void {
+  const { cluster, random } = context;
   const canAddVoter = cluster.voters.length < MAX_VOTERS;
   const role = canAddVoter && random.chance(0.7) ? 'voter' : 'learner';
   const changed = machine ?? cluster.add(role);
   if (machine?.wanted === 'voter') machine.wanted = 'out';
   else if (machine?.wanted === 'learner') machine.wanted = role === 'voter' ? role : 'out';
   else if (machine !== null) rejoin(machine, role);
-  scene.say(`change the membership of ${changed.name} to ${changed.wanted}`);
+  context.say(`change the membership of ${changed.name} to ${changed.wanted}`);
 }
 
 /** Rejoins with the data that it had at its removal, if any. */
@@ -65,8 +65,8 @@ export function recallFounders({ founders }: Cluster): void {
 
 const transfer: Fault = {
   name: 'transfer',
-  async strike(scene) {
-    const { cluster, random } = scene;
+  async strike(context) {
+    const { cluster, random } = context;
     const to = random.chance(0.8) ? random.pick(cluster.machines).id : undefined;
     const { leader } = cluster;
     ask(cluster, random, { op: 'transfer', to }, 2 * cluster.swarm.electionMs);

@@ -28,14 +28,14 @@ export class Nemesis {
     this.#random = random;
     this.isSpent = !cluster.isWhole;
     for (let strand = 0; faults.length > 0 && strand < cluster.swarm.strands; strand++) {
-      this.alongside((scene) => this.#runStrand(scene, faults));
+      this.alongside((context) => this.#runStrand(context, faults));
     }
   }
 
   /** Runs `work` as an additional strand. `heal` waits for it. */
-  alongside(work: (scene: Scene) => Promise<void>): void {
-    const scene = new Strand(this, this.#random.split(`strand ${this.#strands.length}`));
-    this.#strands.push(work(scene).catch((error) => this.cluster.run.fail(error)));
+  alongside(work: (context: Scene) => Promise<void>): void {
+    const context = new Strand(this, this.#random.split(`strand ${this.#strands.length}`));
+    this.#strands.push(work(context).catch((error) => this.cluster.run.fail(error)));
   }
 
   /** Stops all faults. Resolves when the cluster is healthy. */
@@ -46,12 +46,12 @@ export class Nemesis {
     await makeWhole(this.cluster, this.#random.split('healing'));
   }
 
-  async #runStrand(scene: Scene, faults: readonly Fault[]): Promise<void> {
+  async #runStrand(context: Scene, faults: readonly Fault[]): Promise<void> {
     const { run, swarm } = this.cluster;
-    const { random } = scene;
+    const { random } = context;
     while (!(await run.until(() => this.isOver, random.between(1, swarm.restMs)))) {
       const fault = random.pick(faults);
-      if (await fault.strike(scene)) run.count(`fault ${fault.name}`);
+      if (await fault.strike(context)) run.count(`fault ${fault.name}`);
     }
   }
 }

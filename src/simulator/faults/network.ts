@@ -7,15 +7,15 @@ type Direction = readonly [from: string, to: string];
 /** Affects only frames between nodes. The client protocol relies on TCP's ordering. */
 const lossy: Fault = {
   name: 'lossy',
-  async strike(scene) {
-    const { network, random, cluster } = scene;
+  async strike(context) {
+    const { network, random, cluster } = context;
     const rate = (most: number): number => (random.chance(0.7) ? random.between(1, most) / 100 : 0);
     const rates = { loss: rate(30), duplicate: rate(40), reorder: rate(40) };
     const ways = between(cluster.machines, cluster.machines);
-    scene.say(`lossy ${JSON.stringify(rates)}`);
+    context.say(`lossy ${JSON.stringify(rates)}`);
     for (const way of ways) network.setPath(...way, { lossy: true, ...rates });
-    await scene.linger();
-    await scene.linger();
+    await context.linger();
+    await context.linger();
     for (const way of ways) network.setPath(...way, { lossy: false });
     return true;
   },
@@ -24,37 +24,37 @@ const lossy: Fault = {
 /** In half of the cases, clients can still reach the isolated node. */
 const isolate: Fault = {
   name: 'isolate',
-  async strike(scene) {
-    const { cluster, random } = scene;
-    const victim = await scene.victim();
+  async strike(context) {
+    const { cluster, random } = context;
+    const victim = await context.victim();
     const others = random.chance(0.5) ? cluster.machines : cluster.run.world.processes;
-    return cut(scene, bothWays(between([victim], others)));
+    return cut(context, bothWays(between([victim], others)));
   },
 };
 
 const oneWay: Fault = {
   name: 'one-way',
-  async strike(scene) {
-    const { cluster, random } = scene;
-    const victim = await scene.victim();
+  async strike(context) {
+    const { cluster, random } = context;
+    const victim = await context.victim();
     const all = random.pick([cluster.machines, cluster.run.world.processes]);
     const others = random.chance(0.5) ? all : all.filter(() => random.chance(0.5));
-    return cut(scene, random.chance(0.5) ? between([victim], others) : between(others, [victim]));
+    return cut(context, random.chance(0.5) ? between([victim], others) : between(others, [victim]));
   },
 };
 
 const partition: Fault = {
   name: 'partition',
-  async strike(scene) {
-    const { cluster, random } = scene;
-    const victim = await scene.victim();
+  async strike(context) {
+    const { cluster, random } = context;
+    const victim = await context.victim();
     const order = [victim, ...random.shuffle(cluster.machines.filter((one) => one !== victim))];
-    return cut(scene, bothWays(random.pick(SHAPES)(order, scene)));
+    return cut(context, bothWays(random.pick(SHAPES)(order, context)));
   },
 };
 
 /** Partition shapes, as the directions that they cut. The victim is first in `order`. */
-const SHAPES: readonly ((order: readonly Machine[], scene: Scene) => Direction[])[] = [
+const SHAPES: readonly ((order: readonly Machine[], context: Scene) => Direction[])[] = [
   function halves(order) {
     const half = order.length >> 1;
     return between(order.slice(0, half), order.slice(half));
@@ -77,17 +77,17 @@ const SHAPES: readonly ((order: readonly Machine[], scene: Scene) => Direction[]
  */
 const deposed: Fault = {
   name: 'deposed',
-  async strike(scene) {
-    const { cluster } = scene;
+  async strike(context) {
+    const { cluster } = context;
     const old = cluster.leader;
     if (old === null || old.process.paused) return false;
-    return cut(scene, bothWays(between([old], cluster.machines)), async () => {
-      scene.say(`pause ${old.name}`);
+    return cut(context, bothWays(between([old], cluster.machines)), async () => {
+      context.say(`pause ${old.name}`);
       old.process.pause();
-      if (await scene.awaits(() => cluster.leader !== old)) await scene.linger();
-      scene.say(`resume ${old.name}`);
+      if (await context.awaits(() => cluster.leader !== old)) await context.linger();
+      context.say(`resume ${old.name}`);
       if (old.process.paused) old.process.resume();
-      await scene.linger();
+      await context.linger();
     });
   },
 };
@@ -95,18 +95,18 @@ const deposed: Fault = {
 /** Clogs paths one by one and unclogs them in another order, so that old messages arrive late. */
 const clog: Fault = {
   name: 'clog',
-  async strike(scene) {
-    const { cluster, network, random } = scene;
+  async strike(context) {
+    const { cluster, network, random } = context;
     const { run, swarm } = cluster;
-    const all = bothWays(between([await scene.victim()], run.world.processes));
+    const all = bothWays(between([await context.victim()], run.world.processes));
     const ways = random.shuffle(all).slice(0, random.between(1, 8));
     const pause = (): Promise<void> => run.sleep(random.below(swarm.electionMs / 4));
-    scene.say(`clog ${ways.join(' ')}`);
+    context.say(`clog ${ways.join(' ')}`);
     for (const way of ways) {
       network.clog(...way);
       await pause();
     }
-    await scene.linger();
+    await context.linger();
     for (const way of random.shuffle(ways)) {
       network.unclog(...way);
       await pause();
@@ -118,16 +118,16 @@ const clog: Fault = {
 /** Resets connections right after a send, so that data is in flight. */
 const reset: Fault = {
   name: 'reset',
-  async strike(scene) {
-    const { cluster, network, random } = scene;
-    const victim = await scene.victim();
+  async strike(context) {
+    const { cluster, network, random } = context;
+    const victim = await context.victim();
     for (let times = random.between(1, 6); times > 0; times--) {
       let sends = random.between(1, 20);
       victim.process.onSend = () => sends--;
-      await scene.awaits(() => sends <= 0);
+      await context.awaits(() => sends <= 0);
       victim.process.onSend = null;
       const ways = between([victim], cluster.run.world.processes).filter(() => random.chance(0.6));
-      scene.say(`reset ${ways.join(' ')}`);
+      context.say(`reset ${ways.join(' ')}`);
       for (const way of ways) network.reset(...way);
     }
     return true;
@@ -137,14 +137,14 @@ const reset: Fault = {
 /** Gives a node high latency and low bandwidth. */
 const slow: Fault = {
   name: 'slow',
-  async strike(scene) {
-    const { cluster, network, random } = scene;
+  async strike(context) {
+    const { cluster, network, random } = context;
     const { latencyMs, electionMs } = cluster.swarm;
-    const ways = bothWays(between([await scene.victim()], cluster.machines));
+    const ways = bothWays(between([await context.victim()], cluster.machines));
     const line = { latencyMs: [1, random.between(1, electionMs)], bytesPerMs: 50 } as const;
-    scene.say(`slow ${ways.join(' ')} ${JSON.stringify(line)}`);
+    context.say(`slow ${ways.join(' ')} ${JSON.stringify(line)}`);
     for (const way of ways) network.setPath(...way, line);
-    await scene.linger();
+    await context.linger();
     const bytesPerMs = Number.POSITIVE_INFINITY;
     for (const way of ways) network.setPath(...way, { latencyMs, bytesPerMs });
     return ways.length > 0;
@@ -152,16 +152,16 @@ const slow: Fault = {
 };
 
 async function cut(
-  scene: Scene,
+  context: Scene,
   ways: readonly Direction[],
-  meanwhile: () => Promise<void> = () => scene.linger(),
+  meanwhile: () => Promise<void> = () => context.linger(),
 ): Promise<boolean> {
   if (ways.length === 0) return false;
-  scene.say(`cut ${ways.join(' ')}`);
-  for (const way of ways) scene.network.cut(...way);
+  context.say(`cut ${ways.join(' ')}`);
+  for (const way of ways) context.network.cut(...way);
   await meanwhile();
-  scene.say(`heal ${ways.join(' ')}`);
-  for (const way of ways) scene.network.heal(...way);
+  context.say(`heal ${ways.join(' ')}`);
+  for (const way of ways) context.network.heal(...way);
   return true;
 }
 

@@ -13,40 +13,40 @@ const SHUTDOWN_MS = 60_000;
 const kill: Fault = {
   name: 'kill',
   restarts: true,
-  async strike(scene) {
-    const victim = await scene.victim();
-    scene.say(`kill ${victim.name}`);
+  async strike(context) {
+    const victim = await context.victim();
+    context.say(`kill ${victim.name}`);
     victim.process.kill();
-    return comeBack(scene, [victim]);
+    return comeBack(context, [victim]);
   },
 };
 
 const shutdown: Fault = {
   name: 'shutdown',
   restarts: true,
-  async strike(scene) {
-    const victim = await scene.victim();
-    await shutDown(scene, victim);
-    return comeBack(scene, [victim]);
+  async strike(context) {
+    const victim = await context.victim();
+    await shutDown(context, victim);
+    return comeBack(context, [victim]);
   },
 };
 
 /** Shuts a node down gracefully. */
-export async function shutDown(scene: Scene, machine: Machine): Promise<void> {
-  scene.say(`shut ${machine.name} down`);
+export async function shutDown(context: Scene, machine: Machine): Promise<void> {
+  context.say(`shut ${machine.name} down`);
   if (await machine.shutDown(SHUTDOWN_MS)) return;
-  throw new Standstill(`node ${machine.id} does not shut down${scene.cluster.describe()}`);
+  throw new Standstill(`node ${machine.id} does not shut down${context.cluster.describe()}`);
 }
 
 const pause: Fault = {
   name: 'pause',
-  async strike(scene) {
-    const { process } = await scene.victim();
+  async strike(context) {
+    const { process } = await context.victim();
     if (!process.alive) return false;
-    scene.say(`pause ${process.name}`);
+    context.say(`pause ${process.name}`);
     process.pause();
-    await scene.linger();
-    scene.say(`resume ${process.name}`);
+    await context.linger();
+    context.say(`resume ${process.name}`);
     if (process.paused) process.resume();
     return true;
   },
@@ -55,11 +55,11 @@ const pause: Fault = {
 const powerCut: Fault = {
   name: 'power-cut',
   restarts: true,
-  async strike(scene) {
-    const victim = await scene.victim();
-    return withoutPower(scene, async () => {
-      cutPower(scene, victim);
-      return comeBack(scene, [victim]);
+  async strike(context) {
+    const victim = await context.victim();
+    return withoutPower(context, async () => {
+      cutPower(context, victim);
+      return comeBack(context, [victim]);
     });
   },
 };
@@ -68,9 +68,9 @@ const powerCut: Fault = {
 export const blackout: Fault = {
   name: 'blackout',
   restarts: true,
-  async strike(scene) {
-    const struck = await atEffect(scene, await scene.victim(), () => cutAll(scene));
-    return struck && comeBack(scene, scene.cluster.machines);
+  async strike(context) {
+    const struck = await atEffect(context, await context.victim(), () => cutAll(context));
+    return struck && comeBack(context, context.cluster.machines);
   },
 };
 
@@ -78,9 +78,9 @@ export const blackout: Fault = {
  * With relaxed syncs, a power loss on all machines may lose writes, so only the processes are
  * killed.
  */
-export function cutAll(scene: Scene): void {
-  for (const machine of scene.cluster.machines) {
-    if (scene.cluster.swarm.sync.mode === 'durable') cutPower(scene, machine);
+export function cutAll(context: Scene): void {
+  for (const machine of context.cluster.machines) {
+    if (context.cluster.swarm.sync.mode === 'durable') cutPower(context, machine);
     else machine.process.kill();
   }
 }
@@ -89,23 +89,23 @@ export function cutAll(scene: Scene): void {
 const crash: Fault = {
   name: 'crash',
   restarts: true,
-  async strike(scene) {
-    const { random } = scene;
-    const victim = await scene.victim();
+  async strike(context) {
+    const { random } = context;
+    const victim = await context.victim();
     const crashes = async (die: () => void): Promise<boolean> => {
-      if (!(await atEffect(scene, victim, die))) return false;
-      await scene.linger();
+      if (!(await atEffect(context, victim, die))) return false;
+      await context.linger();
       for (let again = random.below(4); again > 0; again--) {
         victim.start();
-        await atDiskOperation(scene, victim, die, () => true, random.between(1, 40));
+        await atDiskOperation(context, victim, die, () => true, random.between(1, 40));
       }
       victim.start();
       return true;
     };
     if (random.chance(0.7))
-      return withoutPower(scene, () => crashes(() => cutPower(scene, victim)));
+      return withoutPower(context, () => crashes(() => cutPower(context, victim)));
     return crashes(() => {
-      scene.say(`kill ${victim.name}`);
+      context.say(`kill ${victim.name}`);
       victim.process.kill();
     });
   },
@@ -115,40 +115,40 @@ const crash: Fault = {
 const crashInSnapshot: Fault = {
   name: 'crash-in-snapshot',
   restarts: true,
-  async strike(scene) {
-    const { cluster, random } = scene;
+  async strike(context) {
+    const { cluster, random } = context;
     const victim = random.pick(cluster.members);
     const last = victim.node?.inside.replica.raft.lastIndex;
     if (last === undefined) return false;
-    return withoutPower(scene, async () => {
-      scene.say(`kill ${victim.name}`);
+    return withoutPower(context, async () => {
+      context.say(`kill ${victim.name}`);
       victim.process.kill();
       const first = (): number => cluster.leader?.node?.inside.replica.raft.firstIndex ?? 0;
-      const isBehind = await scene.awaits(() => first() > last + 1);
+      const isBehind = await context.awaits(() => first() > last + 1);
       victim.start();
       if (!isBehind) return false;
-      const die = (): void => cutPower(scene, victim);
+      const die = (): void => cutPower(context, victim);
       const counts = ({ kind }: FileOperation): boolean =>
         victim.node?.inside.replica.installing === true && kind !== 'read' && kind !== 'open';
-      const struck = await atDiskOperation(scene, victim, die, counts, random.between(1, 16));
-      return struck && comeBack(scene, [victim]);
+      const struck = await atDiskOperation(context, victim, die, counts, random.between(1, 16));
+      return struck && comeBack(context, [victim]);
     });
   },
 };
 
 /** With relaxed syncs, a power loss drops acknowledged entries, so it needs the damage budget. */
-function withoutPower(scene: Scene, episode: () => Promise<boolean>): Promise<boolean> {
-  const { cluster } = scene;
+function withoutPower(context: Scene, episode: () => Promise<boolean>): Promise<boolean> {
+  const { cluster } = context;
   if (cluster.swarm.sync.mode === 'durable') return episode();
-  return scene.spend(async () => cluster.canSpareOne && episode());
+  return context.spend(async () => cluster.canSpareOne && episode());
 }
 
 /** Unsynced writes are all kept, all dropped, or individually kept, dropped or torn. */
-function cutPower(scene: Scene, { name, process }: Machine): void {
-  const fate = scene.random.pick(['kept', 'dropped', 'dropped', 'torn', 'torn']);
-  scene.say(`power cut of ${name}, unsynced writes ${fate}`);
+function cutPower(context: Scene, { name, process }: Machine): void {
+  const fate = context.random.pick(['kept', 'dropped', 'dropped', 'torn', 'torn']);
+  context.say(`power cut of ${name}, unsynced writes ${fate}`);
   const survives = fate === 'torn' ? undefined : () => fate === 'kept';
-  process.crash({ survives, silent: scene.random.chance(0.7) });
+  process.crash({ survives, silent: context.random.chance(0.7) });
 }
 
 /**
@@ -165,21 +165,22 @@ const OPERATIONS: readonly ((operation: FileOperation) => boolean)[] = [
  * Calls `die` after a random send or before a random disk operation. Returns false if that point
  * was not reached.
  */
-async function atEffect(scene: Scene, victim: Machine, die: () => void): Promise<boolean> {
-  const { random } = scene;
+async function atEffect(context: Scene, victim: Machine, die: () => void): Promise<boolean> {
+  const { random } = context;
   const { process } = victim;
   let left = random.between(1, random.pick([3, 20]));
-  if (random.chance(0.6)) return atDiskOperation(scene, victim, die, random.pick(OPERATIONS), left);
+  if (random.chance(0.6))
+    return atDiskOperation(context, victim, die, random.pick(OPERATIONS), left);
   process.onSend = () => {
     if (--left === 0) die();
   };
-  await scene.awaits(() => left <= 0 || !process.alive);
+  await context.awaits(() => left <= 0 || !process.alive);
   process.onSend = null;
   return left <= 0;
 }
 
 async function atDiskOperation(
-  scene: Scene,
+  context: Scene,
   victim: Machine,
   die: () => void,
   counts: (operation: FileOperation) => boolean,
@@ -190,20 +191,20 @@ async function atDiskOperation(
     victim,
     (operation) => {
       if (!counts(operation) || --left !== 0) return null;
-      scene.say(`${victim.name} dies before ${operation.kind} of ${operation.file}`);
+      context.say(`${victim.name} dies before ${operation.kind} of ${operation.file}`);
       die();
       return { type: 'crash' };
     },
-    () => scene.awaits(() => left <= 0),
+    () => context.awaits(() => left <= 0),
   );
   return left <= 0;
 }
 
 /** Restarts each machine after its own random delay. */
-export async function comeBack(scene: Scene, machines: readonly Machine[]): Promise<boolean> {
+export async function comeBack(context: Scene, machines: readonly Machine[]): Promise<boolean> {
   await Promise.all(
     machines.map(async (machine) => {
-      await scene.linger();
+      await context.linger();
       machine.start();
     }),
   );

@@ -10,10 +10,10 @@ export function heldAt(featureLevel: number): Release {
 }
 
 /** Resolves when every machine has this release. */
-export async function upgrade(scene: Scene): Promise<void> {
-  const { cluster, random } = scene;
+export async function upgrade(context: Scene): Promise<void> {
+  const { cluster, random } = context;
   for (;;) {
-    await scene.linger();
+    await context.linger();
     const old = cluster.machines.filter(({ release }) => release !== thisRelease);
     // A machine created after the last upgrade would not be admitted with the old release.
     if (old.length <= 1) cluster.release = thisRelease;
@@ -21,8 +21,8 @@ export async function upgrade(scene: Scene): Promise<void> {
     // Leaves time for a premature rise of the feature level to show.
     if (old.length === 1) await cluster.run.sleep(2 * cluster.swarm.electionMs);
     const machine = random.pick(old);
-    if (random.chance(0.7)) await shutDown(scene, machine);
-    scene.say(`upgrade ${machine.name}`);
+    if (random.chance(0.7)) await shutDown(context, machine);
+    context.say(`upgrade ${machine.name}`);
     machine.process.kill();
     machine.release = thisRelease;
     machine.start();

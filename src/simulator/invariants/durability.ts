@@ -31,7 +31,7 @@ class Stored {
     this.inside = inside;
   }
 
-  look(): void {
+  update(): void {
     const { replica, options } = this.inside;
     const { raft, stateMachine } = replica;
     const { storage } = options;
@@ -75,7 +75,7 @@ export function watchDurability(cluster: Cluster): void {
     if (loss !== null) cluster.run.fail(new Violation(`node ${machine.id} starts with ${loss}`));
   });
   cluster.run.always(() => {
-    for (const [{ node }, stored] of storedBy) if (node?.inside === stored.inside) stored.look();
+    for (const [{ node }, stored] of storedBy) if (node?.inside === stored.inside) stored.update();
   });
 }
 

@@ -3,10 +3,10 @@
  * Oracle: the balances add up at every consistency level and in slow streams. At the end they match
  * the journal, which has each transfer once.
  */
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually, unlessTooOld } from './kit/attempt.ts';
-import { demand, demandEqual, Ledger } from './kit/oracles.ts';
+import { demandEqual, Ledger } from './kit/oracles.ts';
 
 const ACCOUNTS = [0, 1, 2, 3, 4, 5];
 const OPENING = 100;

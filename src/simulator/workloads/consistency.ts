@@ -5,10 +5,9 @@
  * `maxLagMs`, and the `lagMs` of any result, bound the age of a missed value.
  */
 import type { Consistency } from '../../node/contract.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { slackMs, unlessTooOld } from './kit/attempt.ts';
-import { demand } from './kit/oracles.ts';
 
 const LEVELS: readonly Consistency[] = [
   'linearizable',

@@ -5,10 +5,10 @@
 import { ref } from '../../client/ref.ts';
 import { History } from '../checkers/history.ts';
 import { checkLinearizable, ILLEGAL, type Model } from '../checkers/linearizable.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually, keepsTime, slackMs } from './kit/attempt.ts';
-import { demand, demandEqual, demandGood, Ledger } from './kit/oracles.ts';
+import { demandEqual, demandGood, Ledger } from './kit/oracles.ts';
 
 /**
  * Calls move to a new counter after this many, so that an unknown outcome can explain only nearby

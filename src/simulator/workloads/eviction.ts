@@ -6,10 +6,10 @@
 import type { Client } from '../../client/contract.ts';
 import type { CacheEntry } from '../../modules/cache/client.ts';
 import type { Ending } from '../checkers/history.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
-import { demand, demandEqual } from './kit/oracles.ts';
+import { demandEqual } from './kit/oracles.ts';
 
 /** The cache capacity. It also applies to volatile caches, whose workload has fewer keys. */
 const CAPACITY = 32;

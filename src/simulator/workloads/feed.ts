@@ -9,12 +9,12 @@ import type { ChangeEvent } from '../../modules/changes/client.ts';
 import type { Consistency } from '../../node/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { ErrorCode } from '../../wire/error.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { attempt, eventually, unlessTooOld } from './kit/attempt.ts';
 import { Hook } from './kit/hook.ts';
 import { endsOfSteps, inSteps } from './kit/in-steps.ts';
-import { demand, demandEqual } from './kit/oracles.ts';
+import { demandEqual } from './kit/oracles.ts';
 import { Sequence } from './kit/sequence.ts';
 
 const TABLES = ['goods'];

@@ -6,11 +6,11 @@
  */
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import { ref } from '../../client/ref.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
 import { endsOfSteps, inSteps } from './kit/in-steps.ts';
-import { Ascending, demand, demandEqual, Ledger } from './kit/oracles.ts';
+import { Ascending, demandEqual, Ledger } from './kit/oracles.ts';
 
 const TICKET = 'INSERT INTO tickets DEFAULT VALUES RETURNING id, at';
 const ISSUE = 'INSERT INTO issues (id, at, write) VALUES (?, ?, ?) RETURNING *';

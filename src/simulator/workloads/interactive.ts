@@ -8,11 +8,10 @@ import type { Random } from '../../runtime/virtual/random.ts';
 import { type ErrorCode, QuorliteError } from '../../wire/error.ts';
 import { MODES, type TransactionMode } from '../../wire/transaction-steps.ts';
 import type { ListStep } from '../checkers/list-append.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { attempt } from './kit/attempt.ts';
 import { Lists, stepWith } from './kit/lists.ts';
-import { demand } from './kit/oracles.ts';
 
 const EXPECTED_ERRORS: readonly ErrorCode[] = ['CONFLICT', 'TRANSACTION_ENDED', 'ABORTED'];
 

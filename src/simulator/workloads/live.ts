@@ -5,11 +5,11 @@
  * further write.
  */
 import type { LiveQuery, LiveRows } from '../../client/live/contract.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';
 import { endsOfSteps, inSteps } from './kit/in-steps.ts';
-import { demand, demandEqual, Ledger } from './kit/oracles.ts';
+import { demandEqual, Ledger } from './kit/oracles.ts';
 
 const IDS = [0, 1, 2, 3, 4, 5, 6];
 const QUERY = 'SELECT id, write FROM shown ORDER BY id';

@@ -5,10 +5,10 @@
  * tokens increase; an earlier holder never writes after a later one.
  */
 import type { Lock } from '../../modules/locks/client.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually, keepsTime, slackMs } from './kit/attempt.ts';
-import { Ascending, demand, Ledger } from './kit/oracles.ts';
+import { Ascending, Ledger } from './kit/oracles.ts';
 
 const PERMITS = { mutex: 1, semaphore: 2 };
 

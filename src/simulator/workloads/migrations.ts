@@ -6,10 +6,10 @@
  * partial migration.
  */
 import type { Migration } from '../../wire/operation.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually, unlessTooOld } from './kit/attempt.ts';
-import { demand, demandEqual, Ledger } from './kit/oracles.ts';
+import { demandEqual, Ledger } from './kit/oracles.ts';
 
 const REBUILD = `PRAGMA foreign_keys = OFF;
   CREATE TABLE new_people (id INTEGER PRIMARY KEY, write, migrations);

@@ -5,10 +5,10 @@
  * only if the next event may have expired.
  */
 import type { TopicEvent } from '../../modules/topics/client.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { attempt, columnOf } from './kit/attempt.ts';
-import { demand, demandEqual, Ledger } from './kit/oracles.ts';
+import { demandEqual, Ledger } from './kit/oracles.ts';
 
 const TOPIC = 'ticks';
 const RETAINED = 12;

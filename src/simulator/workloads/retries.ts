@@ -6,10 +6,16 @@
  * equal and match the stored row.
  */
 import type { ErrorCode } from '../../wire/error.ts';
-import type { PostedWrite, Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import {
+  demand,
+  type PostedWrite,
+  type Workload,
+  type WorkloadContext,
+  type WorkloadRun,
+} from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { type Attempt, columnOf, keepsTime } from './kit/attempt.ts';
-import { demand, demandEqual, Ledger } from './kit/oracles.ts';
+import { demandEqual, Ledger } from './kit/oracles.ts';
 
 const PAY = 'INSERT INTO payments (write) VALUES (?) RETURNING token';
 /** Its result is too large to be retained for retries. */

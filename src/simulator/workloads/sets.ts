@@ -5,10 +5,10 @@
  * refused, and no duplicates.
  */
 import type { Client } from '../../client/contract.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
-import { demand, Ledger } from './kit/oracles.ts';
+import { Ledger } from './kit/oracles.ts';
 
 const BALLAST_BYTES = [0, 100, 1500, 9000];
 

@@ -7,10 +7,10 @@
  */
 import { TRUST_MS } from '../../api/access/credentials/token-table.ts';
 import type { Client } from '../../client/contract.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { type Attempt, columnOf, eventually, slackMs } from './kit/attempt.ts';
-import { demand, Ledger } from './kit/oracles.ts';
+import { Ledger } from './kit/oracles.ts';
 
 const TTLS_MS = [undefined, undefined, 3000];
 /** The maximum number of calls by a holder in each phase, before and after the revocation. */

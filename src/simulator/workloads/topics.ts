@@ -8,10 +8,10 @@
 import type { Client } from '../../client/contract.ts';
 import type { TopicEvent } from '../../modules/topics/client.ts';
 import type { GroupEvent } from '../../modules/topics/consume.ts';
-import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
+import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';
-import { demand, demandEqual, Ledger } from './kit/oracles.ts';
+import { demandEqual, Ledger } from './kit/oracles.ts';
 import { Sequence } from './kit/sequence.ts';
 
 const TOPIC = 'orders';

@@ -7,8 +7,8 @@
 import type { Raft } from '../../../raft/contract.ts';
 import type { LogIndex, ReplicaId, Term } from '../../../wire/entry.ts';
 import { type Message, MessageType } from '../../../wire/message.ts';
+import { demand } from '../../contract.ts';
 import type { VirtualReplica } from '../replica.ts';
-import { demand } from './demand.ts';
 
 interface Transfer {
   readonly to: ReplicaId;

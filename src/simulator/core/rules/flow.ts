@@ -4,18 +4,82 @@
  * reason, and a new commit index is sent immediately and once. Mistakes here cost only time and
  * traffic, so state checks cannot find them.
  */
-import type { ProgressView, Raft } from '../../../raft/contract.ts';
+import type { ProgressView, Raft, RaftLimits } from '../../../raft/contract.ts';
 import { isVoter } from '../../../raft/quorum.ts';
 import type { Entry, LogIndex, ReplicaId, Term } from '../../../wire/entry.ts';
 import { type Message, MessageType } from '../../../wire/message.ts';
+import { demand } from '../../contract.ts';
 import type { VirtualReplica } from '../replica.ts';
-import { demand } from './demand.ts';
-import { Feed } from './feed.ts';
+
+/** An independent model of the messages that one leadership has sent to one follower. */
+class FollowerModel {
+  /** The leader's progress for the follower, as last observed. */
+  view: ProgressView;
+  /** The newest session seen in a message. */
+  session: number = 0;
+  /** Sessions up to this one are closed. */
+  closedSession: number = 0;
+  /** Unacknowledged non-empty appends since the state became `replicate`. */
+  window: { readonly last: LogIndex; readonly bytes: number }[] = [];
+  /** The index of the first entry of the next append. */
+  next: LogIndex;
+  /** A probe is outstanding: nothing may be sent until the follower responds. */
+  waiting: boolean = false;
+  /** The highest commit index sent. */
+  sentCommit: LogIndex = 0;
+  /** Ticks since the last periodic heartbeat. */
+  silence: number = 0;
+  /** Entries were unacknowledged at that heartbeat, and none has been acknowledged since. */
+  lagging: boolean = false;
+  /** An empty append is due. */
+  emptyAppendDue: boolean = false;
+  /** A snapshot has been requested and is outstanding. */
+  snapshotRequested: boolean = false;
+  /** The follower has reported where its log ends. */
+  isPositionKnown: boolean = false;
+  /** The index of the newest snapshot known to have arrived. */
+  installed: LogIndex = 0;
+
+  constructor(view: ProgressView) {
+    this.view = view;
+    this.next = view.match + 1;
+  }
+
+  /** Records the leader's current progress. A state change resets the in-flight data. */
+  observe(view: ProgressView): void {
+    if (this.view.state !== view.state) {
+      this.window = [];
+      this.next = view.match + 1;
+      this.emptyAppendDue = false;
+      this.snapshotRequested = false;
+    }
+    this.view = view;
+  }
+
+  isFull({ maxInflightMessages, maxInflightBytes }: RaftLimits): boolean {
+    let bytes = 0;
+    for (const append of this.window) bytes += append.bytes;
+    return this.window.length >= maxInflightMessages || bytes >= maxInflightBytes;
+  }
+
+  /** The follower responded to a heartbeat. */
+  heartbeatAcknowledged(): void {
+    this.waiting = false;
+    if (this.lagging) this.emptyAppendDue = this.view.state === 'replicate';
+    this.lagging = false;
+  }
+
+  acknowledged(index: LogIndex): void {
+    this.window = this.window.filter(({ last }) => last > index);
+    this.next = Math.max(this.next, index + 1);
+    this.lagging = false;
+  }
+}
 
 interface Leadership {
   readonly boots: number;
   readonly term: Term;
-  readonly feeds: Map<ReplicaId, Feed>;
+  readonly models: Map<ReplicaId, FollowerModel>;
 }
 
 export class FlowRules {
@@ -26,30 +90,30 @@ export class FlowRules {
   #ticking: VirtualReplica | null = null;
 
   /** The follower models of the current leadership. */
-  #models({ id, boots, raft: { term } }: VirtualReplica): Map<ReplicaId, Feed> {
+  #models({ id, boots, raft: { term } }: VirtualReplica): Map<ReplicaId, FollowerModel> {
     let leadership = this.#led.get(id);
     if (leadership?.boots !== boots || leadership.term !== term) {
-      leadership = { boots, term, feeds: new Map() };
+      leadership = { boots, term, models: new Map() };
       this.#led.set(id, leadership);
     }
-    return leadership.feeds;
+    return leadership.models;
   }
 
   /** The model of `peer`; null if `leader` does not replicate to it or is not checked. */
-  #model(leader: VirtualReplica, peer: ReplicaId): Feed | null {
+  #model(leader: VirtualReplica, peer: ReplicaId): FollowerModel | null {
     if (!isWatched(leader) || peer === leader.id) return null;
     const view = leader.raft.progress().find(({ replica }) => replica === peer);
     return view === undefined ? null : this.#observe(leader, view);
   }
 
-  #observe(leader: VirtualReplica, view: ProgressView): Feed {
-    const feeds = this.#models(leader);
-    let model = feeds.get(view.replica);
+  #observe(leader: VirtualReplica, view: ProgressView): FollowerModel {
+    const models = this.#models(leader);
+    let model = models.get(view.replica);
     if (model === undefined) {
-      model = new Feed(view);
-      feeds.set(view.replica, model);
+      model = new FollowerModel(view);
+      models.set(view.replica, model);
     }
-    model.look(view);
+    model.observe(view);
     return model;
   }
 
@@ -85,9 +149,13 @@ export class FlowRules {
     else this.#checkHeartbeat(leader, model, message);
   }
 
-  #checkHeartbeat(leader: VirtualReplica, model: Feed, { session, commit, to }: Message): void {
+  #checkHeartbeat(
+    leader: VirtualReplica,
+    model: FollowerModel,
+    { session, commit, to }: Message,
+  ): void {
     if (session === 0) {
-      demand(commit > model.told, () => `${leader.id} sends commit ${commit} to ${to} twice`);
+      demand(commit > model.sentCommit, () => `${leader.id} sends commit ${commit} to ${to} twice`);
     } else if (this.#ticking === leader) {
       model.lagging = model.view.match < leader.raft.lastIndex;
       model.silence = 0;
@@ -95,7 +163,7 @@ export class FlowRules {
       demand(isVoter(leader.membership, to), () => `${to} confirms reads but is not a voter`);
     }
     model.session = Math.max(model.session, session);
-    model.told = Math.max(model.told, commit);
+    model.sentCommit = Math.max(model.sentCommit, commit);
   }
 
   /**
@@ -138,7 +206,7 @@ export class FlowRules {
       demandSame(before, model.view, 'an unrelated response (rule R8)');
     } else if (type === MessageType.heartbeatReply) {
       demandSame(before, model.view, 'a heartbeat');
-      model.heard();
+      model.heartbeatAcknowledged();
     } else if (reply.reject) {
       checkRejection(raft, model, before, reply);
     } else {
@@ -151,14 +219,14 @@ export class FlowRules {
     const model = this.#model(leader, peer);
     if (model === null) return;
     const { firstIndex } = leader.raft;
-    demand(!model.asked, () => `${peer} is sent two snapshots concurrently`);
+    demand(!model.snapshotRequested, () => `${peer} is sent two snapshots concurrently`);
     demand(model.view.next < firstIndex, () => `${peer} is sent a snapshot that it does not need`);
     demand(model.installed < firstIndex - 1, () => `${peer} is sent a second snapshot needlessly`);
     demand(
-      model.isPlaced,
+      model.isPositionKnown,
       () => `${peer} is sent a snapshot before its log position is known (rule R14)`,
     );
-    model.asked = true;
+    model.snapshotRequested = true;
   }
 
   /** `leader` received the result of a snapshot stream. */
@@ -167,7 +235,7 @@ export class FlowRules {
     const model = this.#model(leader, peer);
     if (model === null || before === undefined) return;
     if (ok) model.installed = Math.max(model.installed, index);
-    if (before.state === 'snapshot') model.isPlaced = ok;
+    if (before.state === 'snapshot') model.isPositionKnown = ok;
     if (before.state !== 'snapshot') {
       demandSame(before, model.view, 'an unexpected snapshot stream');
       return;
@@ -201,8 +269,8 @@ export class FlowRules {
       view.match === 0,
       () => `the match index from the previous boot of ${peer} still counts (rule R8)`,
     );
-    const fresh = new Feed(view);
-    fresh.after = session;
+    const fresh = new FollowerModel(view);
+    fresh.closedSession = session;
     this.#models(leader).set(peer, fresh);
   }
 }
@@ -221,14 +289,20 @@ function bytesOf(entries: readonly Entry[]): number {
   return bytes;
 }
 
-function checkSettled({ raft, id, options }: VirtualReplica, model: Feed): void {
-  const { view, told } = model;
+function checkSettled({ raft, id, options }: VirtualReplica, model: FollowerModel): void {
+  const { view, sentCommit } = model;
   const { replica, match, next, state } = view;
   const { heartbeatTicks } = options.limits;
   demand(model.silence < heartbeatTicks, () => `${id} sends ${replica} no heartbeat in time`);
-  demand(told >= Math.min(match, raft.commit), () => `${id} withholds a commit from ${replica}`);
+  demand(
+    sentCommit >= Math.min(match, raft.commit),
+    () => `${id} withholds a commit from ${replica}`,
+  );
   if (state === 'snapshot')
-    demand(model.asked, () => `${replica} waits for a snapshot that was never requested`);
+    demand(
+      model.snapshotRequested,
+      () => `${replica} waits for a snapshot that was never requested`,
+    );
   if (state === 'probe') demand(model.waiting, () => `${id} forgets to probe ${replica}`);
   if (state !== 'replicate') return;
   const idle = next <= raft.lastIndex && !model.isFull(options.limits);
@@ -236,17 +310,21 @@ function checkSettled({ raft, id, options }: VirtualReplica, model: Feed): void 
     !idle,
     () => `${id} withholds entries from ${replica}, whose window is not full (rule R7)`,
   );
-  demand(!model.nudge, () => `${id} does not probe ${replica} for lost appends (rule R7)`);
+  demand(!model.emptyAppendDue, () => `${id} does not probe ${replica} for lost appends (rule R7)`);
 }
 
-function checkAppend({ raft, id, options }: VirtualReplica, model: Feed, append: Message): void {
+function checkAppend(
+  { raft, id, options }: VirtualReplica,
+  model: FollowerModel,
+  append: Message,
+): void {
   const { limits } = options;
   const { to, index, entries, session, commit } = append;
   const last = index + entries.length;
   const bytes = bytesOf(entries);
   const { state, next } = model.view;
   demand(
-    session > model.after,
+    session > model.closedSession,
     () => `${id} replicates to ${to} in a session that has ended (rule R8)`,
   );
   demand(entries.length < 2 || bytes <= limits.maxAppendBytes, () => `an append of ${bytes} bytes`);
@@ -255,8 +333,8 @@ function checkAppend({ raft, id, options }: VirtualReplica, model: Feed, append:
     demand(index === next - 1, () => `${id} probes ${to} at ${index}, not at ${next - 1}`);
     model.waiting = true;
   } else if (entries.length === 0) {
-    demand(model.nudge, () => `${id} sends ${to} a needless empty append`);
-    model.nudge = false;
+    demand(model.emptyAppendDue, () => `${id} sends ${to} a needless empty append`);
+    model.emptyAppendDue = false;
   } else {
     demand(!model.isFull(limits), () => `${id} sends ${to} more than the window holds (rule R7)`);
     demand(index === model.next - 1, () => `${id} sends ${to} ${index + 1}, not ${model.next}`);
@@ -268,12 +346,12 @@ function checkAppend({ raft, id, options }: VirtualReplica, model: Feed, append:
     demand(bytes + more > limits.maxAppendBytes, () => `${id} sends ${to} entries one by one`);
   }
   model.session = Math.max(model.session, session);
-  model.told = Math.max(model.told, Math.min(commit, last));
+  model.sentCommit = Math.max(model.sentCommit, Math.min(commit, last));
 }
 
 function checkAcknowledgement(
   raft: Raft,
-  model: Feed,
+  model: FollowerModel,
   before: ProgressView,
   index: LogIndex,
 ): void {
@@ -283,14 +361,19 @@ function checkAcknowledgement(
   const due = match >= needed[before.state] ? 'replicate' : before.state;
   demand(state === due, () => `${replica} holds ${index}, and is in state ${state} (rule S7)`);
   model.acknowledged(index);
-  model.isPlaced = true;
+  model.isPositionKnown = true;
 }
 
 /**
  * A rejection that is not stale (rule R6) moves `next` back exactly as far as its hint requires
  * (rule R5).
  */
-function checkRejection(raft: Raft, model: Feed, before: ProgressView, reply: Message): void {
+function checkRejection(
+  raft: Raft,
+  model: FollowerModel,
+  before: ProgressView,
+  reply: Message,
+): void {
   const { index, hintIndex, hintTerm } = reply;
   const { match, next, state } = before;
   const fresh = state === 'replicate' ? index > match : state === 'probe' && index === next - 1;
@@ -301,7 +384,7 @@ function checkRejection(raft: Raft, model: Feed, before: ProgressView, reply: Me
   const agreed = lastAgreeing(raft, hintIndex, hintTerm);
   demandProbe(model.view, Math.max(Math.min(index, agreed + 1), match + 1), 'a refusal (rule R5)');
   model.waiting = false;
-  model.isPlaced = true;
+  model.isPositionKnown = true;
   // A rejection from before a snapshot can look like the response to the probe after it, and then
   // causes another snapshot.
   model.installed = 0;

@@ -3,9 +3,9 @@
  * complete.
  */
 import { isVoter } from '../../../raft/quorum.ts';
+import { demand } from '../../contract.ts';
 import type { CoreCluster } from '../cluster.ts';
 import type { VirtualReplica } from '../replica.ts';
-import { demand } from './demand.ts';
 
 export function demandProgress(cluster: CoreCluster): void {
   checkConverged(cluster);

@@ -5,8 +5,8 @@
 import { EntryKind, type ReplicaId } from '../../../wire/entry.ts';
 import type { MemberChange, Membership } from '../../../wire/membership.ts';
 import { type Message, MessageType } from '../../../wire/message.ts';
+import { demand } from '../../contract.ts';
 import type { VirtualReplica } from '../replica.ts';
-import { demand } from './demand.ts';
 
 /** Checks one boot of one replica. */
 export class MemberRules {

@@ -2,11 +2,10 @@
  * Raft's safety properties (dissertation, figure 3.2) and the durability rules, checked at every
  * step.
  */
-
 import type { Entry, LogIndex, ReplicaId, Term } from '../../../wire/entry.ts';
 import { type Message, MessageType } from '../../../wire/message.ts';
+import { demand } from '../../contract.ts';
 import { checksum, type VirtualReplica } from '../replica.ts';
-import { demand } from './demand.ts';
 import { agree, type StepRules } from './steps.ts';
 
 interface Committed {
@@ -150,7 +149,10 @@ export class SafetyRules {
     this.#hashes.set(index, hash);
   }
 
-  /** Nothing is promised before it is durable (rules E1, D2), and nobody votes twice. */
+  /**
+   * Votes and acknowledgements are sent only when durable (rules E1, D2), and no replica votes
+   * twice in a term.
+   */
   observeSend(message: Message): void {
     this.#rules?.sent(message);
     const sender = this.#replicas.get(message.from);

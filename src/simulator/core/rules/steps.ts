@@ -8,8 +8,8 @@ import type { ProgressView } from '../../../raft/contract.ts';
 import { EntryKind, type LogIndex, type ReplicaId, type Term } from '../../../wire/entry.ts';
 import type { Membership } from '../../../wire/membership.ts';
 import { type Message, MessageType } from '../../../wire/message.ts';
+import { demand } from '../../contract.ts';
 import type { VirtualReplica } from '../replica.ts';
-import { demand } from './demand.ts';
 import { FlowRules } from './flow.ts';
 
 /** Whether `says` holds for a majority of both halves of a joint membership. */

@@ -4,8 +4,8 @@
  */
 import type { ChangeEvent } from '../../../modules/changes/client.ts';
 import type { Random } from '../../../runtime/virtual/random.ts';
-import { type Receiver, Violation, type WorkloadContext } from '../../contract.ts';
-import { demand, demandEqual } from './oracles.ts';
+import { demand, type Receiver, Violation, type WorkloadContext } from '../../contract.ts';
+import { demandEqual } from './oracles.ts';
 
 /** Covers the sender's longest backoff, plus the delivery of its backlog. */
 const TIMEOUT_MS = 120_000;

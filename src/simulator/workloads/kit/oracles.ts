@@ -1,11 +1,7 @@
 /** Assertions and small oracles that several workloads share. */
 import type { Verdict } from '../../checkers/history.ts';
-import { Violation } from '../../contract.ts';
+import { demand, Violation } from '../../contract.ts';
 import type { Attempt } from './attempt.ts';
-
-export function demand(holds: boolean, broken: () => string): asserts holds {
-  if (!holds) throw new Violation(broken());
-}
 
 /** Throws a `Violation` unless both are the same as JSON. */
 export function demandEqual(what: string, found: unknown, expected: unknown): void {

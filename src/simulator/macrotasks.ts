@@ -3,7 +3,7 @@
 /** A wait that outlasts a promise chain of this length is taken to be a macrotask. */
 const CHAIN = 1000;
 
-export interface Turns {
+export interface Macrotasks {
   /** Resolves when the microtask queue is empty. Calls must not overlap. */
   next(): Promise<unknown>;
   close?(): void;
@@ -14,7 +14,7 @@ export interface Turns {
  * timers by milliseconds. A `MessageChannel` message is a macrotask in browsers but a microtask in
  * workerd, where reading a body is a macrotask.
  */
-export async function openTurns(): Promise<Turns> {
+export async function openMacrotasks(): Promise<Macrotasks> {
   for (const open of [immediates, messages, bodies]) {
     const macrotasks = open();
     if (macrotasks !== null && (await isMacrotask(macrotasks))) return macrotasks;
@@ -23,7 +23,7 @@ export async function openTurns(): Promise<Turns> {
   return { next: () => new Promise((resolve) => setTimeout(resolve)) };
 }
 
-async function isMacrotask(macrotasks: Turns): Promise<boolean> {
+async function isMacrotask(macrotasks: Macrotasks): Promise<boolean> {
   let links = 0;
   async function chain(): Promise<void> {
     for (; links < CHAIN; links++) await null;
@@ -33,12 +33,12 @@ async function isMacrotask(macrotasks: Turns): Promise<boolean> {
   return links === CHAIN;
 }
 
-function immediates(): Turns | null {
+function immediates(): Macrotasks | null {
   const { setImmediate: soon } = globalThis as { setImmediate?(run: () => void): unknown };
   return soon ? { next: () => new Promise<void>((resolve) => soon(resolve)) } : null;
 }
 
-function messages(): Turns | null {
+function messages(): Macrotasks | null {
   if (typeof MessageChannel === 'undefined') return null;
   const { port1, port2 } = new MessageChannel();
   let wake = (): void => {};
@@ -54,6 +54,6 @@ function messages(): Turns | null {
   };
 }
 
-function bodies(): Turns {
+function bodies(): Macrotasks {
   return { next: () => new Response('.').text() };
 }
