@@ -6,8 +6,8 @@ export const MODULES: readonly Mutant[] = [
   {
     name: 'the fence lets a token pass that has lost its lock',
     file: 'src/modules/locks/state.ts',
-    find: 'place.token === token',
-    put: 'place.token >= token',
+    find: 'entry.token === token',
+    put: 'entry.token >= token',
     runs: nodes({ workloads: ['locks'] }),
   },
   {
@@ -20,8 +20,8 @@ export const MODULES: readonly Mutant[] = [
   {
     name: 'a semaphore lets one too many in',
     file: 'src/modules/locks/state.ts',
-    find: 'if (holders >= most) break;',
-    put: 'if (holders >= most + Number(most > 1)) break;',
+    find: 'if (holders >= max) break;',
+    put: 'if (holders >= max + Number(max > 1)) break;',
     runs: nodes({ workloads: ['locks'] }),
   },
   {
