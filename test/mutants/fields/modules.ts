@@ -14,7 +14,7 @@ export const MODULES: readonly Mutant[] = [
     name: 'tokens begin anew when a lock is free',
     file: 'src/modules/locks/state.ts',
     find: '((locks.get(LAST_TOKEN) as number | undefined) ?? 0) + 1',
-    put: '(places.at(-1)?.token ?? 0) + 1',
+    put: '(entries.at(-1)?.token ?? 0) + 1',
     runs: nodes({ workloads: ['locks'] }),
   },
   {
